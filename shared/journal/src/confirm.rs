@@ -2,14 +2,15 @@
 //! then read back from the disk.
 //!
 //! After a failed sync Linux marks the pages that it could not write as clean. It serves them as long as they
-//! are cached, a later sync does not report them, and the disk never gets them. So a journal that is verified
-//! through the cache can be whole there and damaged on the disk. Data that differs is written again from the
-//! cache, which still has it.
+//! are cached, a later sync does not report them, and the disk never gets them: a direct read returns their
+//! former content or, on newer kernels, an error. So a journal that is verified through the cache can be whole
+//! there and damaged on the disk. Such data is written again from the cache, which still has it.
 
 use crate::error::{JournalError, io_at};
 use crate::watermark::{self, ARCHIVED, SYNCED};
 use crate::{files, seals};
 use rustix::fs::{Advice, OFlags, fadvise};
+use rustix::io::Errno;
 use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::num::NonZeroU64;
@@ -50,30 +51,52 @@ fn unconfirmed(dir: &Path, synced: u64) -> Result<Vec<PathBuf>, JournalError> {
 /// into new blocks: the file system may wrongly take the old ones for written, or for never written.
 fn confirm_file(path: &Path, differs: &dyn Fn()) -> io::Result<()> {
     File::open(path)?.sync_data()?;
-    if is_on_disk(path)? {
+    let found = compare_with_disk(path)?;
+    if !found.differs {
         return Ok(());
     }
     differs();
+    if found.is_unreadable {
+        // No whole copy can be made. The following scan of the journal reports the damage.
+        return Ok(());
+    }
     files::replace_by_copy(path)?;
-    if is_on_disk(path)? {
+    if !compare_with_disk(path)?.differs {
         return Ok(());
     }
     Err(io::Error::other("the disk confirms what is written, and holds something else"))
 }
 
-/// Compares the cached contents of a file with the disk.
-fn is_on_disk(path: &Path) -> io::Result<bool> {
+/// How the cached contents of a file relate to the disk.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Comparison {
+    /// The cache has data for which the disk returns other bytes, or an error.
+    differs: bool,
+    /// Some data is in neither.
+    is_unreadable: bool,
+}
+
+fn compare_with_disk(path: &Path) -> io::Result<Comparison> {
     let (cached, disk) = (File::open(path)?, DiskReader::open(path)?);
-    let (mut here, mut there) = (vec![0; COMPARE_LEN], vec![0; COMPARE_LEN + ALIGNMENT]);
-    let mut at = 0;
+    let mut buffer = vec![0; COMPARE_LEN + ALIGNMENT];
+    Ok(compare(|to, at| fill(&cached, to, at), |expected, at| Ok(disk.read(&mut buffer, at)? == expected)))
+}
+
+/// Reads a file piece by piece through the cache, and asks for each piece whether the disk holds it.
+fn compare(
+    mut read_cached: impl FnMut(&mut [u8], u64) -> io::Result<usize>,
+    mut disk_holds: impl FnMut(&[u8], u64) -> io::Result<bool>,
+) -> Comparison {
+    let (mut found, mut cached, mut at) = (Comparison::default(), vec![0; COMPARE_LEN], 0);
     loop {
-        // Unreadable data is damage, which the following scan of the journal reports.
-        let Ok(read @ 1..) = fill(&cached, &mut here, at) else { return Ok(true) };
-        let Ok(found) = disk.read(&mut there, at) else { return Ok(true) };
-        if found != &here[..read] {
-            return Ok(false);
+        match read_cached(&mut cached, at) {
+            Ok(0) => return found,
+            Ok(read) => {
+                found.differs = found.differs || !disk_holds(&cached[..read], at).unwrap_or(false);
+                at += read as u64;
+            }
+            Err(_) => return Comparison { is_unreadable: true, ..found },
         }
-        at += read as u64;
     }
 }
 
@@ -87,12 +110,16 @@ struct DiskReader {
 impl DiskReader {
     fn open(path: &Path) -> io::Result<Self> {
         let direct = i32::try_from(OFlags::DIRECT.bits()).expect("a flag of open");
-        let opened = File::options().read(true).custom_flags(direct).open(path);
-        // Some file systems refuse `O_DIRECT` when a file is opened, others only when it is read.
+        // Some file systems refuse `O_DIRECT` when a file is opened, others only when it is read. A first page
+        // that the disk cannot read is no such refusal: dropping it from the cache would lose its only copy.
         let mut probe = vec![0; 2 * ALIGNMENT];
-        match opened.and_then(|file| file.read_at(&mut aligned(&mut probe)[..ALIGNMENT], 0).map(|_| file)) {
-            Ok(file) => Ok(Self { file, is_direct: true }),
-            Err(_) => Ok(Self { file: File::open(path)?, is_direct: false }),
+        let reads_directly = |file: &File| match file.read_at(&mut aligned(&mut probe)[..ALIGNMENT], 0) {
+            Ok(_) => true,
+            Err(error) => Errno::from_io_error(&error) == Some(Errno::IO),
+        };
+        match File::options().read(true).custom_flags(direct).open(path).ok().filter(reads_directly) {
+            Some(file) => Ok(Self { file, is_direct: true }),
+            None => Ok(Self { file: File::open(path)?, is_direct: false }),
         }
     }
 
@@ -151,6 +178,26 @@ mod tests {
             let first = disk.read(&mut buffer, 0).unwrap();
             assert!(first == &bytes[..length.min(COMPARE_LEN)], "{length} bytes");
         }
+    }
+
+    #[test]
+    fn cached_data_that_the_disk_cannot_read_differs() {
+        // A file of three pieces, of which at most one is unreadable through the cache, and one on the disk.
+        let with_errors_in = |cache: Option<u64>, disk: Option<u64>| {
+            let check = |bad: Option<u64>, at: u64| {
+                if bad == Some(at / COMPARE_LEN as u64) { Err(io::Error::from(Errno::IO)) } else { Ok(()) }
+            };
+            let length = |at: u64| if at < 3 * COMPARE_LEN as u64 { COMPARE_LEN } else { 0 };
+            let found = compare(
+                |_, at| check(cache, at).map(|()| length(at)),
+                |_, at| check(disk, at).map(|()| true),
+            );
+            (found.differs, found.is_unreadable)
+        };
+        assert_eq!(with_errors_in(None, None), (false, false));
+        assert_eq!(with_errors_in(None, Some(1)), (true, false));
+        assert_eq!(with_errors_in(Some(1), Some(1)), (false, true));
+        assert_eq!(with_errors_in(Some(2), Some(0)), (true, true));
     }
 
     #[test]

@@ -125,6 +125,18 @@ fn ended(running: &mut NodeProcess) -> bool {
     false
 }
 
+/// A logger syncs once at its start, on a busy machine after the first frames. Then it prepares a spare segment.
+fn wait_for_first_sync(disk: &Disk, other_nodes: &mut OtherNodes) {
+    let is_spare = |entry: fs::DirEntry| entry.path().extension().is_some_and(|end| end == "spare");
+    for _ in 0..TIMEOUT.as_millis() / 10 {
+        if fs::read_dir(disk.at.join("log")).unwrap().flatten().any(is_spare) {
+            return;
+        }
+        other_nodes.wait(Nanos::from_millis(10));
+    }
+    panic!("no spare segment is prepared");
+}
+
 #[test]
 fn an_incarnation_survives_a_restart_of_the_process_but_no_new_mount() {
     if !has_mounts("an_incarnation_survives_a_restart_of_the_process_but_no_new_mount") {
@@ -146,6 +158,7 @@ fn an_incarnation_survives_a_restart_of_the_process_but_no_new_mount() {
         let running = start_logger(dir.path());
         let second = other_nodes.receive_from_new_process(&[first]);
         assert_eq!(second.incarnation, Incarnation(3), "{kind}: only the process has ended");
+        wait_for_first_sync(&disk, &mut other_nodes);
         // The kernel writes the notes within half a minute. Later data stays in the cache.
         for note in ["boot-id", "mounts"] {
             File::open(disk.at.join(note)).unwrap().sync_all().unwrap();

@@ -149,6 +149,42 @@ class Book(TypedDict):
     symbol: str
 
 
+class Bulk(TypedDict):
+    """Requests to the ledger."""
+
+    # They are executed in this order, each by itself.
+    requests: list[BulkRequest]
+
+
+class BulkRequest(TypedDict):
+    """One request: exactly one of its fields is there."""
+
+    hold: NotRequired[NewHold | None]
+    legs: NotRequired[LegsTransfer | None]
+    open: NotRequired[NewAccount | None]
+    post: NotRequired[PostOf | None]
+    post_sent: NotRequired[PostSentOf | None]
+    transfer: NotRequired[BalanceTransfer | None]
+    void: NotRequired[VoidOf | None]
+
+
+class BulkResult(TypedDict):
+    """The answer to one request of a bulk."""
+
+    account: NotRequired[WalletAccount | None]
+    error: NotRequired[Problem | None]
+    executed: NotRequired[Executed | None]
+    # The HTTP status that the request alone would have had.
+    status: int
+
+
+class BulkResults(TypedDict):
+    """The answers to a bulk, in the order of its requests."""
+
+    # One for each request.
+    results: list[BulkResult]
+
+
 class CancelAllOf(TypedDict):
     """Which open orders are cancelled."""
 
@@ -479,6 +515,22 @@ class PostHold(TypedDict):
     amount: NotRequired[str | None]
 
 
+class PostOf(TypedDict):
+    """The hold that is posted."""
+
+    # The amount; all of it without this field. The rest is released.
+    amount: NotRequired[str | None]
+    # The id of the hold.
+    transaction_id: str
+
+
+class PostSentOf(TypedDict):
+    """The money that has arrived."""
+
+    # Of `GET /v1/wallet/sent`.
+    credit_id: str
+
+
 class PostingView(TypedDict):
     """A change of an account's balance."""
 
@@ -687,6 +739,13 @@ class TransferView(TypedDict):
     transaction_id: str
 
 
+class VoidOf(TypedDict):
+    """The hold that is voided."""
+
+    # The id of the hold.
+    transaction_id: str
+
+
 class VoidSent(TypedDict):
     """Why the other cluster has refused the money."""
 
@@ -836,6 +895,10 @@ class Client:
     def transfer_balance(self, body: BalanceTransfer, *, idempotency_key: str | None = None) -> Executed:
         """Transfers money from one account to another, here or in another cluster."""
         return self._call("POST", "/v1/wallet/balance_transfer", key=idempotency_key, body=body)
+
+    def bulk_transfers(self, body: Bulk) -> BulkResults:
+        """Executes many requests to the ledger."""
+        return self._call("POST", "/v1/wallet/bulk", body=body)
 
     def hold_balance(self, body: NewHold, *, idempotency_key: str | None = None) -> Executed:
         """Withholds money for a transfer."""

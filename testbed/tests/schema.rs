@@ -11,13 +11,16 @@ use support::Cluster;
 use support::client::wait_until;
 use support::web::HttpClient;
 
-/// A valid request can still violate a rule of the exchange, or exceed a rate limit. A batch is answered though some of its requests are
-/// malformed.
+/// A valid request can still violate a rule of the exchange, or exceed a rate limit. A batch or bulk is answered though some of its
+/// requests are malformed.
 const RULES: &str = r#"
 [checks]
 positive_data_acceptance.expected-statuses = ["2xx", "401", "403", "404", "409", "422", "429"]
 [[operations]]
 include-name = "POST /v1/order/batch"
+checks.negative_data_rejection.enabled = false
+[[operations]]
+include-name = "POST /v1/wallet/bulk"
 checks.negative_data_rejection.enabled = false
 "#;
 

@@ -1,8 +1,10 @@
 //! The bodies of requests are read within limits; long responses are compressed for clients that want that.
 
 use super::problem::{Code, Problem};
+use super::{guard, wallet};
+use crate::app::App;
 use axum::body::{Body, HttpBody, to_bytes};
-use axum::extract::Request;
+use axum::extract::{Request, State};
 use axum::http::header::{
     ACCEPT_ENCODING, CONNECTION, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, HeaderValue, VARY,
 };
@@ -12,27 +14,38 @@ use axum::response::{IntoResponse, Response};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use std::io::Write;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
 /// The longest request body in bytes. An order needs a hundredth of it, and a batch has twenty of them.
 pub(super) const MAX_BODY_LEN: usize = 16 << 10;
+/// The same for a bulk of the wallet: a kilobyte for each of its requests.
+const MAX_BULK_LEN: usize = 1 << 20;
 /// The time limit for a body, as for a head.
 const BODY_TIMEOUT: Duration = Duration::from_secs(15);
 /// Shorter responses fit in one packet anyway.
 const MIN_COMPRESSED_LEN: u64 = 1_400;
 
 /// Reads the whole body before the request is handled.
-pub(super) async fn read(request: Request, next: Next) -> Response {
+pub(super) async fn read(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
     let (parts, body) = request.into_parts();
     if body.is_end_stream() {
         return next.run(Request::from_parts(parts, body)).await;
     }
-    let problem = match timeout(BODY_TIMEOUT, to_bytes(body, MAX_BODY_LEN)).await {
+    // Clients without a key must not make the node hold so much.
+    let has_key = || guard::token(&parts.headers).is_some_and(|token| app.key(token).is_some());
+    let is_bulk = parts.uri.path() == wallet::bulk::PATH;
+    let limit = if is_bulk && has_key() { MAX_BULK_LEN } else { MAX_BODY_LEN };
+    let problem = match timeout(BODY_TIMEOUT, to_bytes(body, limit)).await {
         Ok(Ok(bytes)) => return next.run(Request::from_parts(parts, Body::from(bytes))).await,
+        Ok(Err(_)) if is_bulk && limit < MAX_BULK_LEN => {
+            let detail = "a bulk needs a valid token: Authorization: Bearer TOKEN";
+            Problem::new(StatusCode::UNAUTHORIZED, Code::Unauthorized, detail).of("Authorization")
+        }
         // If the client is gone, it does not matter what the answer is.
         Ok(Err(_)) => {
-            let detail = format!("the body must have {MAX_BODY_LEN} bytes at the most");
+            let detail = format!("the body must have {limit} bytes at the most");
             Problem::new(StatusCode::PAYLOAD_TOO_LARGE, Code::BodyTooLarge, detail)
         }
         Err(_) => {

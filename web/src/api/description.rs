@@ -23,7 +23,7 @@ use utoipa::{Modify, OpenApi as _};
         account::executions, account::movements, account::holdings,
         wallet::open, wallet::accounts, wallet::account, wallet::history, wallet::postings,
         wallet::balance_transfer, wallet::transfer_legs, wallet::transfer,
-        wallet::hold, wallet::post_hold, wallet::void_hold,
+        wallet::hold, wallet::post_hold, wallet::void_hold, wallet::bulk::bulk,
         wallet::clusters::cancel, wallet::clusters::sent, wallet::clusters::post_sent, wallet::clusters::void_sent,
     ),
     components(schemas(market::Stretch, fields::Time, Format, orders::OrderFilter)),

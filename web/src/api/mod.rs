@@ -74,6 +74,7 @@ pub(crate) fn private(app: &Arc<App>) -> Router {
         .route("/v1/wallet/accounts/{account}/history", get(wallet::history))
         .route("/v1/wallet/postings", get(wallet::postings))
         .route("/v1/wallet/balance_transfer", post(wallet::balance_transfer))
+        .route(wallet::bulk::PATH, post(wallet::bulk::bulk))
         .route("/v1/wallet/transfers", post(wallet::transfer_legs))
         .route(
             "/v1/wallet/transfers/{transaction_id}",
@@ -120,7 +121,7 @@ fn finish(state: Router<Arc<App>>, app: &Arc<App>) -> Router {
             let detail = format!("{method} is not what this address is for");
             Problem::new(StatusCode::METHOD_NOT_ALLOWED, Code::MethodNotAllowed, detail)
         })
-        .layer(from_fn(bodies::read))
+        .layer(from_fn_with_state(Arc::clone(app), bodies::read))
         .layer(from_fn(bodies::compress))
         .layer(from_fn_with_state(Arc::clone(app), guard::pass))
         .with_state(Arc::clone(app))

@@ -22,7 +22,7 @@ use tokio::time::{Instant, timeout_at};
 use wire::terms::Side;
 use wire::{ClOrdId, SessionId, Symbol};
 
-/// The requests of a session that may wait to be sent.
+/// The requests of a session that may wait to be sent. Those that are sent together count as one.
 const QUEUED_REQUESTS: usize = 256;
 /// The time limit for a request, including failovers.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -49,8 +49,19 @@ pub(crate) enum RequestError {
 /// The connection of one session.
 #[derive(Debug)]
 struct SessionHandle {
-    requests: mpsc::Sender<FixRequest>,
+    requests: mpsc::Sender<Vec<FixRequest>>,
     is_up: watch::Receiver<bool>,
+}
+
+impl SessionHandle {
+    /// Hands requests to the session once it is logged on. It sends them in this order, and over one connection.
+    async fn submit(&self, requests: Vec<FixRequest>, until: Instant) -> Result<(), RequestError> {
+        let mut is_up = self.is_up.clone();
+        if !timeout_at(until, is_up.wait_for(|up| *up)).await.is_ok_and(|up| up.is_ok()) {
+            return Err(RequestError::Unreachable);
+        }
+        self.requests.try_send(requests).map_err(|_| RequestError::QueueFull)
+    }
 }
 
 /// Sends requests to the exchange and returns their outcomes.
@@ -106,9 +117,51 @@ impl OrderRouter {
         id: ClOrdId,
         request: LedgerRequest,
     ) -> Result<LedgerOutcome, RequestError> {
-        let kind = RequestKind::Ledger(request);
-        let request = FixRequest { cl_ord_id: id, symbol: Symbol::default(), side: Side::Buy, kind };
+        let request = ledger_request(id, request);
         self.send(&self.ledger, session, request, |outcome| *outcome == LedgerOutcome::Lost).await
+    }
+
+    /// Sends requests to the ledger in their order, without waiting in between, and returns the outcome of each. Those that were lost with a
+    /// gateway are sent again in the same order.
+    pub(crate) async fn request_ledger_in_order(
+        &self,
+        session: SessionId,
+        requests: &[(ClOrdId, LedgerRequest)],
+    ) -> Vec<Result<LedgerOutcome, RequestError>> {
+        let mut outcomes = vec![Err(RequestError::Unreachable); requests.len()];
+        let Some(handle) = self.sessions.get(&session) else { return outcomes };
+        let until = Instant::now() + REQUEST_TIMEOUT;
+        let mut unanswered: Vec<usize> = (0..requests.len()).collect();
+        while !unanswered.is_empty() {
+            let mut waiting = Vec::with_capacity(unanswered.len());
+            for at in std::mem::take(&mut unanswered) {
+                match self.ledger.register(session, requests[at].0) {
+                    Some(pending) => waiting.push((at, pending)),
+                    None => outcomes[at] = Err(RequestError::Duplicate),
+                }
+            }
+            let sent = waiting.iter().map(|(at, _)| ledger_request(requests[*at].0, requests[*at].1));
+            if let Err(error) = handle.submit(sent.collect(), until).await {
+                for (at, _) in waiting {
+                    // A lost request may have been executed.
+                    if outcomes[at] != Err(RequestError::Unknown) {
+                        outcomes[at] = Err(error);
+                    }
+                }
+                break;
+            }
+            for (at, mut pending) in waiting {
+                outcomes[at] = match timeout_at(until, pending.outcome()).await {
+                    Ok(Some(LedgerOutcome::Lost)) => {
+                        unanswered.push(at);
+                        Err(RequestError::Unknown)
+                    }
+                    Ok(Some(outcome)) => Ok(outcome),
+                    Ok(None) | Err(_) => Err(RequestError::Unknown),
+                };
+            }
+        }
+        outcomes
     }
 
     async fn send<T>(
@@ -120,20 +173,66 @@ impl OrderRouter {
     ) -> Result<T, RequestError> {
         let session_handle = self.sessions.get(&session).ok_or(RequestError::Unreachable)?;
         let until = Instant::now() + REQUEST_TIMEOUT;
+        let mut was_sent = false;
         loop {
             let mut pending_request =
                 pending.register(session, request.cl_ord_id).ok_or(RequestError::Duplicate)?;
-            let mut is_up = session_handle.is_up.clone();
-            let is_reached = timeout_at(until, is_up.wait_for(|up| *up)).await.is_ok_and(|up| up.is_ok());
-            if !is_reached {
-                return Err(RequestError::Unreachable);
-            }
-            session_handle.requests.try_send(request).map_err(|_| RequestError::QueueFull)?;
+            let submitted = session_handle.submit(vec![request], until).await;
+            // A lost request may have been executed, so the client must not be told that nothing was done.
+            submitted.map_err(|error| if was_sent { RequestError::Unknown } else { error })?;
+            was_sent = true;
             match timeout_at(until, pending_request.outcome()).await {
                 Ok(Some(outcome)) if is_lost(&outcome) => {}
                 Ok(Some(outcome)) => return Ok(outcome),
                 Ok(None) | Err(_) => return Err(RequestError::Unknown),
             }
         }
+    }
+}
+
+fn ledger_request(id: ClOrdId, request: LedgerRequest) -> FixRequest {
+    FixRequest {
+        cl_ord_id: id,
+        symbol: Symbol::default(),
+        side: Side::Buy,
+        kind: RequestKind::Ledger(request),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use wire::AccountName;
+
+    const SESSION: SessionId = SessionId(3);
+
+    /// Runs requests against a session that loses all of them with its connection, and never returns.
+    fn after_the_last_gateway_is_lost<T>(requests: impl AsyncFnOnce(&OrderRouter) -> T) -> T {
+        let ((sender, mut inbox), (tell, is_up)) = (mpsc::channel(1), watch::channel(true));
+        let sessions = BTreeMap::from([(SESSION, SessionHandle { requests: sender, is_up })]);
+        let router = OrderRouter { sessions, pending: Arc::default(), ledger: Arc::default() };
+        let session = async {
+            let sent = inbox.recv().await.expect("the router sends");
+            tell.send_replace(false);
+            drop(tell);
+            for request in sent {
+                router.ledger.resolve(SESSION, request.cl_ord_id, LedgerOutcome::Lost);
+            }
+        };
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
+        runtime.expect("it needs no threads").block_on(async { tokio::join!(requests(&router), session).0 })
+    }
+
+    #[test]
+    fn a_request_that_was_sent_is_never_answered_as_not_sent() {
+        let id = ClOrdId::new(b"t-1").expect("short");
+        let open = LedgerRequest::Open(AccountName::encode(b"alice").expect("short"));
+        let alone =
+            after_the_last_gateway_is_lost(async |router| router.request_ledger(SESSION, id, open).await);
+        assert_eq!(alone, Err(RequestError::Unknown));
+        let in_order = after_the_last_gateway_is_lost(async |router| {
+            router.request_ledger_in_order(SESSION, &[(id, open), (id, open)]).await
+        });
+        assert_eq!(in_order, [Err(RequestError::Unknown), Err(RequestError::Duplicate)]);
     }
 }

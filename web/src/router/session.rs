@@ -42,8 +42,6 @@ const OUTBOX_LIMITS: (usize, usize) = (4 << 10, 16);
 /// An OrderCancelReject (9) does not show whether the engine or a gateway rejected the request. An engine's
 /// event arrives within this time.
 const EVENT_COMES_WITHIN: Duration = Duration::from_millis(300);
-/// The number of requests that are kept by MsgSeqNum, for session rejects.
-const REQUESTS_KEPT: usize = 256;
 /// BusinessRejectReason (380) for a temporary condition. For orders it is OrdRejReason (103) 0 with a text.
 const NOT_NOW: &[u8] = b"4";
 
@@ -80,13 +78,13 @@ pub(crate) struct SessionConfig {
 pub(super) struct FixClient {
     pub(super) config: SessionConfig,
     pub(super) clock: Clock,
-    pub(super) requests: Receiver<FixRequest>,
+    pub(super) requests: Receiver<Vec<FixRequest>>,
     pub(super) pending: Arc<PendingRequests>,
     /// Requests to the ledger.
     pub(super) ledger: Arc<PendingRequests<LedgerOutcome>>,
     /// Whether the session is logged on.
     pub(super) is_up: Sender<bool>,
-    /// The sent requests by MsgSeqNum (34).
+    /// The sent requests by MsgSeqNum (34), from the oldest unanswered one on.
     sent: VecDeque<(u64, FixRequest)>,
     /// The request whose reports are arriving, and its order so far. The reports of a request are never
     /// interrupted by others.
@@ -113,7 +111,7 @@ impl FixClient {
     pub(super) fn new(
         config: SessionConfig,
         clock: Clock,
-        requests: Receiver<FixRequest>,
+        requests: Receiver<Vec<FixRequest>>,
         pending: Arc<PendingRequests>,
         is_up: Sender<bool>,
     ) -> Self {
@@ -163,7 +161,7 @@ impl FixClient {
         let mut session = Session::new(config, MemoryOutbox::new(OUTBOX_LIMITS.0, OUTBOX_LIMITS.1));
         session.connected_with_reset(self.clock.now());
         self.reporting = None;
-        let mut buffer = vec![0; 16 << 10];
+        let mut buffer = vec![0; 64 << 10];
         loop {
             self.run_outputs(&mut session, &mut *stream, gateway).await?;
             let now = self.clock.now();
@@ -175,8 +173,8 @@ impl FixClient {
                     0 => return Err(ConnectionEnd::Lost("it hung up; does it know this CompID and password?".to_owned())),
                     read => session.handle_bytes(self.clock.now(), &buffer[..read]),
                 },
-                request = self.requests.recv(), if session.is_logged_on() => match request {
-                    Some(request) => self.send(&mut session, request),
+                requests = self.requests.recv(), if session.is_logged_on() => match requests {
+                    Some(requests) => self.send_waiting(&mut session, requests),
                     None => return Ok(ConnectionEnd::Shutdown),
                 },
                 () = sleep(due) => session.handle_timeout(self.clock.now()),
@@ -192,21 +190,33 @@ impl FixClient {
         Ok(Box::new(connector.connect(name, stream).await?))
     }
 
+    /// Whether a client waits for the outcome of this request.
+    fn is_pending(&self, request: &FixRequest) -> bool {
+        match request.kind {
+            RequestKind::Ledger(_) => self.ledger.is_pending(self.config.session, request.cl_ord_id),
+            _ => self.pending.is_pending(self.config.session, request.cl_ord_id),
+        }
+    }
+
+    /// Sends these requests and all others that wait, so that one write carries them.
+    fn send_waiting(&mut self, session: &mut Session<MemoryOutbox>, first: Vec<FixRequest>) {
+        while self.sent.front().is_some_and(|(_, request)| !self.is_pending(request)) {
+            self.sent.pop_front();
+        }
+        let mut next = Some(first);
+        while let Some(requests) = next {
+            requests.into_iter().for_each(|request| self.send(session, request));
+            next = self.requests.try_recv().ok();
+        }
+    }
+
     /// Sends a request, unless its client has stopped waiting.
     fn send(&mut self, session: &mut Session<MemoryOutbox>, request: FixRequest) {
-        let (session_id, id) = (self.config.session, request.cl_ord_id);
-        let is_pending = match request.kind {
-            RequestKind::Ledger(_) => self.ledger.is_pending(session_id, id),
-            _ => self.pending.is_pending(session_id, id),
-        };
-        if !is_pending {
+        if !self.is_pending(&request) {
             return;
         }
         let now = self.clock.now();
         let number = session.send(now, request.msg_type(), |fields| request.write(fields, now));
-        if self.sent.len() == REQUESTS_KEPT {
-            self.sent.pop_front();
-        }
         self.sent.push_back((number, request));
     }
 

@@ -9,7 +9,7 @@ use crate::api::problem::{Code, Problem};
 use crate::api::{PageSize, json};
 use crate::app::App;
 use crate::json::millis;
-use crate::router::{LedgerRequest, LedgerResult};
+use crate::router::{LedgerReport, LedgerRequest, LedgerResult};
 use crate::state::ExchangeState;
 use crate::wallet::OpenTransfer;
 use axum::body::Bytes;
@@ -184,6 +184,19 @@ async fn resolve(
     action: HoldAction,
     reason: Option<RejectReason>,
 ) -> Result<Response, Problem> {
+    let (credit_id, request) = resolution(app, trader, id, action, reason)?;
+    let executed = execute(app, trader, credit_id, request).await;
+    Ok(json(&resolved(credit_id, executed)?))
+}
+
+/// The request that ends the money with this `credit_id`, and its id.
+pub(super) fn resolution(
+    app: &App,
+    trader: Trader,
+    id: &str,
+    action: HoldAction,
+    reason: Option<RejectReason>,
+) -> Result<(ClOrdId, LedgerRequest), Problem> {
     let credit_id = requests::id("credit_id", id).map_err(|_| problems::not_on_its_way())?;
     let found = {
         let state = app.state();
@@ -192,9 +205,16 @@ async fn resolve(
         sent.filter(|sent| is_owned(&state, sent.via, owner))
     };
     let OpenTransfer { participant, id: sent, .. } = found.ok_or_else(problems::not_on_its_way)?;
-    let request = LedgerRequest::ResolveSent { participant, sent, action, reason };
-    match execute(app, trader, credit_id, request).await {
-        Ok(_) => Ok(json(&Executed::new(credit_id))),
+    Ok((credit_id, LedgerRequest::ResolveSent { participant, sent, action, reason }))
+}
+
+/// The answer to that request.
+pub(super) fn resolved(
+    credit_id: ClOrdId,
+    executed: Result<LedgerReport, Problem>,
+) -> Result<Executed, Problem> {
+    match executed {
+        Ok(_) => Ok(Executed::new(credit_id)),
         // Another coordinator was faster, with the same or another outcome.
         Err(problem) if matches!(problem.code, Code::HoldFinished | Code::TransactionIdReused) => {
             Err(problems::not_on_its_way())

@@ -6,8 +6,10 @@
 //! | `answers` | accounts, postings and transfers in JSON |
 //! | `problems` | refusals by the ledger |
 //! | `clusters` | money between clusters |
+//! | `bulk` | many requests in one |
 
 pub(crate) mod answers;
+pub(super) mod bulk;
 pub(super) mod clusters;
 pub(crate) mod problems;
 pub(crate) mod requests;
@@ -20,7 +22,9 @@ use super::{Format, PageSize, csv, history_unavailable, json};
 use crate::answered::AnsweredOrders;
 use crate::app::App;
 use crate::history::LogKey;
-use crate::router::{Currency, LedgerOutcome, LedgerReport, LedgerRequest, LedgerResult, RequestError};
+use crate::router::{
+    Currency, LedgerOutcome, LedgerReport, LedgerRequest, LedgerResult, OrderRouter, RequestError,
+};
 use crate::state::ExchangeState;
 use crate::wallet::{AccountPast, IdKind, Posting, PostingKind, postings_after};
 use answers::{Executed, PostingView, Postings, TransferView, WalletAccount, WalletAccounts, is_owned};
@@ -31,8 +35,16 @@ use axum::response::{IntoResponse, Response};
 use std::sync::Arc;
 use wire::event::RejectReason;
 use wire::terms::{AmountRule, HoldAction, TransferLeg, TransferMode};
-use wire::{AccountId, ClOrdId, CurrencyId, Money, Nanos, Outbound, ParticipantId};
+use wire::{AccountId, AccountName, ClOrdId, CurrencyId, Money, Nanos, Outbound, ParticipantId};
 use zerocopy::TryFromBytes;
+
+/// The connection to the exchange.
+fn router(app: &App) -> Result<&OrderRouter, Problem> {
+    app.router.as_ref().ok_or_else(|| {
+        let detail = "no transfers are taken here";
+        Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail)
+    })
+}
 
 /// Sends a request until its outcome is known.
 async fn send(
@@ -41,11 +53,12 @@ async fn send(
     id: ClOrdId,
     request: LedgerRequest,
 ) -> Result<LedgerReport, Problem> {
-    let Some(router) = &app.router else {
-        let detail = "no transfers are taken here";
-        return Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail));
-    };
-    let outcome = router.request_ledger(trader.session, id, request).await.map_err(|error| {
+    report_of(app, router(app)?.request_ledger(trader.session, id, request).await)
+}
+
+/// The exchange's report, or why there is none.
+fn report_of(app: &App, outcome: Result<LedgerOutcome, RequestError>) -> Result<LedgerReport, Problem> {
+    let outcome = outcome.map_err(|error| {
         let detail = match error {
             RequestError::Duplicate => "a request with this transaction_id is on its way: wait for its answer",
             RequestError::Unknown => {
@@ -79,17 +92,28 @@ async fn execute(
     request: LedgerRequest,
 ) -> Result<LedgerReport, Problem> {
     let report = send(app, trader, id, request).await?;
+    check_report(app, trader, id, &request, report).await
+}
+
+/// Passes a report on if it shows that this request was executed.
+async fn check_report(
+    app: &App,
+    trader: Trader,
+    id: ClOrdId,
+    request: &LedgerRequest,
+    report: LedgerReport,
+) -> Result<LedgerReport, Problem> {
     match report.result {
         LedgerResult::Rejected { reason: RejectReason::DuplicateClOrdId, .. } => {
             // The exchange has forgotten what it did with the id, and this node has not.
-            return find_repeated(app, trader, id, &request).await.map(|()| report);
+            return find_repeated(app, trader, id, request).await.map(|()| report);
         }
         LedgerResult::Rejected { reason: RejectReason::AccountMoved, leg } => {
             // This node knows where the account is once it has the event.
             AnsweredOrders::arrived(app).await;
-            return Err(refused_since_moved(&app.state(), leg, &request));
+            return Err(refused_since_moved(&app.state(), leg, request));
         }
-        LedgerResult::Rejected { reason, leg } => return Err(refused(reason, leg, &request)),
+        LedgerResult::Rejected { reason, leg } => return Err(refused(reason, leg, request)),
         LedgerResult::Done | LedgerResult::Repeated => {}
     }
     let state = app.state();
@@ -168,6 +192,10 @@ fn owner_of(state: &ExchangeState, trader: Trader) -> ParticipantId {
 /// The account with this name, if it belongs to the key's owner.
 fn own_account(state: &ExchangeState, trader: Trader, name: &str) -> Result<AccountId, Problem> {
     let name = requests::account("account", name).map_err(|_| problems::unknown_account())?;
+    find_own_account(state, trader, name)
+}
+
+fn find_own_account(state: &ExchangeState, trader: Trader, name: AccountName) -> Result<AccountId, Problem> {
     let account = state.wallet.find(&state.ledger, name);
     let own = account.filter(|account| is_owned(state, *account, owner_of(state, trader)));
     own.ok_or_else(problems::unknown_account)
@@ -274,14 +302,22 @@ pub(super) async fn open(
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, Problem> {
-    let mut fields = Fields::of_body(&body)?;
-    let name = Fields::required("account", fields.text("account")?)?;
-    fields.finish()?;
-    let request = LedgerRequest::Open(requests::account("account", &name)?);
+    let name = requests::new_account(Fields::of_body(&body)?)?;
     // The name itself is unique, so the request needs no id of the client.
     let id = requests::header_id(&headers)?.unwrap_or_else(|| app.cl_ord_ids.next());
-    let opened = execute(&app, trader, id, request).await;
+    let opened = execute(&app, trader, id, LedgerRequest::Open(name)).await;
     AnsweredOrders::arrived(&app).await;
+    let (status, account) = opened_account(&app, trader, name, opened)?;
+    Ok((status, json(&account)).into_response())
+}
+
+/// The answer to the opening of an account, once its event has arrived.
+fn opened_account(
+    app: &App,
+    trader: Trader,
+    name: AccountName,
+    opened: Result<LedgerReport, Problem>,
+) -> Result<(StatusCode, WalletAccount), Problem> {
     let status = match opened {
         Ok(LedgerReport { result: LedgerResult::Done, .. }) => StatusCode::CREATED,
         Ok(_) => StatusCode::OK,
@@ -289,8 +325,8 @@ pub(super) async fn open(
         Err(problem) => return Err(problem),
     };
     let state = app.state();
-    match own_account(&state, trader, &name) {
-        Ok(account) => Ok((status, json(&WalletAccount::of(&state, account))).into_response()),
+    match find_own_account(&state, trader, name) {
+        Ok(account) => Ok((status, WalletAccount::of(&state, account))),
         Err(_) if status == StatusCode::OK => Err(problems::of(RejectReason::AlreadyDefined).of("account")),
         // It was opened, but its event has not arrived in time.
         Err(_) => Err(Problem::not_current(
@@ -503,32 +539,32 @@ pub(super) async fn balance_transfer(
 ) -> Result<Response, Problem> {
     let mut fields = Fields::of_body(&body)?;
     let id = requests::transaction_id(&headers, &mut fields)?;
-    if let Some(cluster) = fields.text("to_cluster")? {
-        let request = requests::to_cluster(&app.state(), &cluster, fields)?;
-        return send_to_cluster(&app, trader, id, request).await;
+    let request = requests::balance_transfer(&app.state(), fields)?;
+    let report = execute(&app, trader, id, request).await?;
+    if !matches!(request, LedgerRequest::Send(_)) {
+        return Ok(json(&Executed::new(id)));
     }
-    let request = requests::transfer(&app.state(), fields, TransferMode::Immediate)?;
-    execute(&app, trader, id, request).await?;
-    Ok(json(&Executed::new(id)))
+    let is_known = report.result != LedgerResult::Done && AnsweredOrders::arrived(&app).await;
+    let (status, answer) = sent_to_cluster(&app, trader, id, is_known)?;
+    Ok((status, json(&answer)).into_response())
 }
 
-/// Sends money to another cluster. The same request again is answered with what has become of it.
-async fn send_to_cluster(
+/// The answer to money for another cluster. `is_known`: it was sent before, and this node can tell what has become of it.
+fn sent_to_cluster(
     app: &App,
     trader: Trader,
     id: ClOrdId,
-    request: LedgerRequest,
-) -> Result<Response, Problem> {
-    let report = execute(app, trader, id, request).await?;
+    is_known: bool,
+) -> Result<(StatusCode, Executed), Problem> {
     let mut answer = Executed { status: "pending", ..Executed::new(id) };
-    if report.result != LedgerResult::Done && AnsweredOrders::arrived(app).await {
+    if is_known {
         let known = find_transfer(app, trader, id)?;
         let state = app.state();
         let view = known.and_then(|known| TransferView::of(&state, &known.postings, known.end.as_ref()));
         answer = view.map_or(answer, |view| Executed::sent(id, &view));
     }
     let status = if answer.status == "pending" { StatusCode::ACCEPTED } else { StatusCode::OK };
-    Ok((status, json(&answer)).into_response())
+    Ok((status, answer))
 }
 
 /// Transfers money between several accounts at once.
@@ -649,7 +685,7 @@ pub(super) async fn post_hold(
     let mut fields = if is_empty { Fields::of_query(None)? } else { Fields::of_body(&body)? };
     let amount = fields.text("amount")?;
     fields.finish()?;
-    resolve(&app, trader, &id, HoldAction::Post, amount.as_deref()).await
+    Ok(json(&resolve(&app, trader, &id, HoldAction::Post, amount.as_deref()).await?))
 }
 
 /// Releases withheld money.
@@ -679,7 +715,7 @@ pub(super) async fn void_hold(
     if !body.is_empty() {
         Fields::of_body(&body)?.finish()?;
     }
-    resolve(&app, trader, &id, HoldAction::Void, None).await
+    Ok(json(&resolve(&app, trader, &id, HoldAction::Void, None).await?))
 }
 
 /// Ends a hold. A hold ends once, so a repeated request finds that it was done, and needs no id of its own.
@@ -689,7 +725,7 @@ async fn resolve(
     id: &str,
     action: HoldAction,
     amount: Option<&str>,
-) -> Result<Response, Problem> {
+) -> Result<Executed, Problem> {
     let hold = requests::id("transaction_id", id).map_err(|_| problems::unknown_transfer())?;
     let find = async || {
         if !AnsweredOrders::arrived(app).await {
@@ -717,8 +753,7 @@ async fn resolve(
             _ => end.kind == PostingKind::Void,
         })
     };
-    let answer =
-        |is_same| if is_same { Ok(json(&Executed::new(hold))) } else { Err(problems::unknown_hold()) };
+    let answer = |is_same| if is_same { Ok(Executed::new(hold)) } else { Err(problems::unknown_hold()) };
     if let Some(is_same) = is_done(&known) {
         return answer(is_same);
     }

@@ -185,6 +185,21 @@ pub(super) fn amount(text: &str, currency: Currency, is_signed: bool) -> Result<
     }
 }
 
+/// Reads the name of a new account.
+pub(super) fn new_account(mut fields: Fields) -> Result<AccountName, Problem> {
+    let name = Fields::required("account", fields.text("account")?)?;
+    fields.finish()?;
+    account("account", &name)
+}
+
+/// Reads a transfer between two accounts, of which the second may be in another cluster.
+pub(super) fn balance_transfer(state: &ExchangeState, mut fields: Fields) -> Result<LedgerRequest, Problem> {
+    match fields.text("to_cluster")? {
+        Some(cluster) => to_cluster(state, &cluster, fields),
+        None => transfer(state, fields, TransferMode::Immediate),
+    }
+}
+
 /// Reads a transfer between two accounts, or a hold.
 pub(super) fn transfer(
     state: &ExchangeState,
@@ -227,11 +242,7 @@ fn transfer_terms(
 }
 
 /// Reads a transfer to another cluster.
-pub(super) fn to_cluster(
-    state: &ExchangeState,
-    cluster: &str,
-    mut fields: Fields,
-) -> Result<LedgerRequest, Problem> {
+fn to_cluster(state: &ExchangeState, cluster: &str, mut fields: Fields) -> Result<LedgerRequest, Problem> {
     const NAME: &str = "to_cluster";
     if cluster == state.wallet.sent.cluster() {
         let detail = format!("this is the cluster {cluster}: leave to_cluster out");

@@ -18,8 +18,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use wire::{AccountName, Nanos};
 
-/// Requests to one cluster that may be on their way at the same time.
-const MAX_IN_FLIGHT: usize = 32;
+/// Requests to one cluster that may be on their way at the same time. They fit into one bulk, and into half of a key's default rate.
+const MAX_IN_FLIGHT: usize = 500;
 /// The most transfers in memory. More are read when some of these are done.
 const MAX_TRANSFERS: usize = 10_000;
 /// Transfers in one answer to [`Action::List`].

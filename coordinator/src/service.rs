@@ -1,19 +1,22 @@
 //! The process: asks the web nodes what the core says, until it is told to stop. It keeps nothing, so it can end at any moment.
 
 use crate::configuration::{ClusterEntry, Configuration};
-use crate::core::{Action, Answer, Coordinator, Event, Request};
-use crate::http::HttpClient;
-use crate::web_node::{HttpRequest, read_answer};
+use crate::core::{Answer, Coordinator, Event, Request};
+use crate::http::{HttpClient, Response};
+use crate::web_node::{HttpRequest, bulk_entry, bulk_request, read_answer, split_bulk};
 use anyhow::Context;
 use node::{Clock, Shutdown};
+use serde_json::Value;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
-use tokio::sync::mpsc;
+use tokio::sync::{Semaphore, mpsc};
 use wire::Nanos;
 
 /// The process looks this often whether it is to stop.
 const STOP_INTERVAL: Nanos = Nanos::from_millis(100);
+/// HTTP requests to one cluster at the same time.
+const CONNECTIONS: usize = 32;
 /// A cluster that does not answer is logged once in this time.
 const LOG_INTERVAL: Nanos = Nanos(10 * Nanos::SECOND.0);
 
@@ -26,24 +29,22 @@ pub struct WebNodes {
     entry: ClusterEntry,
     /// The one that is asked at present.
     current: AtomicUsize,
+    connections: Semaphore,
 }
 
 impl WebNodes {
     /// The web nodes of a cluster.
     #[must_use]
     pub fn new(entry: ClusterEntry) -> Self {
-        Self { entry, current: AtomicUsize::new(0) }
+        Self { entry, current: AtomicUsize::new(0), connections: Semaphore::new(CONNECTIONS) }
     }
 
     /// Sends a request. After one without an answer the next web node is asked.
     ///
     /// # Errors
     /// There is no answer, or one that says to ask another web node.
-    pub async fn send(
-        &self,
-        http: &HttpClient,
-        request: &HttpRequest,
-    ) -> Result<crate::http::Response, String> {
+    pub async fn send(&self, http: &HttpClient, request: &HttpRequest) -> Result<Response, String> {
+        let _connection = self.connections.acquire().await.map_err(|error| error.to_string())?;
         let at = self.current.load(Ordering::Acquire);
         let base = &self.entry.urls[at % self.entry.urls.len()];
         let url = format!("{base}{}", request.path);
@@ -73,23 +74,28 @@ pub fn run(configuration: Configuration, shutdown: &Shutdown) -> anyhow::Result<
 
 async fn carry(configuration: Configuration, http: HttpClient, shutdown: &Shutdown) {
     let clock = Clock::start();
-    let web_nodes: Vec<_> =
-        configuration.clusters.into_iter().map(|entry| Arc::new(WebNodes::new(entry))).collect();
-    let mut coordinator = Coordinator::new(web_nodes.len());
-    let mut logged = vec![Nanos(0); web_nodes.len()];
-    let (tell, mut answers) = mpsc::unbounded_channel();
+    let (sender, mut answers) = mpsc::unbounded_channel();
+    let client = |entry| ClusterClient {
+        web_nodes: Arc::new(WebNodes::new(entry)),
+        http: http.clone(),
+        answers: sender.clone(),
+    };
+    let clients: Vec<_> = configuration.clusters.into_iter().map(client).collect();
+    let mut coordinator = Coordinator::new(clients.len());
+    let mut logged = vec![Nanos(0); clients.len()];
     let mut looked = clock.now();
-    tracing::info!(clusters = web_nodes.len(), "money is carried between the clusters");
+    tracing::info!(clusters = clients.len(), "money is carried between the clusters");
     while !shutdown.requested() {
         let now = clock.now();
+        let mut bulks = vec![Vec::new(); clients.len()];
         while let Some(request) = coordinator.poll_request(now) {
-            let (web_nodes, http, tell) =
-                (Arc::clone(&web_nodes[request.cluster.0]), http.clone(), tell.clone());
-            tokio::spawn(async move {
-                let (answer, problem) = ask(&web_nodes, &http, &request.action).await;
-                // Without a receiver the process ends.
-                let _ = tell.send((request, answer, problem));
-            });
+            match bulk_entry(&request.action) {
+                Some(entry) => bulks[request.cluster.0].push((request, entry)),
+                None => clients[request.cluster.0].send(request),
+            }
+        }
+        for (client, bulk) in clients.iter().zip(bulks).filter(|(_, bulk)| !bulk.is_empty()) {
+            client.send_bulk(bulk);
         }
         while let Some(event) = coordinator.poll_event() {
             log(&event);
@@ -128,19 +134,61 @@ async fn carry(configuration: Configuration, http: HttpClient, shutdown: &Shutdo
     tracing::info!(open = coordinator.open(), "stops; another coordinator, or the next one here, carries on");
 }
 
-/// Sends a request. If its answer settles nothing, there is also a text for people.
-async fn ask(web_nodes: &WebNodes, http: &HttpClient, action: &Action) -> (Answer, Option<String>) {
-    match web_nodes.send(http, &HttpRequest::of(action)).await {
-        Ok(response) => {
-            let answer = read_answer(action, &response);
-            let is_unanswered = matches!(answer, Answer::Unanswered { .. });
-            let problem = is_unanswered.then(|| {
-                let text = |name: &str| response.body[name].as_str().unwrap_or_default().to_owned();
-                format!("a web node answers {} {} {}", response.status, text("code"), text("detail"))
-            });
-            (answer, problem)
-        }
-        Err(error) => (Answer::Unanswered { wait: Nanos(0) }, Some(error)),
+/// Sends requests to one cluster, each in a task of its own.
+#[derive(Clone)]
+struct ClusterClient {
+    web_nodes: Arc<WebNodes>,
+    http: HttpClient,
+    /// If an answer settles nothing, it comes with a text for people.
+    answers: mpsc::UnboundedSender<(Request, Answer, Option<String>)>,
+}
+
+impl ClusterClient {
+    fn send(&self, request: Request) {
+        let client = self.clone();
+        tokio::spawn(async move {
+            let response = client.web_nodes.send(&client.http, &HttpRequest::of(&request.action)).await;
+            client.handle_response(request, response);
+        });
+    }
+
+    fn send_bulk(&self, bulk: Vec<(Request, Value)>) {
+        let (client, (requests, entries)): (_, (Vec<_>, _)) = (self.clone(), bulk.into_iter().unzip());
+        tokio::spawn(async move {
+            let response = client.web_nodes.send(&client.http, &bulk_request(entries)).await;
+            match response.map(|response| split_bulk(response, requests.len())) {
+                Ok(Some(responses)) => {
+                    for (request, response) in requests.into_iter().zip(responses) {
+                        client.handle_response(request, Ok(response));
+                    }
+                }
+                Ok(None) => requests.into_iter().for_each(|request| client.send(request)),
+                Err(error) => {
+                    for request in requests {
+                        client.handle_response(request, Err(error.clone()));
+                    }
+                }
+            }
+        });
+    }
+
+    fn handle_response(&self, request: Request, response: Result<Response, String>) {
+        let (answer, problem) = match response {
+            Ok(response) => {
+                let answer = read_answer(&request.action, &response);
+                let text = |name: &str| response.body[name].as_str().unwrap_or_default();
+                // Several coordinators send the same requests, so one is often in progress.
+                let is_problem =
+                    matches!(answer, Answer::Unanswered { .. }) && text("code") != "requestInProgress";
+                let problem = is_problem.then(|| {
+                    format!("a web node answers {} {} {}", response.status, text("code"), text("detail"))
+                });
+                (answer, problem)
+            }
+            Err(error) => (Answer::Unanswered { wait: Nanos(0) }, Some(error)),
+        };
+        // Without a receiver the process ends.
+        let _ = self.answers.send((request, answer, problem));
     }
 }
 

@@ -46,6 +46,40 @@ impl HttpRequest {
     }
 }
 
+/// The action as a request of a bulk, if it is one of the two that every transfer needs.
+#[must_use]
+pub fn bulk_entry(action: &Action) -> Option<Value> {
+    match action {
+        Action::Credit { .. } => Some(json!({ "transfer": HttpRequest::of(action).body })),
+        Action::Post { id } => Some(json!({ "post_sent": { "credit_id": id } })),
+        Action::List { .. } | Action::Cancel { .. } | Action::Void { .. } => None,
+    }
+}
+
+/// The request for several of these.
+#[must_use]
+pub fn bulk_request(entries: Vec<Value>) -> HttpRequest {
+    let body = Value::from_iter([("requests", Value::Array(entries))]);
+    HttpRequest { method: "POST", path: "/v1/wallet/bulk".to_owned(), body }
+}
+
+/// The responses that the requests of a bulk would have had alone. `None` if they must be sent alone: web nodes of earlier releases
+/// take no bulks, and a key with a low rate only small ones.
+#[must_use]
+pub fn split_bulk(mut response: Response, requests: usize) -> Option<Vec<Response>> {
+    if matches!(response.status, 401 | 429 | 500..) {
+        return Some(vec![response; requests]);
+    }
+    let results = response.body.get_mut("results")?.as_array_mut()?;
+    let alone = |result: &mut Value| {
+        let status = u16::try_from(result["status"].as_u64()?).ok()?;
+        let body = result.get_mut(if status < 400 { "executed" } else { "error" })?.take();
+        Some(Response { status, retry_after: None, body })
+    };
+    let responses: Vec<_> = results.iter_mut().map(alone).collect::<Option<_>>()?;
+    (response.status == 200 && responses.len() == requests).then_some(responses)
+}
+
 /// The `code` of credits with which the money of a moved account arrives (docs/LEDGER.md, section 7).
 const FORWARDED_CODE: u16 = 1;
 
@@ -165,6 +199,22 @@ mod tests {
         ] {
             assert_eq!(answer(&credit, status, body.clone()), later, "{status} {body}");
         }
+    }
+
+    #[test]
+    fn a_refused_bulk_is_never_taken_for_refusals_of_its_credits() {
+        let split = |status, body| split_bulk(Response { status, retry_after: Some(2), body }, 2);
+        for (status, code) in [(404, "notFound"), (413, "bodyTooLarge"), (422, "invalidField")] {
+            assert_eq!(split(status, json!({ "status": status, "code": code })), None, "{status}");
+        }
+        let done = json!({ "status": 200, "executed": { "Status": "success" } });
+        assert_eq!(split(200, json!({ "results": [done] })), None, "an answer is missing");
+        let busy = split(429, json!({ "code": "tooManyRequests" })).expect("each has to wait");
+        assert_eq!(busy.iter().map(|one| one.retry_after).collect::<Vec<_>>(), [Some(2); 2]);
+        let refused = json!({ "status": 422, "error": { "code": "unknownAccount" } });
+        let alone = split(200, json!({ "results": [done, refused] })).expect("both are answered");
+        assert_eq!((alone[0].status, &alone[0].body["Status"]), (200, &json!("success")));
+        assert_eq!((alone[1].status, &alone[1].body["code"]), (422, &json!("unknownAccount")));
     }
 
     #[test]

@@ -11,7 +11,7 @@ use cluster::{
     LeadershipHistory, Message, NodeOperation, Quarantine, QuorumLoss, Role, Supervisor,
 };
 use node::status::StatusReport;
-use node::{Configuration, ControlGroup, Duty, StatusPublisher, StreamPosition};
+use node::{Configuration, ControlGroup, Duty, NodeEntry, StatusPublisher, StreamPosition};
 use std::os::fd::RawFd;
 use wire::{Digest, Nanos, NodeId, Position};
 
@@ -28,6 +28,20 @@ pub fn roster(configuration: &Configuration) -> Roster {
         sequencers: ids(Role::Sequencer),
         gateways: ids(Role::Gateway),
     }
+}
+
+/// The sequencers on the host of this supervisor, unless every supervisor is there too.
+pub(crate) fn local_sequencers(configuration: &Configuration, supervisor: &NodeEntry) -> Vec<NodeId> {
+    // Nodes on one machine for trying stand for hosts of their own.
+    let share_host = |one: &NodeEntry, other: &NodeEntry| {
+        configuration.process_name(one) == configuration.process_name(other)
+            || one.address.ip() == other.address.ip() && !one.address.ip().is_loopback()
+    };
+    let is_local = |sequencer: &&NodeEntry| {
+        share_host(supervisor, sequencer)
+            && configuration.nodes_of(Role::Supervisor).any(|other| !share_host(other, sequencer))
+    };
+    configuration.nodes_of(Role::Sequencer).filter(is_local).map(|sequencer| sequencer.id).collect()
 }
 
 /// The configured timeouts.
@@ -75,6 +89,11 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
             applied: 0,
             decisions: LeadershipHistory::default(),
         }
+    }
+
+    /// See [`Supervisor::set_local_sequencers`].
+    pub fn set_local_sequencers(&mut self, sequencers: Vec<NodeId>) {
+        self.core.set_local_sequencers(sequencers);
     }
 
     /// The rules and state by which it decides.

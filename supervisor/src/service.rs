@@ -1,5 +1,6 @@
 //! The supervisor as a service of its process: one thread runs the duty cycle, another one runs Raft.
 
+use crate::node::local_sequencers;
 use crate::raft::{RaftLog, RaftLogConfig, Timing};
 use crate::{InstructionVerifier, SupervisorNode, SupervisorPorts, roster, timeouts};
 use ::node::{Duty, Idle, Service, Started, StatusPublisher, StreamPosition};
@@ -91,7 +92,9 @@ impl SupervisorService {
             );
         }
         let verifier = InstructionVerifier::new(configuration.cluster_id(), configuration.operators.clone());
-        let node = SupervisorNode::new(roster(configuration), timeouts(configuration), verifier, ports);
+        let local = local_sequencers(configuration, node);
+        let mut node = SupervisorNode::new(roster(configuration), timeouts(configuration), verifier, ports);
+        node.set_local_sequencers(local);
         Ok(Self { node, waker, has_news, due: Nanos(0) })
     }
 }
@@ -112,6 +115,8 @@ impl Duty for SupervisorService {
             return Err(error).context("this supervisor takes no part any more; start it again");
         }
         let work = self.node.do_work(now)?;
+        let is_beside_leader = self.node.core().is_beside_leading_sequencer();
+        self.node.log_mut().defer_candidacy(is_beside_leader);
         self.due = self.node.next_deadline().unwrap_or(now);
         Ok(work)
     }

@@ -65,6 +65,25 @@ fn a_leader_that_stops_is_replaced_and_nothing_applied_is_lost() {
 }
 
 #[test]
+fn members_that_defer_their_candidacy_wait_for_others_and_then_elect_a_leader() {
+    let mut cluster = Cluster::started(3);
+    cluster.commit("first");
+    let (clock, timing) = (Clock::start(), cluster.members[0].config.timing);
+    cluster.members.iter().for_each(|member| member.log().defer_candidacy(true));
+    // Longer than the others would wait, so that all have noticed it.
+    std::thread::park_timeout(2 * timing.election_max);
+    let began = clock.now();
+    cluster.commit("last");
+    cluster.until("all have it", |members| members.iter().all(|member| member.has("last")));
+    let old = cluster.leader();
+    cluster.members[old].stop();
+    assert_ne!(cluster.leader(), old);
+    let waited = Duration::from_nanos(clock.now().since(began).0);
+    assert!(waited >= 2 * timing.election_max + timing.election_min, "only {waited:?}");
+    cluster.stop_all();
+}
+
+#[test]
 fn a_restarted_member_catches_up() {
     let mut cluster = Cluster::started(3);
     cluster.commit_many("before", 5);

@@ -120,6 +120,8 @@ impl FailureDetector {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Supervisor {
     roster: Roster,
+    /// The sequencers that would fail together with this supervisor.
+    local_sequencers: Vec<NodeId>,
     timeouts: SupervisorTimeouts,
     control: ControlState,
     heartbeats: BTreeMap<NodeId, LastHeartbeat>,
@@ -160,6 +162,7 @@ impl Supervisor {
     pub fn new(roster: Roster, timeouts: SupervisorTimeouts) -> Self {
         Self {
             roster,
+            local_sequencers: Vec::new(),
             timeouts,
             control: ControlState::default(),
             heartbeats: BTreeMap::new(),
@@ -183,6 +186,18 @@ impl Supervisor {
             disputes: DisputeState::default(),
             instructions: PendingInstructions::default(),
         }
+    }
+
+    /// Names the sequencers on this supervisor's host. It grants epochs to others if it can: a host with both leaders would cost clients
+    /// an election among the supervisors on top of the failover.
+    pub fn set_local_sequencers(&mut self, sequencers: Vec<NodeId>) {
+        self.local_sequencers = sequencers;
+    }
+
+    /// Whether one of these has the newest epoch.
+    #[must_use]
+    pub fn is_beside_leading_sequencer(&self) -> bool {
+        self.control.highest_grant().is_some_and(|grant| self.local_sequencers.contains(&grant.sequencer))
     }
 
     /// Applies the next record of the control log. Returns false if it had no effect.

@@ -216,6 +216,23 @@ fn a_failed_sequencer_is_replaced_after_the_failover_timeout() {
 }
 
 #[test]
+fn an_epoch_goes_to_the_supervisors_own_host_only_if_no_other_one_has_a_sequencer() {
+    let mut bench = Bench::running();
+    bench.grants();
+    bench.supervisor.set_local_sequencers(vec![NodeId(6)]);
+    assert!(!bench.supervisor.is_beside_leading_sequencer());
+    bench.present(Role::Sequencer, 6, |present| present.position = place(1, 4));
+    bench.present(Role::Sequencer, 1, |present| present.token = 11);
+    bench.leading = None;
+    bench.pass(10);
+    assert_eq!(bench.grants(), [(2, 1, ChangeReason::Restarted)], "although the other one has applied more");
+    bench.remove(1);
+    bench.pass(5 * FAILOVER);
+    assert_eq!(bench.grants(), [(3, 6, ChangeReason::Silent)]);
+    assert!(bench.supervisor.is_beside_leading_sequencer());
+}
+
+#[test]
 fn a_restarted_sequencer_is_replaced_at_once() {
     let mut bench = Bench::running();
     bench.grants();

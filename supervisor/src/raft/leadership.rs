@@ -1,6 +1,7 @@
 //! The current leader and this supervisor's lease, copied from openraft's metrics so that the duty cycle can
 //! read them without waiting.
 
+use super::config::Timing;
 use super::log::Wake;
 use super::types::Raft;
 use node::Clock;
@@ -22,6 +23,10 @@ pub(super) struct LeadershipView {
     barrier: AtomicU64,
     /// The duty cycle's queue has received all records up to this index.
     delivered: AtomicU64,
+    /// The time of the last request of a leader, in nanoseconds of the clock.
+    appended_at: AtomicU64,
+    /// Set by the duty cycle: other supervisors are to be candidates first.
+    defers_candidacy: AtomicBool,
     failed: AtomicBool,
     failure: Mutex<Option<String>>,
 }
@@ -35,6 +40,8 @@ impl LeadershipView {
             lease_until: AtomicU64::new(0),
             barrier: AtomicU64::new(0),
             delivered: AtomicU64::new(0),
+            appended_at: AtomicU64::new(0),
+            defers_candidacy: AtomicBool::new(false),
             failed: AtomicBool::new(false),
             failure: Mutex::new(None),
         }
@@ -78,6 +85,27 @@ impl LeadershipView {
 
     pub(super) fn set_delivered(&self, index: u64) {
         self.delivered.store(index, Ordering::Release);
+    }
+
+    /// A leader has sent entries or a heartbeat.
+    pub(super) fn handle_append(&self) {
+        self.appended_at.store(self.clock.now().0, Ordering::Release);
+    }
+
+    pub(super) fn defer_candidacy(&self, defers: bool) {
+        self.defers_candidacy.store(defers, Ordering::Release);
+    }
+}
+
+/// Keeps a supervisor that defers its candidacy from starting an election, until the others have had their time.
+pub(super) async fn control_candidacy(raft: Raft, view: Arc<LeadershipView>, timing: Timing) {
+    // The others wait for the end of the lease and then for their election timeout.
+    let deferral = 2 * timing.election_max + timing.election_min;
+    loop {
+        let silence = view.clock.now().0.saturating_sub(view.appended_at.load(Ordering::Acquire));
+        let waits = view.defers_candidacy.load(Ordering::Acquire) && Duration::from_nanos(silence) < deferral;
+        raft.runtime_config().elect(!waits);
+        tokio::time::sleep(timing.heartbeat).await;
     }
 }
 

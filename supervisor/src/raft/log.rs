@@ -134,6 +134,12 @@ impl<R> RaftLog<R> {
         self.view.is_leader()
     }
 
+    /// Whether this supervisor lets the others try first when the leader has failed. It still votes, and becomes a candidate if they do
+    /// not succeed.
+    pub fn defer_candidacy(&self, defers: bool) {
+        self.view.defer_candidacy(defers);
+    }
+
     /// The last known leader; it may have failed.
     #[must_use]
     pub fn leader(&self) -> Option<NodeId> {

@@ -92,9 +92,10 @@ async fn run_raft<R: DeserializeOwned + Send + 'static>(opened: OpenedLog, ports
         Ok(running) => running,
         Err(reason) => return drop(started.send(Err(RaftLogError::Stopped(reason)))),
     };
-    let server = Arc::new(Server { peers, raft: raft.clone(), refused });
+    let server = Arc::new(Server { peers, raft: raft.clone(), view: Arc::clone(&view), refused });
     tokio::spawn(server.run(listener));
     tokio::spawn(leadership::update_view(raft.clone(), Arc::clone(&view), lease, Arc::clone(&wake)));
+    tokio::spawn(leadership::control_candidacy(raft.clone(), Arc::clone(&view), config.timing));
     tokio::spawn(deliver_applied(disk, more_applied, applied, view, wake));
     let _ = started.send(Ok(()));
     loop {

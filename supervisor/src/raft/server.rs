@@ -2,6 +2,7 @@
 
 use super::client::Peers;
 use super::connection::{Connection, Hello, Reply, Request};
+use super::leadership::LeadershipView;
 use super::state_machine::MAX_SNAPSHOT_LEN;
 use super::types::Raft;
 use openraft::error::{InstallSnapshotError, RaftError, SnapshotMismatch};
@@ -31,6 +32,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 pub(super) struct Server {
     pub(super) peers: Arc<Peers>,
     pub(super) raft: Raft,
+    pub(super) view: Arc<LeadershipView>,
     /// The number of refused connections.
     pub(super) refused: Arc<AtomicU64>,
 }
@@ -92,7 +94,10 @@ impl Server {
 
     async fn answer(&self, request: Request) -> Reply {
         match request {
-            Request::Append(request) => Reply::Append(self.raft.append_entries(request).await),
+            Request::Append(request) => {
+                self.view.handle_append();
+                Reply::Append(self.raft.append_entries(request).await)
+            }
             Request::Vote(request) => Reply::Vote(self.raft.vote(request).await),
             Request::Install(request) => Reply::Install(match beyond_limit(&request) {
                 Some(error) => Err(RaftError::APIError(error)),

@@ -71,7 +71,7 @@ impl Supervisor {
     }
 
     /// The process to which the next epoch would be granted. It prefers another process than `failed`, then
-    /// the operator's choice, then the one that has applied most.
+    /// the operator's choice, then one on another host than this supervisor, then the one that has applied most.
     fn next_sequencer(&self, now: Nanos, failed: Option<(NodeId, u64)>) -> Option<(NodeId, u64)> {
         let present = self.roster.sequencers.iter().filter_map(|node| {
             let heartbeat = self.heartbeat_of(now, *node)?;
@@ -80,7 +80,14 @@ impl Supervisor {
         present
             .max_by_key(|(node, heartbeat)| {
                 let is_other = failed != Some((*node, heartbeat.token));
-                (is_other, Reverse(self.preference(now, *node)), heartbeat.position.seq, Reverse(*node))
+                let is_remote = !self.local_sequencers.contains(node);
+                (
+                    is_other,
+                    Reverse(self.preference(now, *node)),
+                    is_remote,
+                    heartbeat.position.seq,
+                    Reverse(*node),
+                )
             })
             .map(|(node, heartbeat)| (node, heartbeat.token))
     }

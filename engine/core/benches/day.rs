@@ -143,13 +143,14 @@ impl GatewayReader {
 
 /// Adds the events of the last commands to the index.
 fn follow(ids: &mut OrderIds<Directory>, engine: &mut Engine) -> Result<(), Failure> {
-    let mut from = 0;
+    let (mut from, mut batch) = (0, ids.batch());
     for end in engine.ends.drain(..) {
         let bytes = &mut engine.events[from..end];
         event::set_publisher(bytes, PublishingEngine::default());
-        ids.handle_event(&Event::read_verified(bytes)?)?;
+        batch.handle_event(&Event::read_verified(bytes)?)?;
         from = end;
     }
+    drop(batch);
     engine.events.clear();
     ids.write(1 << 16)?;
     Ok(())

@@ -6,7 +6,7 @@ use anyhow::Context;
 use argon2::password_hash::rand_core::{OsRng, RngCore};
 use follower::{EventPosition, FollowError, Follower, Received, View};
 use identifiers::{
-    Directory, DiskFile, IdIndexError, IdReader, IndexLimits, IndexSize, OrderIds, PublishedIds,
+    Directory, DiskFile, EventBatch, IdIndexError, IdReader, IndexLimits, IndexSize, OrderIds, PublishedIds,
 };
 use node::metrics::Gauge;
 use node::{Clock, Metrics, Started};
@@ -127,7 +127,7 @@ impl IdIndexMetrics {
 }
 
 /// Applies events to the index.
-struct IdView<'a>(&'a mut OrderIds<Directory>);
+struct IdView<'a>(EventBatch<'a, Directory>);
 
 impl View for IdView<'_> {
     type Error = FrameError;
@@ -206,7 +206,8 @@ impl IdIndexThread {
                 // No more fits into the memory.
                 self.wait(WRITE_RETRY);
             } else {
-                match follower.receive(&mut IdView(&mut ids)) {
+                let received = follower.receive(&mut IdView(ids.batch()));
+                match received {
                     Ok(Received::Nobody) => {
                         if clock.now().since(received_at) >= SILENCE_WARNING {
                             received_at = clock.now();

@@ -56,7 +56,9 @@ impl Filter {
 
     /// An empty filter of this many blocks.
     pub(crate) fn with_blocks(blocks: usize) -> Self {
-        Self(vec![FilterBlock([0; 8]); blocks])
+        let mut all = memory::with_huge_pages(Vec::with_capacity(blocks));
+        all.resize(blocks, FilterBlock([0; 8]));
+        Self(all)
     }
 
     pub(crate) fn blocks(&self) -> usize {

@@ -189,6 +189,11 @@ impl<S: IdStorage> IdIndex<S> {
         self.retired.retain(|snapshot| Arc::strong_count(snapshot) > 1);
     }
 
+    /// Starts to load what [`IdIndex::insert`] reads.
+    pub(crate) fn prefetch(&self, id: &UsedId) {
+        self.recent.prefetch(id.hash);
+    }
+
     pub(crate) fn insert(&mut self, id: UsedId) {
         if self.recent.insert(id) {
             self.recent_len += 1;

@@ -63,7 +63,7 @@ mod storage;
 pub use copy::{CopiedIndex, CopyError, copy_index};
 pub use hash::IdOwner;
 pub use index::{IdIndexError, IndexLimits, IndexSize};
-pub use orders::OrderIds;
+pub use orders::{EventBatch, OrderIds};
 pub use reader::{IdLookup, IdReader, PublishedIds};
 pub use state::AppliedEvents;
 pub use storage::{Directory, DiskFile, IdFile, IdStorage};

@@ -17,6 +17,9 @@ use wire::{ClOrdId, Event, EventData, FrameError, OrderId, Qty, Seq};
 /// Events after which the state is written even if they used few ids, so that a restart applies no more than these.
 const EVENTS_PER_STATE: u64 = 4 << 20;
 
+/// Ids whose places in the table are loaded together. Each lies elsewhere in memory.
+const QUEUED_IDS: usize = 16;
+
 /// The index of the client order ids of a trading day and of the ids of all requests to the ledger, as it follows from
 /// the committed events.
 pub struct OrderIds<S: IdStorage> {
@@ -29,6 +32,28 @@ pub struct OrderIds<S: IdStorage> {
     new_events: u64,
     /// The state is to be written as soon as the disk takes it.
     is_state_due: bool,
+    /// Ids of an [`EventBatch`] that are not in the index yet, and the command up to which it is complete with them.
+    queued: Vec<UsedId>,
+    queued_to: Option<Seq>,
+}
+
+/// Applies several events faster than [`OrderIds::handle_event`] does. Readers see all their ids once it is dropped.
+pub struct EventBatch<'a, S: IdStorage>(&'a mut OrderIds<S>);
+
+impl<S: IdStorage> EventBatch<'_, S> {
+    /// Applies the next event. It does not use the disk.
+    ///
+    /// # Errors
+    /// The event cannot be read.
+    pub fn handle_event(&mut self, event: &Event<'_>) -> Result<(), FrameError> {
+        self.0.queue_event(event)
+    }
+}
+
+impl<S: IdStorage> Drop for EventBatch<'_, S> {
+    fn drop(&mut self) {
+        self.0.insert_queued();
+    }
 }
 
 impl<S: IdStorage> OrderIds<S> {
@@ -53,6 +78,8 @@ impl<S: IdStorage> OrderIds<S> {
             new_ids: 0,
             new_events: 0,
             is_state_due: false,
+            queued: Vec::with_capacity(QUEUED_IDS),
+            queued_to: None,
         })
     }
 
@@ -94,12 +121,21 @@ impl<S: IdStorage> OrderIds<S> {
     /// # Errors
     /// The event cannot be read.
     pub fn handle_event(&mut self, event: &Event<'_>) -> Result<(), FrameError> {
+        self.batch().handle_event(event)
+    }
+
+    /// Begins to apply the next events.
+    pub fn batch(&mut self) -> EventBatch<'_, S> {
+        EventBatch(self)
+    }
+
+    fn queue_event(&mut self, event: &Event<'_>) -> Result<(), FrameError> {
         let header = event.header();
         let (cause, session) = (event.cause(), header.session);
         let data = event.data()?;
         if cause.seq > self.applied.cause.seq {
             // The events of the commands before it are complete.
-            self.index.set_complete_to(Seq(cause.seq.0 - 1));
+            self.queued_to = Some(Seq(cause.seq.0 - 1));
         }
         self.applied = AppliedEvents { last: header.outbound, cause };
         self.new_events += 1;
@@ -130,6 +166,7 @@ impl<S: IdStorage> OrderIds<S> {
                 self.open_orders.remove(&{ body.order.order });
             }
             EventData::DayEnded(_) => {
+                self.insert_queued();
                 self.index.end_day(self.open_orders());
                 self.is_state_due = true;
             }
@@ -148,9 +185,21 @@ impl<S: IdStorage> OrderIds<S> {
 
     /// The id stands for this command.
     fn add(&mut self, owner: IdOwner, id: ClOrdId, command: Seq) {
-        let hash = self.index.hasher.hash(owner, id);
-        self.index.insert(UsedId { hash, command });
+        if self.queued.len() == QUEUED_IDS {
+            self.insert_queued();
+        }
+        let id = UsedId { hash: self.index.hasher.hash(owner, id), command };
+        self.index.prefetch(&id);
+        self.queued.push(id);
         self.new_ids += 1;
+    }
+
+    /// Readers take the position before they look an id up, so it follows the ids.
+    fn insert_queued(&mut self) {
+        self.queued.drain(..).for_each(|id| self.index.insert(id));
+        if let Some(command) = self.queued_to.take() {
+            self.index.set_complete_to(command);
+        }
     }
 
     fn open_orders(&self) -> Vec<Seq> {

@@ -28,11 +28,10 @@ pub(crate) struct RecentIds {
 impl RecentIds {
     /// A table that is half full with this many ids. The index is complete up to `complete_to`.
     pub(crate) fn new(ids: usize, complete_to: Seq) -> Self {
-        let slots = (ids.max(1) * 2).next_power_of_two();
-        Self {
-            slots: (0..slots).map(|_| Slot::default()).collect(),
-            complete_to: AtomicU64::new(complete_to.0),
-        }
+        let len = (ids.max(1) * 2).next_power_of_two();
+        let mut slots = memory::with_huge_pages(Vec::with_capacity(len));
+        slots.resize_with(len, Slot::default);
+        Self { slots: slots.into_boxed_slice(), complete_to: AtomicU64::new(complete_to.0) }
     }
 
     /// The most ids that it may hold. A free place ends every search, so it is never full.
@@ -48,6 +47,11 @@ impl RecentIds {
     /// All ids up to this command were added.
     pub(crate) fn set_complete_to(&self, command: Seq) {
         self.complete_to.store(command.0, Ordering::Release);
+    }
+
+    /// Starts to load the first place that a hash may have.
+    pub(crate) fn prefetch(&self, hash: IdHash) {
+        memory::prefetch(&self.slots, hash.low as usize & (self.slots.len() - 1));
     }
 
     /// The place of a hash, or the free one where it belongs.

@@ -70,8 +70,10 @@ impl Subject {
     }
 
     fn apply_missing(&mut self) {
-        while let Some(bytes) = self.history.events.get(self.ids.applied().last.0 as usize) {
-            self.ids.handle_event(&Event::read(bytes).unwrap()).unwrap();
+        let missing = &self.history.events[self.ids.applied().last.0 as usize..];
+        let mut batch = self.ids.batch();
+        for bytes in missing {
+            batch.handle_event(&Event::read(bytes).unwrap()).unwrap();
         }
     }
 

@@ -7,6 +7,7 @@ use crate::error::{JournalError, RecordFault, io_at};
 use crate::files;
 use crate::header::{HEADER_LEN, Header, Stream};
 use crate::segment::{message_len, padded_len};
+use rustix::fs::{Advice, fadvise};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::ErrorKind;
@@ -147,11 +148,22 @@ pub(crate) struct SegmentCursor {
     offset: u64,
     /// Number of the next record.
     next: u64,
+    /// Whether the kernel may read more than is asked for.
+    reads_ahead: bool,
 }
 
 impl SegmentCursor {
     pub(crate) fn new(segment: SegmentFile) -> Self {
-        Self { offset: HEADER_LEN as u64, next: segment.header.first(), segment }
+        Self { offset: HEADER_LEN as u64, next: segment.header.first(), segment, reads_ahead: true }
+    }
+
+    /// For a reader close behind the writer. The kernel keeps pages that it has read ahead as large units, and each sync of the writer would
+    /// write such a unit as a whole.
+    fn stop_reading_ahead(&mut self) {
+        if std::mem::take(&mut self.reads_ahead) {
+            // If the kernel ignores the advice, only performance suffers.
+            let _ = fadvise(&self.segment.file, 0, None, Advice::Random);
+        }
     }
 
     /// Number of the next record.
@@ -255,6 +267,14 @@ const SHORT_READ_LEN: usize = 16 << 10;
 
 const _: () = assert!(SHORT_READ_LEN > 2 * wire::MAX_FRAME_LEN);
 
+/// The length of the next read after one of `asked` bytes has found records of `found` bytes. What a read takes beyond the last record is
+/// zeros, which the kernel has to make and copy, so a reader that keeps up asks for little more than it got.
+fn next_read_len(found: usize, asked: usize) -> usize {
+    let was_full = found + padded_len(MAX_FRAME_LEN) > asked;
+    let len = if was_full { 4 * asked } else { found + found / 2 };
+    len.clamp(SHORT_READ_LEN, PIECE_LEN)
+}
+
 /// Why a journal cannot be followed from a number.
 #[derive(Debug, thiserror::Error)]
 pub enum TailError {
@@ -321,12 +341,16 @@ impl Tail {
     pub fn next_piece(&mut self) -> Result<&[u8], JournalError> {
         loop {
             let read = self.cursor.read(&mut self.buffer[..self.read_len], u64::MAX)?;
+            if read < self.read_len / 2 {
+                self.cursor.stop_reading_ahead();
+            }
             if read > 0 {
-                self.read_len = if read > self.read_len / 2 { PIECE_LEN } else { SHORT_READ_LEN };
+                self.read_len = next_read_len(read, self.read_len);
                 return Ok(&self.buffer[..read]);
             }
             let next = self.cursor.next();
             if self.cursor.may_grow() || self.cursor.first() == next {
+                self.read_len = SHORT_READ_LEN;
                 return Ok(&[]);
             }
             match SegmentFile::open(&self.dir, next, self.stream)? {
@@ -431,3 +455,18 @@ fn find_in_segment(
 /// The former name of [`ReportRange`].
 #[deprecated(note = "renamed to `ReportRange`")]
 pub type Reports = ReportRange;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reader_that_keeps_up_reads_few_zeros_and_one_that_lags_reads_whole_pieces() {
+        let settled =
+            |arriving: usize| (0..8).fold(SHORT_READ_LEN, |len, _| next_read_len(arriving.min(len), len));
+        for arriving in [20_000, 50_000, 300_000] {
+            assert!((arriving..=2 * arriving).contains(&settled(arriving)), "{arriving} bytes");
+        }
+        assert_eq!([settled(200), settled(usize::MAX)], [SHORT_READ_LEN, PIECE_LEN]);
+    }
+}

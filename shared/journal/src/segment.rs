@@ -122,6 +122,7 @@ impl RecordIndex {
 const READ_BUFFER_LEN: usize = 1 << 20;
 /// Zeros are skipped in steps of this many bytes.
 const ZERO_SCAN_LEN: usize = 4096;
+static ZEROS: [u8; ZERO_SCAN_LEN] = [0; ZERO_SCAN_LEN];
 
 /// Reads one segment from front to back.
 #[derive(Debug)]
@@ -231,7 +232,10 @@ impl SegmentReader {
         while at < len {
             let window = self.read_window(at, ZERO_SCAN_LEN + MAX_FRAME_LEN)?;
             let stride = &window[..ZERO_SCAN_LEN.min(window.len())];
-            let Some(nonzero) = stride.iter().position(|byte| *byte != 0) else {
+            // Comparing is many times faster than searching, and most of a new segment is zeros.
+            let has_data = *stride != ZEROS[..stride.len()];
+            let nonzero = if has_data { stride.iter().position(|byte| *byte != 0) } else { None };
+            let Some(nonzero) = nonzero else {
                 at += stride.len() as u64;
                 continue;
             };

@@ -54,6 +54,12 @@ pub fn prefetch<T>(elements: &[T], at: usize) {
     }
 }
 
+/// Starts to load all cache lines of these bytes.
+#[inline]
+pub fn prefetch_bytes(bytes: &[u8]) {
+    bytes.chunks(CACHE_LINE_LEN).for_each(|line| prefetch_line(line.as_ptr()));
+}
+
 #[inline(always)]
 fn prefetch_line(address: *const u8) {
     #[cfg(target_arch = "x86_64")]

@@ -212,6 +212,8 @@ impl<'a> Header<'a> {
 
 /// Checks `count` blocks and returns the number of bytes behind them.
 fn check_blocks(mut body: &[u8], count: u16) -> Result<usize, MoldError> {
+    // Each length tells where the next one is. If another core wrote the datagram, they would be loaded one after the other.
+    memory::prefetch_bytes(body);
     for block in 0..count {
         let (len, rest) = body.split_first_chunk::<BLOCK_HEADER_LEN>().ok_or(MoldError::Truncated(block))?;
         let len = usize::from(u16::from_be_bytes(*len));

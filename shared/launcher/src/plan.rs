@@ -72,6 +72,8 @@ pub struct LocalPlan {
     pub drop: Option<String>,
     /// Seed of these drops.
     pub fault_seed: u64,
+    /// The core of a node's most important thread (`pin`), by the node's name.
+    pub pins: Vec<(String, usize)>,
     /// Further text for the end of the file, such as other sections.
     pub more: String,
 }
@@ -113,6 +115,7 @@ impl Default for LocalPlan {
             key: None,
             drop: None,
             fault_seed: 1,
+            pins: Vec::new(),
             more: String::new(),
         }
     }
@@ -211,6 +214,9 @@ impl LocalPlan {
                 text,
                 "\n[[node]]\nname = \"{name}\"\nid = {id}\nrole = \"{role}\"\naddress = \"127.0.0.1:{port}\"{more}"
             )?;
+            if let Some((_, core)) = self.pins.iter().find(|(pinned, _)| *pinned == name) {
+                writeln!(text, "pin = [{core}]")?;
+            }
             writeln!(text, "metrics = \"127.0.0.1:{}\"", metrics.tcp()?)?;
             anyhow::Ok(())
         };

@@ -55,6 +55,9 @@ pub struct FailoverArgs {
     /// Priority of the nodes' threads (`threads.priority`) with these two; 0 is the ordinary priority.
     #[arg(long, default_value_t = 10)]
     priority: u8,
+    /// Pin the matching threads of the two engines to these cores, as in 2,3.
+    #[arg(long, value_name = "CORES", value_delimiter = ',')]
+    pin: Vec<usize>,
     /// Time between two snapshots (`snapshot.every`, 1s or more). Kills during a snapshot are also reported apart.
     #[arg(long, value_name = "TIME", value_parser = duration)]
     snapshots: Option<String>,
@@ -254,7 +257,8 @@ impl ClusterRun<'_> {
             more += &resting::limits(resting);
         }
         let fillers = if resting > 0 { resting::FILLERS } else { 0 };
-        LocalPlan { sessions: sessions + fillers, more, ..LocalPlan::default() }
+        let pins = (1..).zip(&self.args.pin).map(|(n, core)| (format!("engine-{n}"), *core)).collect();
+        LocalPlan { sessions: sessions + fillers, pins, more, ..LocalPlan::default() }
     }
 }
 

@@ -3,6 +3,8 @@
 
 use anyhow::Context;
 use rustix::process::Pid;
+use std::collections::BTreeMap;
+use std::ffi::OsString;
 
 /// Counters of Linux, summed over all cores.
 const COUNTERS: &str = "/proc/stat";
@@ -47,6 +49,18 @@ impl CpuTime {
     pub(super) fn withheld_percent(self) -> f64 {
         100.0 * self.withheld as f64 / (self.busy + self.withheld).max(1) as f64
     }
+}
+
+/// The CPU time of each thread of a process since its start, in nanoseconds, by the thread's id.
+pub(super) fn thread_times(process: Pid) -> anyhow::Result<BTreeMap<OsString, u64>> {
+    let path = format!("/proc/{}/task", process.as_raw_nonzero());
+    let threads = std::fs::read_dir(&path).with_context(|| format!("cannot read {path}"))?;
+    // A thread may have ended meanwhile.
+    let time = |thread: std::fs::DirEntry| {
+        let text = std::fs::read_to_string(thread.path().join("schedstat")).ok()?;
+        Some((thread.file_name(), text.split(' ').next()?.parse().ok()?))
+    };
+    Ok(threads.flatten().filter_map(time).collect())
 }
 
 /// Bytes of resident memory of a process.

@@ -10,6 +10,7 @@ mod gateway;
 mod hour;
 mod latency;
 mod machine;
+mod outages;
 mod payments;
 mod rate;
 mod resting;
@@ -18,6 +19,7 @@ mod shapes;
 mod snapshot;
 mod stream;
 mod transfers;
+mod wallet;
 mod web;
 
 use crate::load::{self, Plan, Report};
@@ -39,6 +41,8 @@ pub enum Bench {
     Commit(commit::CommitArgs),
     /// How long clients receive no reports when the hot engine is killed, beside moments at which nothing is killed.
     Failover(failover::FailoverArgs),
+    /// How long transfers get no answer when a process is killed, and the availability over a year that follows.
+    Outages(outages::OutagesArgs),
     /// How fast gateways refuse the excess of a burst, and how long the accepted orders take, while engines are slowed.
     Burst(burst::BurstArgs),
     /// Latency of orders that the gateway refuses by itself, beside a plain TCP echo.
@@ -55,6 +59,8 @@ pub enum Bench {
     Payments(payments::PaymentsArgs),
     /// Transfers between accounts of the ledger: many at once and one at a time over FIX, and over HTTP.
     Transfers(transfers::TransfersArgs),
+    /// Bulks of transfers over HTTP in one, two and three clusters, of which some go to another cluster; and balances of the past.
+    Wallet(wallet::WalletArgs),
     /// Latency from order to report with nodes that follow the exchange, one of them frozen, and without any; and the delay at another
     /// site.
     Followers(Runs),
@@ -132,7 +138,7 @@ pub fn run(bench: &Bench) -> anyhow::Result<()> {
     match *bench {
         Bench::Latency(args) => latency::run(args, &mut out, &shutdown),
         Bench::Shapes(ref args) => shapes::run(args, &mut out, &shutdown),
-        Bench::Rate(args) => rate::run(args, &mut out, &shutdown),
+        Bench::Rate(ref args) => rate::run(args, &mut out, &shutdown),
         Bench::Commit(args) => commit::run(args, &mut out, &shutdown),
         Bench::Snapshot(args) => snapshot::run(args, &mut out, &shutdown),
         Bench::Stream(args) => stream::run(args, &mut out, &shutdown),
@@ -140,11 +146,13 @@ pub fn run(bench: &Bench) -> anyhow::Result<()> {
         Bench::Hour(ref args) => hour::run(args, &mut out, &shutdown),
         Bench::Web(args) => web::run(args, &mut out, &shutdown),
         Bench::Payments(args) => payments::run(args, &mut out, &shutdown),
-        Bench::Transfers(args) => transfers::run(args, &mut out, &shutdown),
+        Bench::Transfers(ref args) => transfers::run(args, &mut out, &shutdown),
         Bench::Gateway(args) => gateway::run(args, &mut out, &shutdown),
         Bench::Abuse(args) => abuse::run(args, &mut out, &shutdown),
         Bench::Sessions(args) => sessions::run(args, &mut out, &shutdown),
         Bench::Burst(args) => burst::run(args, &mut out, &shutdown),
+        Bench::Outages(args) => outages::run(args, &mut out, &shutdown),
+        Bench::Wallet(args) => wallet::run(args, &mut out, &shutdown),
         Bench::Failover(ref args) => failover::run(args, &mut out, &shutdown),
     }
 }

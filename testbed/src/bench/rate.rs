@@ -2,13 +2,14 @@
 //! answers.
 
 use super::machine::CpuTime;
-use super::{drive, from_seconds, micros, temporary_directory};
+use super::{Pairs, drive, from_seconds, micros, temporary_directory};
 use crate::goals::{Goals, Weight};
 use crate::load::{Pace, Plan, RunLength, fix_addresses};
 use anyhow::Context;
-use launcher::{LocalCluster, LocalPlan, binaries_beside_this_one};
+use launcher::{LocalCluster, LocalPlan, Shape, binaries_beside_this_one};
 use node::{Configuration, Shutdown, ThreadConfig};
 use std::io::Write;
+use std::path::{Path, PathBuf};
 
 /// The goal for two cores. A missed one fails nothing.
 const GOAL: u64 = 100_000;
@@ -25,7 +26,7 @@ const TRIES: usize = 3;
 const MIN_ANSWERED_SHARE: f64 = 0.98;
 
 /// The options of the benchmark.
-#[derive(Clone, Copy, Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args)]
 pub struct RateArgs {
     /// Milliseconds within which 99 of 100 requests are answered, counted from the time at which they were due.
     #[arg(long, default_value_t = 5)]
@@ -43,6 +44,15 @@ pub struct RateArgs {
     /// ordinary priority.
     #[arg(long, default_value_t = 0)]
     priority: u8,
+    /// Which nodes share a process.
+    #[arg(long, value_enum, default_value_t)]
+    shape: Shape,
+    /// Search in turns with a cluster that has a process for each node, of the binaries in this directory.
+    #[arg(long, value_name = "DIRECTORY")]
+    binaries: Option<PathBuf>,
+    /// With --binaries: pairs of searches; the result is the median.
+    #[arg(long, default_value_t = 7, requires = "binaries")]
+    pairs: usize,
 }
 
 /// The search: it doubles the rate until one is missed, then halves the interval between that and the last sustained one. At the end it
@@ -82,22 +92,56 @@ impl Search {
     }
 }
 
-pub(super) fn run(args: RateArgs, out: &mut dyn Write, shutdown: &Shutdown) -> anyhow::Result<()> {
-    let RateArgs { within, seconds, sessions, precision, priority } = args;
+pub(super) fn run(args: &RateArgs, out: &mut dyn Write, shutdown: &Shutdown) -> anyhow::Result<()> {
+    let RateArgs { within, seconds, sessions, precision, pairs, shape, .. } = *args;
     anyhow::ensure!(
-        within > 0 && seconds > 0 && sessions > 0 && precision > 0,
+        within > 0 && seconds > 0 && sessions > 0 && precision > 0 && pairs > 0,
         "every number must be above zero"
     );
     writeln!(
         out,
         "runs of {seconds} s through {sessions} sessions; p99 within {within} ms of the schedule counts as held"
     )?;
+    let own = binaries_beside_this_one()?;
+    let sustained = match &args.binaries {
+        None => search(args, shape, &own, out, shutdown)?,
+        Some(other) => {
+            let mut rates = Pairs::default();
+            for pair in 1..=pairs {
+                let mut find = |shape: Shape, binaries: &Path| {
+                    writeln!(out, "\npair {pair}: {} of {}", shape.name(), binaries.display())?;
+                    search(args, shape, binaries, out, shutdown).map(|rate| rate as f64)
+                };
+                rates.0.push((find(shape, &own)?, find(Shape::OneRoleAHost, other)?));
+            }
+            let (measured, baseline, ratio) = (rates.measured(), rates.baseline(), rates.ratio());
+            writeln!(out, "\nmedians: {measured:.0} a second, the baseline {baseline:.0}, ratio {ratio:.2}")?;
+            measured as u64
+        }
+    };
+    let mut goals = Goals::default();
+    let name = format!("sustained_requests_per_second(p99<{within}ms)");
+    goals.add(Weight::Speed, &name, sustained, format!(">={GOAL}"), sustained >= GOAL);
+    writeln!(out)?;
+    goals.write(out)?;
+    goals.check()
+}
+
+/// The highest rate that a new cluster sustains.
+fn search(
+    args: &RateArgs,
+    shape: Shape,
+    binaries: &Path,
+    out: &mut dyn Write,
+    shutdown: &Shutdown,
+) -> anyhow::Result<u64> {
+    let RateArgs { within, seconds, sessions, precision, priority, .. } = *args;
     let directory = temporary_directory()?;
     // Every run has new sessions, which receive no reports about resting orders of earlier runs.
     let more = format!("[threads]\npriority = {priority}\n");
-    let plan = LocalPlan { sessions: MAX_RATES * TRIES * sessions, more, ..LocalPlan::default() };
+    let plan = LocalPlan { sessions: MAX_RATES * TRIES * sessions, more, ..LocalPlan::of(shape) };
     let configuration = Configuration::load(&plan.write(directory.path())?)?;
-    let mut cluster = LocalCluster::start(configuration.clone(), &binaries_beside_this_one()?)?;
+    let mut cluster = LocalCluster::start(configuration.clone(), binaries)?;
     cluster.wait_until_ready(shutdown)?;
     let gateways = fix_addresses(&configuration);
     let mut clients = plan.comp_ids().into_iter();
@@ -133,14 +177,8 @@ pub(super) fn run(args: RateArgs, out: &mut dyn Write, shutdown: &Shutdown) -> a
         let Some(next) = search.next(rate, holds) else { break };
         rate = next;
     }
-    let sustained = search.sustained;
     cluster.stop().context("the cluster did not stop well")?;
-    let mut goals = Goals::default();
-    let name = format!("sustained_requests_per_second(p99<{within}ms)");
-    goals.add(Weight::Speed, &name, sustained, format!(">={GOAL}"), sustained >= GOAL);
-    writeln!(out)?;
-    goals.write(out)?;
-    goals.check()
+    Ok(search.sustained)
 }
 
 #[cfg(test)]

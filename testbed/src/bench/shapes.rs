@@ -41,6 +41,12 @@ pub struct ShapesArgs {
     /// How the threads of the nodes wait: block, backoff, yield or spin (`threads.idle`).
     #[arg(long, default_value = "block")]
     idle: String,
+    /// Pin the thread of the first process to this core.
+    #[arg(long, value_name = "CORE")]
+    pin: Option<usize>,
+    /// Measure only this shape: development or three-hosts.
+    #[arg(long, value_enum)]
+    shape: Option<Shape>,
     /// Keep the nodes' files in this directory, as in /dev/shm, if the disk of this machine disturbs the processors.
     #[arg(long, value_name = "DIRECTORY")]
     data: Option<PathBuf>,
@@ -75,6 +81,12 @@ impl Measured {
             // Every run has new sessions, which receive no reports about resting orders of earlier runs.
             sessions: args.pairs * (1 + args.sessions),
             more: format!("[threads]\nidle = \"{}\"\n", args.idle),
+            pins: args
+                .pin
+                .filter(|_| shape.hosts() > 0)
+                .map(|core| ("gateway-1".to_owned(), core))
+                .into_iter()
+                .collect(),
             ..LocalPlan::of(shape)
         };
         let configuration = Configuration::load(&plan.write(directory.path())?)?;
@@ -103,6 +115,7 @@ impl Measured {
 pub(super) fn run(args: &ShapesArgs, out: &mut dyn Write, shutdown: &Shutdown) -> anyhow::Result<()> {
     let ShapesArgs { pairs, seconds, rate, window, sessions, .. } = *args;
     anyhow::ensure!(pairs > 0 && seconds > 0 && rate > 0 && sessions > 0, "every number must be above zero");
+    anyhow::ensure!(args.shape != Some(Shape::OneRoleAHost), "`lockstep bench latency` measures that shape");
     writeln!(
         out,
         "{pairs} pairs of {seconds} s, idle = \"{}\"; latency at {rate} orders a second through one session, answers a second with \
@@ -111,7 +124,8 @@ pub(super) fn run(args: &ShapesArgs, out: &mut dyn Write, shutdown: &Shutdown) -
     )?;
     let (this_program, own) = (std::env::current_exe()?, binaries_beside_this_one()?);
     let shapes = [("one process", Shape::Development, false), ("three processes", Shape::ThreeHosts, true)];
-    for (name, shape, over_udp) in shapes {
+    let is_wanted = |shape| args.shape.is_none_or(|wanted| wanted == shape);
+    for (name, shape, over_udp) in shapes.into_iter().filter(|(_, shape, _)| is_wanted(*shape)) {
         let baseline = if over_udp {
             Baseline::echo_over_udp(&this_program)?
         } else {

@@ -22,7 +22,7 @@ use tempfile::TempDir;
 use wire::Nanos;
 
 /// The options of the benchmark.
-#[derive(Clone, Copy, Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args)]
 pub struct TransfersArgs {
     /// Runs of each kind; the result is the median.
     #[arg(long, default_value_t = 5)]
@@ -39,7 +39,7 @@ pub struct TransfersArgs {
     /// FIX sessions with many unanswered requests.
     #[arg(long, default_value_t = 4)]
     sessions: usize,
-    /// Unanswered requests of each of them. All together may have 14,000: gateways refuse transfers while more are on their way.
+    /// Unanswered requests of each of them. Those that a busy gateway refuses do not count.
     #[arg(long, default_value_t = 2_048)]
     window: usize,
     /// FIX sessions that send one transfer after the other.
@@ -48,6 +48,9 @@ pub struct TransfersArgs {
     /// The shape of the cluster.
     #[arg(long, value_enum, default_value_t = Shape::ThreeHosts)]
     shape: Shape,
+    /// When loggers acknowledge a frame (`log.durability`).
+    #[arg(long, default_value = "synced", value_parser = ["synced", "written"])]
+    durability: String,
 }
 
 /// How long the exchange may take for an answer.
@@ -55,7 +58,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 /// Unanswered requests of all sessions while accounts are opened and filled.
 const OPENING_WINDOW: usize = 1_024;
 /// Disks take long to sync and much at a time, so many frames wait for them.
-const RINGS: &str = "[rings]\nuncommitted = 16384\nreorder = 32768\n";
+pub(super) const RINGS: &str = "[rings]\nuncommitted = 16384\nreorder = 32768\n";
 /// Limits of the messages that are kept for resends. None is needed again.
 const OUTBOX_BYTES: usize = 4 << 10;
 const OUTBOX_MESSAGES: usize = 16;
@@ -74,6 +77,8 @@ struct Payer {
     sent: VecDeque<Nanos>,
     took: Histogram<u64>,
     random: SmallRng,
+    /// Whether the requests are load, of which a busy gateway may refuse some.
+    may_be_refused: bool,
 }
 
 impl Payer {
@@ -94,6 +99,7 @@ impl Payer {
             sent: VecDeque::new(),
             took: histogram()?,
             random: SmallRng::seed_from_u64(number as u64),
+            may_be_refused: false,
         };
         payer.session.connected(clock.now());
         payer.process_outputs()?;
@@ -143,6 +149,12 @@ impl Payer {
         while let Some(output) = self.session.poll_output() {
             match output {
                 Output::Transmit(bytes) => self.unsent.extend_from_slice(bytes),
+                // A busy gateway refuses at once, before the answers to earlier requests. That is no transfer.
+                Output::Application(message)
+                    if self.may_be_refused && message.get(tags::BUSINESS_REJECT_REASON) == Some(b"4") =>
+                {
+                    self.sent.pop_back();
+                }
                 Output::Application(message) => {
                     let is_done = message.get(tags::LEDGER_RESULT) == Some(b"0");
                     ensure!(is_done, "a request is refused: {}", message.bytes().escape_ascii());
@@ -185,6 +197,7 @@ impl Payer {
         accounts: Accounts,
     ) -> anyhow::Result<Histogram<u64>> {
         self.took.clear();
+        self.may_be_refused = true;
         while self.clock.now() < end {
             // Requests that become due together are written together.
             while self.sent.len() < window {
@@ -234,7 +247,7 @@ fn histogram() -> anyhow::Result<Histogram<u64>> {
     Histogram::new_with_bounds(1, 60 * Nanos::SECOND.0, 3).context("the bounds are in order")
 }
 
-/// A running cluster whose frames are synced.
+/// A running cluster.
 struct Measured {
     cluster: LocalCluster,
     configuration: Configuration,
@@ -242,12 +255,11 @@ struct Measured {
 }
 
 impl Measured {
-    fn start(plan: LocalPlan, shutdown: &Shutdown) -> anyhow::Result<Self> {
+    fn start(plan: LocalPlan, durability: &str, shutdown: &Shutdown) -> anyhow::Result<Self> {
         let directory = temporary_directory()?;
-        // The web node's limits are for many clients, and this one measures what it can do.
-        let limits =
-            if plan.webs > 0 { "[web]\nmax_rate = 4000000000\nmax_key_rate = 4000000000\n" } else { "" };
-        let plan = LocalPlan { more: format!("[log]\ndurability = \"synced\"\n{RINGS}{limits}"), ..plan };
+        let limits = if plan.webs > 0 { crate::wallet::NO_RATE_LIMITS } else { "" };
+        let plan =
+            LocalPlan { more: format!("[log]\ndurability = \"{durability}\"\n{RINGS}{limits}"), ..plan };
         let configuration = Configuration::load(&plan.write(directory.path())?)?;
         let mut cluster = LocalCluster::start(configuration.clone(), &binaries_beside_this_one()?)?;
         cluster.wait_until_ready(shutdown)?;
@@ -271,8 +283,9 @@ fn run_together(
     })
 }
 
-pub(super) fn run(args: TransfersArgs, out: &mut dyn Write, shutdown: &Shutdown) -> anyhow::Result<()> {
-    let TransfersArgs { runs, seconds, accounts, zipf, sessions, window, connections, shape } = args;
+pub(super) fn run(args: &TransfersArgs, out: &mut dyn Write, shutdown: &Shutdown) -> anyhow::Result<()> {
+    let TransfersArgs { runs, seconds, accounts, zipf, sessions, window, connections, shape, ref durability } =
+        *args;
     ensure!(runs > 0 && seconds > 0 && window > 0, "every number must be above zero");
     ensure!(sessions > 0 && connections > 0, "every number must be above zero");
     let most = sessions.max(connections);
@@ -280,10 +293,11 @@ pub(super) fn run(args: TransfersArgs, out: &mut dyn Write, shutdown: &Shutdown)
     let distribution = if zipf { "Zipf" } else { "uniform" };
     writeln!(
         out,
-        "{runs} runs of {seconds} s; {accounts} accounts, {distribution}; {}, synced",
+        "{runs} runs of {seconds} s; {accounts} accounts, {distribution}; {}, {durability}",
         shape.name()
     )?;
-    let measured = Measured::start(LocalPlan { sessions: most, ..LocalPlan::of(shape) }, shutdown)?;
+    let measured =
+        Measured::start(LocalPlan { sessions: most, ..LocalPlan::of(shape) }, durability, shutdown)?;
     let (gateways, clock) = (fix_addresses(&measured.configuration), measured.cluster.clock());
     let mut payers = (1..=most)
         .map(|number| Payer::log_on(clock, gateways[number % gateways.len()], number))
@@ -321,9 +335,9 @@ pub(super) fn run(args: TransfersArgs, out: &mut dyn Write, shutdown: &Shutdown)
 }
 
 /// Transfers over HTTP, one after the other over one connection, in pairs with requests that the server refuses by itself.
-fn over_http(args: TransfersArgs, out: &mut dyn Write, shutdown: &Shutdown) -> anyhow::Result<()> {
+fn over_http(args: &TransfersArgs, out: &mut dyn Write, shutdown: &Shutdown) -> anyhow::Result<()> {
     let plan = LocalPlan { webs: 1, sessions: 1, ..LocalPlan::of(args.shape) };
-    let mut measured = Measured::start(plan, shutdown)?;
+    let mut measured = Measured::start(plan, &args.durability, shutdown)?;
     measured.cluster.wait_until_settled(Nanos(PATIENCE.as_nanos() as u64), shutdown)?;
     let api = measured.configuration.nodes_of(Role::Web).find_map(|node| node.api);
     let (api, clock) = (api.context("a web node is planned")?, measured.cluster.clock());

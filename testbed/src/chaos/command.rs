@@ -123,6 +123,7 @@ impl ChaosArgs {
                 bail!("a logger needs a small disk of its own for that: scripts/chaos gives it one")
             }
             (Scenario::PowerCut, _) => self.run_power_cuts(),
+            (Scenario::Wallet, _) => self.run_wallet(),
             _ => self.run_faults(in_lab),
         }
     }
@@ -191,6 +192,21 @@ impl ChaosArgs {
             write!(out, "\n{}", report.words())?;
             self.write_result(&report.result())?;
             report.goals().check()
+        });
+        directory.finish(judged, &mut out)
+    }
+
+    /// Kills in two clusters that exchange money.
+    fn run_wallet(&self) -> anyhow::Result<()> {
+        let transport = self.transport.start()?;
+        let plan = LocalPlan { aeron: transport.driver_directory(), ..self.plan(false)? };
+        let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
+        let directory = RunDirectory::create(self.keep.as_deref(), "lockstep-chaos-")?;
+        let mut out = launcher::stdout();
+        let played = super::wallet::run(plan, (self.times, self.seed), directory.path(), &shutdown, &mut out);
+        let judged = played.and_then(|(result, goals)| {
+            self.write_result(&result)?;
+            goals.check()
         });
         directory.finish(judged, &mut out)
     }

@@ -11,6 +11,7 @@
 //! | `injection`, `operational` | how faults are injected and undone |
 //! | [`small_disk`] | a logger's disk that can be filled |
 //! | [`power_cut`], [`journal_damage`] | every host loses its power |
+//! | `wallet` | kills in two clusters that exchange money |
 //! | [`health`] | which nodes are active, and what is missing |
 //! | [`measure`], [`decisions`] | what clients noticed, and when the supervisors decided |
 //! | [`report`], [`series`] | tables and goals of one scenario, and of all |
@@ -34,6 +35,7 @@ pub mod scenario;
 pub mod series;
 pub mod small_disk;
 pub mod target;
+mod wallet;
 
 pub use command::{ChaosArgs, cluster_plan, shaped_plan};
 pub use fault::{Fault, FaultKind};

@@ -101,6 +101,9 @@ pub enum Scenario {
     Mix,
     /// Cut the power of everything: kill every process at once, and keep, tear or take away what no disk had confirmed.
     PowerCut,
+    /// Transfer money in and between two clusters, and kill a node of each role with a coordinator: after each kill the books of both agree,
+    /// and in the end every balance is right.
+    Wallet,
     /// Each of the others in turn, on a cluster of its own, and a table of what came of them.
     All,
 }
@@ -119,7 +122,7 @@ pub enum Requirement {
 }
 
 impl Scenario {
-    /// The faults of one pass, one for each round. None for power cuts, each of which has a cluster of its own.
+    /// The faults of one pass, one for each round. None for power cuts and the wallet, which have clusters of their own.
     #[must_use]
     pub fn faults(self, configuration: &Configuration, capabilities: Capabilities, seed: u64) -> Vec<Fault> {
         let one = |kind, role| vec![Fault::of(kind, &[role])];
@@ -221,7 +224,7 @@ impl Scenario {
                 let mut rng = SmallRng::seed_from_u64(seed);
                 (0..MIX_ROUNDS).map(|_| draw_fault(&mut rng, capabilities)).collect()
             }
-            Self::PowerCut | Self::All => Vec::new(),
+            Self::PowerCut | Self::Wallet | Self::All => Vec::new(),
         }
     }
 
@@ -241,6 +244,7 @@ impl Scenario {
             Self::FullDisk => Some(Requirement::Disk),
             Self::Upgrade => Some(Requirement::OtherRelease),
             Self::PowerCut
+            | Self::Wallet
             | Self::KillRelay
             | Self::KillHost
             | Self::OldDirectories
@@ -378,7 +382,7 @@ mod tests {
     #[test]
     fn every_scenario_has_faults_except_those_with_clusters_of_their_own() {
         for scenario in <Scenario as clap::ValueEnum>::value_variants() {
-            let apart = matches!(scenario, Scenario::PowerCut | Scenario::All);
+            let apart = matches!(scenario, Scenario::PowerCut | Scenario::Wallet | Scenario::All);
             assert_eq!(faults(*scenario).is_empty(), apart, "{}", scenario.name());
         }
     }

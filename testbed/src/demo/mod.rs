@@ -49,8 +49,11 @@ pub struct DemoArgs {
     #[arg(long, conflicts_with_all = ["keep", "transport"])]
     wallet: bool,
     /// With --wallet: so many clusters, and transfers between them.
-    #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=3), requires = "wallet")]
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=3), requires = "wallet")]
     clusters: u8,
+    /// With --wallet: so many accounts in all clusters together.
+    #[arg(long, default_value_t = 1_000_000, requires = "wallet")]
+    accounts: usize,
     /// Let buyers pay through the payment service and a provider for trying, while the service, its database, the provider and nodes are
     /// killed at random. Without a number, 80 of them.
     #[arg(long, value_name = "NUMBER", num_args = 0..=1, default_missing_value = "80", conflicts_with_all = ["keep", "transport", "wallet"])]
@@ -106,7 +109,13 @@ pub fn run(args: &DemoArgs) -> anyhow::Result<()> {
         ..preset
     };
     if args.wallet {
-        return wallet::run(usize::from(args.clusters), &plan, directory, args.drive.seed, &shutdown);
+        return wallet::run(
+            (usize::from(args.clusters), args.accounts),
+            &plan,
+            directory,
+            args.drive.seed,
+            &shutdown,
+        );
     }
     let configuration = Configuration::load(&plan.write(directory)?)?;
     anyhow::ensure!(

@@ -1,32 +1,27 @@
 //! A client that transfers money over HTTP, and counts what each account must have.
 
 use super::coordinators::TOKEN;
-use super::{PATIENCE, STARTING_CENTS, Shared, dollars};
+use super::{PATIENCE, STARTING_CENTS, Wallets, account_name, dollars};
 use crate::clients::web::{HttpConnection, HttpResponse};
 use anyhow::{Context, bail, ensure};
 use launcher::token_of;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use serde_json::{Value, json};
-use std::net::SocketAddrV4;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use wire::{AccountName, Nanos};
+use wire::AccountName;
 
 /// Decimals of a cluster's currency, as [`launcher::LocalPlan`] defines it.
-const DECIMALS: u8 = 6;
-/// Units of the currency in a cent.
-const UNITS_PER_CENT: i128 = 10_000;
+pub(super) const DECIMALS: u8 = 6;
+/// The accounts of each cluster that half of all requests concern.
+const BUSY_ACCOUNTS: usize = 10;
 /// The pause before a request is sent again.
-const RETRY_PAUSE: Duration = Duration::from_millis(50);
+pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(50);
 /// The account that moves from the first cluster to the second one, if there are several.
-const MOVED: usize = 0;
+pub(super) const MOVED: usize = 0;
 /// The path of transfers between two accounts.
 const TRANSFER: &str = "/v1/wallet/balance_transfer";
-
-fn account_name(at: usize) -> String {
-    format!("customer-{at}")
-}
 
 /// The account that stands for a cluster in the others.
 pub(super) fn account_of(cluster: &str) -> String {
@@ -34,10 +29,15 @@ pub(super) fn account_of(cluster: &str) -> String {
 }
 
 /// Whether a refusal is expected. The one of a moved account must name its cluster.
-fn is_refused(shared: &Shared, refusal: &Value) -> bool {
+fn is_refused(wallets: &Wallets, refusal: &Value) -> bool {
     let names_cluster =
-        || shared.names.get(1).is_some_and(|name| refusal["detail"].to_string().contains(name.as_str()));
+        || wallets.names.get(1).is_some_and(|name| refusal["detail"].to_string().contains(name.as_str()));
     refusal["code"] == "insufficientFunds" || refusal["code"] == "accountMoved" && names_cluster()
+}
+
+/// Whether a request with this answer has no outcome yet.
+pub(super) fn must_repeat(status: u16, problem: &Value) -> bool {
+    matches!(status, 429 | 503 | 504) || problem["code"] == "requestInProgress"
 }
 
 /// What one client has seen.
@@ -49,7 +49,6 @@ pub(super) struct Counts {
     pub(super) arrived: u64,
     pub(super) returned: u64,
     pub(super) retried: u64,
-    pub(super) longest: Nanos,
 }
 
 /// Money on its way to another cluster: the request, and the accounts. Without a second one the other cluster does not have it.
@@ -57,7 +56,7 @@ type Sent = (Value, usize, Option<usize>);
 
 /// A client that sends one request after the other, each until it is answered.
 pub(super) struct WalletClient<'a> {
-    shared: &'a Shared,
+    pub(super) wallets: &'a Wallets,
     number: usize,
     token: String,
     /// To the web node of each cluster.
@@ -69,12 +68,12 @@ pub(super) struct WalletClient<'a> {
 }
 
 impl<'a> WalletClient<'a> {
-    pub(super) fn new(shared: &'a Shared, number: usize, seed: u64) -> Self {
+    pub(super) fn new(wallets: &'a Wallets, number: usize, seed: u64) -> Self {
         Self {
-            shared,
+            wallets,
             number,
             token: token_of(1),
-            connections: shared.addresses.iter().map(|_| None).collect(),
+            connections: wallets.addresses.iter().map(|_| None).collect(),
             sent: Vec::new(),
             random: SmallRng::seed_from_u64(seed ^ number as u64),
             next_id: 0,
@@ -83,23 +82,13 @@ impl<'a> WalletClient<'a> {
     }
 
     /// A client with the key of the coordinators.
-    pub(super) fn for_coordinators(shared: &'a Shared) -> Self {
-        Self { token: TOKEN.to_owned(), ..Self::new(shared, 0, 0) }
-    }
-
-    /// The names of the clusters.
-    pub(super) fn names(&self) -> &'a [String] {
-        &self.shared.names
-    }
-
-    /// The web node of each cluster.
-    pub(super) fn addresses(&self) -> &'a [SocketAddrV4] {
-        &self.shared.addresses
+    pub(super) fn for_coordinators(wallets: &'a Wallets) -> Self {
+        Self { token: TOKEN.to_owned(), ..Self::new(wallets, 0, 0) }
     }
 
     /// The cluster of an account.
-    fn cluster_of(&self, account: usize) -> usize {
-        account % self.shared.addresses.len()
+    pub(super) fn cluster_of(&self, account: usize) -> usize {
+        account % self.wallets.addresses.len()
     }
 
     fn try_request(
@@ -111,7 +100,7 @@ impl<'a> WalletClient<'a> {
     ) -> anyhow::Result<HttpResponse> {
         let connection = match &mut self.connections[cluster] {
             Some(connection) => connection,
-            none => none.insert(HttpConnection::open(self.shared.addresses[cluster], Some(&self.token))?),
+            none => none.insert(HttpConnection::open(self.wallets.addresses[cluster], Some(&self.token))?),
         };
         connection.request(method, path, body)
     }
@@ -125,15 +114,15 @@ impl<'a> WalletClient<'a> {
         body: &Value,
     ) -> anyhow::Result<(u16, Value)> {
         let text = if body.is_null() { String::new() } else { body.to_string() };
-        let began = self.shared.clock.now();
+        let began = self.wallets.clock.now();
         loop {
             let answer = self.try_request(cluster, method, path, &text);
-            let waited = self.shared.clock.now().since(began);
+            let waited = self.wallets.clock.now().since(began);
             if let Ok(HttpResponse { status, body }) = &answer {
                 let body: Value = serde_json::from_str(body).unwrap_or_default();
-                if !matches!(status, 429 | 503 | 504) && body["code"] != "requestInProgress" {
-                    self.counts.longest = self.counts.longest.max(waited);
-                    self.shared.answered.fetch_add(1, Ordering::AcqRel);
+                if !must_repeat(*status, &body) {
+                    self.wallets.longest.fetch_max(waited.0, Ordering::AcqRel);
+                    self.wallets.answered.fetch_add(1, Ordering::AcqRel);
                     return Ok((*status, body));
                 }
             } else {
@@ -143,14 +132,6 @@ impl<'a> WalletClient<'a> {
             self.counts.retried += 1;
             std::thread::park_timeout(RETRY_PAUSE);
         }
-    }
-
-    pub(super) fn wait_until_current(&mut self, cluster: usize) -> anyhow::Result<()> {
-        self.request(cluster, "GET", "/v1/wallet/accounts", &Value::Null).map(drop)
-    }
-
-    pub(super) fn open_account(&mut self, at: usize) -> anyhow::Result<()> {
-        self.open_account_in(self.cluster_of(at), at).map(drop)
     }
 
     /// Opens an account in a cluster, and returns its number there.
@@ -170,29 +151,19 @@ impl<'a> WalletClient<'a> {
     /// Waits until all money of the moved account has followed it. The old cluster says where it is.
     pub(super) fn wait_for_move(&mut self) -> anyhow::Result<()> {
         let path = format!("/v1/wallet/accounts/{}", account_name(MOVED));
-        let until = self.shared.clock.now().saturating_add(PATIENCE);
+        let until = self.wallets.clock.now().saturating_add(PATIENCE);
         loop {
             let (_, account) = self.request(0, "GET", &path, &Value::Null)?;
-            ensure!(account["moved_to"] == self.shared.names[1].as_str(), "it has not moved: {account}");
+            ensure!(account["moved_to"] == self.wallets.names[1].as_str(), "it has not moved: {account}");
             let withheld = account["balances"][0]["withheld"].as_str().context("it had money")?;
             if fix::amount::parse(withheld.as_bytes(), DECIMALS) == Ok(0) {
                 break;
             }
-            ensure!(self.shared.clock.now() < until, "its money does not arrive: {account}");
+            ensure!(self.wallets.clock.now() < until, "its money does not arrive: {account}");
             std::thread::park_timeout(RETRY_PAUSE);
         }
         let (_, history) = self.request(0, "GET", &format!("{path}/history?limit=1"), &Value::Null)?;
-        ensure!(history["moved_to"] == self.shared.names[1].as_str(), "{history}");
-        Ok(())
-    }
-
-    pub(super) fn fund(&mut self, at: usize, treasury: &str) -> anyhow::Result<()> {
-        let body = json!({
-            "from_account": treasury, "to_account": account_name(at), "amount": dollars(STARTING_CENTS),
-            "currency": "USD", "transaction_id": format!("fund-{at}"),
-        });
-        let (status, answer) = self.request(self.cluster_of(at), "POST", TRANSFER, &body)?;
-        ensure!(status == 200, "an account gets no money: {answer}");
+        ensure!(history["moved_to"] == self.wallets.names[1].as_str(), "{history}");
         Ok(())
     }
 
@@ -209,8 +180,8 @@ impl<'a> WalletClient<'a> {
     }
 
     pub(super) fn transfer_until_stopped(mut self) -> anyhow::Result<Counts> {
-        let has_others = self.shared.addresses.len() > 1;
-        while !self.shared.stop.load(Ordering::Acquire) {
+        let has_others = self.wallets.addresses.len() > 1;
+        while !self.wallets.stop.load(Ordering::Acquire) {
             match self.random.random_range(0..10) {
                 0 => self.transfer_legs()?,
                 1 | 2 => self.hold()?,
@@ -222,32 +193,42 @@ impl<'a> WalletClient<'a> {
         Ok(self.counts)
     }
 
+    /// An account of a cluster, but none of these. Half of the time it is one of its first few, so that some run out of money.
+    fn account_in(&mut self, cluster: usize, other_than: &[usize]) -> usize {
+        let clusters = self.wallets.addresses.len();
+        let count = (self.wallets.expected.len() - cluster).div_ceil(clusters);
+        let count = if self.random.random() { count.min(BUSY_ACCOUNTS) } else { count };
+        let first = self.random.random_range(0..count);
+        let mut candidates = (first..first + count).map(|nth| cluster + nth % count * clusters);
+        candidates.find(|at| !other_than.contains(at)).expect("each cluster has three accounts")
+    }
+
+    fn any_account(&mut self) -> usize {
+        let cluster = self.random.random_range(0..self.wallets.addresses.len());
+        self.account_in(cluster, &[])
+    }
+
     /// Two different accounts of one cluster.
     fn two_accounts(&mut self) -> (usize, usize) {
-        let (count, clusters) = (self.shared.expected.len(), self.shared.addresses.len());
-        let from = self.random.random_range(0..count);
-        let own: Vec<usize> =
-            (self.cluster_of(from)..count).step_by(clusters).filter(|at| *at != from).collect();
-        (from, own[self.random.random_range(0..own.len())])
+        let from = self.any_account();
+        (from, self.account_in(self.cluster_of(from), &[from]))
     }
 
     /// Sends money to an account of another cluster, or to one that it does not have.
     fn send_to_cluster(&mut self) -> anyhow::Result<()> {
-        let count = self.shared.expected.len();
-        let from = self.random.random_range(0..count);
-        let others: Vec<usize> =
-            (0..count).filter(|at| self.cluster_of(*at) != self.cluster_of(from)).collect();
-        let to = others[self.random.random_range(0..others.len())];
+        let (from, clusters) = (self.any_account(), self.wallets.addresses.len());
+        let other = (from + self.random.random_range(1..clusters)) % clusters;
+        let to = self.account_in(other, &[]);
         let cents = self.random.random_range(2..STARTING_CENTS / 4);
         let mut body = self.body(from, to, cents);
-        body["to_cluster"] = self.shared.names[self.cluster_of(to)].as_str().into();
+        body["to_cluster"] = self.wallets.names[self.cluster_of(to)].as_str().into();
         let is_known = self.random.random_range(0..8) > 0;
         if !is_known {
             body["to_account"] = "nobody".into();
         }
         match self.request(self.cluster_of(from), "POST", TRANSFER, &body)? {
             (200 | 202, _) => self.sent.push((body, from, is_known.then_some(to))),
-            (422, refusal) if is_refused(self.shared, &refusal) => self.counts.refused += 1,
+            (422, refusal) if is_refused(self.wallets, &refusal) => self.counts.refused += 1,
             other => bail!("{body} is answered with {other:?}"),
         }
         Ok(())
@@ -257,14 +238,14 @@ impl<'a> WalletClient<'a> {
     fn wait_for_sent(&mut self) -> anyhow::Result<()> {
         for (body, from, to) in std::mem::take(&mut self.sent) {
             let cluster = self.cluster_of(from);
-            let until = self.shared.clock.now().saturating_add(PATIENCE);
+            let until = self.wallets.clock.now().saturating_add(PATIENCE);
             let answer = loop {
                 let (status, answer) = self.request(cluster, "POST", TRANSFER, &body)?;
                 ensure!(matches!(status, 200 | 202), "{body} is answered with {status} {answer}");
                 if answer["Status"] != "pending" {
                     break answer;
                 }
-                ensure!(self.shared.clock.now() < until, "{body} does not arrive");
+                ensure!(self.wallets.clock.now() < until, "{body} does not arrive");
                 std::thread::park_timeout(RETRY_PAUSE);
             };
             match (answer["Status"].as_str(), to) {
@@ -284,7 +265,7 @@ impl<'a> WalletClient<'a> {
     }
 
     fn expect(&self, at: usize, more: i64) {
-        self.shared.expected[at].fetch_add(more, Ordering::AcqRel);
+        self.wallets.expected[at].fetch_add(more, Ordering::AcqRel);
     }
 
     /// Sends a request that is executed or refused for lack of money. Some are repeated, and must get the same answer; then
@@ -296,7 +277,7 @@ impl<'a> WalletClient<'a> {
                 ensure!(answer["Transaction_id"] == body["transaction_id"], "another id: {answer}");
                 true
             }
-            (422, refusal) if is_refused(self.shared, refusal) => false,
+            (422, refusal) if is_refused(self.wallets, refusal) => false,
             other => bail!("{path} {body} is answered with {other:?}"),
         };
         if is_done {
@@ -338,9 +319,7 @@ impl<'a> WalletClient<'a> {
 
     fn transfer_legs(&mut self) -> anyhow::Result<()> {
         let (from, to) = self.two_accounts();
-        let (count, clusters) = (self.shared.expected.len(), self.shared.addresses.len());
-        let mut own = (self.cluster_of(from)..count).step_by(clusters);
-        let fee = own.find(|at| *at != from && *at != to).context("three accounts in each cluster")?;
+        let fee = self.account_in(self.cluster_of(from), &[from, to]);
         let cents = self.random.random_range(2..STARTING_CENTS / 4);
         let leg = |at, amount: String| json!({ "account": account_name(at), "amount": amount });
         let legs =
@@ -374,29 +353,5 @@ impl<'a> WalletClient<'a> {
         self.expect(from, -posted);
         self.expect(to, posted);
         Ok(())
-    }
-
-    /// The accounts with a wrong balance, and the sum of all balances beside what it must be.
-    pub(super) fn compare_balances(&mut self) -> anyhow::Result<(Vec<String>, (i128, i128))> {
-        let (mut wrong, mut sums) = (Vec::new(), (0, 0));
-        for at in 0..self.shared.expected.len() {
-            let name = account_name(at);
-            let path = format!("/v1/wallet/accounts/{name}");
-            let has_moved = at == MOVED && self.shared.names.len() > 1;
-            let cluster = if has_moved { 1 } else { self.cluster_of(at) };
-            let (_, account) = self.request(cluster, "GET", &path, &Value::Null)?;
-            let balance = &account["balances"][0];
-            let units = |field: &str| {
-                let text = balance[field].as_str().with_context(|| format!("no balance in {account}"))?;
-                fix::amount::parse(text.as_bytes(), DECIMALS).with_context(|| text.to_owned())
-            };
-            let (available, withheld) = (units("available")?, units("withheld")?);
-            let expected = i128::from(self.shared.expected[at].load(Ordering::Acquire));
-            if available != expected * UNITS_PER_CENT || withheld != 0 {
-                wrong.push(format!("{name} has {balance}, not {expected} cents"));
-            }
-            sums = (sums.0 + (available + withheld) / UNITS_PER_CENT, sums.1 + i128::from(STARTING_CENTS));
-        }
-        Ok((wrong, sums))
     }
 }

@@ -1,8 +1,10 @@
 //! The accounts and processes that carry money between clusters of this machine.
 
+use super::Wallets;
 use super::client::{WalletClient, account_of};
 use anyhow::{Context, ensure};
 use launcher::LocalCluster;
+use rustix::process::Pid;
 use serde_json::json;
 use std::fs::File;
 use std::io::Write as _;
@@ -16,7 +18,7 @@ pub(super) const TOKEN: &str = "0000local-coordinators-of-wallets";
 ///
 /// # Errors
 /// The file with the keys cannot be written.
-pub fn add_key(directory: &Path) -> anyhow::Result<()> {
+pub(super) fn add_key(directory: &Path) -> anyhow::Result<()> {
     let path = directory.join("web-1.keys");
     let mut keys = File::options().append(true).open(&path);
     let added = keys
@@ -35,17 +37,18 @@ pub struct Coordinators {
 }
 
 impl Coordinators {
-    /// Opens the accounts that stand for other clusters, and starts two coordinators.
+    /// Opens the accounts that stand for other clusters, and starts so many coordinators.
     ///
     /// # Errors
     /// An account cannot be opened, or a process cannot be started.
-    pub(super) fn start(
+    pub(crate) fn start(
         program: &Path,
         directory: &Path,
         clusters: &[LocalCluster],
-        client: &mut WalletClient<'_>,
+        wallets: &Wallets,
+        count: usize,
     ) -> anyhow::Result<Self> {
-        let names = client.names();
+        let (names, mut client) = (&wallets.names, WalletClient::for_coordinators(wallets));
         for (at, cluster) in clusters.iter().enumerate() {
             for other in names.iter().filter(|name| **name != names[at]) {
                 let account = account_of(other);
@@ -59,16 +62,21 @@ impl Coordinators {
         }
         let configuration = directory.join("coordinator.toml");
         let entry = |address| format!("[[cluster]]\nurls = [\"http://{address}\"]\ntoken = \"{TOKEN}\"\n");
-        let text: String = client.addresses().iter().map(entry).collect();
+        let text: String = wallets.addresses.iter().map(entry).collect();
         secrets::write(&configuration, &text)
             .with_context(|| format!("cannot write {}", configuration.display()))?;
         let mut coordinators =
             Self { program: program.to_owned(), configuration, processes: Vec::new(), killed: 0 };
-        for _ in 0..2 {
+        for _ in 0..count {
             let process = coordinators.spawn()?;
             coordinators.processes.push(process);
         }
         Ok(coordinators)
+    }
+
+    /// The processes.
+    pub(crate) fn processes(&self) -> impl Iterator<Item = Pid> {
+        self.processes.iter().map(Pid::from_child)
     }
 
     fn spawn(&self) -> anyhow::Result<Child> {

@@ -1,26 +1,35 @@
 //! Transfers over HTTP while nodes are killed, in one cluster or between several. Clients count what each account must have. In the
 //! end every balance must be that, so no transfer was lost and none was executed twice.
 
+mod accounts;
 mod client;
+mod clusters;
 mod coordinators;
 
-pub use coordinators::{Coordinators, add_key};
+pub(crate) use accounts::account_name;
+pub(crate) use clusters::Wallets;
+pub use clusters::{CLUSTER_NAMES, NO_RATE_LIMITS, start_clusters};
+pub use coordinators::Coordinators;
 
 use crate::chaos::health::{self, EndedProcesses};
+use crate::goals::{Goals, Weight};
 use anyhow::{Context, ensure};
 use client::WalletClient;
 use cluster::Role;
 use launcher::LocalCluster;
-use node::{Clock, Shutdown};
+use node::Shutdown;
 use std::io::Write;
-use std::net::SocketAddrV4;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use wire::Nanos;
 
 /// What each account gets at the beginning, in cents.
 const STARTING_CENTS: i64 = 100_000;
+/// Accounts that each cluster needs: a transfer has up to three legs.
+const MIN_ACCOUNTS: usize = 3;
+/// So many wrong balances are printed.
+const MAX_WRONG_SHOWN: usize = 100;
 /// Requests that must be answered between two outages.
 const REQUESTS_BETWEEN: u64 = 50;
 /// How long a killed process stays down.
@@ -30,7 +39,7 @@ const PATIENCE: Nanos = Nanos(120 * Nanos::SECOND.0);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// How much is tried.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct WalletTrial {
     /// Accounts between which money is transferred. Those of several clusters take turns.
     pub accounts: usize,
@@ -38,6 +47,19 @@ pub struct WalletTrial {
     pub clients: usize,
     /// Seed of what they send.
     pub seed: u64,
+    /// The roles whose active node is killed, one after the other. The clusters take turns.
+    pub kills: Vec<Role>,
+}
+
+/// A killed process.
+#[derive(Clone, Debug)]
+pub struct Kill {
+    /// The role of the active node in it.
+    pub role: Role,
+    /// The longest time until a request was answered meanwhile.
+    pub longest: Nanos,
+    /// The time until every node worked again.
+    pub recovery: Nanos,
 }
 
 /// What has happened.
@@ -55,15 +77,13 @@ pub struct WalletReport {
     pub returned: u64,
     /// Requests that were sent again since they had got no answer.
     pub retried: u64,
-    /// The longest time until a request was answered.
-    pub longest: Nanos,
-    /// Processes that were killed, with the role of the active node in them.
-    pub killed: Vec<(Role, String)>,
+    /// Processes that were killed.
+    pub killed: Vec<Kill>,
     /// Accounts whose balance is not what it must be.
     pub wrong: Vec<String>,
     /// The sum of all balances and what it must be, in cents.
     pub sums: (i128, i128),
-    /// What `lockstep coordinate --compare` says of several clusters.
+    /// What `lockstep coordinate --compare` says of several clusters in the end. It has found no difference after any kill.
     pub comparison: String,
     /// Coordinators that were killed.
     pub coordinators_killed: usize,
@@ -71,25 +91,57 @@ pub struct WalletReport {
     pub moved: String,
 }
 
-/// What clients and supervisor share.
-struct Shared {
-    clock: Clock,
-    /// The web node of each cluster.
-    addresses: Vec<SocketAddrV4>,
-    /// The names of the clusters.
-    names: Vec<String>,
-    /// What each account must have, in cents.
-    expected: Vec<AtomicI64>,
-    stop: AtomicBool,
-    answered: AtomicU64,
+impl WalletReport {
+    /// Writes what has happened, and returns the goals of the trial.
+    ///
+    /// # Errors
+    /// The output is closed.
+    pub fn write(&self, trial: &WalletTrial, out: &mut dyn Write) -> std::io::Result<Goals> {
+        let has_others = !self.comparison.is_empty();
+        writeln!(
+            out,
+            "\n{} requests executed, {} refused for lack of money, {} repeated with the same answer",
+            self.executed, self.refused, self.repeated
+        )?;
+        if has_others {
+            writeln!(
+                out,
+                "{} transfers have arrived in another cluster, {} came back since it has no such account\n{}",
+                self.arrived,
+                self.returned,
+                self.comparison.trim_end()
+            )?;
+        }
+        let longest = self.killed.iter().map(|kill| kill.longest).max().unwrap_or_default();
+        writeln!(
+            out,
+            "{} requests were sent again for want of an answer; the longest took {} ms\n",
+            self.retried,
+            longest.0 / Nanos::MILLI.0
+        )?;
+        self.wrong.iter().take(MAX_WRONG_SHOWN).try_for_each(|wrong| writeln!(out, "{wrong}"))?;
+        let ((sum, expected), wrong, kills) = (self.sums, self.wrong.len(), trial.kills.len());
+        let mut goals = Goals::default();
+        goals.add(Weight::Safety, "balances_wrong", wrong, 0, wrong == 0);
+        goals.add(Weight::Safety, "sum_of_balances_in_cents", sum, expected, sum == expected);
+        goals.add(Weight::Safety, "processes_killed", self.killed.len(), kills, self.killed.len() == kills);
+        if has_others {
+            let killed = self.coordinators_killed;
+            goals.add(Weight::Safety, "coordinators_killed", killed, kills, killed == kills);
+            goals.add(Weight::Safety, "transfers_between_clusters", self.arrived, ">=1", self.arrived > 0);
+        }
+        goals.write(out)?;
+        Ok(goals)
+    }
 }
 
-/// Opens accounts, transfers money between them while the leading sequencer, the hot engine and a gateway are killed one
-/// after the other, and compares all balances. Between several clusters, two coordinators carry the money, and one of them is killed with
-/// each node: `program` is `lockstep`, and `directory` gets their files. Meanwhile an account moves from the first cluster to the second one.
+/// Opens accounts, transfers money between them while active nodes are killed one after the other, and compares all balances. Between several
+/// clusters, two coordinators carry the money; one of them is killed with each node, and the clusters' books are compared after each kill.
+/// `program` is `lockstep`, and `directory` gets the coordinators' files. Before the second kill an account moves from the first cluster to the
+/// second one.
 ///
 /// # Errors
-/// A cluster does not recover, or a request gets an answer that it must not get.
+/// A cluster does not recover, the books of two differ, or a request gets an answer that it must not get.
 pub fn run(
     clusters: &mut [LocalCluster],
     (program, directory): (&Path, &Path),
@@ -97,48 +149,44 @@ pub fn run(
     shutdown: &Shutdown,
     out: &mut dyn Write,
 ) -> anyhow::Result<WalletReport> {
-    let address = |cluster: &LocalCluster| {
-        cluster.configuration().nodes_of(Role::Web).find_map(|node| node.api).context("a web node is planned")
-    };
-    let shared = Shared {
-        clock: clusters.first().context("there is a cluster")?.clock(),
-        addresses: clusters.iter().map(address).collect::<anyhow::Result<_>>()?,
-        names: clusters.iter().map(|cluster| cluster.configuration().name.clone()).collect(),
-        expected: (0..trial.accounts).map(|_| AtomicI64::new(STARTING_CENTS)).collect(),
-        stop: AtomicBool::new(false),
-        answered: AtomicU64::new(0),
-    };
-    let mut first = WalletClient::new(&shared, 0, trial.seed);
-    for (at, cluster) in clusters.iter().enumerate() {
-        let configuration = cluster.configuration();
-        let session = configuration.sessions.iter().find(|session| session.comp_id == "WEB1");
-        let treasury = session.and_then(|session| configuration.account_of(session));
-        let treasury = treasury.context("WEB1 has an account")?.to_string();
-        first.wait_until_current(at)?;
-        for account in (at..trial.accounts).step_by(clusters.len()) {
-            first.open_account(account)?;
-            first.fund(account, &treasury)?;
-        }
-    }
-    writeln!(out, "{} accounts have {} USD each", trial.accounts, dollars(STARTING_CENTS))?;
+    let least = MIN_ACCOUNTS * clusters.len();
+    ensure!(trial.accounts >= least, "{MIN_ACCOUNTS} accounts are needed in each cluster, {least} in all");
+    ensure!(trial.kills.len() >= 2, "an account moves before the second kill");
+    let wallets = Wallets::of(clusters, trial.accounts)?;
+    let began = wallets.clock.now();
+    writeln!(out, "opening {} accounts", trial.accounts)?;
+    wallets.open_accounts(shutdown)?;
+    let seconds = wallets.clock.now().since(began).0 / Nanos::SECOND.0;
+    writeln!(
+        out,
+        "{} accounts have {} USD each, after {seconds} s",
+        trial.accounts,
+        dollars(STARTING_CENTS)
+    )?;
+    let mut first = WalletClient::new(&wallets, 0, trial.seed);
     let (mut coordinators, mut moved) = (None, None);
     if clusters.len() > 1 {
-        let mut client = WalletClient::for_coordinators(&shared);
-        coordinators = Some(Coordinators::start(program, directory, clusters, &mut client)?);
-        writeln!(out, "two coordinators carry money between {}", shared.names.join(", "))?;
+        coordinators = Some(Coordinators::start(program, directory, clusters, &wallets, 2)?);
+        writeln!(out, "two coordinators carry money between {}", wallets.names.join(", "))?;
         moved = Some(first.prepare_move()?);
     }
     let mut report = WalletReport::default();
     std::thread::scope(|scope| {
         let start = |number: usize| {
-            let client = WalletClient::new(&shared, number, trial.seed);
+            let client = WalletClient::new(&wallets, number, trial.seed);
             let name = format!("wallet-{number}");
             std::thread::Builder::new().name(name).spawn_scoped(scope, || client.transfer_until_stopped())
         };
         let clients = (1..=trial.clients).map(start).collect::<Result<Vec<_>, _>>();
-        let killed =
-            kill_one_after_another(clusters, coordinators.as_mut(), moved.as_deref(), &shared, shutdown, out);
-        shared.stop.store(true, Ordering::Release);
+        let killed = kill_one_after_another(
+            clusters,
+            coordinators.as_mut(),
+            (&trial.kills, moved.as_deref()),
+            &wallets,
+            shutdown,
+            out,
+        );
+        wallets.stop.store(true, Ordering::Release);
         for client in clients.context("cannot start the clients")? {
             let counts = client.join().map_err(|_| anyhow::anyhow!("a client has panicked"))??;
             report.executed += counts.executed;
@@ -147,7 +195,6 @@ pub fn run(
             report.arrived += counts.arrived;
             report.returned += counts.returned;
             report.retried += counts.retried;
-            report.longest = report.longest.max(counts.longest);
         }
         report.killed = killed?;
         anyhow::Ok(())
@@ -156,7 +203,7 @@ pub fn run(
         first.wait_for_move()?;
         // The web node can be some events behind the log, which the console sees.
         for _ in 0..10 {
-            report.moved = move_account(&clusters[0], account, &shared.names[1])?;
+            report.moved = move_account(&clusters[0], account, &wallets.names[1])?;
             if report.moved.contains("and 0 withheld") {
                 break;
             }
@@ -183,65 +230,69 @@ fn move_account(cluster: &LocalCluster, account: &str, to: &str) -> anyhow::Resu
 fn kill_one_after_another(
     clusters: &mut [LocalCluster],
     mut coordinators: Option<&mut Coordinators>,
-    moved: Option<&str>,
-    shared: &Shared,
+    (roles, moved): (&[Role], Option<&str>),
+    wallets: &Wallets,
     shutdown: &Shutdown,
     out: &mut dyn Write,
-) -> anyhow::Result<Vec<(Role, String)>> {
+) -> anyhow::Result<Vec<Kill>> {
     let mut ended = vec![EndedProcesses::new(); clusters.len()];
     let mut killed = Vec::new();
-    for (nth, role) in [Role::Sequencer, Role::Engine, Role::Gateway].into_iter().enumerate() {
+    wait_for_answers(clusters, wallets, &ended, shutdown)?;
+    for (nth, role) in roles.iter().copied().enumerate() {
         let at = nth % clusters.len();
-        wait_for_answers(clusters, shared, &ended, shutdown)?;
-        if let Some(account) = moved.filter(|_| role == Role::Engine) {
-            // Money follows it from now on, also while the engine there is killed.
-            move_account(&clusters[0], account, &shared.names[1])?;
-            writeln!(out, "an account moves from {} to {}", shared.names[0], shared.names[1])?;
-            wait_for_answers(clusters, shared, &ended, shutdown)?;
+        if let Some(account) = moved.filter(|_| nth == 1) {
+            // Money follows it from now on, also while a node there is killed.
+            move_account(&clusters[0], account, &wallets.names[1])?;
+            writeln!(out, "an account moves from {} to {}", wallets.names[0], wallets.names[1])?;
+            wait_for_answers(clusters, wallets, &ended, shutdown)?;
         }
-        let (cluster, ended) = (&mut clusters[at], &mut ended[at]);
+        let cluster = &mut clusters[at];
         let configuration = cluster.configuration().clone();
         let now = cluster.clock().now();
-        let (id, _) = health::active(&configuration, cluster.board(), role, ended, now)
-            .with_context(|| format!("no {role} is active"))?;
-        let victim = configuration.node_by_id(id).context("it is configured")?;
-        let process = health::kill_process_of(cluster, victim, ended)?;
-        let of = if shared.names.len() > 1 { format!(" of {}", shared.names[at]) } else { String::new() };
+        let running = health::by_activity(&configuration, cluster.board(), role, &ended[at], now);
+        let victim = running.first().with_context(|| format!("no {role} runs"))?;
+        wallets.longest.store(0, Ordering::Release);
+        let process = health::kill_process_of(cluster, victim, &mut ended[at])?;
+        let of = if wallets.names.len() > 1 { format!(" of {}", wallets.names[at]) } else { String::new() };
         writeln!(out, "{process}{of} is killed, with the active {role}")?;
         if let Some(coordinators) = &mut coordinators {
             coordinators.kill_one()?;
             writeln!(out, "a coordinator is killed")?;
         }
-        let until = shared.clock.now().saturating_add(DOWNTIME);
-        while shared.clock.now() < until {
+        let until = wallets.clock.now().saturating_add(DOWNTIME);
+        while wallets.clock.now() < until {
             cluster.poll()?;
             std::thread::park_timeout(POLL_INTERVAL);
         }
         cluster.start_process(&process, None)?;
-        killed.push((role, process));
+        wait_for_answers(clusters, wallets, &ended, shutdown)?;
+        let longest = Nanos(wallets.longest.load(Ordering::Acquire));
+        killed.push(Kill { role, longest, recovery: clusters[at].clock().now().since(now) });
+        if let Some(coordinators) = &coordinators {
+            write!(out, "  {}", coordinators.compare().context("the books of the clusters differ")?)?;
+        }
     }
-    wait_for_answers(clusters, shared, &ended, shutdown)?;
     Ok(killed)
 }
 
 /// Waits until every node works, and more requests were answered.
 fn wait_for_answers(
     clusters: &mut [LocalCluster],
-    shared: &Shared,
+    wallets: &Wallets,
     ended: &[EndedProcesses],
     shutdown: &Shutdown,
 ) -> anyhow::Result<()> {
-    let enough = shared.answered.load(Ordering::Acquire) + REQUESTS_BETWEEN;
-    let until = shared.clock.now().saturating_add(PATIENCE);
+    let enough = wallets.answered.load(Ordering::Acquire) + REQUESTS_BETWEEN;
+    let until = wallets.clock.now().saturating_add(PATIENCE);
     loop {
-        let now = shared.clock.now();
+        let now = wallets.clock.now();
         let mut missing = Vec::new();
         for (cluster, ended) in clusters.iter_mut().zip(ended) {
             cluster.poll()?;
             let now = cluster.clock().now();
             missing.extend(health::missing(cluster.configuration(), cluster.board(), ended, 1, now));
         }
-        let answered = shared.answered.load(Ordering::Acquire);
+        let answered = wallets.answered.load(Ordering::Acquire);
         if missing.is_empty() && answered >= enough {
             return Ok(());
         }

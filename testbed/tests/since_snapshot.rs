@@ -52,6 +52,10 @@ commands = 250
 keep = 1
 "#;
 
+/// How often orders are sent so that segments are archived, and the wait after each time.
+const ARCHIVE_ATTEMPTS: usize = 12;
+const ARCHIVED_WITHIN: Nanos = Nanos(10 * Nanos::SECOND.0);
+
 /// A cluster under test, and the records of its clients.
 struct ArchiveTest {
     cluster: LocalCluster,
@@ -149,11 +153,20 @@ impl ArchiveTest {
             journals.map(|journal| archived_segments(&journal).len()).collect()
         };
         let before = archived(self);
-        self.trade();
-        self.settle();
-        self.wait_until("every logger archives", |test| {
-            archived(test).iter().zip(&before).all(|(now, before)| now > before)
-        });
+        let has_archived = |test: &Self| archived(test).iter().zip(&before).all(|(now, before)| now > before);
+        // A snapshot is left out while the disk is busy with the last one, and the next one needs further commands.
+        for _ in 0..ARCHIVE_ATTEMPTS {
+            self.trade();
+            self.settle();
+            let until = self.cluster.clock().now().saturating_add(ARCHIVED_WITHIN);
+            self.wait_until("every logger archives", |test| {
+                has_archived(test) || test.cluster.clock().now() >= until
+            });
+            if has_archived(self) {
+                return;
+            }
+        }
+        panic!("not every logger archives: {before:?} segments before, {:?} now", archived(self));
     }
 
     /// A new follower gets every event, and `lockstep at` shows the exchange as it was before the oldest snapshot, from the loggers and

@@ -80,6 +80,9 @@ impl World {
         let lost = std::mem::replace(&mut self.clusters[at], copy.cluster);
         for cluster in &mut self.clusters {
             cluster.is_up = true;
+            // They stay stopped for longer than a web node may be behind. A list from before a void would have them credit money whose
+            // refusal was lost with the site.
+            cluster.stale.clear();
             cluster.venue.kill_switch(super::BANK, Trading::Allowed);
             for wallet in (0..super::WALLETS).map(|wallet| name(&format!("w{wallet}"))) {
                 set_status(&mut cluster.venue, &wallet, AccountStatus::Open, Overdraft::Refused);
@@ -138,7 +141,7 @@ impl World {
 #[test]
 fn a_site_takes_over_with_losses_and_the_books_agree_again() {
     let mut counts: BTreeMap<&str, u32> = BTreeMap::new();
-    for seed in 0..12 {
+    for seed in 0..30 {
         let mut world = World::with_lost_site(seed);
         world.run().unwrap_or_else(|why| panic!("seed {seed}, at {} ms: {why}", world.now.0 / 1_000_000));
         world.counts.iter().for_each(|(what, count)| *counts.entry(what).or_default() += count);

@@ -227,7 +227,8 @@ fn an_epoch_goes_to_the_supervisors_own_host_only_if_no_other_one_has_a_sequence
     bench.pass(10);
     assert_eq!(bench.grants(), [(2, 1, ChangeReason::Restarted)], "although the other one has applied more");
     bench.remove(1);
-    bench.pass(5 * FAILOVER);
+    // A sequencer has longer for its first heartbeat.
+    bench.pass(9 * FAILOVER);
     assert_eq!(bench.grants(), [(3, 6, ChangeReason::Silent)]);
     assert!(bench.supervisor.is_beside_leading_sequencer());
 }

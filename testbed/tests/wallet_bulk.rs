@@ -5,6 +5,7 @@
 mod support;
 
 use launcher::{LocalPlan, token_of};
+use rustix::process::Signal;
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use support::Cluster;
@@ -162,5 +163,27 @@ fn the_order_of_a_bulk_survives_the_death_of_its_gateway() {
         stop.store(true, Ordering::Release);
     });
     assert_eq!(available(&client, "a0"), "1.000000");
+    cluster.stop();
+}
+
+/// A frozen gateway closes no connection, like one whose host has lost its power.
+#[test]
+fn a_request_goes_to_another_gateway_if_its_own_falls_silent() {
+    let (cluster, client) = start(NO_RATE_LIMITS);
+    assert_eq!(outcomes(&bulk(&client, &[open("alice")])), ["201"]);
+    let data =
+        cluster.cluster.configuration().data_of(cluster.cluster.configuration().node("web-1").unwrap());
+    // One of them has the session.
+    for gateway in ["gateway-1", "gateway-2"] {
+        cluster.cluster.signal(gateway, Signal::STOP).unwrap();
+        let transfer = [json!({ "transfer": terms(TREASURY, "alice", "1", gateway) })];
+        wait_until(cluster.cluster.clock(), "the transfer is executed", || {
+            bulk(&client, &transfer).body["results"][0]["status"] == 200
+        });
+        cluster.cluster.signal(gateway, Signal::CONT).unwrap();
+    }
+    assert_eq!(available(&client, "alice"), "2.000000");
+    let log = std::fs::read_to_string(data.join("node.log")).unwrap();
+    assert!(log.contains("it answers neither requests nor a TestRequest"), "it waited for heartbeats: {log}");
     cluster.stop();
 }

@@ -31,6 +31,10 @@ const HEARTBEAT_SECS: u64 = 10;
 /// The time limits for connecting to a gateway and for its answer to a Logon.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 const LOGON_TIMEOUT: Nanos = Nanos(2 * Nanos::SECOND.0);
+/// A gateway whose host has failed closes no connection. If it is silent for this time while requests wait, it gets a TestRequest (1); if it
+/// stays silent for the second time, the session moves on. A gateway answers that also while it waits for the exchange.
+const PROBE_AFTER: Nanos = Nanos::from_millis(250);
+const PROBE_TIMEOUT: Nanos = Nanos::from_millis(750);
 /// The time limit for a write.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The pause between two connection attempts.
@@ -89,6 +93,9 @@ pub(super) struct FixClient {
     /// The request whose reports are arriving, and its order so far. The reports of a request are never
     /// interrupted by others.
     reporting: Option<(ClOrdId, OrderReport)>,
+    /// Since when the gateway has sent nothing although requests may wait, and whether it was probed then.
+    silent_since: Nanos,
+    is_probed: bool,
     /// The last reported event of the session.
     last_event: Outbound,
 }
@@ -125,6 +132,8 @@ impl FixClient {
             is_up,
             sent: VecDeque::new(),
             reporting: None,
+            silent_since: Nanos(0),
+            is_probed: false,
             last_event: Outbound(0),
         }
     }
@@ -161,24 +170,67 @@ impl FixClient {
         let mut session = Session::new(config, MemoryOutbox::new(OUTBOX_LIMITS.0, OUTBOX_LIMITS.1));
         session.connected_with_reset(self.clock.now());
         self.reporting = None;
+        self.restart_silence();
         let mut buffer = vec![0; 64 << 10];
         loop {
             self.run_outputs(&mut session, &mut *stream, gateway).await?;
             let now = self.clock.now();
-            let due = session
-                .next_deadline()
-                .map_or(Duration::from_secs(1), |at| Duration::from_nanos(at.since(now).0));
+            let deadline = session.next_deadline().into_iter().chain(self.silence_deadline(&session)).min();
+            let due = deadline.map_or(Duration::from_secs(1), |at| Duration::from_nanos(at.since(now).0));
             tokio::select! {
+                // If this process stood still, what has arrived meanwhile counts before the time.
+                biased;
                 read = stream.read(&mut buffer) => match read? {
                     0 => return Err(ConnectionEnd::Lost("it hung up; does it know this CompID and password?".to_owned())),
-                    read => session.handle_bytes(self.clock.now(), &buffer[..read]),
+                    read => {
+                        self.restart_silence();
+                        session.handle_bytes(self.silent_since, &buffer[..read]);
+                    }
                 },
                 requests = self.requests.recv(), if session.is_logged_on() => match requests {
-                    Some(requests) => self.send_waiting(&mut session, requests),
+                    Some(requests) => {
+                        self.send_waiting(&mut session, requests);
+                        // Steady requests would never let the timer below expire.
+                        self.check_silence(&mut session)?;
+                    }
                     None => return Ok(ConnectionEnd::Shutdown),
                 },
-                () = sleep(due) => session.handle_timeout(self.clock.now()),
+                () = sleep(due) => {
+                    session.handle_timeout(self.clock.now());
+                    self.check_silence(&mut session)?;
+                }
             }
+        }
+    }
+
+    fn restart_silence(&mut self) {
+        (self.silent_since, self.is_probed) = (self.clock.now(), false);
+    }
+
+    /// When the gateway is probed, or given up.
+    fn silence_deadline(&self, session: &Session<MemoryOutbox>) -> Option<Nanos> {
+        let limit = if self.is_probed { PROBE_TIMEOUT } else { PROBE_AFTER };
+        let is_awaited = self.is_probed || !self.sent.is_empty();
+        (session.is_logged_on() && is_awaited).then(|| self.silent_since.saturating_add(limit))
+    }
+
+    fn check_silence(&mut self, session: &mut Session<MemoryOutbox>) -> Result<(), ConnectionEnd> {
+        self.forget_answered();
+        let now = self.clock.now();
+        if self.silence_deadline(session).is_none_or(|at| now < at) {
+            return Ok(());
+        }
+        if self.is_probed {
+            return Err(ConnectionEnd::Lost("it answers neither requests nor a TestRequest".to_owned()));
+        }
+        session.send_test_request(now);
+        (self.silent_since, self.is_probed) = (now, true);
+        Ok(())
+    }
+
+    fn forget_answered(&mut self) {
+        while self.sent.front().is_some_and(|(_, request)| !self.is_pending(request)) {
+            self.sent.pop_front();
         }
     }
 
@@ -200,8 +252,9 @@ impl FixClient {
 
     /// Sends these requests and all others that wait, so that one write carries them.
     fn send_waiting(&mut self, session: &mut Session<MemoryOutbox>, first: Vec<FixRequest>) {
-        while self.sent.front().is_some_and(|(_, request)| !self.is_pending(request)) {
-            self.sent.pop_front();
+        self.forget_answered();
+        if self.sent.is_empty() && !self.is_probed {
+            self.restart_silence();
         }
         let mut next = Some(first);
         while let Some(requests) = next {

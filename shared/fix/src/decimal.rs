@@ -1,5 +1,7 @@
 //! Decimal numbers as scaled integers, without floating point: `12.34` with two decimals is 1234.
 
+use crate::word;
+
 /// Why a text is not a decimal number of the given scale.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum DecimalError {
@@ -64,8 +66,9 @@ pub fn parse_scaled(text: &[u8], decimals: u8) -> Result<i64, DecimalError> {
 /// [`DecimalError::Junk`].
 pub fn is_decimal(text: &[u8]) -> bool {
     let digits = text.strip_prefix(b"-").unwrap_or(text);
-    let points = digits.iter().filter(|b| **b == b'.').count();
-    points <= 1 && digits.len() > points && digits.iter().all(|b| b.is_ascii_digit() || *b == b'.')
+    let mut has_point = false;
+    let is_valid = |b: &u8| b.is_ascii_digit() || *b == b'.' && !std::mem::replace(&mut has_point, true);
+    digits.iter().all(is_valid) && digits.len() > usize::from(has_point)
 }
 
 fn push_digit(value: i64, digit: u8) -> Result<i64, DecimalError> {
@@ -82,7 +85,29 @@ pub fn write_scaled(out: &mut Vec<u8>, value: impl Into<i128>, decimals: u8) {
 }
 
 /// Appends `value` / 10^`decimals`.
+#[inline]
 fn write_unsigned(out: &mut Vec<u8>, value: u128, decimals: u8) {
+    match u64::try_from(value) {
+        Ok(value) if value < word::NUMBER_LIMIT && usize::from(decimals) < word::LEN => {
+            write_short(out, value, decimals.into());
+        }
+        _ => write_long(out, value, decimals),
+    }
+}
+
+/// Appends a number whose digits fit a word, with a digit before its point.
+fn write_short(out: &mut Vec<u8>, value: u64, decimals: usize) {
+    let (digits, zeros) = word::digits(value);
+    let whole = word::LEN - decimals;
+    let skipped = zeros.min(whole - 1);
+    word::append(out, digits >> (8 * skipped), whole - skipped);
+    if decimals > 0 {
+        word::append(out, u64::from(b'.') | digits >> (8 * whole) << 8, 1 + decimals);
+    }
+}
+
+#[inline(never)]
+fn write_long(out: &mut Vec<u8>, value: u128, decimals: u8) {
     let mut buffer = itoa::Buffer::new();
     // Almost all values fit in 64 bits, and formatting wider ones takes many times as long.
     let digits = match u64::try_from(value) {
@@ -102,8 +127,9 @@ fn write_unsigned(out: &mut Vec<u8>, value: u128, decimals: u8) {
 }
 
 /// Appends an unsigned integer.
+#[inline]
 pub fn write_u64(out: &mut Vec<u8>, value: u64) {
-    out.extend_from_slice(itoa::Buffer::new().format(value).as_bytes());
+    write_unsigned(out, value.into(), 0);
 }
 
 /// Appends the average price AvgPx(6): `notional` (the sum of price times quantity, prices scaled by

@@ -6,11 +6,13 @@
 use crate::error::{FieldError, RejectReason};
 use crate::message::Message;
 use crate::{decimal, tags, timestamp};
+use plain::PlainFields;
 
 mod fix42;
 mod fix44;
 mod format;
 mod ledger;
+mod plain;
 
 pub use fix42::FIX42;
 pub use fix44::FIX44;
@@ -29,6 +31,10 @@ fn is_msg_type(text: &[u8]) -> bool {
 
 /// The one group in the header: the hops of a forwarded message.
 const HOPS: Group = Group { count: 627, first: 628, others: &[629, 630], groups: &[] };
+
+/// The fields that every header must have, after the first three.
+const REQUIRED_HEADER: [u32; 4] =
+    [tags::SENDER_COMP_ID, tags::TARGET_COMP_ID, tags::MSG_SEQ_NUM, tags::SENDING_TIME];
 
 /// A repeating group.
 #[derive(Clone, Copy, Debug)]
@@ -133,7 +139,7 @@ pub struct Dictionary {
 impl Dictionary {
     /// Whether received messages of this type are supported.
     pub fn supports(&self, msg_type: &[u8]) -> bool {
-        self.rule(msg_type).is_some()
+        self.rule_index(msg_type).is_some()
     }
 
     #[doc(hidden)]
@@ -142,8 +148,9 @@ impl Dictionary {
         self.supports(msg_type)
     }
 
-    fn rule(&self, msg_type: &[u8]) -> Option<&'static MessageRule> {
-        self.heard.iter().find(|rule| rule.msg_type.as_bytes() == msg_type)
+    fn rule_index(&self, msg_type: &[u8]) -> Option<usize> {
+        // Types have one or two bytes: no call of `memcmp` pays off.
+        self.heard.iter().position(|rule| rule.msg_type.as_bytes().iter().eq(msg_type))
     }
 
     /// The format of a field; `None` if the version has no such field.
@@ -156,8 +163,17 @@ impl Dictionary {
     /// The first error of a message, if it has one: in its form, then in its fields in their order, then a
     /// missing field.
     pub fn check(&self, message: &Message<'_>) -> Result<(), FieldError> {
+        let index = self.rule_index(message.msg_type());
+        let plain = index.and_then(|index| PlainFields::find(self, index));
+        if plain.is_some_and(|plain| plain.accept(self, message)) {
+            return Ok(());
+        }
+        self.check_fully(message, index.map(|index| &self.heard[index]))
+    }
+
+    #[inline(never)]
+    fn check_fully(&self, message: &Message<'_>, rule: Option<&MessageRule>) -> Result<(), FieldError> {
         let msg_type = message.msg_type();
-        let rule = self.rule(msg_type);
         // Types that begin with U are user-defined.
         if rule.is_none() && !is_msg_type(msg_type) && msg_type.first() != Some(&b'U') {
             let error = FieldError::wrong(RejectReason::InvalidMsgType, 0, msg_type);
@@ -197,8 +213,7 @@ impl Dictionary {
             at += 1;
         }
         let required = rule.map_or(&[][..], |rule| rule.required);
-        let header = [tags::SENDER_COMP_ID, tags::TARGET_COMP_ID, tags::MSG_SEQ_NUM, tags::SENDING_TIME];
-        let mut unseen = header.iter().chain(required).filter(|tag| !seen.contains(**tag));
+        let mut unseen = REQUIRED_HEADER.iter().chain(required).filter(|tag| !seen.contains(**tag));
         unseen.try_for_each(|tag| message.required(*tag).map(drop))
     }
 

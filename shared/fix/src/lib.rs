@@ -34,6 +34,7 @@ pub mod session;
 pub mod tags;
 pub mod timestamp;
 pub mod version;
+mod word;
 pub mod writer;
 
 pub use error::{FieldError, RejectReason};

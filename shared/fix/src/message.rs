@@ -2,7 +2,7 @@
 
 use crate::decimal::{self, DecimalError};
 use crate::error::{FieldError, RejectReason};
-use crate::{SOH, tags, timestamp};
+use crate::{SOH, tags, timestamp, word};
 use wire::Nanos;
 
 /// The position of a field in the message.
@@ -18,11 +18,39 @@ struct Field {
     end: u32,
 }
 
+/// Where the search for a tag begins, by its low bits: the index of the first field with these bits plus one, or 0 if there is none. A
+/// request is asked for dozens of tags, most of which it does not have.
+#[derive(Clone, Debug)]
+struct TagIndex([u8; 128]);
+
+impl Default for TagIndex {
+    fn default() -> Self {
+        Self([0; 128])
+    }
+}
+
+impl TagIndex {
+    #[inline]
+    fn add(&mut self, tag: u32, index: usize) {
+        let slot = &mut self.0[tag as usize % 128];
+        if *slot == 0 {
+            *slot = u8::try_from(index + 1).unwrap_or(u8::MAX);
+        }
+    }
+
+    /// No field before this one has the tag; `None` if no field has it.
+    #[inline]
+    fn first(&self, tag: u32) -> Option<usize> {
+        usize::from(self.0[tag as usize % 128]).checked_sub(1)
+    }
+}
+
 /// The reusable table of a [`Message`]. It grows to the largest number of fields, and then allocates no
 /// more.
 #[derive(Clone, Debug, Default)]
 pub struct FieldTable {
     fields: Vec<Field>,
+    index: TagIndex,
 }
 
 impl FieldTable {
@@ -34,7 +62,7 @@ impl FieldTable {
     /// Splits a message that [`crate::scan`] has found into fields. This never fails: an invalid field is
     /// kept with the tag 0, and [`Message::check_structure`] finds it.
     pub fn parse<'a>(&'a mut self, bytes: &'a [u8]) -> Message<'a> {
-        self.fields.clear();
+        self.clear();
         let mut at = 0;
         let mut data_field: Option<(u32, usize)> = None;
         while at < bytes.len() {
@@ -45,15 +73,14 @@ impl FieldTable {
             let data_end = data_end.and_then(|(_, len)| value_at.checked_add(len));
             let end = match data_end.filter(|end| bytes.get(*end) == Some(&SOH)) {
                 Some(end) => end,
-                None => {
-                    bytes[value_at..].iter().position(|b| *b == SOH).map_or(bytes.len(), |n| value_at + n)
-                }
+                None => word::find(bytes, value_at, SOH),
             };
             if let Some(data_tag) = tags::data_field_of(tag)
                 && let Some(len) = digits(&bytes[value_at..end])
             {
                 data_field = Some((data_tag, len as usize));
             }
+            self.index.add(tag, self.fields.len());
             // The message limit is far below 4 GiB, so offsets fit.
             self.fields.push(Field { tag, name_at: at as u32, value_at: value_at as u32, end: end as u32 });
             at = end + 1;
@@ -61,20 +88,39 @@ impl FieldTable {
         self.view(bytes)
     }
 
+    fn clear(&mut self) {
+        self.fields.clear();
+        self.index = TagIndex::default();
+    }
+
     /// Frees memory beyond this many bytes.
     pub(crate) fn shrink_to(&mut self, bytes: usize) {
-        self.fields.clear();
+        self.clear();
         self.fields.shrink_to(bytes / size_of::<Field>());
     }
 
     /// The message that was parsed last; `bytes` must be the same.
     pub(crate) fn view<'a>(&'a self, bytes: &'a [u8]) -> Message<'a> {
-        Message { bytes, fields: &self.fields }
+        Message { bytes, fields: &self.fields, index: &self.index }
     }
 }
 
 /// The tag at `at` (0 if it is invalid), and where its value begins.
+#[inline(always)]
 fn split_tag(bytes: &[u8], at: usize) -> (u32, usize) {
+    let digit = |byte: &u8| u32::from(byte & 0x0F);
+    match &bytes[at..] {
+        [a @ b'0'..=b'9', b @ b'0'..=b'9', b'=', ..] => (digit(a) * 10 + digit(b), at + 3),
+        [a @ b'0'..=b'9', b'=', ..] => (digit(a), at + 2),
+        [a @ b'0'..=b'9', b @ b'0'..=b'9', c @ b'0'..=b'9', b'=', ..] => {
+            (digit(a) * 100 + digit(b) * 10 + digit(c), at + 4)
+        }
+        _ => split_other_tag(bytes, at),
+    }
+}
+
+#[inline(never)]
+fn split_other_tag(bytes: &[u8], at: usize) -> (u32, usize) {
     let mut tag = 0u32;
     for (i, b) in bytes[at..].iter().enumerate() {
         match b {
@@ -106,6 +152,7 @@ fn digits(text: &[u8]) -> Option<u64> {
 pub struct Message<'a> {
     bytes: &'a [u8],
     fields: &'a [Field],
+    index: &'a TagIndex,
 }
 
 impl std::fmt::Debug for Message<'_> {
@@ -133,8 +180,9 @@ impl<'a> Message<'a> {
     }
 
     /// The first value of a tag.
+    #[inline]
     pub fn get(&self, tag: u32) -> Option<&'a [u8]> {
-        let field = self.fields.iter().find(|f| f.tag == tag)?;
+        let field = self.fields.get(self.index.first(tag)?..)?.iter().find(|f| f.tag == tag)?;
         Some(&self.bytes[field.value_at as usize..field.end as usize])
     }
 

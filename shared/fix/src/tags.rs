@@ -236,7 +236,7 @@ pub mod msg_type {
 }
 
 /// Whether the field belongs to the standard header of any version (volume 1).
-pub fn is_header(tag: u32) -> bool {
+pub const fn is_header(tag: u32) -> bool {
     matches!(
         tag,
         8 | 9 | 34 | 35 | 43 | 49 | 50 | 52 | 56 | 57 | 90 | 91 | 97 | 115 | 116 | 122 | 128 | 129 | 142..=145 | 212
@@ -245,12 +245,17 @@ pub fn is_header(tag: u32) -> bool {
 }
 
 /// Whether the field belongs to the standard trailer.
-pub fn is_trailer(tag: u32) -> bool {
+pub const fn is_trailer(tag: u32) -> bool {
     matches!(tag, 10 | 89 | 93)
 }
 
 /// The data field that belongs to this length field. Its value may contain SOH.
+#[inline]
 pub fn data_field_of(length_tag: u32) -> Option<u32> {
+    // Most tags of an order are lower than all of these.
+    if length_tag < SECURE_DATA_LEN {
+        return None;
+    }
     Some(match length_tag {
         SECURE_DATA_LEN => SECURE_DATA,
         SIGNATURE_LENGTH => SIGNATURE,

@@ -1,5 +1,6 @@
 //! UTCTimestamp as text: `YYYYMMDD-HH:MM:SS` with no, 3, 6 or 9 digits after the second.
 
+use crate::word;
 use wire::Nanos;
 use wire::calendar::Date;
 
@@ -8,13 +9,6 @@ const SECONDS_PER_DAY: u64 = 86_400;
 /// Bytes of a timestamp with milliseconds.
 pub const MILLIS_LEN: usize = 21;
 
-fn put(to: &mut [u8], mut value: u64) {
-    for digit in to.iter_mut().rev() {
-        *digit = b'0' + (value % 10) as u8;
-        value /= 10;
-    }
-}
-
 /// Appends `at` (since the Unix epoch) with milliseconds, rounded down.
 pub fn write(out: &mut Vec<u8>, at: Nanos) {
     out.extend_from_slice(&to_text(at));
@@ -22,34 +16,38 @@ pub fn write(out: &mut Vec<u8>, at: Nanos) {
 
 /// `at` (since the Unix epoch) with milliseconds, rounded down.
 pub fn to_text(at: Nanos) -> [u8; MILLIS_LEN] {
-    let mut text = *b"00000000-00:00:00.000";
     let Date { year, month, day } = Date::of(at);
-    let of_day = at.0 / NANOS_PER_SECOND % SECONDS_PER_DAY;
-    put(&mut text[0..4], year.into());
-    put(&mut text[4..6], month.into());
-    put(&mut text[6..8], day.into());
-    put(&mut text[9..11], of_day / 3600);
-    put(&mut text[12..14], of_day / 60 % 60);
-    put(&mut text[15..17], of_day % 60);
-    put(&mut text[18..21], at.0 % NANOS_PER_SECOND / 1_000_000);
-    text
+    let millis = at.0 / 1_000_000;
+    let of_day = millis / 1_000 % SECONDS_PER_DAY;
+    let digits = |number: u64| word::digits(number).0.to_le_bytes();
+    let [y0, y1, y2, y3, m0, m1, d0, d1] =
+        digits(u64::from(year) * 10_000 + u64::from(month) * 100 + u64::from(day));
+    let [_, _, _, _, h0, h1, n0, n1] = digits(of_day / 3600 * 100 + of_day / 60 % 60);
+    let [_, _, _, s0, s1, f0, f1, f2] = digits(millis % 60_000);
+    [y0, y1, y2, y3, m0, m1, d0, d1, b'-', h0, h1, b':', n0, n1, b':', s0, s1, b'.', f0, f1, f2]
 }
 
-/// Reads digits only; `None` for anything else.
+/// Reads at most nine digits; `None` for anything else.
+#[inline(always)]
 fn number(text: &[u8]) -> Option<u64> {
-    text.iter().try_fold(0u64, |n, b| b.is_ascii_digit().then(|| n * 10 + u64::from(b - b'0')))
+    let (mut number, mut is_valid) = (0_u64, true);
+    for byte in text {
+        is_valid &= byte.is_ascii_digit();
+        number = number.wrapping_mul(10).wrapping_add(u64::from(byte & 0x0F));
+    }
+    is_valid.then_some(number)
 }
 
 /// Parses a UTCTimestamp with seconds, or with 3, 6 or 9 digits behind them. Second 60 is the first of the
 /// next minute. `None`: the text is no timestamp, or the day does not exist or is not in the years 1970 to
 /// 2500.
 pub fn parse(text: &[u8]) -> Option<Nanos> {
-    let (whole, fraction) = match text.len() {
-        17 => (text, 0),
-        21 | 24 | 27 if text[17] == b'.' => {
-            let digits = &text[18..];
-            (&text[..17], number(digits)? * 10u64.pow(9 - digits.len() as u32))
-        }
+    let (whole, rest) = text.split_first_chunk::<17>()?;
+    let fraction = match rest {
+        [] => 0,
+        [b'.', digits @ ..] if digits.len() == 3 => number(digits)? * 1_000_000,
+        [b'.', digits @ ..] if digits.len() == 6 => number(digits)? * 1_000,
+        [b'.', digits @ ..] if digits.len() == 9 => number(digits)?,
         _ => return None,
     };
     if whole[8] != b'-' || whole[11] != b':' || whole[14] != b':' {

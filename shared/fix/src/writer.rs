@@ -1,6 +1,6 @@
 //! Writes messages: header, body and trailer, with the right BodyLength(9) and CheckSum(10).
 
-use crate::{SOH, decimal, frame, tags, timestamp};
+use crate::{SOH, decimal, frame, tags, timestamp, word};
 use std::fmt;
 use std::io::Write as _;
 use wire::Nanos;
@@ -103,23 +103,46 @@ impl<'a> Fields<'a> {
         Fields { buf }
     }
 
+    /// Callers name their tags, so the compiler computes the text where this is inlined.
+    #[inline(always)]
     fn tag(&mut self, tag: u32) {
-        decimal::write_u64(self.buf, u64::from(tag));
-        self.buf.push(b'=');
+        let (digits, zeros) = word::digits(u64::from(tag) % word::NUMBER_LIMIT);
+        if (1..word::LEN).contains(&zeros) && u64::from(tag) < word::NUMBER_LIMIT {
+            let len = word::LEN - zeros;
+            self.word(digits >> (8 * zeros) | u64::from(b'=') << (8 * len), len + 1);
+        } else {
+            decimal::write_u64(self.buf, tag.into());
+            self.buf.push(b'=');
+        }
+    }
+
+    fn word(&mut self, text: u64, len: usize) {
+        word::append(self.buf, text, len);
     }
 
     /// Bytes.
+    #[inline(always)]
     pub fn bytes(&mut self, tag: u32, value: &[u8]) {
-        if value.is_empty() {
-            return;
+        if !value.is_empty() {
+            self.tag(tag);
+            self.value(value);
         }
-        self.tag(tag);
+    }
+
+    /// A value and the end of its field.
+    fn value(&mut self, value: &[u8]) {
+        let clean = |byte: u8| if byte == SOH { b'?' } else { byte };
+        if value.len() < word::LEN {
+            let text = value.iter().rfold(u64::from(SOH), |text, byte| text << 8 | u64::from(clean(*byte)));
+            return self.word(text, value.len() + 1);
+        }
         let at = self.buf.len();
         self.buf.extend_from_slice(value);
-        self.close(at);
+        self.close(at + word::find(value, 0, SOH));
     }
 
     /// Text.
+    #[inline(always)]
     pub fn str(&mut self, tag: u32, value: &str) {
         self.bytes(tag, value.as_bytes());
     }
@@ -137,7 +160,7 @@ impl<'a> Fields<'a> {
         self.close(at);
     }
 
-    /// Ends a field whose value began at `at`.
+    /// Ends a field whose value has no separator before `at`.
     fn close(&mut self, at: usize) {
         for b in &mut self.buf[at..] {
             if *b == SOH {
@@ -148,6 +171,7 @@ impl<'a> Fields<'a> {
     }
 
     /// An unsigned integer.
+    #[inline(always)]
     pub fn u64(&mut self, tag: u32, value: u64) {
         self.tag(tag);
         decimal::write_u64(self.buf, value);
@@ -155,22 +179,26 @@ impl<'a> Fields<'a> {
     }
 
     /// A signed integer.
+    #[inline(always)]
     pub fn i64(&mut self, tag: u32, value: i64) {
         self.decimal(tag, value, 0);
     }
 
     /// One ASCII character.
+    #[inline(always)]
     pub fn char(&mut self, tag: u32, value: char) {
         let mut utf8 = [0; 4];
         self.bytes(tag, value.encode_utf8(&mut utf8).as_bytes());
     }
 
     /// `Y` or `N`.
+    #[inline(always)]
     pub fn bool(&mut self, tag: u32, value: bool) {
         self.bytes(tag, if value { b"Y" } else { b"N" });
     }
 
     /// `value` / 10^`decimals`, with all its decimals.
+    #[inline(always)]
     pub fn decimal(&mut self, tag: u32, value: impl Into<i128>, decimals: u8) {
         self.tag(tag);
         decimal::write_scaled(self.buf, value, decimals);
@@ -185,6 +213,7 @@ impl<'a> Fields<'a> {
     }
 
     /// A UTCTimestamp with milliseconds.
+    #[inline(always)]
     pub fn timestamp(&mut self, tag: u32, value: Nanos) {
         self.tag(tag);
         timestamp::write(self.buf, value);

@@ -22,6 +22,7 @@ impl Date {
     /// The date of a time. The computation counts years from March, so that the leap day is the last day of a
     /// year and the months have closed-form lengths.
     #[must_use]
+    #[inline]
     pub fn of(at: Nanos) -> Self {
         let z = at.0 / NANOS_PER_DAY + EPOCH;
         let era = z / 146_097;
@@ -38,6 +39,7 @@ impl Date {
 
     /// The start of the day; `None` if there is no such day, or it lies before 1970 or after 2500.
     #[must_use]
+    #[inline]
     pub fn begin(self) -> Option<Nanos> {
         if !(1970..=2500).contains(&self.year) || !(1..=12).contains(&self.month) || self.day == 0 {
             return None;

@@ -217,8 +217,21 @@ impl<'a> CommandExtension<'a> {
     }
 
     /// Reads the extension of a message of this kind, if it has one. Its length tells which one it is.
+    #[inline]
     pub(crate) fn read(kind: u8, bytes: &'a [u8]) -> Option<Self> {
         let (_, extension) = split(kind, bytes)?;
+        if !is_id_check(kind, extension) {
+            return Self::read_other(kind, extension);
+        }
+        let (own, _) = IdCheck::read_from_prefix(extension).ok()?;
+        let (_, last) = OrderId::read_from_suffix(extension).ok()?;
+        let is_change = extension.len() == size_of::<ChangeIdCheck>();
+        let original = std::hint::select_unpredictable(is_change, last, OrderId(0));
+        Some(Self::Checked { ids: ChangeIdCheck { own, original }, possible_resend: false })
+    }
+
+    #[inline(never)]
+    fn read_other(kind: u8, extension: &'a [u8]) -> Option<Self> {
         match CommandKind::of(kind)? {
             CommandKind::NewOrder if is_resend(extension) => Some(Self::PossibleResend),
             CommandKind::NewOrder => checked(extension, true, with_own_id),
@@ -281,58 +294,68 @@ fn is_resend(extension: &[u8]) -> bool {
     PossibleResend::try_ref_from_bytes(extension).is_ok()
 }
 
+/// The length of the body of each kind that may have an extension, else 0. Kinds come in any order, so a branch for each would often be
+/// mispredicted.
+const BODY_LENS: [u16; 256] = {
+    let mut lens = [0; 256];
+    lens[CommandKind::NewOrder as usize] = size_of::<NewOrder>() as u16;
+    lens[CommandKind::CancelOrder as usize] = size_of::<CancelOrder>() as u16;
+    lens[CommandKind::ReplaceOrder as usize] = size_of::<ReplaceOrder>() as u16;
+    lens[CommandKind::StatusRequest as usize] = size_of::<StatusRequest>() as u16;
+    lens[CommandKind::OpenAccount as usize] = size_of::<OpenAccount>() as u16;
+    lens[CommandKind::TransferMoney as usize] = size_of::<TransferMoney>() as u16;
+    lens[CommandKind::ResolveHold as usize] = size_of::<ResolveHold>() as u16;
+    lens[CommandKind::TransferLegs as usize] = size_of::<TransferLegs>() as u16;
+    lens[CommandKind::SendMoney as usize] = size_of::<SendMoney>() as u16;
+    lens[CommandKind::ResolveSent as usize] = size_of::<ResolveSent>() as u16;
+    lens[EventKind::Rejected as usize] = size_of::<Rejected>() as u16;
+    lens[EventKind::CancelRejected as usize] = size_of::<CancelRejected>() as u16;
+    lens[EventKind::StatusReported as usize] = size_of::<StatusReported>() as u16;
+    lens[EventKind::DoneReported as usize] = size_of::<DoneReported>() as u16;
+    lens[EventKind::StatusRejected as usize] = size_of::<StatusRejected>() as u16;
+    lens[EventKind::TransferRejected as usize] = size_of::<TransferRejected>() as u16;
+    lens[EventKind::TradeBusted as usize] = size_of::<TradeBusted>() as u16;
+    lens[EventKind::TradeCorrected as usize] = size_of::<TradeCorrected>() as u16;
+    lens
+};
+
+/// The length of the extension that nearly all orders, cancels and replaces have, else 0. Any bytes of this length are valid.
+const ID_CHECK_LENS: [u8; 256] = {
+    let mut lens = [0; 256];
+    lens[CommandKind::NewOrder as usize] = size_of::<IdCheck>() as u8;
+    lens[CommandKind::CancelOrder as usize] = size_of::<ChangeIdCheck>() as u8;
+    lens[CommandKind::ReplaceOrder as usize] = size_of::<ChangeIdCheck>() as u8;
+    lens
+};
+
 /// Splits a message of this kind into body and extension; `None` if it has no extension or may not have one.
+#[inline]
 fn split(kind: u8, bytes: &[u8]) -> Option<(&[u8], &[u8])> {
-    const NEW_ORDER: u8 = CommandKind::NewOrder as u8;
-    const CANCEL_ORDER: u8 = CommandKind::CancelOrder as u8;
-    const REPLACE_ORDER: u8 = CommandKind::ReplaceOrder as u8;
-    const STATUS_REQUEST: u8 = CommandKind::StatusRequest as u8;
-    const OPEN_ACCOUNT: u8 = CommandKind::OpenAccount as u8;
-    const TRANSFER_MONEY: u8 = CommandKind::TransferMoney as u8;
-    const RESOLVE_HOLD: u8 = CommandKind::ResolveHold as u8;
-    const TRANSFER_LEGS: u8 = CommandKind::TransferLegs as u8;
-    const SEND_MONEY: u8 = CommandKind::SendMoney as u8;
-    const RESOLVE_SENT: u8 = CommandKind::ResolveSent as u8;
-    const REJECTED: u8 = EventKind::Rejected as u8;
-    const CANCEL_REJECTED: u8 = EventKind::CancelRejected as u8;
-    const STATUS_REPORTED: u8 = EventKind::StatusReported as u8;
-    const DONE_REPORTED: u8 = EventKind::DoneReported as u8;
-    const STATUS_REJECTED: u8 = EventKind::StatusRejected as u8;
-    const TRANSFER_REJECTED: u8 = EventKind::TransferRejected as u8;
-    const TRADE_BUSTED: u8 = EventKind::TradeBusted as u8;
-    const TRADE_CORRECTED: u8 = EventKind::TradeCorrected as u8;
-    let length = match kind {
-        NEW_ORDER => size_of::<NewOrder>(),
-        CANCEL_ORDER => size_of::<CancelOrder>(),
-        REPLACE_ORDER => size_of::<ReplaceOrder>(),
-        STATUS_REQUEST => size_of::<StatusRequest>(),
-        OPEN_ACCOUNT => size_of::<OpenAccount>(),
-        TRANSFER_MONEY => size_of::<TransferMoney>(),
-        RESOLVE_HOLD => size_of::<ResolveHold>(),
-        TRANSFER_LEGS => size_of::<TransferLegs>(),
-        SEND_MONEY => size_of::<SendMoney>(),
-        RESOLVE_SENT => size_of::<ResolveSent>(),
-        REJECTED => size_of::<Rejected>(),
-        CANCEL_REJECTED => size_of::<CancelRejected>(),
-        STATUS_REPORTED => size_of::<StatusReported>(),
-        DONE_REPORTED => size_of::<DoneReported>(),
-        STATUS_REJECTED => size_of::<StatusRejected>(),
-        TRANSFER_REJECTED => size_of::<TransferRejected>(),
-        TRADE_BUSTED => size_of::<TradeBusted>(),
-        TRADE_CORRECTED => size_of::<TradeCorrected>(),
-        _ => return None,
-    };
-    bytes.split_at_checked(length).filter(|(_, extension)| !extension.is_empty())
+    let length = usize::from(BODY_LENS[usize::from(kind)]);
+    bytes.split_at_checked(length).filter(|(body, extension)| !body.is_empty() & !extension.is_empty())
+}
+
+/// Whether the extension, which is not empty, is the result of a look-up and nothing else.
+#[inline]
+fn is_id_check(kind: u8, extension: &[u8]) -> bool {
+    extension.len() == usize::from(ID_CHECK_LENS[usize::from(kind)])
 }
 
 /// The body without a valid extension. With an invalid one all bytes are returned, and these are no valid
 /// body.
+#[inline]
 pub(crate) fn body_of(kind: u8, bytes: &[u8]) -> &[u8] {
-    let Some((body, _)) = split(kind, bytes) else { return bytes };
-    let known = if kind < crate::prelude::FIRST_EVENT_KIND {
+    match split(kind, bytes) {
+        Some((body, extension)) if is_id_check(kind, extension) || has_valid_extension(kind, bytes) => body,
+        _ => bytes,
+    }
+}
+
+#[inline(never)]
+fn has_valid_extension(kind: u8, bytes: &[u8]) -> bool {
+    if kind < crate::prelude::FIRST_EVENT_KIND {
         CommandExtension::read(kind, bytes).is_some()
     } else {
         EventExtension::read(kind, bytes).is_some()
-    };
-    if known { body } else { bytes }
+    }
 }

@@ -34,8 +34,10 @@ pub enum Format {
 
 impl Format {
     /// Checks that a value has this format.
+    #[inline]
     pub(super) fn check(self, value: &[u8]) -> Result<(), RejectReason> {
-        let one_of = |choice: &str, value: &[u8]| matches!(value, [one] if choice.as_bytes().contains(one));
+        let one_of =
+            |choice: &str, value: &[u8]| matches!(value, [one] if choice.bytes().any(|byte| byte == *one));
         let (good, reason) = match self {
             Format::Undefined => (false, RejectReason::InvalidTag),
             Format::Text => (true, RejectReason::IncorrectFormat),

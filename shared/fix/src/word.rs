@@ -1,0 +1,77 @@
+//! Short texts in a machine word, the first byte lowest. Most tags and values have a few bytes: a loop over them, or a call that copies
+//! them, takes longer than their work.
+
+/// Bytes of a word.
+pub(crate) const LEN: usize = size_of::<u64>();
+/// The least number whose digits do not fit a word.
+pub(crate) const NUMBER_LIMIT: u64 = 100_000_000;
+
+/// A word that has this byte in every place.
+const fn repeated(byte: u8) -> u64 {
+    u64::from_le_bytes([byte; LEN])
+}
+
+/// Appends the first `len` bytes of a word.
+#[inline(always)]
+pub(crate) fn append(out: &mut Vec<u8>, word: u64, len: usize) {
+    let end = out.len() + len;
+    out.extend_from_slice(&word.to_le_bytes());
+    out.truncate(end);
+}
+
+/// The eight digits of a number below [`NUMBER_LIMIT`], and how many zeros they begin with.
+#[inline(always)]
+pub(crate) const fn digits(number: u64) -> (u64, usize) {
+    // Each step halves all parts of the word at once. A multiplication and a shift divide numbers of this size exactly.
+    let fours = (number / 10_000) | (number % 10_000) << 32;
+    let hundreds = fours.wrapping_mul(10_486) >> 20 & 0x0000_007F_0000_007F;
+    let twos = hundreds | fours.wrapping_sub(hundreds.wrapping_mul(100)) << 16;
+    let tens = twos.wrapping_mul(103) >> 10 & 0x000F_000F_000F_000F;
+    let ones = tens | twos.wrapping_sub(tens.wrapping_mul(10)) << 8;
+    (ones | repeated(b'0'), ones.trailing_zeros() as usize / 8)
+}
+
+/// The place of the first such byte from `from` on; the length if there is none.
+#[inline(always)]
+pub(crate) fn find(bytes: &[u8], mut from: usize, byte: u8) -> usize {
+    while let Some(word) = bytes.get(from..).and_then(<[u8]>::first_chunk::<LEN>) {
+        let differences = u64::from_le_bytes(*word) ^ repeated(byte);
+        // The lowest bit that is left belongs to the first byte that is zero.
+        let zeros = differences.wrapping_sub(repeated(1)) & !differences & repeated(0x80);
+        if zeros != 0 {
+            return from + zeros.trailing_zeros() as usize / 8;
+        }
+        from += LEN;
+    }
+    bytes[from..].iter().position(|found| *found == byte).map_or(bytes.len(), |at| from + at)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    #[test]
+    fn every_half_of_a_number_has_the_right_digits() {
+        for half in 0..10_000 {
+            for number in [half, half * 10_000, half * 10_000 + 9_999, 99_990_000 + half] {
+                let (word, zeros) = digits(number);
+                let text = format!("{number:08}");
+                assert_eq!(word.to_le_bytes(), text.as_bytes());
+                assert_eq!(zeros, LEN - text.trim_start_matches('0').len());
+            }
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn a_byte_is_found_where_a_loop_finds_it(
+            bytes in proptest::collection::vec(prop_oneof![0u8..3, 0x7F_u8..0x83, any::<u8>()], 0..40),
+            from in 0usize..40,
+        ) {
+            let from = from.min(bytes.len());
+            let expected = (from..bytes.len()).find(|at| bytes[*at] == 1).unwrap_or(bytes.len());
+            prop_assert_eq!(find(&bytes, from, 1), expected);
+        }
+    }
+}

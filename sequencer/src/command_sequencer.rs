@@ -294,7 +294,8 @@ impl CommandStreams {
     }
 
     fn begin(&mut self, instance: GatewayInstance, next: u64) {
-        let stream = CommandStream { repair: GapRepair::new(next, self.gap), is_closed: false };
+        let stream =
+            CommandStream { repair: GapRepair::with_unmapped_window(next, self.gap), is_closed: false };
         self.by_instance.insert(instance, stream);
     }
 

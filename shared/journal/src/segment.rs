@@ -6,6 +6,7 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 use wire::{Event, Frame, MAX_FRAME_LEN, Position, Seq, prelude};
 
 /// Alignment of records in bytes, so that the first eight bytes of each can be written in one store.
@@ -67,6 +68,9 @@ const MIN_RECORD_LEN: u64 = wire::frame::FRAME_HEADER_LEN as u64;
 pub(crate) struct RecordIndex {
     offsets: Vec<u32>,
     count: u64,
+    /// The record that was found last, in the high half, and its offset. A logger asks for the cause of each event, so for one record
+    /// after the other.
+    found: AtomicU64,
 }
 
 impl RecordIndex {
@@ -76,6 +80,7 @@ impl RecordIndex {
         Self {
             offsets: Vec::with_capacity(usize::try_from(most).expect("a segment is at most 2 GiB")),
             count: 0,
+            found: AtomicU64::new(HEADER_LEN as u64),
         }
     }
 
@@ -93,6 +98,7 @@ impl RecordIndex {
         let noted = count.div_ceil(RECORDS_PER_ENTRY);
         self.offsets.truncate(usize::try_from(noted).expect("no more than there are"));
         self.count = count;
+        self.found = AtomicU64::new(HEADER_LEN as u64);
     }
 
     /// Number of records.
@@ -110,10 +116,17 @@ impl RecordIndex {
             return Some(HEADER_LEN);
         }
         let noted = (nth / RECORDS_PER_ENTRY).min(self.offsets.len() as u64 - 1);
-        let mut offset = self.offsets[usize::try_from(noted).ok()?] as usize;
-        for _ in noted * RECORDS_PER_ENTRY..nth {
+        let found = self.found.load(Ordering::Relaxed);
+        let (from, mut offset) = if (noted * RECORDS_PER_ENTRY..=nth).contains(&(found >> 32)) {
+            (found >> 32, found as u32 as usize)
+        } else {
+            (noted * RECORDS_PER_ENTRY, self.offsets[usize::try_from(noted).ok()?] as usize)
+        };
+        for _ in from..nth {
             offset += padded_len(message_len(&segment[offset..]));
         }
+        // A segment is at most 2 GiB, so both fit.
+        self.found.store(nth << 32 | offset as u64, Ordering::Relaxed);
         Some(offset)
     }
 }

@@ -1,7 +1,7 @@
 //! Preallocated frame buffers: the ring from which a publisher answers repair requests, and the slots under it, which also
 //! serve as the receive window.
 
-use memory::with_huge_pages;
+use memory::{prefetch, with_huge_pages};
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use wire::MAX_FRAME_LEN;
@@ -108,6 +108,9 @@ impl FrameRing {
 
 const _: () = assert!(MAX_FRAME_LEN <= u16::MAX as usize);
 
+/// How many slots ahead the memory is loaded.
+const PREFETCHED_SLOTS: usize = 2;
+
 /// Frame `n` is in slot `n % slots`. The owner ensures that no two live frames share a slot.
 #[derive(Clone)]
 pub(crate) struct FrameSlots {
@@ -126,6 +129,14 @@ impl FrameSlots {
         Self { lens: vec![0; slots].into_boxed_slice(), bytes: bytes.into_boxed_slice() }
     }
 
+    /// Slots that are there at once. The kernel maps each page when the first frame reaches it.
+    pub(crate) fn unmapped(slots: usize) -> Self {
+        Self {
+            lens: vec![0; slots].into_boxed_slice(),
+            bytes: vec![0; slots * MAX_FRAME_LEN].into_boxed_slice(),
+        }
+    }
+
     pub(crate) const fn len(&self) -> usize {
         self.lens.len()
     }
@@ -136,6 +147,8 @@ impl FrameSlots {
         let slot = self.slot(number);
         self.lens[slot] = frame.len() as u16;
         self.bytes[slot * MAX_FRAME_LEN..][..frame.len()].copy_from_slice(frame);
+        // A ring is larger than the caches, and the processor's own prefetcher does not cross pages.
+        prefetch(self.bytes.as_chunks::<MAX_FRAME_LEN>().0, slot + PREFETCHED_SLOTS);
     }
 
     pub(crate) fn get(&self, number: u64) -> Option<&[u8]> {

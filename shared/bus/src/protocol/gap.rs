@@ -138,6 +138,20 @@ impl GapRepair {
     /// If `config.max_request` cannot stand in a request packet.
     #[must_use]
     pub fn new(expected: u64, config: GapConfig) -> Self {
+        Self::with_window(expected, config, FrameSlots::new)
+    }
+
+    /// The same for a receiver that is made while clients wait: mapping the memory of a window takes milliseconds, so that is left to
+    /// the first frames that have to wait there.
+    ///
+    /// # Panics
+    /// As [`GapRepair::new`].
+    #[must_use]
+    pub fn with_unmapped_window(expected: u64, config: GapConfig) -> Self {
+        Self::with_window(expected, config, FrameSlots::unmapped)
+    }
+
+    fn with_window(expected: u64, config: GapConfig, slots: fn(usize) -> FrameSlots) -> Self {
         assert!(
             config.max_request > 0 && config.max_request <= MAX_COUNT,
             "max_request is {}; a request asks for 1 to {MAX_COUNT} frames",
@@ -150,7 +164,7 @@ impl GapRepair {
             requestable_end: expected,
             history_end: None,
             reorder_timer: None,
-            window: (config.window > 0).then(|| FrameSlots::new(config.window)),
+            window: (config.window > 0).then(|| slots(config.window)),
             buffered: 0,
             outstanding: Vec::with_capacity(MAX_OUTSTANDING_REQUESTS),
             attempt: 0,

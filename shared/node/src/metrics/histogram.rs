@@ -14,6 +14,19 @@ const BUCKETS_US: [u64; 37] = [
     1_500_000, 2_000_000, 3_000_000, 5_000_000, 7_000_000, 10_000_000,
 ];
 
+/// The bucket of each power of two microseconds.
+const FIRST_BUCKETS: [u8; 64] = {
+    let (mut buckets, mut power, mut bucket) = ([0; 64], 0, 0);
+    while power < 64 {
+        while bucket < BUCKETS_US.len() && BUCKETS_US[bucket] < 1 << power {
+            bucket += 1;
+        }
+        buckets[power] = bucket as u8;
+        power += 1;
+    }
+    buckets
+};
+
 /// Durations, counted in buckets. Clones share them.
 #[derive(Clone, Default)]
 pub struct Histogram(Arc<Counts>);
@@ -33,7 +46,12 @@ impl Default for Counts {
 impl Histogram {
     /// Records a duration. This takes some nanoseconds and allocates nothing.
     pub fn record(&self, took: Nanos) {
-        let bucket = BUCKETS_US.partition_point(|bound_us| bound_us * 1_000 < took.0);
+        let micros = took.0.div_ceil(1_000);
+        // A binary search would wait for each comparison before the next.
+        let mut bucket = usize::from(FIRST_BUCKETS[micros.checked_ilog2().unwrap_or(0) as usize]);
+        while BUCKETS_US.get(bucket).is_some_and(|bound_us| *bound_us < micros) {
+            bucket += 1;
+        }
         self.0.buckets[bucket].fetch_add(1, Ordering::Relaxed);
         self.0.sum_ns.fetch_add(took.0, Ordering::Relaxed);
     }

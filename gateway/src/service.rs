@@ -85,8 +85,8 @@ impl GatewayService {
         let settings =
             GatewaySettings { commit_gate, ..GatewaySettings::of(configuration, node, started.token()) };
         let config = SessionsConfig::of(configuration, node);
-        let (used_ids, id_index) =
-            used_ids::start(started).context("cannot start the thread for used client order ids")?;
+        let (used_ids, id_index) = used_ids::start(started, commit_gate)
+            .context("cannot start the thread for used client order ids")?;
         let mut gateway = GatewayNode::new(&config, settings, open_ports(configuration, node)?)
             .with_metrics(&started.metrics)
             .with_used_ids(Box::new(used_ids));

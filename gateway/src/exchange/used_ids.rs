@@ -5,13 +5,14 @@ use crate::exchange::admission::CommandSender;
 use crate::exchange::reference_data::DefaultAccounts;
 use crate::fix::requests::{PossResendRequest, Request};
 use crate::session::Out;
+use fix::{Message, tags};
 use identifiers::{IdFile, IdLookup, IdOwner, IdReader};
 use wire::command::{
     CancelOrder, NewOrder, OpenAccount, ReplaceOrder, ResolveHold, ResolveSent, SendMoney, StatusRequest,
     TransferLegs, TransferMoney,
 };
 use wire::extension::{ChangeIdCheck, Extended, IdCheck, LedgerIdCheck, PossibleResend, Resent};
-use wire::{ClOrdId, CommandBody, Nanos, OrderId, Rules, Seq};
+use wire::{ClOrdId, CommandBody, Event, EventData, Nanos, OrderId, Rules, Seq, SessionId};
 use zerocopy::{Immutable, IntoBytes};
 
 /// Engines of earlier rules remember all ids of the day, and do not know the extension.
@@ -26,6 +27,12 @@ pub trait UsedIdIndex: Send {
 
     /// Looks up an id of a session or participant.
     fn find(&self, owner: IdOwner, id: ClOrdId) -> IdLookup;
+
+    /// Starts to load the memory that a look-up of this id reads.
+    fn prefetch(&self, _owner: IdOwner, _id: ClOrdId) {}
+
+    /// Is told the committed events that the gateway receives, in their order.
+    fn handle_event(&mut self, _event: &Event<'_>, _data: &EventData<'_>) {}
 }
 
 impl<F: IdFile> UsedIdIndex for IdReader<F> {
@@ -112,6 +119,24 @@ impl UsedIds {
     /// The gateway knows the participants of all sessions as of this command.
     pub(crate) fn set_known_owners(&mut self, upto: Seq) {
         self.known_owners = upto;
+    }
+
+    /// Takes the next committed event.
+    pub(crate) fn handle_event(&mut self, event: &Event<'_>, data: &EventData<'_>) {
+        self.known_owners = event.cause().seq;
+        if let Some(index) = &mut self.index {
+            index.handle_event(event, data);
+        }
+    }
+
+    /// Starts to load what the look-up of a message's client order ids reads, so that this arrives while the message is read.
+    pub(crate) fn prefetch(&self, session: SessionId, message: &Message<'_>) {
+        let Some(index) = &self.index else { return };
+        // Longer ids take as long to encode as memory takes to answer.
+        let texts = [tags::CL_ORD_ID, tags::ORIG_CL_ORD_ID].into_iter().filter_map(|tag| message.get(tag));
+        for id in texts.filter_map(|text| ClOrdId::new(text).ok()) {
+            index.prefetch(IdOwner::Session(session), id);
+        }
     }
 
     /// Looks up the ids of a request.

@@ -1,12 +1,15 @@
 //! The thread that keeps the index of used client order ids, and of the ids of requests to the ledger. It follows the
-//! committed events, as the loggers' journals have them. Trading goes on without it: engines then decide by the ids that
-//! they remember.
+//! committed events: those that the gateway receives, and for all others the loggers' journals. Trading goes on without it:
+//! engines then decide by the ids that they remember.
 
+use super::event_queue::{EventReceiver, EventSender, event_queue};
+use crate::exchange::used_ids::UsedIdIndex;
 use anyhow::Context;
 use argon2::password_hash::rand_core::{OsRng, RngCore};
 use follower::{EventPosition, FollowError, Follower, Received, View};
 use identifiers::{
-    Directory, DiskFile, EventBatch, IdIndexError, IdReader, IndexLimits, IndexSize, OrderIds, PublishedIds,
+    Directory, DiskFile, EventBatch, IdEvent, IdIndexError, IdLookup, IdOwner, IdReader, IndexLimits,
+    IndexSize, OrderIds, PublishedIds,
 };
 use node::metrics::Gauge;
 use node::{Clock, Metrics, Started};
@@ -15,11 +18,16 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::thread::JoinHandle;
 use std::time::Duration;
-use wire::{Event, FrameError, Nanos, Seq};
+use wire::{ClOrdId, Event, EventData, FrameError, Nanos, Seq};
 
 /// Ids that are merged between two polls for events, and while there are none.
 const MERGED_IDS: usize = 1 << 15;
 const MERGED_IDS_IF_IDLE: usize = 1 << 18;
+/// Events that wait for the thread while it writes a file: those of a third of a second at 200,000 a second.
+const QUEUED_EVENTS: usize = 1 << 16;
+/// Time between two polls of the queue, and between those that have found nothing. The gateway's thread has no time to wake this one.
+const QUEUE_INTERVAL: Duration = Duration::from_millis(2);
+const IDLE_QUEUE_INTERVAL: Duration = Duration::from_millis(8);
 /// Time between two attempts to write to a disk that has refused it.
 const WRITE_RETRY: Nanos = Nanos::SECOND;
 /// Time after which the state is written if there were events: a restart applies those of this time again.
@@ -39,6 +47,33 @@ const FINISH_INTERVAL: Duration = Duration::from_millis(5);
 /// What goes on without the index, for log lines.
 const EFFECT: &str = "until then engines compare new ClOrdIDs with those that they remember, and refuse orders once they have forgotten some today (`engine.names`); likewise transfers, once they have forgotten the id of any";
 
+/// The index in the gateway's thread.
+pub(crate) struct GatewayIds {
+    reader: IdReader<DiskFile>,
+    /// `None` if the gateway's events need not be committed.
+    events: Option<EventSender>,
+}
+
+impl UsedIdIndex for GatewayIds {
+    fn refresh(&mut self) -> Option<Seq> {
+        self.reader.refresh()
+    }
+
+    fn find(&self, owner: IdOwner, id: ClOrdId) -> IdLookup {
+        self.reader.find(owner, id)
+    }
+
+    fn prefetch(&self, owner: IdOwner, id: ClOrdId) {
+        self.reader.prefetch(owner, id);
+    }
+
+    fn handle_event(&mut self, event: &Event<'_>, data: &EventData<'_>) {
+        if let Some(events) = &mut self.events {
+            events.send(IdEvent::new(event, data));
+        }
+    }
+}
+
 /// The thread that keeps the index.
 #[derive(Debug)]
 pub(crate) struct IdIndexWriter {
@@ -57,11 +92,12 @@ impl IdIndexWriter {
 }
 
 /// Opens the index in a thread of its own, and follows the events until the process is asked to stop. Returns the
-/// reader for the gateway's thread, and the thread.
+/// end for the gateway's thread, and the thread. `commit_gate`: the gateway takes committed events only.
 ///
 /// # Errors
 /// The system cannot start a thread.
-pub(crate) fn start(started: &Started) -> io::Result<(IdReader<DiskFile>, IdIndexWriter)> {
+pub(crate) fn start(started: &Started, commit_gate: bool) -> io::Result<(GatewayIds, IdIndexWriter)> {
+    let (sender, mut queue) = event_queue(QUEUED_EVENTS);
     let published = PublishedIds::default();
     let thread = IdIndexThread {
         directory: started.description.data_of(&started.node).join("ids"),
@@ -72,10 +108,11 @@ pub(crate) fn start(started: &Started) -> io::Result<(IdReader<DiskFile>, IdInde
     };
     let run = move || {
         // A defect here must not end trading: the index is opened again as the disk has it.
-        while catch_unwind(AssertUnwindSafe(|| thread.run())).is_err() && thread.wait(OPEN_RETRY) {}
+        while catch_unwind(AssertUnwindSafe(|| thread.run(&mut queue))).is_err() && thread.wait(OPEN_RETRY) {}
     };
     let thread = std::thread::Builder::new().name("ids".to_owned()).spawn(node::health::inherit(run))?;
-    Ok((IdReader::new(published), IdIndexWriter { thread, clock: started.clock }))
+    let ids = GatewayIds { reader: IdReader::new(published), events: commit_gate.then_some(sender) };
+    Ok((ids, IdIndexWriter { thread, clock: started.clock }))
 }
 
 #[derive(Clone, Debug, Default)]
@@ -137,6 +174,13 @@ impl View for IdView<'_> {
     }
 }
 
+/// Applies the events that the gateway has queued; see [`EventReceiver::take`].
+fn apply_queued(ids: &mut OrderIds<Directory>, queue: &mut EventReceiver) -> Option<usize> {
+    let applied = ids.applied();
+    let mut batch = ids.batch();
+    queue.take(applied, |event| batch.apply(event))
+}
+
 struct IdIndexThread {
     started: Started,
     directory: PathBuf,
@@ -146,8 +190,8 @@ struct IdIndexThread {
 }
 
 impl IdIndexThread {
-    fn run(&self) {
-        while let Err(error) = self.open().and_then(|ids| ids.map_or(Ok(()), |ids| self.follow(ids))) {
+    fn run(&self, queue: &mut EventReceiver) {
+        while let Err(error) = self.open().and_then(|ids| ids.map_or(Ok(()), |ids| self.follow(ids, queue))) {
             let directory = self.directory.display();
             tracing::error!(%directory, "the index of used client order ids does not work: {error:#}. It is tried again; {EFFECT}");
             self.published.withdraw();
@@ -195,9 +239,9 @@ impl IdIndexThread {
             .beginning_with(usize::from(self.started.node.id.0))
     }
 
-    fn follow(&self, mut ids: OrderIds<Directory>) -> anyhow::Result<()> {
+    fn follow(&self, mut ids: OrderIds<Directory>, queue: &mut EventReceiver) -> anyhow::Result<()> {
         let Started { clock, shutdown, .. } = &self.started;
-        let mut follower = self.follower(&ids);
+        let mut follower = None;
         let (mut write_at, mut received_at) = (Nanos(0), clock.now());
         let (mut saved, mut save_at) = (ids.applied(), received_at.saturating_add(SAVE_INTERVAL));
         while !shutdown.requested() {
@@ -205,8 +249,15 @@ impl IdIndexThread {
             if ids.is_full() {
                 // No more fits into the memory.
                 self.wait(WRITE_RETRY);
+            } else if let Some(count) = apply_queued(&mut ids, queue) {
+                if follower.take().is_some() {
+                    tracing::debug!(behind = %ids.applied().last, "the index of used client order ids takes the gateway's events");
+                }
+                (is_idle, received_at) = (count == 0, clock.now());
+                std::thread::park_timeout(if is_idle { IDLE_QUEUE_INTERVAL } else { QUEUE_INTERVAL });
             } else {
-                let received = follower.receive(&mut IdView(ids.batch()));
+                let received =
+                    follower.get_or_insert_with(|| self.follower(&ids)).receive(&mut IdView(ids.batch()));
                 match received {
                     Ok(Received::Nobody) => {
                         if clock.now().since(received_at) >= SILENCE_WARNING {
@@ -223,7 +274,7 @@ impl IdIndexThread {
                     Err(error @ FollowError::Lost { .. }) => {
                         tracing::warn!("the index of used client order ids is set up again: {error}");
                         ids.clear();
-                        follower = self.follower(&ids);
+                        follower = None;
                     }
                     Err(error) => return Err(error.into()),
                 }
@@ -248,7 +299,7 @@ impl IdIndexThread {
                             "{error}; the index of used client order ids is set up again from the events"
                         );
                         ids.clear();
-                        follower = self.follower(&ids);
+                        follower = None;
                     }
                 }
             }

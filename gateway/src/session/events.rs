@@ -115,8 +115,8 @@ impl ClientSessions {
     pub fn handle_event(&mut self, now: Nanos, event: &Event<'_>) -> Result<(), FrameError> {
         let header = *event.header();
         self.last_event = header.outbound;
-        self.used_ids.set_known_owners(event.cause().seq);
         let data = event.data()?;
+        self.used_ids.handle_event(event, &data);
         apply_definition(&data, &mut self.instruments, &mut self.accounts);
         self.definitions.handle_event(&data);
         match data {

@@ -129,6 +129,7 @@ impl ClientSessions {
                     }
                 }
                 fix::Output::Application(message) => {
+                    self.used_ids.prefetch(client.id, &message);
                     client.last_request = message.seq().unwrap_or(u64::MAX);
                     let calendar = self.cluster.as_ref().and_then(|cluster| cluster.calendar.as_ref());
                     let request =

@@ -1,6 +1,7 @@
 //! A blocked Bloom filter: all bits of an id lie in one cache line.
 
 use crate::hash::IdHash;
+use memory::ReservedVec;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// Bits for each id, if there is memory for them. Then one of some 200 unused ids is taken for a used one.
@@ -22,7 +23,8 @@ const FOLD: u64 = 1 << 10;
 
 const BLOCK_BITS: u64 = 8 * size_of::<FilterBlock>() as u64;
 
-pub(crate) struct Filter(Vec<FilterBlock>);
+/// Its memory is mapped by itself, so that the system gets it back: an allocator keeps the room between filters of many sizes.
+pub(crate) struct Filter(ReservedVec<FilterBlock>);
 
 fn blocks_for(ids: u64) -> u64 {
     let bits = if ids <= SMALL { BITS_PER_ID_OF_SMALL } else { BITS_PER_ID };
@@ -44,19 +46,18 @@ impl Filter {
         let fits = |parts: &u64| blocks.is_multiple_of(*parts) && blocks / parts >= blocks_for(ids);
         let Some(parts) = (1..=FOLD.ilog2()).rev().map(|power| 1 << power).find(fits) else { return };
         // The blocks that become one are neighbours, as the high words of their ids are.
-        let merged = self.0.chunks(parts as usize).map(|chunk| {
-            let mut merged = FilterBlock([0; 8]);
-            chunk
-                .iter()
-                .for_each(|block| merged.0.iter_mut().zip(block.0).for_each(|(to, bits)| *to |= bits));
-            merged
-        });
-        self.0 = merged.collect();
+        let mut small = Self::with_blocks(self.0.len() / parts as usize);
+        for (merged, chunk) in small.0.iter_mut().zip(self.0.chunks(parts as usize)) {
+            for block in chunk {
+                merged.0.iter_mut().zip(block.0).for_each(|(to, bits)| *to |= bits);
+            }
+        }
+        *self = small;
     }
 
     /// An empty filter of this many blocks.
     pub(crate) fn with_blocks(blocks: usize) -> Self {
-        let mut all = memory::with_huge_pages(Vec::with_capacity(blocks));
+        let mut all = ReservedVec::new(blocks, blocks);
         all.resize(blocks, FilterBlock([0; 8]));
         Self(all)
     }
@@ -85,6 +86,7 @@ impl Filter {
         })
     }
 
+    #[inline]
     pub(crate) fn insert(&mut self, hash: IdHash) {
         let at = self.block_of(hash);
         let block = &mut self.0[at].0;
@@ -98,9 +100,11 @@ impl Filter {
     }
 
     /// False: the id was never inserted.
+    #[inline]
     pub(crate) fn may_contain(&self, hash: IdHash) -> bool {
         let block = &self.0[self.block_of(hash)].0;
-        Self::bits(hash).all(|(word, bit)| block[word] & bit != 0)
+        // Each bit is set as often as not, so a branch for each would be mispredicted.
+        Self::bits(hash).fold(0, |missing, (word, bit)| missing | !block[word] & bit) == 0
     }
 }
 

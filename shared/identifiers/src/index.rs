@@ -229,8 +229,11 @@ impl<S: IdStorage> IdIndex<S> {
 
     fn begin_table(&mut self) {
         if self.recent_len > 0 {
-            let (of_ledger, of_orders): (Vec<_>, _) =
-                self.recent.ids().partition(|id| id.hash.is_of_ledger());
+            let mut of_ledger = Vec::with_capacity(self.recent_ledger_ids);
+            let mut of_orders = Vec::with_capacity(self.recent_len - self.recent_ledger_ids);
+            for id in self.recent.ids() {
+                if id.hash.is_of_ledger() { &mut of_ledger } else { &mut of_orders }.push(id);
+            }
             for (ids, age) in [(of_orders, Age::Present), (of_ledger, Age::Lasting)] {
                 if !ids.is_empty() {
                     self.waiting.push(Aged { ids: Arc::new(SortedIds::new(ids)), age });

@@ -3,7 +3,7 @@
 
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
-use wire::event::{RejectReason, SessionAssigned, TransferRejected};
+use wire::event::{RejectReason, TransferRejected};
 use wire::{ClOrdId, EventData, ParticipantId, Seq, SessionId};
 
 /// The participants of the sessions that have one.
@@ -11,10 +11,10 @@ use wire::{ClOrdId, EventData, ParticipantId, Seq, SessionId};
 pub(crate) struct Participants(HashMap<SessionId, ParticipantId, FxBuildHasher>);
 
 impl Participants {
-    pub(crate) fn assign(&mut self, assigned: &SessionAssigned) {
-        match assigned.participant {
-            ParticipantId(0) => self.0.remove(&{ assigned.session }),
-            participant => self.0.insert(assigned.session, participant),
+    pub(crate) fn assign(&mut self, session: SessionId, participant: ParticipantId) {
+        match participant {
+            ParticipantId(0) => self.0.remove(&session),
+            participant => self.0.insert(session, participant),
         };
     }
 

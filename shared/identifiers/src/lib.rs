@@ -18,7 +18,7 @@
 //! | `days` | which ids count after the end of a trading day: all of the ledger, in files of their own |
 //! | `index`, `state` | all of these together, and the file that names them |
 //! | `reader` | the look-up |
-//! | `orders`, `ledger` | which events use and free client order ids; which use ids of requests to the ledger |
+//! | `event`, `ledger`, `orders` | which events use and free client order ids; which use ids of requests to the ledger; the index that follows them |
 //! | `storage` | the directory; tests have one in memory |
 //! | `copy` | copies the index of a gateway that runs |
 //!
@@ -48,6 +48,7 @@
 
 mod copy;
 mod days;
+mod event;
 mod filter;
 mod hash;
 mod index;
@@ -61,6 +62,7 @@ mod state;
 mod storage;
 
 pub use copy::{CopiedIndex, CopyError, copy_index};
+pub use event::IdEvent;
 pub use hash::IdOwner;
 pub use index::{IdIndexError, IndexLimits, IndexSize};
 pub use orders::{EventBatch, OrderIds};

@@ -1,18 +1,15 @@
-//! The index as it follows from the events: which of them use client order ids, and which free them.
-//! `docs/MATCHING.md` has the rules: an accepted order, a replace and a cancel use their id up. At the end of the trading
-//! day the ids of ended orders are free again, while an open order keeps all that it has or had. `ledger` has the ids of
-//! requests to the ledger.
+//! The index as it follows from the events: it adds the ids that they use, and knows which orders are open when a day ends.
 
+use crate::event::{Effect, IdEvent};
 use crate::hash::UsedId;
 use crate::index::{IdIndex, IdIndexError, IndexLimits, IndexSize};
-use crate::ledger::{self, Participants};
+use crate::ledger::Participants;
 use crate::state::AppliedEvents;
 use crate::{IdOwner, IdStorage, PublishedIds};
 use hashbrown::HashSet;
 use rustc_hash::FxBuildHasher;
 use std::io;
-use wire::event::CancelReason;
-use wire::{ClOrdId, Event, EventData, FrameError, OrderId, Qty, Seq};
+use wire::{ClOrdId, Event, FrameError, OrderId, Seq};
 
 /// Events after which the state is written even if they used few ids, so that a restart applies no more than these.
 const EVENTS_PER_STATE: u64 = 4 << 20;
@@ -46,7 +43,13 @@ impl<S: IdStorage> EventBatch<'_, S> {
     /// # Errors
     /// The event cannot be read.
     pub fn handle_event(&mut self, event: &Event<'_>) -> Result<(), FrameError> {
-        self.0.queue_event(event)
+        self.apply(&IdEvent::new(event, &event.data()?));
+        Ok(())
+    }
+
+    /// The same for an event that was read before.
+    pub fn apply(&mut self, event: &IdEvent) {
+        self.0.queue_event(event);
     }
 }
 
@@ -129,58 +132,40 @@ impl<S: IdStorage> OrderIds<S> {
         EventBatch(self)
     }
 
-    fn queue_event(&mut self, event: &Event<'_>) -> Result<(), FrameError> {
-        let header = event.header();
-        let (cause, session) = (event.cause(), header.session);
-        let data = event.data()?;
-        if cause.seq > self.applied.cause.seq {
+    fn queue_event(&mut self, &IdEvent { position, session, effect }: &IdEvent) {
+        let cause = position.cause.seq;
+        if cause > self.applied.cause.seq {
             // The events of the commands before it are complete.
-            self.queued_to = Some(Seq(cause.seq.0 - 1));
+            self.queued_to = Some(Seq(cause.0 - 1));
         }
-        self.applied = AppliedEvents { last: header.outbound, cause };
+        self.applied = position;
         self.new_events += 1;
-        // A drop copy is an event of another session.
-        if header.copied().is_some() {
-            return Ok(());
-        }
         let owner = IdOwner::Session(session);
-        match data {
-            EventData::Accepted(body) => {
-                self.add(owner, body.order.cl_ord_id, Seq(body.order.order.0));
-                self.open_orders.insert(body.order.order);
+        match effect {
+            Effect::None => {}
+            Effect::Accepted(order, id) => {
+                self.add(owner, id, Seq(order.0));
+                self.open_orders.insert(order);
             }
-            EventData::Replaced(body) => {
-                self.add(owner, body.order.cl_ord_id, Seq(body.order.order.0));
-                if { body.order.leaves } == Qty(0) {
-                    self.open_orders.remove(&{ body.order.order });
-                }
+            Effect::Replaced(order, id) => self.add(owner, id, Seq(order.0)),
+            Effect::EndedBy(order, id) => {
+                self.add(owner, id, Seq(order.0));
+                self.open_orders.remove(&order);
             }
-            EventData::Filled(body) if { body.order.leaves } == Qty(0) => {
-                self.open_orders.remove(&{ body.order.order });
-            }
-            EventData::Cancelled(body) => {
-                // A mass cancel uses up no id.
-                if body.reason == CancelReason::Requested {
-                    self.add(owner, body.request, Seq(body.order.order.0));
-                }
-                self.open_orders.remove(&{ body.order.order });
-            }
-            EventData::DayEnded(_) => {
+            Effect::Ended(order) => _ = self.open_orders.remove(&order),
+            Effect::DayEnded => {
                 self.insert_queued();
                 self.index.end_day(self.open_orders());
                 self.is_state_due = true;
             }
-            EventData::SessionAssigned(body) => self.participants.assign(body),
-            other => {
+            Effect::SessionAssigned(session, participant) => self.participants.assign(session, participant),
+            Effect::Ledger(id) => {
                 // The exchange executes no request of a session without a participant.
-                if let Some(id) = ledger::used_id(&other)
-                    && let Some(participant) = self.participants.get(session)
-                {
-                    self.add(IdOwner::Participant(participant), id, cause.seq);
+                if let Some(participant) = self.participants.get(session) {
+                    self.add(IdOwner::Participant(participant), id, cause);
                 }
             }
         }
-        Ok(())
     }
 
     /// The id stands for this command.

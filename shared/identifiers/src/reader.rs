@@ -1,7 +1,7 @@
 //! Look-ups, in another thread than the one that writes the index.
 
 use crate::days::{Age, Aged, OpenOrders};
-use crate::hash::IdHasher;
+use crate::hash::{IdHash, IdHasher};
 use crate::recent::{RecentIds, SortedIds};
 use crate::run::Run;
 use crate::{IdFile, IdOwner};
@@ -32,6 +32,13 @@ pub(crate) struct Snapshot<F> {
     pub(crate) waiting: Vec<Aged<SortedIds>>,
     pub(crate) runs: Vec<Aged<Run<F>>>,
     pub(crate) open_orders: Arc<OpenOrders>,
+}
+
+impl<F> Snapshot<F> {
+    /// The runs of this id's kind: of orders, or of the ledger.
+    fn runs_for(&self, hash: IdHash) -> impl Iterator<Item = &Aged<Run<F>>> + Clone {
+        self.runs.iter().filter(move |run| (run.age == Age::Lasting) == hash.is_of_ledger())
+    }
 }
 
 struct Published<F> {
@@ -110,13 +117,20 @@ impl<F: IdFile> IdReader<F> {
         self.snapshot.as_ref().map(|snapshot| snapshot.recent.complete_to())
     }
 
+    /// Starts to load the memory that [`IdReader::find`] reads for this id, and does not wait for it.
+    pub fn prefetch(&self, owner: IdOwner, id: ClOrdId) {
+        let Some(snapshot) = &self.snapshot else { return };
+        let hash = snapshot.hasher.hash(owner, id);
+        snapshot.recent.prefetch(hash);
+        snapshot.runs_for(hash).for_each(|run| run.ids.prefetch(hash));
+    }
+
     /// Looks an id up in what [`IdReader::refresh`] took.
     #[must_use]
     pub fn find(&self, owner: IdOwner, id: ClOrdId) -> IdLookup {
         let Some(snapshot) = &self.snapshot else { return IdLookup::Unused };
         let hash = snapshot.hasher.hash(owner, id);
-        let is_of_kind = |run: &&Aged<Run<F>>| (run.age == Age::Lasting) == hash.is_of_ledger();
-        let runs = snapshot.runs.iter().filter(is_of_kind);
+        let runs = snapshot.runs_for(hash);
         // Each filter lies elsewhere in memory. Together they are there sooner than one after the other.
         runs.clone().for_each(|run| run.ids.prefetch(hash));
         let open_orders = &snapshot.open_orders;

@@ -97,7 +97,7 @@ pub(crate) struct SortedIds(Vec<UsedId>);
 
 impl SortedIds {
     pub(crate) fn new(mut ids: Vec<UsedId>) -> Self {
-        ids.sort_unstable();
+        ids.sort_unstable_by_key(|id| u128::from(id.hash.high) << 64 | u128::from(id.hash.low));
         Self(ids)
     }
 

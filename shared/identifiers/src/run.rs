@@ -11,6 +11,7 @@
 use crate::filter::Filter;
 use crate::hash::{IdHash, UsedId};
 use crate::storage::IdFile;
+use memory::ReservedVec;
 use std::hash::Hasher;
 use std::io;
 use twox_hash::XxHash3_64;
@@ -21,6 +22,8 @@ const BLOCK_LEN: usize = 4_096;
 pub(crate) const IDS_PER_BLOCK: usize = 170;
 /// Blocks that are written at once.
 const BLOCKS_PER_WRITE: usize = 64;
+/// Blocks that a merge reads at once.
+pub(crate) const BLOCKS_PER_READ: usize = 16;
 /// Bytes after which the disk is waited for, so that the last sync of a large file does not take minutes.
 const BYTES_PER_SYNC: usize = 16 << 20;
 const MAGIC: [u8; 8] = *b"LSIDRUN\n";
@@ -89,7 +92,7 @@ pub(crate) struct Run<F> {
     ids: u64,
     file: F,
     /// The first half of each block's first hash.
-    places: Vec<u64>,
+    places: ReservedVec<u64>,
     filter: Filter,
 }
 
@@ -109,7 +112,9 @@ impl<F: IdFile> Run<F> {
             return Err(damaged("it has another length than its end says"));
         }
         let count = |number| usize::try_from(number).map_err(io::Error::other);
-        let mut places = vec![0_u64; count(end.blocks)?];
+        let blocks = count(end.blocks)?;
+        let mut places = ReservedVec::new(blocks, blocks);
+        places.resize(blocks, 0_u64);
         file.read(places.as_mut_bytes(), places_at)?;
         let mut filter = Filter::with_blocks(count(end.filter_blocks)?);
         file.read(filter.as_mut_bytes(), filter_at)?;
@@ -144,14 +149,20 @@ impl<F: IdFile> Run<F> {
     }
 
     /// Finds an id without waiting for the disk: see [`IdFile::read_cached`].
+    #[inline]
     pub(crate) fn find(&self, hash: IdHash) -> io::Result<Option<Seq>> {
-        if !self.filter.may_contain(hash) {
-            return Ok(None);
-        }
+        if self.filter.may_contain(hash) { self.find_in_file(hash) } else { Ok(None) }
+    }
+
+    #[inline(never)]
+    fn find_in_file(&self, hash: IdHash) -> io::Result<Option<Seq>> {
+        let mut block = Block::new_zeroed();
         let mut at = self.places.partition_point(|first| *first <= hash.high);
         while at > 0 {
             at -= 1;
-            let found = self.read_block(at, |bytes, from| self.file.read_cached(bytes, from))?.find(hash);
+            self.file.read_cached(block.as_mut_bytes(), (at * BLOCK_LEN) as u64)?;
+            self.verify(&block, at)?;
+            let found = block.find(hash);
             // A hash that begins like the first one of this block can stand in the block before.
             if found.is_some() || self.places[at] < hash.high {
                 return Ok(found);
@@ -160,22 +171,17 @@ impl<F: IdFile> Run<F> {
         Ok(None)
     }
 
-    /// Reads a block, and waits for the disk.
-    pub(crate) fn block(&self, number: usize) -> io::Result<Block> {
-        self.read_block(number, |bytes, from| self.file.read(bytes, from))
+    /// Reads blocks from this one on, and waits for the disk.
+    pub(crate) fn read_blocks(&self, first: usize, blocks: &mut [Block]) -> io::Result<()> {
+        self.file.read(blocks.as_mut_bytes(), (first * BLOCK_LEN) as u64)?;
+        blocks.iter().zip(first..).try_for_each(|(block, number)| self.verify(block, number))
     }
 
-    fn read_block(
-        &self,
-        number: usize,
-        read: impl FnOnce(&mut [u8], u64) -> io::Result<()>,
-    ) -> io::Result<Block> {
-        let mut block = Block::new_zeroed();
-        read(block.as_mut_bytes(), (number * BLOCK_LEN) as u64)?;
+    fn verify(&self, block: &Block, number: usize) -> io::Result<()> {
         if block.crc != block.checksum() || block.run != self.number || block.number as usize != number {
             return Err(damaged("a block is damaged"));
         }
-        Ok(block)
+        Ok(())
     }
 }
 
@@ -195,7 +201,7 @@ pub(crate) struct RunWriter<F> {
     buffer: Vec<u8>,
     /// Bytes written since the last sync.
     unsynced: usize,
-    places: Vec<u64>,
+    places: ReservedVec<u64>,
     filter: Filter,
     ids: u64,
 }
@@ -209,7 +215,7 @@ impl<F: IdFile> RunWriter<F> {
             block: Box::new(Block::new_zeroed()),
             buffer: Vec::with_capacity(BLOCKS_PER_WRITE * BLOCK_LEN),
             unsynced: 0,
-            places: Vec::new(),
+            places: ReservedVec::new(0, usize::try_from(ids).unwrap_or(usize::MAX) / IDS_PER_BLOCK + 1),
             filter: Filter::new(ids, filter_bytes),
             ids: 0,
         }
@@ -217,10 +223,11 @@ impl<F: IdFile> RunWriter<F> {
 
     /// Bytes in memory.
     pub(crate) fn memory(&self) -> u64 {
-        (self.places.capacity() * size_of::<u64>() + self.filter.as_bytes().len()) as u64
+        (self.places.len() * size_of::<u64>() + self.filter.as_bytes().len()) as u64
     }
 
     /// Adds an id. Its hash must be above the last one's.
+    #[inline]
     pub(crate) fn push(&mut self, id: UsedId) -> io::Result<()> {
         if self.block.count == 0 {
             self.places.push(id.hash.high);
@@ -280,7 +287,7 @@ impl<F: IdFile> RunWriter<F> {
             zero: 0,
         };
         end.crc = end.checksum();
-        let places = std::mem::take(&mut self.places);
+        let places = std::mem::replace(&mut self.places, ReservedVec::new(0, 0));
         let filter = std::mem::replace(&mut self.filter, Filter::with_blocks(0));
         for bytes in [places.as_bytes(), filter.as_bytes(), end.as_bytes()] {
             bytes.chunks(BYTES_PER_SYNC).try_for_each(|chunk| self.write(chunk))?;

@@ -235,7 +235,11 @@ impl Flow {
     fn name(&mut self, session: SessionId) -> ClOrdId {
         let number = &mut self.named[session.0 as usize];
         *number += 1;
-        ClOrdId::new(format!("ORD{number:012}").as_bytes()).expect("short and printable")
+        let (mut name, mut rest) = (*b"ORD000000000000", *number);
+        for digit in name[3..].iter_mut().rev() {
+            (*digit, rest) = (b'0' + (rest % 10) as u8, rest / 10);
+        }
+        ClOrdId::new(&name).expect("short and printable")
     }
 
     fn side(&mut self) -> Side {

@@ -335,8 +335,11 @@ const fn unsupported_field(tag: u32) -> Option<&'static str> {
 
 /// Returns why an order is refused for an instruction; `None` if all are supported.
 fn unsupported_instruction(message: &Message<'_>, instrument: &Instrument) -> Option<OrderProblem> {
-    let text =
-        message.fields().find_map(|(tag, value)| instruction_problem(message, instrument, tag, value))?;
+    // These are in nearly every order, and are no instructions.
+    let is_usual =
+        |tag: &u32| matches!(tag, 1 | 8..=11 | 34 | 35 | 38 | 40 | 41 | 44 | 49 | 52 | 54..=56 | 59 | 60);
+    let mut others = message.fields().filter(|(tag, _)| !is_usual(tag));
+    let text = others.find_map(|(tag, value)| instruction_problem(message, instrument, tag, value))?;
     Some((RejectReason::UnsupportedOrder, text))
 }
 

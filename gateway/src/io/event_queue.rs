@@ -1,0 +1,144 @@
+//! Passes the committed events from the gateway's thread to that of the index of used ids. Reading them from a logger again would cost the
+//! logger and the gateway a tenth of their time, so the index does that only for events that the queue lacks: those before the gateway's
+//! start, and those that found the queue full.
+
+use identifiers::{AppliedEvents, IdEvent};
+use rtrb::{Consumer, Producer, RingBuffer};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// A queue with room for so many events.
+pub(super) fn event_queue(events: usize) -> (EventSender, EventReceiver) {
+    let (producer, consumer) = RingBuffer::new(events);
+    let last_dropped = Arc::new(AtomicU64::new(0));
+    let sender = EventSender { queue: producer, last_dropped: Arc::clone(&last_dropped) };
+    (sender, EventReceiver { queue: consumer, last_dropped, continues: None })
+}
+
+/// The gateway's end.
+pub(super) struct EventSender {
+    queue: Producer<IdEvent>,
+    last_dropped: Arc<AtomicU64>,
+}
+
+impl EventSender {
+    /// Never waits: an event for which there is no room is dropped.
+    pub(super) fn send(&mut self, event: IdEvent) {
+        if self.queue.push(event).is_err() {
+            self.last_dropped.store(event.position.last.0, Ordering::Relaxed);
+        }
+    }
+}
+
+/// The index's end.
+pub(super) struct EventReceiver {
+    queue: Consumer<IdEvent>,
+    /// The number of the last event that found no room. No later one may come to show the gap.
+    last_dropped: Arc<AtomicU64>,
+    /// The last event that was taken from the queue.
+    continues: Option<AppliedEvents>,
+}
+
+impl EventReceiver {
+    /// Applies the queued events behind `applied`, and returns their number. `None`: the next event must come from a logger.
+    ///
+    /// The queue counts only behind an event that it had in common with the index. The position of its cause stands for the whole history,
+    /// and only a logger can tell which of two histories is the exchange's.
+    pub(super) fn take(
+        &mut self,
+        mut applied: AppliedEvents,
+        mut apply: impl FnMut(&IdEvent),
+    ) -> Option<usize> {
+        let mut count = 0;
+        for _ in 0..self.queue.slots() {
+            let Ok(event) = self.queue.peek() else { break };
+            let position = event.position;
+            if position.last > applied.last {
+                if self.continues != Some(applied) || position.last != applied.last.next() {
+                    return (count > 0).then_some(count);
+                }
+                apply(event);
+                (applied, count) = (position, count + 1);
+            }
+            self.continues = Some(position);
+            let _ = self.queue.pop();
+        }
+        let lacks_events = self.last_dropped.load(Ordering::Relaxed) > applied.last.0;
+        (count > 0 || self.continues == Some(applied) && !lacks_events).then_some(count)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+    use wire::{Chain, Epoch, Outbound, Position, Seq};
+
+    fn position(number: u64, history: u64) -> AppliedEvents {
+        let cause = Position { epoch: Epoch(1), seq: Seq(number / 2), chain: Chain(history) };
+        AppliedEvents { last: Outbound(number), cause }
+    }
+
+    fn send(sender: &mut EventSender, numbers: impl IntoIterator<Item = u64>, history: u64) {
+        for number in numbers {
+            let mut event = IdEvent::default();
+            event.position = position(number, history);
+            sender.send(event);
+        }
+    }
+
+    fn take(receiver: &mut EventReceiver, applied: u64) -> Option<Vec<u64>> {
+        let mut numbers = Vec::new();
+        let count = receiver.take(position(applied, 1), |event| numbers.push(event.position.last.0))?;
+        assert_eq!(count, numbers.len());
+        Some(numbers)
+    }
+
+    #[test]
+    fn the_queue_counts_behind_an_event_that_the_index_has_too() {
+        let (mut sender, mut receiver) = event_queue(8);
+        assert_eq!(take(&mut receiver, 4), None, "the gateway has no event yet");
+        send(&mut sender, 5..=7, 1);
+        assert_eq!(take(&mut receiver, 4), None, "the history is not compared yet");
+        assert_eq!(take(&mut receiver, 5), Some(vec![6, 7]));
+        assert_eq!(take(&mut receiver, 7), Some(vec![]));
+        assert_eq!(take(&mut receiver, 0), None, "the index is set up again");
+    }
+
+    #[test]
+    fn events_that_found_no_room_come_from_a_logger() {
+        let (mut sender, mut receiver) = event_queue(4);
+        send(&mut sender, 1..=9, 1);
+        assert_eq!(take(&mut receiver, 1), Some(vec![2, 3, 4]));
+        assert_eq!(take(&mut receiver, 4), None, "no later event is needed to show the gap");
+        send(&mut sender, 10..=12, 1);
+        assert_eq!([4, 9].map(|applied| take(&mut receiver, applied)), [None, None]);
+        assert_eq!(take(&mut receiver, 11), Some(vec![12]));
+    }
+
+    #[test]
+    fn events_of_another_history_are_not_applied() {
+        let (mut sender, mut receiver) = event_queue(8);
+        send(&mut sender, 1..=6, 2);
+        assert_eq!([3, 3, 6].map(|applied| take(&mut receiver, applied)), [None, None, None]);
+    }
+
+    proptest! {
+        #[test]
+        fn the_index_gets_every_event_once_and_in_order(steps in prop::collection::vec((0_u64..12, 0_u64..12), 1..60)) {
+            let (mut sender, mut receiver) = event_queue(8);
+            let (mut sent, mut applied) = (0, 0);
+            for (new, fetched) in steps {
+                send(&mut sender, sent + 1..=sent + new, 1);
+                sent += new;
+                match take(&mut receiver, applied) {
+                    Some(numbers) => {
+                        prop_assert!(numbers.iter().copied().eq(applied + 1..=applied + numbers.len() as u64));
+                        applied += numbers.len() as u64;
+                    }
+                    None => applied += fetched,
+                }
+            }
+        }
+    }
+}

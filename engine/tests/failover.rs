@@ -160,6 +160,23 @@ fn false_takeovers_become_rare_on_an_overloaded_machine_and_stop_afterwards() {
 }
 
 #[test]
+fn the_timeout_grows_no_further_than_the_back_off_allows() {
+    for (factor, longest) in [(1, TAKEOVER), (3, Nanos(3 * TAKEOVER.0)), (u32::MAX, Nanos::from_millis(200))]
+    {
+        let mut failover = FailoverState::new(NODES[0], 0, TIMEOUTS).with_backoff(factor);
+        let now = Nanos::SECOND;
+        // The two engines take over from each other, again and again.
+        for term in 1..100_u32 {
+            let at = term as usize % 2;
+            let (engine, token) = (NODES[at], at as u64);
+            let hot = HotEngine { term: Term(term), engine, token, successor: None, snapshot_writer: None };
+            failover.handle_hot_engine(now, hot);
+        }
+        assert_eq!(failover.takeover_after(now), longest);
+    }
+}
+
+#[test]
 fn repeated_real_failures_do_not_delay_the_next_takeover() {
     let mut pair = Pair::new(1);
     for round in 1..50 {

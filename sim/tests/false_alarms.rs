@@ -1,5 +1,5 @@
 //! Heartbeats are lost, and the successor takes over from a hot engine that is well. Clients notice nothing,
-//! and the false alarms end: after each one the successor waits longer.
+//! and the false alarms end if the successor may wait longer after each one.
 
 use cluster::SuspicionTimeout;
 use sim::faults::{InjectedFault, PlannedFault};
@@ -33,8 +33,8 @@ const NOTICED_BY_CLIENTS: [&str; 3] = [
 /// The faults of a plan whose `fault_count` is 0.
 const OTHER_FAULTS: [&str; 2] = ["file system mounted again", "disk not mounted for a while"];
 
-/// A short run under load, with this loss of heartbeats per mille.
-fn run(seed: u64, lost: Option<u32>) -> Outcome {
+/// A short run under load, with this loss of heartbeats per mille and this `timing.takeover_backoff`.
+fn run(seed: u64, lost: Option<u32>, backoff: u32) -> Outcome {
     let mut plan = Plan::of(seed);
     plan.fault_count = 0;
     let heartbeat_loss = |lost| PlannedFault {
@@ -47,6 +47,7 @@ fn run(seed: u64, lost: Option<u32>) -> Outcome {
     plan.requests /= 2;
     plan.configuration.timing.beat = BEAT;
     plan.configuration.timing.takeover = TAKEOVER;
+    plan.configuration.timing.takeover_backoff = backoff;
     let outcome = run_plan(plan, false);
     assert!(outcome.violation.is_none(), "seed {seed}: {:?}", outcome.violation);
     assert!(outcome.requests >= 500, "seed {seed}: there is load");
@@ -55,6 +56,10 @@ fn run(seed: u64, lost: Option<u32>) -> Outcome {
 
 fn count(outcome: &Outcome, what: &str) -> u64 {
     outcome.counts.get(what).copied().unwrap_or(0)
+}
+
+fn noticed(outcome: &Outcome) -> [(&'static str, u64); 3] {
+    NOTICED_BY_CLIENTS.map(|what| (what, count(outcome, what)))
 }
 
 /// The false alarms in quick succession after which the timeout is the longest.
@@ -72,14 +77,13 @@ fn hundreds_of_false_alarms_end_by_themselves_and_clients_notice_nothing() {
     let most = max_false_alarms();
     let (mut alarms, mut alone) = (0, 0);
     for seed in 0..RUNS {
-        let outcome = run(seed, Some(LOSS_PER_MILLE));
+        let outcome = run(seed, Some(LOSS_PER_MILLE), u32::MAX);
         let takeovers = count(&outcome, "successor took over");
         assert!(takeovers <= most, "seed {seed}: {takeovers} false alarms, and the back-off allows {most}");
         assert_eq!(count(&outcome, "engine rebuilt"), 0, "seed {seed}: no event is void");
         alarms += takeovers;
         if OTHER_FAULTS.iter().all(|fault| count(&outcome, fault) == 0) {
-            let calm = run(seed, None);
-            let noticed = |outcome| NOTICED_BY_CLIENTS.map(|what| (what, count(outcome, what)));
+            let calm = run(seed, None, u32::MAX);
             assert_eq!(noticed(&outcome), noticed(&calm), "seed {seed}: with false alarms, and without");
             alone += 1;
         }
@@ -87,4 +91,21 @@ fn hundreds_of_false_alarms_end_by_themselves_and_clients_notice_nothing() {
     println!("{alarms} false alarms; {alone} runs compared with the same without them");
     assert!(alarms >= MIN_FALSE_ALARMS, "only {alarms} false alarms");
     assert!(alone >= MIN_RUNS_WITHOUT_FAULTS, "only {alone} runs without another fault");
+}
+
+#[test]
+fn without_a_back_off_the_false_alarms_go_on_and_clients_notice_nothing() {
+    let (mut alarms, mut alone) = (0, 0);
+    for seed in 0..RUNS / 3 {
+        let outcome = run(seed, Some(LOSS_PER_MILLE), 1);
+        assert_eq!(count(&outcome, "engine rebuilt"), 0, "seed {seed}: no event is void");
+        alarms += count(&outcome, "successor took over");
+        if OTHER_FAULTS.iter().all(|fault| count(&outcome, fault) == 0) {
+            assert_eq!(noticed(&outcome), noticed(&run(seed, None, 1)), "seed {seed}");
+            alone += 1;
+        }
+    }
+    println!("{alarms} false alarms; {alone} runs compared with the same without them");
+    assert!(alarms > RUNS / 3 * max_false_alarms(), "only {alarms} false alarms");
+    assert!(alone > 0, "no run without another fault");
 }

@@ -92,6 +92,15 @@ impl FailoverState {
         }
     }
 
+    /// Limits the timeout after needless takeovers to so many times the configured one. These lose nothing, while a long timeout
+    /// is paid for by every client when an engine does fail.
+    #[must_use]
+    pub fn with_backoff(self, factor: u32) -> Self {
+        let shortest = self.timeouts.takeover;
+        let longest = Nanos(shortest.0.saturating_mul(factor.into())).min(MAX_TAKEOVER_TIMEOUT);
+        Self { takeover: SuspicionTimeout::new(shortest, longest), ..self }
+    }
+
     /// Handles the message of a supervisor, or of an engine that has taken over, that names the hot engine. Returns
     /// true if another engine or process is hot than before, or in a later term.
     pub fn handle_hot_engine(&mut self, now: Nanos, hot: HotEngine) -> bool {

@@ -88,6 +88,8 @@ pub struct EngineSettings {
     pub hot_heartbeat_interval: Nanos,
     /// The silence that it takes for a failure.
     pub failover_timeouts: FailoverTimeouts,
+    /// After needless takeovers it waits up to this many times as long.
+    pub takeover_backoff: u32,
     /// What it does while another engine is hot.
     pub standby: Standby,
     /// The highest number of frames that are stamped and not committed.
@@ -122,6 +124,7 @@ impl EngineSettings {
                 takeover: configuration.timing.takeover,
                 leader: Nanos(MAX_MISSED_LEADER_HEARTBEATS * configuration.timing.lead.0),
             },
+            takeover_backoff: configuration.timing.takeover_backoff,
             standby: configuration.standby,
             max_uncommitted: configuration.rings.uncommitted,
             ring_frames: configuration.rings.engine,

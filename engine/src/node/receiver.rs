@@ -97,7 +97,8 @@ impl<T: Transport> ReceiverAgent<T> {
         shared: Arc<Shared>,
     ) -> Self {
         let ReceiverPorts { sequenced, hot_heartbeats, quarantine, history, dispute_replayer } = ports;
-        let failover = FailoverState::new(settings.node, settings.token, settings.failover_timeouts);
+        let failover = FailoverState::new(settings.node, settings.token, settings.failover_timeouts)
+            .with_backoff(settings.takeover_backoff);
         let limits = LimitsComparison::new(settings.token, &settings.limits);
         let comparison = DigestComparison::new(settings.node, settings.token, settings.heartbeat_interval);
         Self {

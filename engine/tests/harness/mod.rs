@@ -369,6 +369,7 @@ impl Rig {
             heartbeat_interval: HEARTBEAT_INTERVAL,
             hot_heartbeat_interval: HOT_HEARTBEAT_INTERVAL,
             failover_timeouts: FailoverTimeouts { takeover: TAKEOVER, leader: CUT_OFF },
+            takeover_backoff: 20,
             standby,
             max_uncommitted: 4_096,
             ring_frames: ring,

@@ -52,7 +52,10 @@ pub struct FailoverArgs {
     /// Silence after which the successor takes over (`timing.takeover`).
     #[arg(long, value_name = "TIME", default_value = "400us", value_parser = duration)]
     takeover: String,
-    /// Priority of the nodes' threads (`threads.priority`) with these two; 0 is the ordinary priority.
+    /// After needless takeovers it waits up to so many times as long (`timing.takeover_backoff`); by default as a cluster does.
+    #[arg(long, value_name = "FACTOR")]
+    backoff: Option<u32>,
+    /// Priority of the nodes' threads (`threads.priority`) with these; 0 is the ordinary priority.
     #[arg(long, default_value_t = 10)]
     priority: u8,
     /// Pin the matching threads of the two engines to these cores, as in 2,3.
@@ -121,9 +124,11 @@ pub(super) fn run(args: &FailoverArgs, out: &mut dyn Write, shutdown: &Shutdown)
 /// The timeouts to measure, without results.
 fn timeouts(args: &FailoverArgs) -> Vec<TimeoutsResult> {
     let default = TimeoutsResult::new("default timeouts", String::new());
-    let name = format!("beat {}, takeover {}, priority {}", args.beat, args.takeover, args.priority);
+    let backoff = args.backoff.map_or_else(String::new, |factor| format!("takeover_backoff = {factor}"));
+    let mut name = format!("beat {}, takeover {}, priority {}", args.beat, args.takeover, args.priority);
+    name.extend(args.backoff.map(|factor| format!(", back-off {factor}")));
     let timing = format!(
-        "beat = \"{}\"\ntakeover = \"{}\"\n\n[threads]\npriority = {}",
+        "beat = \"{}\"\ntakeover = \"{}\"\n{backoff}\n[threads]\npriority = {}",
         args.beat, args.takeover, args.priority
     );
     let given = TimeoutsResult::new(&name, timing);

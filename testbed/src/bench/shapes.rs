@@ -5,6 +5,7 @@
 //! |---|---|
 //! | one process, one logger | a TCP echo with messages of the same sizes |
 //! | three processes, committed by two of three loggers | the same, with a UDP round trip to another process before the answer |
+//! | a process for each node (`--shape one-role-a-host`) | the same cluster of `--binaries` |
 //!
 //! The processes of `--binaries` can be those of another build or release: then each pair also holds the highest number of answers a
 //! second of its cluster, with a process for each node.
@@ -19,6 +20,8 @@ use node::{Configuration, Shutdown};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use tempfile::TempDir;
+
+const A_PROCESS_EACH: &str = "a process for each node";
 
 /// The options of the benchmark.
 #[derive(Clone, Debug, clap::Args)]
@@ -44,7 +47,7 @@ pub struct ShapesArgs {
     /// Pin the thread of the first process to this core.
     #[arg(long, value_name = "CORE")]
     pin: Option<usize>,
-    /// Measure only this shape: development or three-hosts.
+    /// Measure only this shape. one-role-a-host is compared with the same cluster of `--binaries`.
     #[arg(long, value_enum)]
     shape: Option<Shape>,
     /// Keep the nodes' files in this directory, as in /dev/shm, if the disk of this machine disturbs the processors.
@@ -115,7 +118,10 @@ impl Measured {
 pub(super) fn run(args: &ShapesArgs, out: &mut dyn Write, shutdown: &Shutdown) -> anyhow::Result<()> {
     let ShapesArgs { pairs, seconds, rate, window, sessions, .. } = *args;
     anyhow::ensure!(pairs > 0 && seconds > 0 && rate > 0 && sessions > 0, "every number must be above zero");
-    anyhow::ensure!(args.shape != Some(Shape::OneRoleAHost), "`lockstep bench latency` measures that shape");
+    anyhow::ensure!(
+        args.shape != Some(Shape::OneRoleAHost) || args.binaries.is_some(),
+        "`lockstep bench latency` measures that shape; to compare it with another build, name that with --binaries"
+    );
     writeln!(
         out,
         "{pairs} pairs of {seconds} s, idle = \"{}\"; latency at {rate} orders a second through one session, answers a second with \
@@ -123,19 +129,31 @@ pub(super) fn run(args: &ShapesArgs, out: &mut dyn Write, shutdown: &Shutdown) -
         args.idle
     )?;
     let (this_program, own) = (std::env::current_exe()?, binaries_beside_this_one()?);
-    let shapes = [("one process", Shape::Development, false), ("three processes", Shape::ThreeHosts, true)];
-    let is_wanted = |shape| args.shape.is_none_or(|wanted| wanted == shape);
-    for (name, shape, over_udp) in shapes.into_iter().filter(|(_, shape, _)| is_wanted(*shape)) {
-        let baseline = if over_udp {
-            Baseline::echo_over_udp(&this_program)?
-        } else {
-            Baseline::echo(&this_program, 0)?
+    let shapes = match args.shape {
+        Some(shape) => vec![shape],
+        None => vec![Shape::Development, Shape::ThreeHosts],
+    };
+    for shape in shapes {
+        let (name, baseline) = match shape {
+            Shape::Development => ("one process", Some(Baseline::echo(&this_program, 0)?)),
+            Shape::ThreeHosts => ("three processes", Some(Baseline::echo_over_udp(&this_program)?)),
+            Shape::OneRoleAHost => (A_PROCESS_EACH, None),
+        };
+        // The clusters run at the same time, and only one of them has work.
+        let start_other = || {
+            let start = |other| Measured::start(A_PROCESS_EACH, Shape::OneRoleAHost, other, args, shutdown);
+            args.binaries.as_deref().map(start).transpose()
         };
         let mut figures = <[Pairs; QUANTILES.len()]>::default();
         let mut measured = Measured::start(name, shape, &own, args, shutdown)?;
+        let mut other = if baseline.is_none() { start_other()? } else { None };
         for pair in 1..=pairs {
             anyhow::ensure!(!shutdown.requested(), "stopped");
-            let bare = baseline.latency(rate, from_seconds(seconds))?;
+            let bare = match (&baseline, &mut other) {
+                (Some(baseline), _) => baseline.latency(rate, from_seconds(seconds))?,
+                (None, Some(other)) => other.drive(1, Pace::Rate(rate), seconds, pair, shutdown)?.latency,
+                (None, None) => unreachable!("this shape was refused without --binaries"),
+            };
             let fix = measured.drive(1, Pace::Rate(rate), seconds, pair, shutdown)?.latency;
             for (pairs, (_, quantile)) in figures.iter_mut().zip(QUANTILES) {
                 pairs.0.push((
@@ -147,13 +165,9 @@ pub(super) fn run(args: &ShapesArgs, out: &mut dyn Write, shutdown: &Shutdown) -
         drop(baseline);
         let mut answers = Pairs::default();
         let mut work = Pairs::default();
-        // The clusters run at the same time, and only one of them has work.
-        let mut other = match &args.binaries {
-            Some(other) => {
-                Some(Measured::start("a process for each node", Shape::OneRoleAHost, other, args, shutdown)?)
-            }
-            None => None,
-        };
+        if other.is_none() {
+            other = start_other()?;
+        }
         for pair in 1..=pairs {
             let mut answer = |measured: &mut Measured| -> anyhow::Result<(f64, f64)> {
                 let before = CpuTime::now()?;

@@ -227,6 +227,8 @@ pub struct Timing {
     pub beat: Nanos,
     /// Silence of the hot engine after which its successor takes over by itself.
     pub takeover: Nanos,
+    /// After needless takeovers the successor waits up to this many times as long.
+    pub takeover_backoff: u32,
     /// Silence of the leading sequencer after which the supervisors replace it.
     pub failover: Nanos,
     /// Time after which a grant is sent again.

@@ -115,6 +115,7 @@ section!(Timing {
     lead: Duration = Duration(Nanos::from_millis(5)),
     beat: Duration = Duration(Nanos::from_millis(2)),
     takeover: Duration = Duration(Nanos::from_millis(10)),
+    takeover_backoff: u32 = 20,
     failover: Duration = Duration(Nanos::from_millis(250)),
     grant: Duration = Duration(Nanos::from_millis(50)),
     election: Duration = Duration(Nanos::from_millis(500)),

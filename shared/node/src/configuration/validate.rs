@@ -276,6 +276,11 @@ fn timing(source: &SourceFile<'_>, timing: &raw::Timing) -> Result<Timing, Confi
         );
         return Err(source.error_in("timing", "takeover", reason));
     }
+    if timing.takeover_backoff == 0 {
+        let reason =
+            "takeover_backoff must be 1 or more: with 1 the successor never waits longer than takeover";
+        return Err(source.error_in("timing", "takeover_backoff", reason.to_owned()));
+    }
     Ok(Timing {
         heartbeat: timing.heartbeat.0,
         tick: timing.tick.0,
@@ -285,6 +290,7 @@ fn timing(source: &SourceFile<'_>, timing: &raw::Timing) -> Result<Timing, Confi
         lead: timing.lead.0,
         beat: timing.beat.0,
         takeover: timing.takeover.0,
+        takeover_backoff: timing.takeover_backoff,
         failover: timing.failover.0,
         grant: timing.grant.0,
         election: timing.election.0,

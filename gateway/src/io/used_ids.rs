@@ -306,6 +306,9 @@ impl IdIndexThread {
             self.metrics.set(&ids.size(), ids.complete_to());
         }
         // Without this, the next process applies the last events again.
+        if !ids.is_full() {
+            apply_queued(&mut ids, queue);
+        }
         ids.write_state().or_else(|error| match error {
             IdIndexError::Unwritable(_) => Ok(()),
             IdIndexError::Damaged(_) => Err(error),

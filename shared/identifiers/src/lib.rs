@@ -42,7 +42,7 @@
 //! | ids | disk | memory |
 //! |---|---|---|
 //! | 10 million | 0.24 GB | 40 MB |
-//! | a billion | 24 GB | 1.1 GB, of which 1 GB is the bound for filters |
+//! | a billion | 24 GB | 1.2 GB, 1.4 GB while files are merged |
 
 #![forbid(unsafe_code)]
 

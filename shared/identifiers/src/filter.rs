@@ -31,6 +31,18 @@ fn blocks_for(ids: u64) -> u64 {
     (ids * bits).div_ceil(BLOCK_BITS).max(1)
 }
 
+/// The most bytes for another filter, if all may take `limit` and the others take `taken`.
+///
+/// Each gets a quarter of what is left, so there is always some for the next. Small files come last, and so have more bits for each id
+/// than the large ones.
+pub(crate) fn allowance(limit: usize, taken: usize) -> usize {
+    // The filter of a merge exists beside those that it replaces.
+    let most = limit / 8;
+    // What a filter gets when nothing is left, as after the limit was lowered. There is room for 64 of these.
+    let least = limit / 1024;
+    ((limit - most - 64 * least).saturating_sub(taken) / 4).clamp(least, most)
+}
+
 impl Filter {
     /// An empty filter for this many ids, of at most `max_bytes`.
     pub(crate) fn new(ids: u64, max_bytes: usize) -> Self {

@@ -1,6 +1,7 @@
 //! The index: it takes ids in, writes them to the disk, merges its files, and publishes all for readers.
 
 use crate::days::{Age, Aged, OpenOrders};
+use crate::filter;
 use crate::hash::{IdHasher, UsedId};
 use crate::merge::{Merge, MergeError};
 use crate::reader::Snapshot;
@@ -27,13 +28,13 @@ pub struct IndexLimits {
     pub recent_ids: usize,
     /// How often so many ids can stay in memory while the disk does not take them, 24 bytes each.
     pub waiting_tables: usize,
-    /// Bytes of all filters of client order ids, and as many again for ids of the ledger.
+    /// The most bytes of all filters of client order ids, also during a merge, and as many again for ids of the ledger.
     pub filter_bytes: usize,
 }
 
 impl Default for IndexLimits {
     fn default() -> Self {
-        Self { recent_ids: 1 << 18, waiting_tables: 32, filter_bytes: 1 << 30 }
+        Self { recent_ids: 1 << 18, waiting_tables: 32, filter_bytes: 2 << 30 }
     }
 }
 
@@ -267,12 +268,20 @@ impl<S: IdStorage> IdIndex<S> {
         self.publish();
     }
 
-    fn new_run(&mut self, ids: u64) -> io::Result<RunWriter<S::File>> {
+    /// Begins a run of this many ids and this age, which will replace the runs `merged`.
+    fn new_run(
+        &mut self,
+        ids: u64,
+        age: Age,
+        merged: &[Arc<Run<S::File>>],
+    ) -> io::Result<RunWriter<S::File>> {
         let number = self.next_run;
         self.next_run += 1;
         let file = self.storage.create(&file_name(number))?;
-        // Up to three runs of the largest class exist for each kind of ids, and one into which they are merged.
-        Ok(RunWriter::new(number, file, ids, self.limits.filter_bytes / RUNS_PER_MERGE))
+        let same_kind = self.runs.iter().filter(|run| (run.age == Age::Lasting) == (age == Age::Lasting));
+        let staying = same_kind.filter(|run| !merged.iter().any(|input| Arc::ptr_eq(input, &run.ids)));
+        let taken = staying.map(|run| run.ids.filter_bytes()).sum();
+        Ok(RunWriter::new(number, file, ids, filter::allowance(self.limits.filter_bytes, taken)))
     }
 
     /// Removes files. One that stays is removed at the next start.
@@ -295,7 +304,7 @@ impl<S: IdStorage> IdIndex<S> {
     /// Writes the full tables to the disk.
     pub(crate) fn write_waiting(&mut self) -> Result<(), IdIndexError> {
         while let Some(Aged { ids: oldest, age }) = self.waiting.first().cloned() {
-            let written = self.new_run(oldest.ids().len() as u64).and_then(|mut writer| {
+            let written = self.new_run(oldest.ids().len() as u64, age, &[]).and_then(|mut writer| {
                 oldest.ids().iter().try_for_each(|id| writer.push(*id))?;
                 writer.finish()
             });
@@ -350,7 +359,7 @@ impl<S: IdStorage> IdIndex<S> {
         if self.merge.is_none() {
             let Some((runs, age)) = self.runs_to_merge() else { return Ok(false) };
             let total = runs.iter().map(|run| run.ids()).sum();
-            let writer = self.new_run(total).map_err(IdIndexError::Unwritable)?;
+            let writer = self.new_run(total, age, &runs).map_err(IdIndexError::Unwritable)?;
             let number = self.next_run - 1;
             let kept = (age == Age::Reduced).then(|| Arc::clone(&self.day_orders));
             let merge = Merge::new(runs, kept, writer).map_err(IdIndexError::Damaged)?;
@@ -456,4 +465,43 @@ fn load<S: IdStorage>(storage: &S, cluster: u64) -> io::Result<(SavedState, Aged
     };
     let runs = state.runs.iter().map(open).collect::<io::Result<Vec<_>>>()?;
     Ok((state, runs))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Directory, IdOwner};
+    use wire::ClOrdId;
+
+    #[test]
+    fn the_filters_of_each_kind_of_ids_stay_within_the_limit_together() {
+        let limits = IndexLimits { recent_ids: 2_048, waiting_tables: 8, filter_bytes: 64 << 10 };
+        let directory = tempfile::tempdir().unwrap();
+        let storage = Directory::open(directory.path()).unwrap();
+        let (mut index, _) = IdIndex::open(storage, 1, [1, 2], limits, PublishedIds::default()).unwrap();
+        let owners = [IdOwner::Session(SessionId(1)), IdOwner::Participant(ParticipantId(1))];
+        let mut most = 0;
+        // Their filters would take four times the limit.
+        for number in 1..=120_000 {
+            let id = ClOrdId::new(number.to_string().as_bytes()).unwrap();
+            for owner in owners {
+                index.insert(UsedId { hash: index.hasher.hash(owner, id), command: Seq(number) });
+            }
+            if !index.is_table_full() {
+                continue;
+            }
+            index.write_all().unwrap();
+            // Slowly, so that files are written during merges.
+            index.merge(9_000).unwrap();
+            for age in [Age::Present, Age::Lasting] {
+                let runs = index.runs.iter().filter(|run| run.age == age);
+                let merge = index.merge.iter().filter(|running| running.age == age);
+                let taken = runs.map(|run| run.ids.filter_bytes()).sum::<usize>()
+                    + merge.map(|running| running.merge.memory() as usize).sum::<usize>();
+                assert!(taken <= limits.filter_bytes, "{taken} bytes for {number} ids");
+                most = most.max(taken);
+            }
+        }
+        assert!(most > limits.filter_bytes / 2, "only {most} bytes were used");
+    }
 }

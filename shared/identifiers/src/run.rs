@@ -142,6 +142,10 @@ impl<F: IdFile> Run<F> {
         (self.places.len() as u64 * BLOCK_LEN as u64 + memory + END_LEN as u64, memory)
     }
 
+    pub(crate) fn filter_bytes(&self) -> usize {
+        self.filter.as_bytes().len()
+    }
+
     /// Starts to load what [`Run::find`] reads first.
     #[inline]
     pub(crate) fn prefetch(&self, hash: IdHash) {

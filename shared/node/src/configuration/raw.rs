@@ -191,7 +191,7 @@ section!(Fix {
     credentials: Option<PathBuf> = None,
     tls: Option<Spanned<Tls>> = None,
 });
-section!(Ids { memory: Size = Size(1 << 30) });
+section!(Ids { memory: Size = Size(2 << 30) });
 section!(Reports {
     store: String = "reports".to_owned(),
     rows: usize = 200_000,

@@ -294,7 +294,7 @@ impl fmt::Display for Verdict {
         write!(f, "{:<60}{:<52}verdict", "promised", "found")?;
         for promise in Promise::ALL {
             let found = self.extent(promise).unwrap_or_else(|| "nothing to look at".to_owned());
-            write!(f, "\n{:<60}{found:<52}{}", promise.words(), self.word(promise))?;
+            write!(f, "\n{:<60}{found:<51} {}", promise.words(), self.word(promise))?;
             if self.count(promise) > 0 {
                 write!(f, " ({})", self.count(promise))?;
             }

@@ -84,6 +84,9 @@ pub struct Runs {
     rate: u64,
 }
 
+/// The section of a configuration for `--shared-memory`.
+const SHARED_MEMORY: &str = "[network]\nshared_memory = true\n";
+
 /// The quantiles of each table.
 const QUANTILES: [(&str, f64); 3] = [("p50", 0.5), ("p99", 0.99), ("p99.9", 0.999)];
 

@@ -2,7 +2,7 @@
 //! answers.
 
 use super::machine::CpuTime;
-use super::{Pairs, drive, from_seconds, micros, temporary_directory};
+use super::{Pairs, SHARED_MEMORY, drive, from_seconds, micros, temporary_directory};
 use crate::goals::{Goals, Weight};
 use crate::load::{Pace, Plan, RunLength, fix_addresses};
 use anyhow::Context;
@@ -47,6 +47,9 @@ pub struct RateArgs {
     /// Which nodes share a process.
     #[arg(long, value_enum, default_value_t)]
     shape: Shape,
+    /// The processes of this build pass their messages through shared memory (`network.shared_memory`).
+    #[arg(long)]
+    shared_memory: bool,
     /// Search in turns with a cluster that has a process for each node, of the binaries in this directory.
     #[arg(long, value_name = "DIRECTORY")]
     binaries: Option<PathBuf>,
@@ -103,16 +106,17 @@ pub(super) fn run(args: &RateArgs, out: &mut dyn Write, shutdown: &Shutdown) -> 
         "runs of {seconds} s through {sessions} sessions; p99 within {within} ms of the schedule counts as held"
     )?;
     let own = binaries_beside_this_one()?;
+    let network = if args.shared_memory { SHARED_MEMORY } else { "" };
     let sustained = match &args.binaries {
-        None => search(args, shape, &own, out, shutdown)?,
+        None => search(args, shape, &own, network, out, shutdown)?,
         Some(other) => {
             let mut rates = Pairs::default();
             for pair in 1..=pairs {
-                let mut find = |shape: Shape, binaries: &Path| {
+                let mut find = |shape: Shape, binaries: &Path, network: &str| {
                     writeln!(out, "\npair {pair}: {} of {}", shape.name(), binaries.display())?;
-                    search(args, shape, binaries, out, shutdown).map(|rate| rate as f64)
+                    search(args, shape, binaries, network, out, shutdown).map(|rate| rate as f64)
                 };
-                rates.0.push((find(shape, &own)?, find(Shape::OneRoleAHost, other)?));
+                rates.0.push((find(shape, &own, network)?, find(Shape::OneRoleAHost, other, "")?));
             }
             let (measured, baseline, ratio) = (rates.measured(), rates.baseline(), rates.ratio());
             writeln!(out, "\nmedians: {measured:.0} a second, the baseline {baseline:.0}, ratio {ratio:.2}")?;
@@ -132,13 +136,14 @@ fn search(
     args: &RateArgs,
     shape: Shape,
     binaries: &Path,
+    network: &str,
     out: &mut dyn Write,
     shutdown: &Shutdown,
 ) -> anyhow::Result<u64> {
     let RateArgs { within, seconds, sessions, precision, priority, .. } = *args;
     let directory = temporary_directory()?;
     // Every run has new sessions, which receive no reports about resting orders of earlier runs.
-    let more = format!("[threads]\npriority = {priority}\n");
+    let more = format!("[threads]\npriority = {priority}\n{network}");
     let plan = LocalPlan { sessions: MAX_RATES * TRIES * sessions, more, ..LocalPlan::of(shape) };
     let configuration = Configuration::load(&plan.write(directory.path())?)?;
     let mut cluster = LocalCluster::start(configuration.clone(), binaries)?;

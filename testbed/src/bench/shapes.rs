@@ -11,7 +11,7 @@
 //! second of its cluster, with a process for each node.
 
 use super::machine::CpuTime;
-use super::{Pairs, QUANTILES, drive, from_seconds, micros, temporary_directory};
+use super::{Pairs, QUANTILES, SHARED_MEMORY, drive, from_seconds, micros, temporary_directory};
 use crate::bench::baseline::Baseline;
 use crate::load::{Pace, Plan, Report, RunLength, fix_addresses};
 use anyhow::Context;
@@ -53,6 +53,9 @@ pub struct ShapesArgs {
     /// Keep the nodes' files in this directory, as in /dev/shm, if the disk of this machine disturbs the processors.
     #[arg(long, value_name = "DIRECTORY")]
     data: Option<PathBuf>,
+    /// The processes of this build pass their messages through shared memory (`network.shared_memory`).
+    #[arg(long)]
+    shared_memory: bool,
     /// Compare the answers a second with a cluster that has a process for each node, of the binaries in this directory.
     #[arg(long, value_name = "DIRECTORY")]
     binaries: Option<PathBuf>,
@@ -73,6 +76,7 @@ impl Measured {
         name: &'static str,
         shape: Shape,
         binaries: &Path,
+        network: &str,
         args: &ShapesArgs,
         shutdown: &Shutdown,
     ) -> anyhow::Result<Self> {
@@ -83,7 +87,7 @@ impl Measured {
         let plan = LocalPlan {
             // Every run has new sessions, which receive no reports about resting orders of earlier runs.
             sessions: args.pairs * (1 + args.sessions),
-            more: format!("[threads]\nidle = \"{}\"\n", args.idle),
+            more: format!("[threads]\nidle = \"{}\"\n{network}", args.idle),
             pins: args
                 .pin
                 .filter(|_| shape.hosts() > 0)
@@ -129,6 +133,7 @@ pub(super) fn run(args: &ShapesArgs, out: &mut dyn Write, shutdown: &Shutdown) -
         args.idle
     )?;
     let (this_program, own) = (std::env::current_exe()?, binaries_beside_this_one()?);
+    let network = if args.shared_memory { SHARED_MEMORY } else { "" };
     let shapes = match args.shape {
         Some(shape) => vec![shape],
         None => vec![Shape::Development, Shape::ThreeHosts],
@@ -141,11 +146,12 @@ pub(super) fn run(args: &ShapesArgs, out: &mut dyn Write, shutdown: &Shutdown) -
         };
         // The clusters run at the same time, and only one of them has work.
         let start_other = || {
-            let start = |other| Measured::start(A_PROCESS_EACH, Shape::OneRoleAHost, other, args, shutdown);
+            let start =
+                |other| Measured::start(A_PROCESS_EACH, Shape::OneRoleAHost, other, "", args, shutdown);
             args.binaries.as_deref().map(start).transpose()
         };
         let mut figures = <[Pairs; QUANTILES.len()]>::default();
-        let mut measured = Measured::start(name, shape, &own, args, shutdown)?;
+        let mut measured = Measured::start(name, shape, &own, network, args, shutdown)?;
         let mut other = if baseline.is_none() { start_other()? } else { None };
         for pair in 1..=pairs {
             anyhow::ensure!(!shutdown.requested(), "stopped");

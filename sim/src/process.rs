@@ -140,12 +140,12 @@ impl Process {
                     log: RaftMember::new(raft, member),
                     status_publisher: network.beacon(),
                 };
-                Self::Supervisor(Box::new(SupervisorNode::new(
-                    roster(configuration),
-                    timeouts(configuration),
-                    InstructionVerifier::new(configuration.cluster_id(), configuration.operators.clone()),
-                    ports,
-                )))
+                let verifier =
+                    InstructionVerifier::new(configuration.cluster_id(), configuration.operators.clone());
+                let mut node =
+                    SupervisorNode::new(roster(configuration), timeouts(configuration), verifier, ports);
+                node.set_placement(configuration, entry);
+                Self::Supervisor(Box::new(node))
             }
             (role, ..) => unreachable!("a {role} is started with what it needs"),
         })

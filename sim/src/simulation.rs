@@ -262,6 +262,15 @@ impl Simulation {
         self.now
     }
 
+    /// What the supervisors have decided, as far as the first one that runs knows.
+    #[must_use]
+    pub fn decisions(&self) -> Option<&cluster::ControlState> {
+        self.hosts.iter().find_map(|host| match &host.process {
+            Some(Process::Supervisor(node)) => Some(node.core().control()),
+            _ => None,
+        })
+    }
+
     /// Duty cycles of all threads so far.
     #[must_use]
     pub fn cycles(&self) -> u64 {

@@ -31,7 +31,7 @@ pub fn roster(configuration: &Configuration) -> Roster {
 }
 
 /// The sequencers on the host of this supervisor, unless every supervisor is there too.
-pub(crate) fn local_sequencers(configuration: &Configuration, supervisor: &NodeEntry) -> Vec<NodeId> {
+fn local_sequencers(configuration: &Configuration, supervisor: &NodeEntry) -> Vec<NodeId> {
     // Nodes on one machine for trying stand for hosts of their own.
     let share_host = |one: &NodeEntry, other: &NodeEntry| {
         configuration.process_name(one) == configuration.process_name(other)
@@ -42,6 +42,18 @@ pub(crate) fn local_sequencers(configuration: &Configuration, supervisor: &NodeE
             && configuration.nodes_of(Role::Supervisor).any(|other| !share_host(other, sequencer))
     };
     configuration.nodes_of(Role::Sequencer).filter(is_local).map(|sequencer| sequencer.id).collect()
+}
+
+/// Each sequencer that shares a process with an engine, and that engine.
+fn colocated(configuration: &Configuration) -> Vec<(NodeId, NodeId)> {
+    let with_engines = |sequencer: &NodeEntry| {
+        let (id, process) = (sequencer.id, configuration.process_name(sequencer).to_owned());
+        let engines = configuration.nodes_of(Role::Engine);
+        engines
+            .filter(move |engine| configuration.process_name(engine) == process)
+            .map(move |engine| (id, engine.id))
+    };
+    configuration.nodes_of(Role::Sequencer).flat_map(with_engines).collect()
 }
 
 /// The configured timeouts.
@@ -91,9 +103,10 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
         }
     }
 
-    /// See [`Supervisor::set_local_sequencers`].
-    pub fn set_local_sequencers(&mut self, sequencers: Vec<NodeId>) {
-        self.core.set_local_sequencers(sequencers);
+    /// Takes from the configuration which nodes share hosts and processes. `own` is this supervisor's entry.
+    pub fn set_placement(&mut self, configuration: &Configuration, own: &NodeEntry) {
+        self.core.set_local_sequencers(local_sequencers(configuration, own));
+        self.core.set_colocated(colocated(configuration));
     }
 
     /// The rules and state by which it decides.

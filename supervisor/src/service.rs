@@ -1,6 +1,5 @@
 //! The supervisor as a service of its process: one thread runs the duty cycle, another one runs Raft.
 
-use crate::node::local_sequencers;
 use crate::raft::{RaftLog, RaftLogConfig, Timing};
 use crate::{InstructionVerifier, SupervisorNode, SupervisorPorts, roster, timeouts};
 use ::node::{Duty, Idle, Service, Started, StatusPublisher, StreamPosition};
@@ -92,10 +91,10 @@ impl SupervisorService {
             );
         }
         let verifier = InstructionVerifier::new(configuration.cluster_id(), configuration.operators.clone());
-        let local = local_sequencers(configuration, node);
-        let mut node = SupervisorNode::new(roster(configuration), timeouts(configuration), verifier, ports);
-        node.set_local_sequencers(local);
-        Ok(Self { node, waker, has_news, due: Nanos(0) })
+        let mut supervisor =
+            SupervisorNode::new(roster(configuration), timeouts(configuration), verifier, ports);
+        supervisor.set_placement(configuration, node);
+        Ok(Self { node: supervisor, waker, has_news, due: Nanos(0) })
     }
 }
 

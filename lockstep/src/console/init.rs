@@ -184,7 +184,7 @@ fn text(shape: Shape, hosts: &[Ipv4Addr]) -> anyhow::Result<String> {
         match *role {
             "sequencer" => writeln!(text, "commands = \"{address}:{}\"", COMMANDS_PORT + id)?,
             "engine" if node.number == 1 => {
-                writeln!(text, "mode = \"hot\"         # the first to publish; the others are warm")?;
+                writeln!(text, "mode = \"hot\"         # exactly one engine; the others are warm")?;
             }
             "engine" => writeln!(text, "mode = \"warm\"")?,
             "gateway" => {

@@ -44,7 +44,7 @@ const MAX_TIMEOUT_FACTOR: u64 = 4;
 pub struct Roster {
     /// The loggers.
     pub loggers: Vec<NodeId>,
-    /// The engines. The first one becomes the first hot engine.
+    /// The engines. The first one becomes the first hot engine, unless another one shares a process with the leading sequencer.
     pub engines: Vec<NodeId>,
     /// The sequencers.
     pub sequencers: Vec<NodeId>,
@@ -122,6 +122,8 @@ pub struct Supervisor {
     roster: Roster,
     /// The sequencers that would fail together with this supervisor.
     local_sequencers: Vec<NodeId>,
+    /// Each sequencer that shares a process with an engine, and that engine.
+    colocated: Vec<(NodeId, NodeId)>,
     timeouts: SupervisorTimeouts,
     control: ControlState,
     heartbeats: BTreeMap<NodeId, LastHeartbeat>,
@@ -130,6 +132,8 @@ pub struct Supervisor {
     committed: Seq,
     sequencer_detector: FailureDetector,
     engine_detector: FailureDetector,
+    /// Since when an engine is ready, while none was ever hot.
+    engine_ready_since: Option<Nanos>,
     /// When the hot engine changed last.
     hot_engine_since: Nanos,
     /// Since when engines know a higher term than the recorded one.
@@ -163,6 +167,7 @@ impl Supervisor {
         Self {
             roster,
             local_sequencers: Vec::new(),
+            colocated: Vec::new(),
             timeouts,
             control: ControlState::default(),
             heartbeats: BTreeMap::new(),
@@ -170,6 +175,7 @@ impl Supervisor {
             committed: Seq(0),
             sequencer_detector: FailureDetector::new(timeouts.failover),
             engine_detector: FailureDetector::new(timeouts.failover),
+            engine_ready_since: None,
             hot_engine_since: Nanos(0),
             overtaken_since: None,
             lagging_since: None,
@@ -198,6 +204,12 @@ impl Supervisor {
     #[must_use]
     pub fn is_beside_leading_sequencer(&self) -> bool {
         self.control.highest_grant().is_some_and(|grant| self.local_sequencers.contains(&grant.sequencer))
+    }
+
+    /// Names each sequencer that shares a process with an engine, and that engine. Where it has the choice, the supervisor makes both
+    /// active: an order then takes one hop less, and clients notice the death of one host only.
+    pub fn set_colocated(&mut self, sequencers_and_engines: Vec<(NodeId, NodeId)>) {
+        self.colocated = sequencers_and_engines;
     }
 
     /// Applies the next record of the control log. Returns false if it had no effect.
@@ -288,6 +300,7 @@ impl Supervisor {
         let overtaken = self.control.hot_engine().is_some_and(|hot| self.highest_known_term(now) > hot.term);
         self.overtaken_since = overtaken.then(|| self.overtaken_since.unwrap_or(now));
         self.lagging_since = self.lagging_since(now);
+        self.engine_ready_since = self.engine_ready_since(now);
         if let Some((_, since)) = &self.proposed
             && now.since(*since) < self.timeouts.propose_again
         {

@@ -233,6 +233,63 @@ fn an_epoch_goes_to_the_supervisors_own_host_only_if_no_other_one_has_a_sequence
     assert!(bench.supervisor.is_beside_leading_sequencer());
 }
 
+/// A new cluster whose sequencer 1 has the first epoch, and none of whose engines is ready.
+fn starting(colocated: &[(u16, u16)]) -> Bench {
+    let mut bench = Bench::new();
+    bench
+        .supervisor
+        .set_colocated(colocated.iter().map(|(one, other)| (NodeId(*one), NodeId(*other))).collect());
+    for (role, nodes) in [(Role::Logger, &[4, 7, 8][..]), (Role::Sequencer, &[1, 6]), (Role::Engine, &[2, 3])]
+    {
+        for node in nodes {
+            bench.present(role, *node, |present| present.ready = role != Role::Engine);
+        }
+    }
+    bench.pass(10);
+    bench.admitted();
+    bench.pass(10);
+    bench.lead(1, 1, 5, 5);
+    bench.pass(2 * FAILOVER);
+    assert_eq!(bench.grants(), [(1, 1, ChangeReason::First)]);
+    bench
+}
+
+fn hot_engine(bench: &Bench) -> Option<u16> {
+    bench.supervisor.control().hot_engine().map(|hot| hot.engine.0)
+}
+
+#[test]
+fn the_first_hot_engine_is_the_one_with_the_sequencer_or_the_configured_one_if_it_gets_ready_in_time() {
+    for (colocated, choice, other) in [(&[][..], 2, 3), (&[(1, 3), (6, 2)], 3, 2)] {
+        for is_in_time in [true, false] {
+            let mut bench = starting(colocated);
+            bench.present(Role::Engine, other, |present| present.ready = true);
+            bench.pass(FAILOVER);
+            assert_eq!(hot_engine(&bench), None);
+            bench.present(Role::Engine, choice, |present| present.ready = is_in_time);
+            bench.pass(10);
+            assert_eq!(hot_engine(&bench), Some(if is_in_time { choice } else { other }));
+        }
+    }
+}
+
+#[test]
+fn an_epoch_goes_to_the_hot_engines_process_unless_that_is_on_the_supervisors_host() {
+    for (local, expected) in [(None, 6), (Some(NodeId(6)), 1)] {
+        let mut bench = Bench::running();
+        bench.grants();
+        assert_eq!(hot_engine(&bench), Some(2));
+        bench.supervisor.set_colocated(vec![(NodeId(1), NodeId(3)), (NodeId(6), NodeId(2))]);
+        bench.supervisor.set_local_sequencers(local.into_iter().collect());
+        bench.pass(5 * FAILOVER);
+        assert_eq!((bench.grants(), hot_engine(&bench)), (vec![], Some(2)), "nothing moves only for that");
+        bench.present(Role::Sequencer, 1, |present| (present.token, present.position) = (11, place(1, 4)));
+        bench.leading = None;
+        bench.pass(10);
+        assert_eq!(bench.grants(), [(2, expected, ChangeReason::Restarted)]);
+    }
+}
+
 #[test]
 fn a_restarted_sequencer_is_replaced_at_once() {
     let mut bench = Bench::running();

@@ -9,6 +9,7 @@ impl Supervisor {
     /// Names another hot engine if there is none, or if the current one must be replaced.
     pub(super) fn name_hot_engine(&self, now: Nanos) -> Option<ControlRecord> {
         let (why, failed) = match self.control.hot_engine() {
+            None if self.awaits_first_choice(now) => return None,
             None => (ChangeReason::First, None),
             // Each of its events is wrong, so it is replaced without any delay.
             Some(hot) if self.control.is_fenced(hot.engine, hot.token) => {
@@ -26,7 +27,8 @@ impl Supervisor {
         let available =
             |node: NodeId| self.available_process(now, node).filter(|token| failed != Some((node, *token)));
         let present = self.roster.engines.iter().filter_map(|node| Some((*node, available(*node)?)));
-        let (engine, token) = present.min_by_key(|(node, _)| self.preference(now, *node))?;
+        let rank = |node: NodeId| (self.preference(now, node), !self.is_with_leading_sequencer(node));
+        let (engine, token) = present.min_by_key(|(node, _)| rank(*node))?;
         let (successor, snapshot_writer) = self.standbys(now, engine, None);
         let after = self.control.hot_engine().map_or(Term(0), |hot| hot.term);
         let term = Term(after.max(self.highest_known_term(now)).0 + 1);
@@ -35,6 +37,25 @@ impl Supervisor {
             hot: HotEngine { term, engine, token, successor, snapshot_writer },
             why,
         })
+    }
+
+    fn is_with_leading_sequencer(&self, engine: NodeId) -> bool {
+        self.control.highest_grant().is_some_and(|grant| self.colocated.contains(&(grant.sequencer, engine)))
+    }
+
+    /// Whether the engine that should be the first hot one is not ready, and still has time. Engines that start together get ready in
+    /// any order.
+    fn awaits_first_choice(&self, now: Nanos) -> bool {
+        let choice = self.roster.engines.iter().min_by_key(|node| !self.is_with_leading_sequencer(**node));
+        choice.is_some_and(|node| self.available_process(now, *node).is_none())
+            && self.engine_ready_since.is_some_and(|since| now.since(since) < self.timeouts.failover)
+    }
+
+    /// Since when an engine is ready, while none was ever hot.
+    pub(super) fn engine_ready_since(&self, now: Nanos) -> Option<Nanos> {
+        let is_ready = |node: &NodeId| self.available_process(now, *node).is_some();
+        (self.control.hot_engine().is_none() && self.roster.engines.iter().any(is_ready))
+            .then(|| self.engine_ready_since.unwrap_or(now))
     }
 
     /// The highest term that a present engine knows.

@@ -71,7 +71,8 @@ impl Supervisor {
     }
 
     /// The process to which the next epoch would be granted. It prefers another process than `failed`, then
-    /// the operator's choice, then one on another host than this supervisor, then the one that has applied most.
+    /// the operator's choice, then one on another host than this supervisor, then the one in the hot engine's
+    /// process, then the one that has applied most.
     fn next_sequencer(&self, now: Nanos, failed: Option<(NodeId, u64)>) -> Option<(NodeId, u64)> {
         let present = self.roster.sequencers.iter().filter_map(|node| {
             let heartbeat = self.heartbeat_of(now, *node)?;
@@ -81,10 +82,15 @@ impl Supervisor {
             .max_by_key(|(node, heartbeat)| {
                 let is_other = failed != Some((*node, heartbeat.token));
                 let is_remote = !self.local_sequencers.contains(node);
+                let is_with_hot_engine = self
+                    .control
+                    .hot_engine()
+                    .is_some_and(|hot| self.colocated.contains(&(*node, hot.engine)));
                 (
                     is_other,
                     Reverse(self.preference(now, *node)),
                     is_remote,
+                    is_with_hot_engine,
                     heartbeat.position.seq,
                     Reverse(*node),
                 )

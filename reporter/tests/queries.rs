@@ -56,6 +56,12 @@ fn query(name: &str) -> &'static str {
 
 /// A Python with DuckDB, installed once below the build directory. `None` if it is not available.
 fn python() -> Option<PathBuf> {
+    // A second installation would rewrite the files while another test uses them.
+    static PYTHON: std::sync::LazyLock<Option<PathBuf>> = std::sync::LazyLock::new(install_duckdb);
+    PYTHON.clone()
+}
+
+fn install_duckdb() -> Option<PathBuf> {
     let place = Path::new(env!("CARGO_TARGET_TMPDIR")).join("duckdb");
     let python = place.join("bin/python");
     let works = |python: &Path| {

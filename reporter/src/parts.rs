@@ -434,7 +434,14 @@ impl PartWriter {
         let range = self.range();
         self.rows = 0;
         self.from = self.place.outbound.next();
-        self.push_work(Work::CompletePart(range, unwritten));
+        // A request that still waits is for this part. Left in the queue, it would write files of the next part before these.
+        let waiting = self.work.iter().position(|work| matches!(work, Work::PresentPart));
+        let complete = Work::CompletePart(range, unwritten);
+        match waiting {
+            Some(at) => self.work[at] = complete,
+            None => self.work.push_back(complete),
+        }
+        self.prepare_task();
     }
 
     /// Ends the day if it is over by the clock, without waiting for the first event of the next one. Only

@@ -94,6 +94,8 @@ struct ReporterRun {
     rows: usize,
     /// The number of events between two writes of new records.
     every: usize,
+    /// The number of events that arrive while the store carries out a task.
+    lag: usize,
     /// The number of files that it writes before it stops.
     writes: usize,
     /// Whether files that are due together are written in reverse order.
@@ -113,15 +115,19 @@ fn days(east: i64) -> TradingDays {
 }
 
 fn any_run() -> impl Strategy<Value = ReporterRun> {
-    (0..50_usize, prop_oneof![Just(1), 2..60_usize, Just(100_000)], 1..900_usize, 0..40_usize, any::<bool>())
-        .prop_map(|(more, rows, every, writes, backwards)| ReporterRun {
+    let rows = prop_oneof![Just(1), 2..60_usize, Just(100_000)];
+    let lag = prop_oneof![Just(0), 1..900_usize];
+    (0..50_usize, rows, 1..900_usize, lag, 0..40_usize, any::<bool>()).prop_map(
+        |(more, rows, every, lag, writes, backwards)| ReporterRun {
+            lag,
             more,
             rows,
             every,
             writes,
             backwards,
             east: 0,
-        })
+        },
+    )
 }
 
 /// Passes the events up to a number to a reporter. Returns false if it stopped early.
@@ -141,7 +147,10 @@ fn run_reporter(checked: &mut CheckedStore, run: &ReporterRun, upto: usize) -> b
         if at % run.every == 0 || at == upto {
             reporter.request_write();
         }
-        while let Some(task) = reporter.next_task() {
+        let mut is_due = run.lag > 0 && at % run.lag == 0;
+        while (std::mem::take(&mut is_due) || run.lag == 0 || at == upto || reporter.is_behind())
+            && let Some(task) = reporter.next_task()
+        {
             match task {
                 Task::Files(files) => {
                     let mut files: Vec<&File> = files.iter().collect();
@@ -164,8 +173,8 @@ fn run_reporter(checked: &mut CheckedStore, run: &ReporterRun, upto: usize) -> b
             }
             reporter.complete_task();
         }
-        if at % run.every == 0 || at == upto {
-            assert!(reporter.is_idle());
+        assert!(reporter.is_idle() || run.lag > 0 && at < upto);
+        if (at % run.every == 0 || at == upto) && reporter.is_idle() {
             checked.checkpoint.clear();
             reporter.save(&mut checked.checkpoint);
         }
@@ -190,7 +199,7 @@ proptest! {
             prop_assert_eq!(once.len(), contents.len(), "a record is there twice");
             prop_assert!(once.iter().all(|fact| summaries.binary_search(fact).is_ok()), "a record of nothing");
         }
-        let last = ReporterRun { more: 100, rows: 150, every: 1_000, writes: usize::MAX, backwards: false, east: 0 };
+        let last = ReporterRun { more: 100, rows: 150, every: 1_000, lag: 0, writes: usize::MAX, backwards: false, east: 0 };
         prop_assert!(run_reporter(&mut checked, &last, events.len()));
         prop_assert_eq!(&checked.summaries(), summaries);
         prop_assert_eq!(&checked.ended_days, days);
@@ -208,9 +217,36 @@ proptest! {
             upto = (upto + run.more * events.len() / 100).min(events.len());
             run_reporter(&mut checked, &ReporterRun { east, ..run }, upto);
         }
-        let last = ReporterRun { more: 100, rows: 150, every: 1_000, writes: usize::MAX, backwards: false, east: 9 };
+        let last = ReporterRun { more: 100, rows: 150, every: 1_000, lag: 0, writes: usize::MAX, backwards: false, east: 9 };
         prop_assert!(run_reporter(&mut checked, &last, events.len()));
         prop_assert_eq!(&checked.summaries(), summaries);
+    }
+}
+
+#[test]
+fn no_record_is_lost_if_a_reporter_stops_while_its_store_is_a_part_behind() {
+    let History { events, summaries, .. } = history();
+    for writes in (1..60).step_by(3) {
+        let mut checked = CheckedStore {
+            store: Store::of(Arc::new(InMemory::new())).unwrap(),
+            files: BTreeMap::new(),
+            contents: BTreeMap::new(),
+            ended_days: BTreeMap::new(),
+            checkpoint: Vec::new(),
+            resumed: 0,
+        };
+        let slow =
+            ReporterRun { more: 100, rows: 60, every: 20, lag: 150, writes, backwards: false, east: 0 };
+        assert!(!run_reporter(&mut checked, &slow, events.len()));
+        let last = ReporterRun { rows: 100_000, every: 100_000, lag: 0, writes: usize::MAX, ..slow };
+        assert!(run_reporter(&mut checked, &last, events.len()));
+        let found = checked.summaries();
+        assert!(
+            found == *summaries,
+            "stopped after {writes} files: {} records of {}",
+            found.len(),
+            summaries.len()
+        );
     }
 }
 
@@ -226,8 +262,15 @@ fn records_are_in_the_folder_of_their_trading_day() {
             checkpoint: Vec::new(),
             resumed: 0,
         };
-        let all =
-            ReporterRun { more: 0, rows: 100, every: usize::MAX, writes: usize::MAX, backwards: false, east };
+        let all = ReporterRun {
+            more: 0,
+            rows: 100,
+            every: usize::MAX,
+            lag: 0,
+            writes: usize::MAX,
+            backwards: false,
+            east,
+        };
         assert!(run_reporter(&mut checked, &all, history().events.len()));
         for (path, file) in &checked.files {
             for row in rows(file.clone()).iter().filter(|_| path.starts_with("trades/")) {
@@ -256,7 +299,7 @@ fn the_same_history_gives_the_same_files() {
         };
         assert!(run_reporter(
             &mut checked,
-            &ReporterRun { more: 0, rows: 100, every, writes: usize::MAX, backwards: false, east: 0 },
+            &ReporterRun { more: 0, rows: 100, every, lag: 0, writes: usize::MAX, backwards: false, east: 0 },
             history().events.len()
         ));
         checked
@@ -278,8 +321,15 @@ fn a_reporter_that_begins_with_a_checkpoint_writes_what_another_one_writes() {
             checkpoint: Vec::new(),
             resumed: 0,
         };
-        let run =
-            ReporterRun { more: 0, rows: 100, every: 50, writes: usize::MAX, backwards: false, east: 0 };
+        let run = ReporterRun {
+            more: 0,
+            rows: 100,
+            every: 50,
+            lag: 0,
+            writes: usize::MAX,
+            backwards: false,
+            east: 0,
+        };
         for upto in stops.iter().copied().chain([history().events.len()]) {
             assert!(run_reporter(&mut checked, &run, upto));
         }
@@ -301,8 +351,15 @@ fn removed_parts_are_written_again() {
         checkpoint: Vec::new(),
         resumed: 0,
     };
-    let all =
-        ReporterRun { more: 0, rows: 90, every: usize::MAX, writes: usize::MAX, backwards: false, east: 0 };
+    let all = ReporterRun {
+        more: 0,
+        rows: 90,
+        every: usize::MAX,
+        lag: 0,
+        writes: usize::MAX,
+        backwards: false,
+        east: 0,
+    };
     assert!(run_reporter(&mut checked, &all, history().events.len()));
     let number = |path: &str| path.rsplit('/').next().unwrap().to_owned();
     let parts: BTreeSet<String> = checked.files.keys().map(|path| number(path)).collect();
@@ -329,7 +386,15 @@ fn a_store_of_another_history_or_cluster_is_not_continued() {
         checkpoint: Vec::new(),
         resumed: 0,
     };
-    let all = ReporterRun { more: 0, rows: 1_000, every: 200, writes: usize::MAX, backwards: false, east: 0 };
+    let all = ReporterRun {
+        more: 0,
+        rows: 1_000,
+        every: 200,
+        lag: 0,
+        writes: usize::MAX,
+        backwards: false,
+        east: 0,
+    };
     assert!(run_reporter(&mut checked, &all, 400));
     let written = checked.store.progress(CLUSTER).unwrap();
     assert_eq!((written.from, written.upto.outbound), (Outbound(1), Outbound(400)));

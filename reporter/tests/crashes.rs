@@ -70,6 +70,17 @@ struct CheckedStore {
 }
 
 impl CheckedStore {
+    fn new() -> Self {
+        Self {
+            store: Store::of(Arc::new(InMemory::new())).unwrap(),
+            files: BTreeMap::new(),
+            contents: BTreeMap::new(),
+            ended_days: BTreeMap::new(),
+            checkpoint: Vec::new(),
+            resumed: 0,
+        }
+    }
+
     fn write(&mut self, file: &File) {
         self.store.write(std::slice::from_ref(file)).unwrap();
         let table = Table::ALL.into_iter().find(|table| file.path.starts_with(table.name())).unwrap().name();
@@ -188,8 +199,7 @@ proptest! {
     #[test]
     fn every_record_is_written_once_wherever_reporters_stop(runs in prop::collection::vec(any_run(), 0..8)) {
         let History { events, summaries, days } = history();
-        let store = Store::of(Arc::new(InMemory::new())).unwrap();
-        let mut checked = CheckedStore { store, files: BTreeMap::new(), contents: BTreeMap::new(), ended_days: BTreeMap::new(), checkpoint: Vec::new(), resumed: 0 };
+        let mut checked = CheckedStore::new();
         let mut upto = 0;
         for run in &runs {
             upto = (upto + run.more * events.len() / 100).min(events.len());
@@ -210,8 +220,7 @@ proptest! {
         runs in prop::collection::vec((any_run(), prop_oneof![Just(0), Just(9), Just(-5), Just(11)]), 1..6),
     ) {
         let History { events, summaries, .. } = history();
-        let store = Store::of(Arc::new(InMemory::new())).unwrap();
-        let mut checked = CheckedStore { store, files: BTreeMap::new(), contents: BTreeMap::new(), ended_days: BTreeMap::new(), checkpoint: Vec::new(), resumed: 0 };
+        let mut checked = CheckedStore::new();
         let mut upto = 0;
         for (run, east) in runs {
             upto = (upto + run.more * events.len() / 100).min(events.len());
@@ -227,14 +236,7 @@ proptest! {
 fn no_record_is_lost_if_a_reporter_stops_while_its_store_is_a_part_behind() {
     let History { events, summaries, .. } = history();
     for writes in (1..60).step_by(3) {
-        let mut checked = CheckedStore {
-            store: Store::of(Arc::new(InMemory::new())).unwrap(),
-            files: BTreeMap::new(),
-            contents: BTreeMap::new(),
-            ended_days: BTreeMap::new(),
-            checkpoint: Vec::new(),
-            resumed: 0,
-        };
+        let mut checked = CheckedStore::new();
         let slow =
             ReporterRun { more: 100, rows: 60, every: 20, lag: 150, writes, backwards: false, east: 0 };
         assert!(!run_reporter(&mut checked, &slow, events.len()));
@@ -253,15 +255,7 @@ fn no_record_is_lost_if_a_reporter_stops_while_its_store_is_a_part_behind() {
 #[test]
 fn records_are_in_the_folder_of_their_trading_day() {
     let folders = |east| {
-        let store = Store::of(Arc::new(InMemory::new())).unwrap();
-        let mut checked = CheckedStore {
-            store,
-            files: BTreeMap::new(),
-            contents: BTreeMap::new(),
-            ended_days: BTreeMap::new(),
-            checkpoint: Vec::new(),
-            resumed: 0,
-        };
+        let mut checked = CheckedStore::new();
         let all = ReporterRun {
             more: 0,
             rows: 100,
@@ -288,15 +282,7 @@ fn records_are_in_the_folder_of_their_trading_day() {
 #[test]
 fn the_same_history_gives_the_same_files() {
     let files = |every| {
-        let store = Store::of(Arc::new(InMemory::new())).unwrap();
-        let mut checked = CheckedStore {
-            store,
-            files: BTreeMap::new(),
-            contents: BTreeMap::new(),
-            ended_days: BTreeMap::new(),
-            checkpoint: Vec::new(),
-            resumed: 0,
-        };
+        let mut checked = CheckedStore::new();
         assert!(run_reporter(
             &mut checked,
             &ReporterRun { more: 0, rows: 100, every, lag: 0, writes: usize::MAX, backwards: false, east: 0 },
@@ -313,14 +299,7 @@ fn the_same_history_gives_the_same_files() {
 #[test]
 fn a_reporter_that_begins_with_a_checkpoint_writes_what_another_one_writes() {
     let files = |stops: &[usize]| {
-        let mut checked = CheckedStore {
-            store: Store::of(Arc::new(InMemory::new())).unwrap(),
-            files: BTreeMap::new(),
-            contents: BTreeMap::new(),
-            ended_days: BTreeMap::new(),
-            checkpoint: Vec::new(),
-            resumed: 0,
-        };
+        let mut checked = CheckedStore::new();
         let run = ReporterRun {
             more: 0,
             rows: 100,
@@ -377,15 +356,7 @@ fn removed_parts_are_written_again() {
 
 #[test]
 fn a_store_of_another_history_or_cluster_is_not_continued() {
-    let store = Store::of(Arc::new(InMemory::new())).unwrap();
-    let mut checked = CheckedStore {
-        store,
-        files: BTreeMap::new(),
-        contents: BTreeMap::new(),
-        ended_days: BTreeMap::new(),
-        checkpoint: Vec::new(),
-        resumed: 0,
-    };
+    let mut checked = CheckedStore::new();
     let all = ReporterRun {
         more: 0,
         rows: 1_000,

@@ -1,0 +1,33 @@
+//! A real browser, driven by the packages of `services/web/page`.
+#![allow(clippy::print_stdout, reason = "why a test was skipped must be seen")]
+
+use std::path::{Path, PathBuf};
+
+/// What drives it.
+pub(crate) struct Browser {
+    pub(crate) node: PathBuf,
+    pub(crate) chromium: PathBuf,
+    /// The directory `services/web/page`.
+    pub(crate) page: PathBuf,
+}
+
+/// A program of `PATH`.
+fn program(name: &str) -> Option<PathBuf> {
+    let path = std::env::var_os("PATH")?;
+    std::env::split_paths(&path).map(|directory| directory.join(name)).find(|program| program.is_file())
+}
+
+impl Browser {
+    /// Says that the test is skipped, and returns `None`, where something is missing.
+    pub(crate) fn find() -> Option<Self> {
+        let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../services/web/page");
+        let has_packages = page.join("node_modules/@playwright/test/cli.js").exists();
+        let found = program("node").zip(program("chromium")).filter(|_| has_packages);
+        if found.is_none() {
+            println!(
+                "skipped: this needs node, chromium, and the packages of the page (`npm ci` in services/web/page)"
+            );
+        }
+        found.map(|(node, chromium)| Self { node, chromium, page })
+    }
+}

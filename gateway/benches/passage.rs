@@ -7,13 +7,13 @@
 #![allow(clippy::unwrap_used, reason = "an exchange in memory cannot fail")]
 #![allow(dead_code, reason = "the tests use more of their exchange")]
 
-#[path = "../tests/core/exchange.rs"]
+#[path = "../tests/suite/exchange.rs"]
 mod exchange;
-#[path = "../tests/core/log_source.rs"]
+#[path = "../tests/suite/log_source.rs"]
 mod log_source;
-#[path = "../tests/core/memory.rs"]
+#[path = "../tests/suite/memory.rs"]
 mod memory;
-#[path = "../tests/core/network.rs"]
+#[path = "../tests/suite/network.rs"]
 mod network;
 
 use fix::{Config, MemoryOutbox, Output, Session, tags};

@@ -14,14 +14,20 @@ const BLOCKS: Range<u16> = 10_240..30_720;
 /// Ports of a block, including its guard.
 const BLOCK_PORTS: u16 = 128;
 
-/// The first ports of the blocks that this process has taken.
-static GUARDS: Mutex<Vec<TcpListener>> = Mutex::new(Vec::new());
+/// The blocks of this process. All its clusters draw from them, so that a process with hundreds of tests does not use up the blocks.
+static TAKEN: Mutex<TakenBlocks> = Mutex::new(TakenBlocks { guards: Vec::new(), left: 0..0 });
+
+struct TakenBlocks {
+    /// The first port of each block.
+    guards: Vec<TcpListener>,
+    /// The ports of the last block that were not chosen yet.
+    left: Range<u16>,
+}
 
 /// Chooses free ports, each once.
 #[derive(Debug, Default)]
-pub struct Ports {
-    left: Range<u16>,
-}
+#[non_exhaustive]
+pub struct Ports;
 
 impl Ports {
     /// A free UDP port.
@@ -43,21 +49,22 @@ impl Ports {
     }
 
     fn next(&mut self, is_free: impl Fn(u16) -> bool) -> anyhow::Result<u16> {
+        let mut taken = TAKEN.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         loop {
-            if let Some(port) = self.left.find(|port| is_free(*port)) {
+            if let Some(port) = taken.left.find(|port| is_free(*port)) {
                 return Ok(port);
             }
-            self.left = take_block()?;
+            taken.left = take_block(&mut taken.guards)?;
         }
     }
 }
 
 /// Takes a free block, and returns its ports behind the guard.
-fn take_block() -> anyhow::Result<Range<u16>> {
+fn take_block(guards: &mut Vec<TcpListener>) -> anyhow::Result<Range<u16>> {
     let (first, end) = (BLOCKS.start, first_assigned_port().min(BLOCKS.end));
     for guard in (first..end.saturating_sub(BLOCK_PORTS)).step_by(usize::from(BLOCK_PORTS)) {
         if let Ok(listener) = TcpListener::bind((Ipv4Addr::LOCALHOST, guard)) {
-            GUARDS.lock().unwrap_or_else(std::sync::PoisonError::into_inner).push(listener);
+            guards.push(listener);
             return Ok(guard + 1..guard + BLOCK_PORTS);
         }
     }

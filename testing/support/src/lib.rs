@@ -1,3 +1,4 @@
 //! Support for the tests of all crates. No product binary depends on it.
 
 pub mod allocations;
+pub mod own_process;

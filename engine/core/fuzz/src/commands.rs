@@ -1,8 +1,8 @@
 //! Commands with numbers of every size for an exchange with little capacity, which audits itself after each.
 
-use crate::pair::Generator;
-use crate::support::{GATEWAY, INCARNATION, TestVenue};
-use crate::wild::Wild;
+use test_exchange::pair::Generator;
+use test_exchange::support::{GATEWAY, INCARNATION, TestVenue};
+use super::wild::Wild;
 use exchange::Limits;
 use wire::command::RulesVersion;
 

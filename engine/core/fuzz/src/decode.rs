@@ -1,7 +1,7 @@
 //! Arbitrary bytes: reading them never panics, and a decoded message is encoded to the same bytes.
 
-use crate::pair::OwnedCommand;
-use crate::support::OwnedEvent;
+use test_exchange::pair::OwnedCommand;
+use test_exchange::support::OwnedEvent;
 use wire::event::{self, EventMetadata, PublishingEngine};
 use wire::frame::{self, FRAME_HEADER_LEN, Origin};
 use wire::{Ack, Epoch, Event, Frame, MAX_FRAME_LEN, Nanos, Position, prelude};

@@ -1,9 +1,9 @@
 //! Engine and naive model execute the same commands, and have the same events and state.
 
-use crate::commands::{COMMANDS, LATEST, LIMITS};
-use crate::pair::{Draw, Generator, NUMBERS, OwnedCommand, Pair};
-use crate::support::{GATEWAY, INCARNATION};
-use crate::wild::Wild;
+use super::commands::{COMMANDS, LATEST, LIMITS};
+use test_exchange::pair::{Draw, Generator, NUMBERS, OwnedCommand, Pair};
+use test_exchange::support::{GATEWAY, INCARNATION};
+use super::wild::Wild;
 use wire::Rules;
 
 /// Half of the inputs generate commands that mostly make sense, half arbitrary ones; half of both begin with the latest rules.

@@ -1,7 +1,7 @@
 //! Arbitrary commands from bytes, with numbers of every size. Few of them make sense.
 
-use crate::pair::OwnedCommand;
-use crate::support::cl_ord_id;
+use test_exchange::pair::OwnedCommand;
+use test_exchange::support::cl_ord_id;
 use wire::command::*;
 use wire::event::RejectReason;
 use wire::extension::{ChangeIdCheck, IdCheck};

@@ -1,0 +1,265 @@
+//! Differential test: engine and naive model execute the same commands, and have the same events, books, stops, balances and
+//! positions.
+
+
+use exchange::Limits;
+use test_exchange::naive::Fault;
+use test_exchange::pair::{Coverage, Draw, Generator, NUMBERS, OwnedCommand, Pair, Step, WORLD, shortest};
+use proptest::prelude::*;
+use rand::rngs::SmallRng;
+use rand::{Rng, SeedableRng};
+use test_exchange::support::{GATEWAY, INCARNATION};
+use wire::Rules;
+use wire::command::RulesVersion;
+
+/// Limits that are reached all the time.
+const TIGHT: Limits = Limits { resting_orders: 14, names: 140, holdings: 12, trades: 5, ..WORLD };
+
+/// Events are always compared; the whole state after this many commands.
+const COMPARED_EVERY: usize = 200;
+
+/// Which rules a run activates, and after how many commands.
+#[derive(Clone, Copy)]
+struct Under {
+    rules: Rules,
+    from: usize,
+}
+
+const RULES_1: Under = Under { rules: Rules(1), from: usize::MAX };
+const RULES_2: Under = Under { rules: Rules(2), from: 0 };
+const RULES_3: Under = Under { rules: Rules(3), from: 0 };
+const LATEST: Under = Under { rules: exchange::RULES, from: 0 };
+/// The state of rules 1 continues under rules 2.
+const FROM_1_TO_2: Under = Under { rules: Rules(2), from: 20_000 };
+
+impl Under {
+    /// The command that activates the rules, if it is due now.
+    fn activated(self, at: usize) -> Option<OwnedCommand> {
+        (at == self.from).then(|| RulesVersion { rules: self.rules, reserved: [0; 4] }.into())
+    }
+}
+
+fn world(limits: Limits, fault: Option<Fault>) -> Result<Pair, String> {
+    let mut pair = Pair::new(limits, fault);
+    for command in Generator::prologue() {
+        pair.apply(GATEWAY, INCARNATION, &command)?;
+    }
+    Ok(pair)
+}
+
+/// A run from a seed.
+fn run(
+    limits: Limits,
+    fault: Option<Fault>,
+    under: Under,
+    seed: u64,
+    commands: usize,
+) -> Result<Coverage, String> {
+    let mut random = SmallRng::seed_from_u64(seed);
+    let mut pair = world(limits, fault)?;
+    let mut generator = Generator::new();
+    for at in 0..commands {
+        if let Some(command) = under.activated(at) {
+            pair.apply(GATEWAY, INCARNATION, &command)?;
+            generator.go_on_under(under.rules);
+        }
+        let draw = Draw::new(std::array::from_fn(|_| random.random()));
+        let compared = at % COMPARED_EVERY == 0 || at + 1 == commands;
+        let verdict = generator.step(&mut pair, draw);
+        verdict
+            .and_then(|()| if compared { pair.compare() } else { Ok(()) })
+            .map_err(|why| format!("seed {seed}, command {at}: {why}"))?;
+        if at % 5_000_000 == 4_999_999 {
+            progress(seed, at + 1);
+        }
+    }
+    Ok(pair.coverage)
+}
+
+/// A run that must not fail. If it does, the message contains its seed and a short sequence that fails too.
+fn agreed(limits: Limits, under: Under, seed: u64, commands: usize) -> Coverage {
+    run(limits, None, under, seed, commands)
+        .unwrap_or_else(|why| panic!("{why}\n{}", explain(limits, under, seed, commands)))
+}
+
+/// Repeats the run, keeps its commands, and searches for a shorter sequence that fails.
+fn explain(limits: Limits, under: Under, seed: u64, commands: usize) -> String {
+    let mut random = SmallRng::seed_from_u64(seed);
+    let mut pair = Pair::new(limits, None);
+    let mut generator = Generator::new();
+    let mut steps: Vec<Step> = Vec::new();
+    for command in Generator::prologue() {
+        let step = Step { now: pair.venue.log.now, source: GATEWAY, incarnation: INCARNATION, command };
+        steps.push(step);
+        if let Err(why) = pair.apply(step.source, step.incarnation, &step.command) {
+            return why;
+        }
+    }
+    for at in 0..commands.min(400_000) {
+        if let Some(command) = under.activated(at) {
+            let step = Step { now: pair.venue.log.now, source: GATEWAY, incarnation: INCARNATION, command };
+            steps.push(step);
+            if let Err(why) = pair.apply(step.source, step.incarnation, &step.command) {
+                return why;
+            }
+            generator.go_on_under(under.rules);
+        }
+        let draw = Draw::new(std::array::from_fn(|_| random.random()));
+        let step = generator.draw(&mut pair, draw);
+        steps.push(step);
+        let verdict = pair.apply(step.source, step.incarnation, &step.command);
+        if verdict.is_err() || (at % COMPARED_EVERY == 0 && pair.compare().is_err()) {
+            break;
+        }
+    }
+    shortest(limits, None, steps)
+}
+
+#[expect(clippy::print_stderr, reason = "a run of an hour says that it goes on")]
+fn progress(seed: u64, commands: usize) {
+    eprintln!("seed {seed}: {commands} commands, engine and model agree");
+}
+
+/// With LOCKSTEP_MODEL_SHOW set, prints how often everything occurred.
+#[expect(clippy::print_stderr, reason = "the environment variable asks for it")]
+fn show(coverage: &Coverage) {
+    if std::env::var_os("LOCKSTEP_MODEL_SHOW").is_some() {
+        eprintln!("{coverage}");
+    }
+}
+
+/// The number of commands of all long runs together.
+fn commands() -> usize {
+    match std::env::var("LOCKSTEP_MODEL_COMMANDS") {
+        Ok(count) => count.parse().expect("LOCKSTEP_MODEL_COMMANDS is a number of commands"),
+        Err(_) => 1_000_000,
+    }
+}
+
+/// LOCKSTEP_MODEL_SEED changes the seeds of all long runs.
+fn other_seed() -> u64 {
+    match std::env::var("LOCKSTEP_MODEL_SEED") {
+        Ok(seed) => seed.parse().expect("LOCKSTEP_MODEL_SEED is a number"),
+        Err(_) => 0,
+    }
+}
+
+fn draws(longest: usize) -> impl Strategy<Value = Vec<[u16; NUMBERS]>> {
+    prop::collection::vec(prop::array::uniform28(any::<u16>()), 1..longest)
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 64, failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn any_short_sequence_gives_the_models_events_and_books(draws in draws(150), tight in any::<bool>(), latest in 2..=exchange::RULES.0, from in 0_usize..250) {
+        let mut pair = world(if tight { TIGHT } else { WORLD }, None).map_err(TestCaseError::fail)?;
+        let mut generator = Generator::new();
+        let under = Under { rules: Rules(latest), from: from.saturating_sub(75) };
+        for (at, draw) in draws.into_iter().enumerate() {
+            if let Some(command) = under.activated(at) {
+                pair.apply(GATEWAY, INCARNATION, &command).map_err(TestCaseError::fail)?;
+                generator.go_on_under(under.rules);
+            }
+            generator.step(&mut pair, Draw::new(draw)).map_err(TestCaseError::fail)?;
+            pair.compare().map_err(TestCaseError::fail)?;
+        }
+    }
+}
+
+/// Two of these run in parallel on two cores.
+fn long_run(under: Under, seeds: [u64; 2]) -> Coverage {
+    let mut coverage = Coverage::default();
+    for seed in seeds {
+        coverage.merge(&agreed(WORLD, under, seed + other_seed(), commands() / 5));
+    }
+    coverage
+}
+
+#[test]
+fn a_million_commands_give_the_models_events_and_books() {
+    let coverage = long_run(FROM_1_TO_2, [20_120_621, 1]);
+    assert_eq!(coverage.missing(), [""; 0], "everything that can happen did:\n{coverage}");
+    show(&coverage);
+}
+
+#[test]
+fn a_million_commands_give_the_models_events_and_books_under_rules_1() {
+    let coverage = long_run(RULES_1, [20_120_622, 2]);
+    assert_eq!(coverage.missing(), [""; 0], "everything that can happen did:\n{coverage}");
+    show(&coverage);
+}
+
+#[test]
+fn a_full_exchange_gives_the_models_events_and_books() {
+    let coverage = agreed(TIGHT, RULES_2, 77 + other_seed(), commands() / 5);
+    assert!(coverage.count("new order: BookFull") > 1_000, "{coverage}");
+    assert!(coverage.count("Replace: BookFull") > 10, "{coverage}");
+}
+
+#[test]
+fn client_order_ids_are_forgotten_like_in_the_model() {
+    let coverage = agreed(TIGHT, LATEST, 78 + other_seed(), commands() / 5);
+    for what in [
+        "new order: DuplicateClOrdId",
+        "new order: IdUnchecked",
+        "new order: OpenOrdersLimit",
+        "Replace: IdUnchecked",
+        "Cancel: TooLate",
+        "Cancel: DuplicateClOrdId",
+        "status: TooLate",
+        "status: IdUnchecked",
+    ] {
+        assert!(coverage.count(what) > 2, "{what}\n{coverage}");
+    }
+    show(&coverage);
+}
+
+#[test]
+fn the_smallest_exchanges_agree_with_the_model_too() {
+    for names in 1..=20 {
+        for resting_orders in [1, 4, 30] {
+            agreed(Limits { names, resting_orders, ..TIGHT }, LATEST, u64::from(names), 1_000);
+        }
+    }
+}
+
+#[test]
+fn fractional_quantities_give_the_models_events_and_balances() {
+    agreed(WORLD, LATEST, 78 + other_seed(), 40_000);
+}
+
+#[test]
+fn raised_limits_give_the_models_events_and_balances() {
+    for (limits, seed) in [(TIGHT, 79), (WORLD, 80)] {
+        let mut random = SmallRng::seed_from_u64(seed + other_seed());
+        let mut pair = world(limits, None).expect("engine and model agree");
+        pair.apply(GATEWAY, INCARNATION, &LATEST.activated(0).expect("it is due")).expect("they agree");
+        let mut generator = Generator::under(LATEST.rules).for_limits();
+        for at in 0..30_000 {
+            let draw = Draw::new(std::array::from_fn(|_| random.random()));
+            generator.step(&mut pair, draw).unwrap_or_else(|why| panic!("command {at}: {why}"));
+            if at % COMPARED_EVERY == 0 {
+                pair.compare().unwrap_or_else(|why| panic!("command {at}: {why}"));
+            }
+        }
+        let raised = *pair.model.limits();
+        assert_eq!(pair.venue.replica.machine().limits().deciding(), raised.deciding());
+        assert!(raised.names > limits.names + 50 && raised.trades > limits.trades + 50, "{raised:?}");
+        assert!(pair.coverage.count("command 0x57: OutOfRange") > 10);
+    }
+}
+
+#[test]
+fn the_comparison_finds_every_fault_of_the_model() {
+    let world = |fault: Fault| if fault.is_of_rules_3() { (TIGHT, RULES_3) } else { (WORLD, RULES_2) };
+    for seed in 7..10 {
+        agreed(WORLD, RULES_2, seed, 40_000);
+    }
+    let is_unnoticed = |fault: &Fault| {
+        let (limits, under) = world(*fault);
+        (7..10).all(|seed| run(limits, Some(*fault), under, seed, 40_000).is_ok())
+    };
+    let unnoticed: Vec<Fault> = Fault::ALL.into_iter().filter(is_unnoticed).collect();
+    assert_eq!(unnoticed, []);
+}

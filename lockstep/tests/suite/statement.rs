@@ -1,0 +1,180 @@
+//! `lockstep statement` as a process: the postings of an account add up, and name their frames.
+
+
+use crate::log::Log;
+use serde_json::Value;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+use wire::command::*;
+use wire::{
+    AccountId, AccountName, ClOrdId, CurrencyCode, CurrencyId, InstrumentId, Money, OperatorName,
+    ParticipantId, ParticipantName, Price, Qty, ReasonText, Rules, SessionId, Symbol,
+};
+
+const USD: CurrencyId = CurrencyId(1);
+const AMZN: InstrumentId = InstrumentId(1);
+
+fn name(text: &str) -> AccountName {
+    AccountName::new(text.as_bytes()).unwrap()
+}
+
+fn id(text: &str) -> ClOrdId {
+    ClOrdId::new(text.as_bytes()).unwrap()
+}
+
+fn transfer(
+    at: SessionId,
+    text: &str,
+    [debit, credit]: [&str; 2],
+    cents: i128,
+    mode: TransferMode,
+) -> TransferMoney {
+    TransferMoney {
+        session: at,
+        client_seq: 9,
+        id: id(text),
+        debit: name(debit),
+        credit: name(credit),
+        amount: Money(cents),
+        currency: USD,
+        code: 0,
+        mode,
+        rule: AmountRule::Exact,
+        reserved: [0; 2],
+        timeout: 0,
+        reference: [0; 16],
+    }
+}
+
+/// Two participants, each with a trading account, deposit, trade, and send each other money.
+fn bank(directory: &Path) -> PathBuf {
+    let (mut bank, log) = Log::create(directory);
+    let act =
+        OperatorAction { by: OperatorName::new(b"anna").unwrap(), why: ReasonText::new(b"wire 17").unwrap() };
+    bank.push(&RulesVersion { rules: Rules(4), reserved: [0; 4] });
+    bank.push(&DefineCurrency {
+        currency: USD,
+        decimals: 2,
+        reserved: [0; 5],
+        code: CurrencyCode::new(b"USD").unwrap(),
+    });
+    let mut terms = InstrumentTerms::plain(AMZN, Symbol::new(b"AMZN").unwrap(), 2, Price(1), Qty(1));
+    (terms.checks, terms.currency, terms.taker_fee) = (Checks::Funds, USD, 10_000);
+    bank.push(&DefineInstrument { terms });
+    for number in [1, 2] {
+        let (participant, account, session) = (ParticipantId(number), AccountId(number), SessionId(number));
+        let name = ParticipantName::new(format!("P{number}").as_bytes()).unwrap();
+        bank.push(&DefineParticipant { participant, reserved: [0; 4], name });
+        bank.push(&DefineAccount { account, participant });
+        bank.push(&AssignSession { session, participant });
+        bank.push(&SessionLogon {
+            session,
+            client_seq: 1,
+            reset: ResetSeqNums::No,
+            numbers: SequenceNumberRequest::Unasked,
+            cancel: Default::default(),
+        });
+        let (direction, amount) = (Transfer::Deposit, Money(100_000));
+        bank.push(&MoveMoney { account, currency: USD, direction, reserved: 0, amount, act });
+    }
+    let (first, second) = (SessionId(1), SessionId(2));
+    bank.push(&MoveShares {
+        account: AccountId(2),
+        instrument: AMZN,
+        direction: Transfer::Deposit,
+        reserved: [0; 7],
+        qty: Qty(10),
+        act,
+    });
+    bank.push(&OpenAccount { session: first, client_seq: 2, name: name("alice"), request: id("open") });
+    bank.push(&transfer(first, "t1", ["1", "alice"], 30_000, TransferMode::Immediate));
+    bank.push(&transfer(first, "h1", ["alice", "2"], 5_000, TransferMode::Hold));
+    bank.push(&ResolveHold {
+        session: first,
+        client_seq: 9,
+        id: id("p1"),
+        hold: id("h1"),
+        amount: Money(2_000),
+        action: HoldAction::Post,
+        reserved: [0; 7],
+    });
+    let order = |session: SessionId, text: &str, side| NewOrder {
+        session,
+        client_seq: 9,
+        terms: Terms::limit(AMZN, side, Price(5_000), Qty(3)),
+        cl_ord_id: id(text),
+        account: AccountId(session.0),
+    };
+    bank.push(&order(second, "s", Side::Sell));
+    bank.push(&order(first, "b", Side::Buy));
+    bank.push(&BustTrade { trade: wire::TradeId(1), act });
+    bank.journal.sync_now().unwrap();
+    log
+}
+
+fn statement(arguments: &[&str]) -> Output {
+    Command::new(env!("CARGO_BIN_EXE_lockstep")).arg("statement").args(arguments).output().unwrap()
+}
+
+fn document(arguments: &[&str]) -> Value {
+    let output = statement(&[arguments, &["--json"]].concat());
+    assert!(output.status.success(), "{output:?}");
+    serde_json::from_slice(&output.stdout).unwrap()
+}
+
+/// Amount, balance and causes of each posting.
+fn postings(document: &Value) -> Vec<[String; 3]> {
+    let postings = document["postings"].as_array().unwrap().iter();
+    let causes = |posting: &Value| {
+        let causes = posting["causes"].as_array().unwrap().iter().map(|cause| cause.as_str().unwrap());
+        causes.collect::<Vec<_>>().join("; ")
+    };
+    let text = |value: &Value| value.as_str().unwrap().to_owned();
+    postings.map(|posting| [text(&posting["amount"]), text(&posting["balance"]), causes(posting)]).collect()
+}
+
+#[test]
+fn every_change_of_a_balance_has_its_cause_and_its_frame() {
+    let directory = tempfile::tempdir().unwrap();
+    let log = bank(directory.path());
+    let log = log.to_str().unwrap();
+    let alice = document(&["alice", "usd", log]);
+    assert_eq!(
+        postings(&alice),
+        [["300.00", "300.00", "transfer t1 from 1"], ["-20.00", "280.00", "held transfer h1 to 2"]]
+    );
+    assert_eq!([&alice["opening"]["balance"], &alice["closing"]["balance"]], ["0.00", "280.00"]);
+    let first = document(&["1", "USD", log]);
+    assert_eq!(
+        postings(&first),
+        [
+            ["1000.00", "1000.00", "deposit by anna: wire 17"],
+            ["-300.00", "700.00", "transfer t1 to alice"],
+            ["-151.50", "548.50", "trade 1: bought 3 AMZN at 50.00"],
+            ["151.50", "700.00", "trade 1 was busted by anna: wire 17"],
+        ]
+    );
+    assert_eq!(first["log"], alice["log"], "both have executed the same frames");
+
+    // A part of the past begins with the balance before it.
+    let since = first["postings"][1]["time"].as_str().unwrap();
+    let part = document(&["1", "USD", log, "--from", since, "--to", since]);
+    assert_eq!(postings(&part), postings(&first)[1..2]);
+    assert_eq!([&part["opening"]["balance"], &part["closing"]["balance"]], ["1000.00", "700.00"]);
+    assert_eq!(part["closing"]["behind"], first["postings"][1]["frame"]);
+
+    let text = statement(&["1", "USD", log]);
+    let text = String::from_utf8(text.stdout).unwrap();
+    assert!(text.contains("trade 1 was busted") && text.contains("closing balance 700.00"), "{text}");
+}
+
+#[test]
+fn an_unknown_account_is_refused_by_name() {
+    let directory = tempfile::tempdir().unwrap();
+    let log = bank(directory.path());
+    for account in ["carol", "7"] {
+        let output = statement(&[account, "USD", log.to_str().unwrap()]);
+        let error = String::from_utf8(output.stderr).unwrap();
+        assert!(!output.status.success() && error.contains(&format!("no account \"{account}\"")), "{error}");
+    }
+}

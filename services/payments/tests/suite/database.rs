@@ -1,0 +1,406 @@
+//! The database: the same behaviour in SQLite and PostgreSQL.
+
+#![allow(clippy::print_stderr, reason = "why a test was skipped must be seen")]
+
+
+use crate::support;
+use payments::database::checkouts::{self, Details};
+use payments::database::migrations::{MIGRATIONS, migrate};
+use payments::database::statements;
+use payments::database::stories::{self, KnownAnswer};
+use payments::database::{Connection, Database, DatabaseError, Value};
+use payments::money::{Amount, Currency};
+use payments::pay_in::{
+    Action, Checkout, Input, Order, OrderStatus, RefundReport, RefundState, SessionReport, SessionState,
+};
+use payments::reconciliation::{EntryState, Settings, reconcile};
+use payments::statement::{self, Spelling};
+use payments::time::Time;
+use std::time::Duration;
+
+const NOW: Time = Time(1_798_104_600_123);
+
+/// Runs a test with a new database of each kind.
+fn with_databases(test: impl Fn(&str)) {
+    let directory = tempfile::tempdir().unwrap();
+    test(directory.path().join("payments.db").to_str().unwrap());
+    match support::Server::start() {
+        Some(server) => test(&server.address()),
+        None => eprintln!("skipped with PostgreSQL: initdb and postgres are not installed"),
+    }
+}
+
+fn checkout(id: &str) -> Checkout {
+    let order = |name: &str, cents| Order {
+        id: format!("{id}-{name}"),
+        seller: name.to_owned(),
+        amount: Amount::from_minor(cents, Currency::from_code("EUR").unwrap()),
+        commission: None,
+        held: None,
+        status: OrderStatus::NotStarted,
+        ledger_updated: false,
+        wallet_updated: false,
+        refused_credits: 0,
+        refusal: None,
+    };
+    Checkout {
+        id: id.to_owned(),
+        currency: Currency::from_code("EUR").unwrap(),
+        orders: vec![order("alice", 1250), order("bob", 5)],
+        sessions: Vec::new(),
+        refunds: Vec::new(),
+        created_at: NOW,
+        pay_until: NOW.after(Duration::from_secs(3600)),
+        accepted: None,
+        wants_page: false,
+        failures: 0,
+        due: Some(NOW),
+        stopped: None,
+    }
+}
+
+fn details() -> Details {
+    Details {
+        buyer_info: "{}".to_owned(),
+        seller_info: "null".to_owned(),
+        credit_card_info: "\"tok_1\"".to_owned(),
+        buyer_account: String::new(),
+        provider: "sandbox".to_owned(),
+        request_digest: "digest".to_owned(),
+    }
+}
+
+fn open(address: &str) -> Connection {
+    let mut connection = Connection::open(address).unwrap();
+    migrate(&mut connection).unwrap();
+    connection
+}
+
+#[test]
+fn a_checkout_is_loaded_as_it_was_stored_at_every_step() {
+    with_databases(|address| {
+        let mut connection = open(address);
+        let mut present = checkout("c-1");
+        assert!(checkouts::create(&mut connection, &present, &details()).unwrap());
+        assert!(!checkouts::create(&mut connection, &present, &details()).unwrap());
+        let mut step = |present: &mut Checkout, change: &dyn Fn(&mut Checkout)| {
+            let before = present.clone();
+            change(present);
+            checkouts::store(&mut connection, &before, present, "clearing-sandbox", NOW).unwrap();
+            assert_eq!(checkouts::load(&mut connection, "c-1").unwrap().as_ref(), Some(&*present));
+        };
+        step(&mut present, &|checkout| drop(checkout.plan(NOW)));
+        let report = |state| SessionReport {
+            token: "cs_1".to_owned(),
+            number: Some(1),
+            state,
+            url: Some("https://provider/1".to_owned()),
+            payment: Some("pi_1".to_owned()),
+            amount: Some((Amount::parse("12.55").unwrap(), Currency::from_code("EUR").unwrap())),
+        };
+        step(&mut present, &|checkout| checkout.handle(NOW, Input::Session(report(SessionState::Open))));
+        step(&mut present, &|checkout| {
+            checkout.handle(NOW, Input::Unanswered { reason: "timeout".to_owned(), wait: None });
+        });
+        step(&mut present, &|checkout| checkout.handle(NOW, Input::Session(report(SessionState::Paid))));
+        step(&mut present, &|checkout| drop(checkout.plan(NOW)));
+        step(&mut present, &|checkout| {
+            let Some(Action::Credit { order, transaction_id, .. }) = checkout.plan(NOW) else {
+                panic!("a seller gets money")
+            };
+            checkout.handle(NOW, Input::CreditRefused { order, transaction_id, reason: "closed".to_owned() });
+        });
+        step(&mut present, &|checkout| checkout.resume(NOW));
+        step(&mut present, &|checkout| {
+            checkout.handle(NOW, Input::Credited { order: "c-1-alice".to_owned(), held_before: None });
+        });
+        let second =
+            SessionReport { token: "cs_2".to_owned(), number: Some(2), ..report(SessionState::Paid) };
+        step(&mut present, &|checkout| checkout.handle(NOW, Input::Session(second.clone())));
+        step(&mut present, &|checkout| drop(checkout.plan(NOW)));
+        let refund = RefundReport {
+            token: "re_1".to_owned(),
+            key: "c-1/refund/page-2/0".to_owned(),
+            state: RefundState::Done,
+        };
+        step(&mut present, &|checkout| checkout.handle(NOW, Input::Refund(refund.clone())));
+        assert_eq!(present.refunds[0].state, RefundState::Done);
+        step(&mut present, &|checkout| {
+            drop(checkout.request_refund("r-1", "c-1-alice", None, NOW).cloned().unwrap());
+        });
+        step(&mut present, &|checkout| checkout.handle(NOW, Input::DebitRefused(2, "no funds".to_owned())));
+
+        // The ledger has an entry for each seller; the first one is confirmed.
+        let rows = connection
+            .query("SELECT credit_account, amount, confirmed_at IS NULL FROM ledger_entry ORDER BY credit_account", &[])
+            .unwrap();
+        let rows: Vec<(String, String, bool)> =
+            rows.iter().map(|row| (row.get(0).unwrap(), row.get(1).unwrap(), row.get(2).unwrap())).collect();
+        assert_eq!(rows, [("alice".into(), "12.50".into(), false), ("bob".into(), "0.05".into(), true)]);
+        for id in ["c-1", "c-1-bob", "cs_1", "pi_1"] {
+            assert_eq!(checkouts::find(&mut connection, id).unwrap().as_deref(), Some("c-1"), "{id}");
+        }
+
+        // What a settlement file must contain.
+        let entries = statements::entries(&mut connection).unwrap();
+        let states: Vec<_> = entries.iter().map(|entry| (entry.id.as_str(), entry.state)).collect();
+        assert_eq!(
+            states,
+            [
+                ("c-1/1", EntryState::Booked),
+                ("c-1/2", EntryState::Booked),
+                ("c-1/refund/1", EntryState::Booked)
+            ]
+        );
+        assert_eq!(entries[2].amount, Amount::parse("-12.55").unwrap());
+    });
+}
+
+#[test]
+fn money_that_leaves_is_loaded_as_it_was_stored_at_every_step() {
+    use payments::database::{account_checks, debtors, disputes, ledger_entries, pay_outs};
+    use payments::dispute::{Dispute, DisputeReport, DisputeStatus, Input as News};
+    use payments::pay_out::{Input as Answer, PayOut, PayOutReport, ProviderState};
+    use payments::verification::{Check, Level, Limits};
+    use payments::wallet::HoldState;
+    let eur = Currency::from_code("EUR").unwrap();
+    let amount = |text: &str| Amount::parse(text).unwrap();
+    with_databases(|address| {
+        let mut connection = open(address);
+        let mut present = PayOut::new("p-1".into(), "alice".into(), amount("5"), eur, "ba_1".into(), NOW);
+        assert!(pay_outs::create(&mut connection, &present).unwrap());
+        assert!(!pay_outs::create(&mut connection, &present).unwrap());
+        let report = PayOutReport {
+            id: "p-1".to_owned(),
+            account: "alice".to_owned(),
+            token: "po_1".to_owned(),
+            state: ProviderState::Paid,
+            reason: None,
+            amount: amount("5"),
+            currency: eur,
+            destination: "ba_1".to_owned(),
+            created_at: NOW,
+        };
+        let failed =
+            PayOutReport { state: ProviderState::Failed, reason: Some("closed".into()), ..report.clone() };
+        for input in [
+            Answer::Hold(HoldState::Held, NOW),
+            Answer::Unknown,
+            Answer::Unanswered { reason: "timeout".to_owned(), wait: None },
+            Answer::Report(report),
+            Answer::Hold(HoldState::Posted, NOW),
+            Answer::Report(failed),
+            Answer::WalletRefused("frozen".to_owned()),
+            Answer::Returned,
+        ] {
+            let before = present.clone();
+            present.handle(NOW, input);
+            present.plan(NOW);
+            pay_outs::store(&mut connection, &before, &present, "clearing-sandbox", NOW).unwrap();
+            assert_eq!(pay_outs::load(&mut connection, "p-1").unwrap().as_ref(), Some(&present));
+        }
+        assert!(!pay_outs::must_wait(&mut connection, &present).unwrap());
+        assert_eq!(pay_outs::find(&mut connection, "po_1").unwrap(), Some(present));
+
+        // A dispute of a payment with two sellers: what they lack is their debt, once.
+        let mut paid = checkout("c-1");
+        assert!(checkouts::create(&mut connection, &paid, &details()).unwrap());
+        let before = paid.clone();
+        let report = SessionReport {
+            token: "cs_1".to_owned(),
+            number: Some(1),
+            state: SessionState::Paid,
+            url: None,
+            payment: Some("pi_1".to_owned()),
+            amount: None,
+        };
+        paid.handle(NOW, Input::Session(report));
+        paid.plan(NOW);
+        checkouts::store(&mut connection, &before, &paid, "clearing-sandbox", NOW).unwrap();
+        let report = DisputeReport {
+            id: "dp_1".to_owned(),
+            payment: "pi_1".to_owned(),
+            amount: amount("12.55"),
+            currency: eur,
+            fee: Some(amount("15")),
+            status: DisputeStatus::EvidenceDue,
+            reason: "fraudulent".to_owned(),
+            evidence_due: Some(NOW),
+            created_at: NOW,
+        };
+        let mut present = Dispute::new(report, NOW);
+        assert!(disputes::create(&mut connection, &present).unwrap());
+        let created = disputes::load(&mut connection, "dp_1").unwrap().unwrap();
+        disputes::store(&mut connection, &created, &present, ["clearing-sandbox", "fees"], NOW).unwrap();
+        let (located, parts) = disputes::locate(&mut connection, &present).unwrap().unwrap();
+        assert_eq!((located.as_str(), parts.len()), ("c-1", 2));
+        for input in [
+            News::Located(located, parts),
+            News::Taken(0, amount("20")),
+            News::Taken(1, Amount::ZERO),
+            News::TransferRefused(1, "no".to_owned()),
+            News::Settled(0),
+            News::Settled(1),
+            News::Settled(1),
+        ] {
+            let before = present.clone();
+            present.handle(NOW, input);
+            disputes::store(&mut connection, &before, &present, ["clearing-sandbox", "fees"], NOW).unwrap();
+            assert_eq!(disputes::load(&mut connection, "dp_1").unwrap().as_ref(), Some(&present));
+        }
+        let debts = debtors::list(&mut connection).unwrap();
+        assert_eq!(debts.iter().map(|debt| debt.owed).sum::<Amount>(), amount("7.55"));
+        assert!(disputes::is_disputed(&mut connection, "c-1").unwrap());
+        assert_eq!(disputes::list(&mut connection, true, 9).unwrap().len(), 1);
+        let alice = debtors::load(&mut connection, "alice", eur).unwrap().unwrap();
+        let mut paid_back = alice.clone();
+        paid_back.handle(NOW, payments::dispute::debt::Input::Collected(alice.owed));
+        debtors::store(&mut connection, &alice, &paid_back, NOW).unwrap();
+        assert_eq!(debtors::load(&mut connection, "alice", eur).unwrap(), Some(paid_back));
+
+        // What came from buyers, less what went back to them.
+        let mut recent = |since| ledger_entries::recent_sales(&mut connection, "bob", eur, since).unwrap().0;
+        assert_eq!((recent(Time(0)), recent(NOW)), (amount("0.05"), Amount::ZERO));
+        let entries = statements::entries(&mut connection).unwrap();
+        let ids: Vec<&str> = entries.iter().map(|entry| entry.id.as_str()).collect();
+        assert_eq!(
+            ids,
+            ["c-1/1", "pay-out/p-1", "returned-pay-out/p-1", "dispute/dp_1", "reversed-dispute/dp_1"]
+        );
+        // The wallet has refused a transfer of each, and no operator has looked at it.
+        let backlog = checkouts::backlog(&mut connection, NOW).unwrap();
+        assert_eq!((backlog.stopped, backlog.evidence_due), (2, 1));
+
+        let limits = Limits { unverified: amount("12.50"), basic: amount("100") };
+        let mut refusal = |more: &str| {
+            account_checks::refusal(&mut connection, &limits, &[("alice", amount(more))], eur).unwrap()
+        };
+        assert_eq!(refusal("0"), None);
+        assert!(
+            refusal("0.01").is_some_and(|(account, why)| account == "alice" && why.contains("12.50 EUR"))
+        );
+        let check = Check {
+            level: Level::Basic,
+            changed_at: NOW,
+            changed_by: "anna".to_owned(),
+            reason: "name seen".to_owned(),
+        };
+        account_checks::change(&mut connection, "alice", &check).unwrap();
+        assert_eq!(account_checks::load(&mut connection, "alice").unwrap(), Some(check.clone()));
+        assert_eq!(account_checks::changes(&mut connection, "alice").unwrap(), [check]);
+    });
+}
+
+#[test]
+fn a_checkout_belongs_to_one_process_until_its_lease_ends() {
+    with_databases(|address| {
+        let mut connection = open(address);
+        for id in ["c-1", "c-2", "c-3"] {
+            assert!(checkouts::create(&mut connection, &checkout(id), &details()).unwrap());
+        }
+        let lease = Duration::from_secs(30);
+        let mut claim = |now: Time, most| checkouts::claim(&mut connection, now, lease, most).unwrap().len();
+        assert_eq!((claim(Time(NOW.0 - 1), 9), claim(NOW, 2), claim(NOW, 9), claim(NOW, 9)), (0, 2, 1, 0));
+        assert_eq!(claim(NOW.after(lease), 9), 3);
+    });
+}
+
+#[test]
+fn webhooks_and_answers_are_kept_once() {
+    with_databases(|address| {
+        let mut connection = open(address);
+        let mut keep =
+            |now| stories::keep_webhook(&mut connection, "sandbox", "evt_1", Some("c-1"), "{}", now).unwrap();
+        assert_eq!((keep(NOW), keep(NOW)), (true, false));
+        assert_eq!(stories::open_webhooks(&mut connection, "c-1").unwrap().len(), 1);
+        stories::finish_webhook(&mut connection, "evt_1", NOW).unwrap();
+        assert_eq!(stories::open_webhooks(&mut connection, "c-1").unwrap().len(), 0);
+
+        let answer = KnownAnswer { request_digest: "d".to_owned(), status: 201, body: "{}".to_owned() };
+        stories::keep_answer(&mut connection, "shop", "key", &answer, NOW).unwrap();
+        assert_eq!(stories::answer_of(&mut connection, "shop", "key").unwrap(), Some(answer));
+        assert_eq!(stories::answer_of(&mut connection, "other", "key").unwrap(), None);
+        let day = Duration::from_secs(86_400);
+        assert_eq!(stories::forget_answers(&mut connection, NOW.after(day), day).unwrap(), 0);
+        assert_eq!(stories::forget_answers(&mut connection, NOW.after(day * 2), day).unwrap(), 1);
+    });
+}
+
+#[test]
+fn what_was_reconciled_is_known_at_the_next_time() {
+    with_databases(|address| {
+        let mut connection = open(address);
+        let text = include_str!("../statements/stripe.csv");
+        let mut read = || {
+            let statements = statement::read(text.as_bytes(), Spelling::default()).unwrap();
+            let sorted = statements::continuity(&mut connection).unwrap().accept(statements);
+            let history = statements::history(&mut connection).unwrap();
+            let outcome = reconcile(&[], &sorted, history, &Settings::default());
+            statements::store(&mut connection, &sorted, &outcome, NOW).unwrap();
+            (sorted.fresh.len(), outcome.mismatches.len(), outcome.pay_outs.len())
+        };
+        assert_eq!((read(), read()), ((1, 3, 1), (0, 0, 1)));
+        assert_eq!(statements::open_mismatches(&mut connection).unwrap().len(), 3);
+        let postings = statements::open_postings(&mut connection).unwrap();
+        assert_eq!((postings.len(), &*postings[0].from, &*postings[0].to), (1, "fees", "clearing"));
+        statements::confirm_posting(&mut connection, &postings[0].transaction_id, NOW).unwrap();
+        assert_eq!(statements::open_postings(&mut connection).unwrap().len(), 0);
+    });
+}
+
+#[test]
+fn released_migrations_never_change_and_later_versions_are_refused() {
+    // The digest of each released file. Add one for a new version; never change one.
+    const RELEASED: [&str; 4] = [
+        "225d72a5-1e0a-82be-b343-25844f106854",
+        "28d4aa7e-daad-82da-916c-c1f711bf3d4b",
+        "acb78f1b-8660-8644-9735-affb1a3b504d",
+        "4d31e483-e513-8183-ba34-80632dbf15e3",
+    ];
+    let digests: Vec<String> = MIGRATIONS.iter().map(|sql| payments::ids::uuid_of(&[sql])).collect();
+    assert_eq!(digests, RELEASED);
+    with_databases(|address| {
+        let mut connection = open(address);
+        migrate(&mut connection).unwrap();
+        connection
+            .execute("INSERT INTO schema_version (version) VALUES ($1)", &[Value::Integer(99)])
+            .unwrap();
+        let error = migrate(&mut connection).expect_err("it is of a later release");
+        assert!(matches!(error, DatabaseError::TooNew { found: 99, .. }), "{error}");
+    });
+}
+
+#[test]
+fn work_that_fails_is_undone_and_does_not_disturb_others() {
+    with_databases(|address| {
+        // Outside of the runtime, since the client of PostgreSQL has one of its own.
+        let database = Database::open(address).unwrap();
+        let runtime = tokio::runtime::Runtime::new().unwrap();
+        runtime.block_on(async {
+            let add = |index: usize| {
+                let database = database.clone();
+                tokio::spawn(async move {
+                    let work = move |connection: &mut Connection| {
+                        let id = format!("evt_{index}");
+                        stories::keep_webhook(connection, "sandbox", &id, None, "{}", NOW)?;
+                        if index.is_multiple_of(3) {
+                            Err(DatabaseError::Content("no".to_owned()))
+                        } else {
+                            Ok(())
+                        }
+                    };
+                    database.run(work).await.is_ok()
+                })
+            };
+            let tasks: Vec<_> = (0..200).map(add).collect();
+            for (index, task) in tasks.into_iter().enumerate() {
+                assert_eq!(task.await.unwrap(), index % 3 != 0);
+            }
+            let count = |connection: &mut Connection| {
+                let row = connection.query_one("SELECT COUNT(*) FROM webhook", &[])?;
+                row.unwrap().get::<i64>(0)
+            };
+            assert_eq!(database.run(count).await.unwrap(), 133);
+        });
+    });
+}

@@ -1,0 +1,351 @@
+//! Disputes under simulated faults. Requests are lost and repeated, and an older backup is restored: each seller still pays what
+//! the buyers' banks have taken back, once; and what a seller lacks is its debt until it is paid.
+
+
+use payments::dispute::debt::{self, Debtor};
+use payments::dispute::{Action, Dispute, DisputeReport, DisputeStatus, Input, Part, PartState, divide};
+use payments::money::{Amount, Currency};
+use payments::time::Time;
+use rand::rngs::SmallRng;
+use rand::{Rng, SeedableRng};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+const START: Time = Time(1_798_000_000_000);
+const SEEDS: u64 = 400;
+/// Steps with faults, and steps in which nothing fails any more.
+const STEPS: [usize; 2] = [300, 600];
+const SELLERS: [&str; 3] = ["alice", "bob", "carol"];
+
+fn usd() -> Currency {
+    Currency::from_code("USD").unwrap()
+}
+
+fn cents(cents: i64) -> Amount {
+    Amount::from_minor(cents, usd())
+}
+
+/// What the database holds.
+#[derive(Clone, Default)]
+struct Database {
+    disputes: BTreeMap<String, Dispute>,
+    debtors: BTreeMap<String, Debtor>,
+}
+
+struct World {
+    now: Time,
+    random: SmallRng,
+    fails: bool,
+    database: Database,
+    backup: Database,
+    /// The provider's disputes.
+    reports: Vec<DisputeReport>,
+    /// Transfers of the wallet by id: what each account has received. Empty if it was refused.
+    transfers: BTreeMap<String, Vec<(String, Amount)>>,
+    balances: BTreeMap<String, Amount>,
+    /// What each seller has received from buyers.
+    income: BTreeMap<String, Amount>,
+}
+
+impl World {
+    fn new(seed: u64) -> Self {
+        let mut random = SmallRng::seed_from_u64(seed);
+        let report = |number: i64| DisputeReport {
+            id: format!("dp_{number}"),
+            payment: format!("pi_{number}"),
+            amount: cents(random.random_range(1..10_000)),
+            currency: usd(),
+            fee: None,
+            status: DisputeStatus::Inquiry,
+            reason: "fraudulent".to_owned(),
+            evidence_due: None,
+            created_at: START,
+        };
+        let reports = (0..3).map(report).collect();
+        Self {
+            now: START,
+            random,
+            fails: true,
+            database: Database::default(),
+            backup: Database::default(),
+            reports,
+            transfers: BTreeMap::new(),
+            balances: BTreeMap::new(),
+            income: BTreeMap::new(),
+        }
+    }
+
+    fn chance(&mut self, probability: f64) -> bool {
+        self.random.random_bool(probability)
+    }
+
+    fn transfer(&mut self, id: &str, legs: Vec<(String, Amount)>) {
+        if !self.transfers.contains_key(id) {
+            assert_eq!(legs.iter().map(|(_, amount)| *amount).sum::<Amount>(), Amount::ZERO);
+            for (account, amount) in &legs {
+                *self.balances.entry(account.clone()).or_default() += *amount;
+            }
+            self.transfers.insert(id.to_owned(), legs);
+        }
+    }
+
+    /// Takes what an account has, and says how much it was under this id.
+    fn take(&mut self, id: &str, from: &str, to: &str, amount: Amount) -> Amount {
+        let available = self.balances.get(from).copied().unwrap_or_default();
+        let taken = available.min(amount);
+        let legs = vec![(from.to_owned(), -taken), (to.to_owned(), taken)];
+        self.transfer(id, if taken.is_zero() { Vec::new() } else { legs });
+        self.transfers[id].first().map_or(Amount::ZERO, |(_, amount)| -*amount)
+    }
+
+    /// The parts of a payment: always the same sellers.
+    fn locate(report: &Dispute) -> Vec<Part> {
+        let Some(fee) = report.fee else { return Vec::new() };
+        let orders = SELLERS.map(|seller| (format!("o-{seller}"), seller.to_owned(), cents(700)));
+        divide(&orders, report.amount, fee, usd())
+    }
+
+    fn carry_out(&mut self, dispute: &Dispute, action: &Action) -> Input {
+        let part = |index: &usize| dispute.parts[*index].clone();
+        match action {
+            Action::Locate => Input::Located(dispute.payment.clone(), Self::locate(dispute)),
+            Action::Ask => {
+                let report = self.reports.iter().find(|report| report.id == dispute.id).unwrap();
+                Input::Report(report.clone())
+            }
+            Action::Take(index) => {
+                let part = part(index);
+                let id = part.transaction_id(&dispute.id, "take");
+                Input::Taken(*index, self.take(&id, &part.account, "clearing", part.total()))
+            }
+            Action::Settle(index) => {
+                let part = part(index);
+                let legs = vec![
+                    ("debts".to_owned(), -part.debt()),
+                    ("clearing".to_owned(), part.amount - part.taken),
+                    ("fees".to_owned(), part.fee),
+                ];
+                self.transfer(&part.transaction_id(&dispute.id, "settle"), legs);
+                Input::Settled(*index)
+            }
+            Action::GiveBack(index) => {
+                let part = part(index);
+                let legs = vec![
+                    ("clearing".to_owned(), -part.amount),
+                    ("fees".to_owned(), -part.fee),
+                    (part.account.clone(), part.total()),
+                ];
+                self.transfer(&part.transaction_id(&dispute.id, "give-back"), legs);
+                Input::GivenBack(*index)
+            }
+        }
+    }
+
+    /// Stores a dispute. What becomes a debt does so in the same transaction.
+    #[expect(clippy::needless_pass_by_value, reason = "it is over for the caller")]
+    fn store(&mut self, after: Dispute) {
+        let before = self.database.disputes.insert(after.id.clone(), after.clone());
+        for (index, part) in after.parts.iter().enumerate() {
+            let state = before.as_ref().and_then(|before| before.parts.get(index)).map(|part| part.state);
+            let is_new = state.is_none_or(|state| state < PartState::Settled);
+            if is_new && part.state >= PartState::Settled && !part.debt().is_zero() {
+                let new = || Debtor::new(part.account.clone(), usd(), self.now);
+                self.database
+                    .debtors
+                    .entry(part.account.clone())
+                    .or_insert_with(new)
+                    .add(part.debt(), self.now);
+            }
+        }
+    }
+
+    fn report(&mut self, report: DisputeReport) {
+        let new = match self.database.disputes.get(&report.id).cloned() {
+            Some(mut dispute) => {
+                dispute.handle(self.now, Input::Report(report));
+                dispute
+            }
+            None => Dispute::new(report, self.now),
+        };
+        self.store(new);
+    }
+
+    fn step(&mut self) {
+        self.now = self.now.after(Duration::from_secs(self.random.random_range(60..7200)));
+        let seller = SELLERS[self.random.random_range(0..3)];
+        match self.random.random_range(0..20) {
+            0 => {
+                let amount = cents(self.random.random_range(1..4000));
+                *self.balances.entry(seller.to_owned()).or_default() += amount;
+                *self.income.entry(seller.to_owned()).or_default() += amount;
+            }
+            1 => {
+                let index = self.random.random_range(0..3);
+                let report = &mut self.reports[index];
+                report.status = match report.status {
+                    DisputeStatus::Inquiry => DisputeStatus::EvidenceDue,
+                    DisputeStatus::EvidenceDue => DisputeStatus::UnderReview,
+                    DisputeStatus::UnderReview if self.random.random_bool(0.5) => DisputeStatus::Lost,
+                    DisputeStatus::UnderReview => DisputeStatus::Won,
+                    decided => decided,
+                };
+                report.fee = (report.status > DisputeStatus::InquiryClosed).then(|| cents(1500));
+            }
+            2 if self.fails && self.chance(0.1) => {
+                self.database = self.backup.clone();
+                // A process that starts reads what the provider has done since.
+                for report in self.reports.clone() {
+                    self.report(report);
+                }
+            }
+            3 if self.chance(0.2) => self.backup = self.database.clone(),
+            // Webhooks come late and in any order.
+            4 | 5 => {
+                let report = self.reports[self.random.random_range(0..3)].clone();
+                self.report(report);
+            }
+            _ => {}
+        }
+        self.settle();
+    }
+
+    /// What the executor does with disputes and debts that are due.
+    fn settle(&mut self) {
+        for id in self.database.disputes.keys().cloned().collect::<Vec<_>>() {
+            let mut dispute = self.database.disputes[&id].clone();
+            let Some(action) =
+                dispute.progress.due.filter(|due| *due <= self.now).and_then(|_| dispute.plan(self.now))
+            else {
+                self.store(dispute);
+                continue;
+            };
+            self.store(dispute.clone());
+            match self.random.random_range(0..10) {
+                // It is not done, or its answer is lost.
+                0 if self.fails => {
+                    dispute.handle(self.now, Input::Unanswered { reason: "timeout".to_owned(), wait: None });
+                }
+                1 if self.fails => {
+                    self.carry_out(&dispute, &action);
+                    dispute.handle(self.now, Input::Unanswered { reason: "timeout".to_owned(), wait: None });
+                }
+                // The process is killed.
+                2 if self.fails => continue,
+                _ => {
+                    let input = self.carry_out(&dispute, &action);
+                    dispute.handle(self.now, input);
+                }
+            }
+            self.store(dispute);
+        }
+        for account in self.database.debtors.keys().cloned().collect::<Vec<_>>() {
+            let mut debtor = self.database.debtors[&account].clone();
+            if let Some(collect) = debtor.plan(self.now) {
+                let taken = self.take(&collect.transaction_id, &account, "debts", debtor.owed);
+                if self.fails && self.chance(0.2) {
+                    continue;
+                }
+                debtor.handle(self.now, debt::Input::Collected(taken));
+                self.database.debtors.insert(account, debtor);
+            }
+        }
+    }
+
+    fn check(&self) {
+        let balance = |account: &str| self.balances.get(account).copied().unwrap_or_default();
+        let (mut owed, mut lost, mut fees) = (Amount::ZERO, Amount::ZERO, Amount::ZERO);
+        for seller in SELLERS {
+            let debt = self.database.debtors.get(seller).map_or(Amount::ZERO, |debtor| debtor.owed);
+            let parts = self.database.disputes.values().flat_map(|dispute| &dispute.parts);
+            let paid: Amount = parts
+                .filter(|part| part.account == seller && part.state == PartState::Settled)
+                .map(Part::total)
+                .sum();
+            let income = self.income.get(seller).copied().unwrap_or_default();
+            assert_eq!(balance(seller) - debt, income - paid, "{seller}");
+            assert!(!balance(seller).is_negative() && !debt.is_negative(), "{seller}");
+            assert!(balance(seller).is_zero() || debt.is_zero(), "{seller} has money and owes some");
+            owed += debt;
+        }
+        for report in &self.reports {
+            let dispute = &self.database.disputes[&report.id];
+            assert!(dispute.progress.stopped.is_none(), "{dispute:#?}");
+            let is_taken = report.fee.is_some() && report.status != DisputeStatus::Won;
+            lost += if is_taken { report.amount } else { Amount::ZERO };
+            fees += if is_taken { cents(1500) } else { Amount::ZERO };
+        }
+        assert_eq!((balance("debts"), balance("clearing"), balance("fees")), (-owed, lost, fees));
+    }
+}
+
+#[test]
+fn each_seller_pays_for_its_disputes_once_whatever_fails() {
+    let (mut debts, mut won) = (0, 0);
+    for seed in 0..SEEDS {
+        let mut world = World::new(seed);
+        let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
+            (0..STEPS[0]).for_each(|_| world.step());
+            world.fails = false;
+            for report in world.reports.clone() {
+                world.report(report);
+            }
+            (0..STEPS[1]).for_each(|_| world.step());
+            for report in world.reports.clone() {
+                world.report(report);
+            }
+            // No more money arrives, and all work comes to its end.
+            for _ in 0..100 {
+                world.now = world.now.after(Duration::from_secs(7200));
+                world.settle();
+            }
+            world.check();
+        }));
+        assert!(result.is_ok(), "seed {seed}");
+        debts += world.database.debtors.values().filter(|debtor| debtor.collections > 0).count();
+        won += world.reports.iter().filter(|report| report.status == DisputeStatus::Won).count();
+    }
+    assert!(debts > 0 && won > 0, "{debts} {won}");
+}
+
+#[test]
+fn a_dispute_is_divided_without_losing_a_cent() {
+    let orders = |parts: &[i64]| -> Vec<_> {
+        let order = |(index, part): (usize, &i64)| (format!("o-{index}"), "alice".to_owned(), cents(*part));
+        parts.iter().enumerate().map(order).collect()
+    };
+    for parts in [&[1, 1, 1][..], &[100], &[33, 33, 34], &[1, 9999], &[7; 11]] {
+        for (amount, fee) in [(100, 1500), (1, 1), (99, 0), (10_007, 1501)] {
+            let divided = divide(&orders(parts), cents(amount), cents(fee), usd());
+            assert_eq!(divided.iter().map(|part| part.amount).sum::<Amount>(), cents(amount), "{parts:?}");
+            assert_eq!(divided.iter().map(|part| part.fee).sum::<Amount>(), cents(fee), "{parts:?}");
+            assert!(divided.iter().all(|part| !part.amount.is_negative() && !part.fee.is_negative()));
+        }
+    }
+}
+
+#[test]
+fn a_dispute_whose_payment_is_unknown_waits_for_an_operator() {
+    let report = DisputeReport {
+        id: "dp".to_owned(),
+        payment: "pi".to_owned(),
+        amount: cents(100),
+        currency: usd(),
+        fee: Some(cents(1500)),
+        status: DisputeStatus::EvidenceDue,
+        reason: "general".to_owned(),
+        evidence_due: None,
+        created_at: START,
+    };
+    let mut dispute = Dispute::new(report, START);
+    let mut searches = 0;
+    while let Some(due) = dispute.progress.due {
+        if dispute.plan(due) == Some(Action::Locate) {
+            searches += 1;
+            dispute.handle(due, Input::NotLocated);
+        }
+    }
+    assert_eq!(searches, 24);
+    assert!(dispute.progress.stopped.as_ref().unwrap().contains("pi"));
+    assert!(dispute.give_up(START));
+    assert_eq!((dispute.plan(START), dispute.progress.due), (None, None));
+}

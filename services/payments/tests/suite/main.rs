@@ -1,0 +1,17 @@
+//! The integration tests of this crate, in one binary so that they are compiled and linked once.
+
+#![allow(clippy::unwrap_used, reason = "a test that panics has failed")]
+
+mod database;
+mod database_tls;
+mod dispute;
+mod emulate;
+mod money_out;
+mod pay_in;
+mod pay_out;
+mod reconciliation;
+mod service;
+mod staff;
+mod statements;
+mod stripe;
+mod support;

@@ -1,0 +1,211 @@
+//! The same statement in every format, as banks send it and as people save it.
+
+
+use payments::money::{Amount, Currency};
+use payments::statement::{self, Format, LineKind, Spelling, Statement, StatementError};
+use proptest::prelude::*;
+
+const CAMT: &str = include_str!("../statements/bank.xml");
+const MT940: &str = include_str!("../statements/bank.sta");
+const BAI2: &str = include_str!("../statements/bank.bai");
+const STRIPE: &str = include_str!("../statements/stripe.csv");
+const ADYEN: &str = include_str!("../statements/adyen.csv");
+
+fn read(text: &str) -> Result<Vec<Statement>, StatementError> {
+    statement::read(text.as_bytes(), Spelling::default())
+}
+
+/// The net amounts of all lines.
+fn amounts(statement: &Statement) -> Vec<String> {
+    statement.lines.iter().map(|line| line.net.to_text(statement.currency)).collect()
+}
+
+fn refusal(text: &str) -> String {
+    read(text).expect_err(text).to_string()
+}
+
+#[test]
+fn camt053_splits_a_batch_only_if_its_parts_make_the_total() {
+    let [statement] = &read(CAMT).unwrap()[..] else { panic!("there is one") };
+    assert_eq!((statement.format, &*statement.account), (Format::Camt053, "DE89370400440532013000"));
+    assert_eq!(amounts(statement), ["97.00", "50.00", "30.00", "-5.50"]);
+    assert_eq!(statement.lines[0].references, ["po_7001", "B-1"]);
+    assert_eq!(statement.lines[0].description, "Stripe Payments Europe STRIPE PO_7001");
+    assert_eq!(statement.lines[2].references[0], "DEPOSIT-32");
+    assert_eq!(statement.lines[3].references, ["CARD-1", "CARD-2", "B-3"]);
+    assert_eq!(statement.lines[3].position, 38);
+}
+
+#[test]
+fn mt940_reads_entry_days_without_a_year_and_long_references() {
+    let [first, second] = &read(MT940).unwrap()[..] else { panic!("there are two pages") };
+    assert_eq!(amounts(first), ["97.00", "-20.00", "-5.00"]);
+    assert_eq!(first.lines[0].date, jiff::civil::date(2027, 1, 2));
+    assert!(first.lines[0].description.contains("Stripe Po_7001 payout"), "{:?}", first.lines[0]);
+    assert_eq!(first.lines[1].references[0], "REFUND-REFERENCE-LONGER-THAN-SIXTEEN");
+    assert_eq!(first.lines[2].kind, LineKind::Fee);
+    assert_eq!((amounts(second), &*second.name), (vec!["-72.00".to_owned()], "1/2"));
+}
+
+#[test]
+fn bai2_reads_implied_decimals_and_continued_records() {
+    let [statement] = &read(BAI2).unwrap()[..] else { panic!("there is one") };
+    assert_eq!(amounts(statement), ["97.00", "80.00", "-5.50"]);
+    assert_eq!(statement.lines[0].references, ["B-1", "po_7001"]);
+    assert_eq!(statement.lines[0].description, "STRIPE, PAYOUT OF DECEMBER");
+}
+
+#[test]
+fn providers_files_have_fees_netted_and_on_separate_lines() {
+    let [stripe] = &read(STRIPE).unwrap()[..] else { panic!("there is one currency") };
+    let [adyen] = &read(ADYEN).unwrap()[..] else { panic!("there is one batch") };
+    let kinds = [LineKind::Payment, LineKind::Payment, LineKind::Refund, LineKind::Fee, LineKind::PayOut];
+    for statement in [stripe, adyen] {
+        assert_eq!(statement.lines.iter().map(|line| line.kind).collect::<Vec<_>>(), kinds);
+        let gross = statement.lines.iter().take(3).map(|line| line.gross().to_text(statement.currency));
+        assert_eq!(gross.collect::<Vec<_>>(), ["1250.00", "40.00", "-40.00"]);
+        assert_eq!(statement.lines[0].fee.to_text(statement.currency), "18.38");
+    }
+    assert!(stripe.lines[0].references.contains(&"c-1".to_owned()));
+    assert_eq!(adyen.number.map(|number| number.number), Some(17));
+    assert_eq!(adyen.adds_up(), Some(true));
+}
+
+/// A CSV as a spreadsheet of another country saves it.
+fn resaved(text: &str, separator: char, decimal_comma: bool) -> String {
+    let mut writer = csv::WriterBuilder::new().delimiter(separator as u8).from_writer(Vec::new());
+    for record in csv::ReaderBuilder::new().has_headers(false).from_reader(text.as_bytes()).records() {
+        let record = record.unwrap();
+        let cells = record.iter().map(|cell| {
+            let is_amount = cell.contains('.') && Amount::parse(cell).is_ok();
+            let is_time = cell.len() == 19 && cell.as_bytes()[4] == b'-';
+            match cell {
+                _ if is_amount && decimal_comma => cell.replace('.', ","),
+                _ if is_time => format!("{}.{}.{} {}", &cell[8..10], &cell[5..7], &cell[..4], &cell[11..16]),
+                _ => cell.to_owned(),
+            }
+        });
+        writer.write_record(cells.collect::<Vec<_>>()).unwrap();
+    }
+    String::from_utf8(writer.into_inner().unwrap()).unwrap()
+}
+
+#[test]
+fn a_file_that_people_saved_again_is_the_same_statement() {
+    for text in [CAMT, MT940, BAI2, STRIPE, ADYEN] {
+        let digests = |bytes: &[u8]| {
+            let statements = statement::read(bytes, Spelling::default()).unwrap();
+            statements.iter().map(Statement::digest).collect::<Vec<_>>()
+        };
+        let original = digests(text.as_bytes());
+        assert_eq!(digests(text.replace('\n', "\r\n").as_bytes()), original);
+        assert_eq!(digests(format!("\u{feff}{text}\n\n").as_bytes()), original);
+        assert_eq!(digests(text.trim_end().as_bytes()), original);
+        let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        assert_eq!(digests(&[b"\xff\xfe", &utf16[..]].concat()), original);
+    }
+    for text in [STRIPE, ADYEN] {
+        let original = read(text).unwrap();
+        for (separator, decimal_comma) in [(';', true), ('\t', true), (';', false), (',', false)] {
+            let resaved = resaved(text, separator, decimal_comma);
+            let titled = format!("Settlement December{0}{0}\n\n{resaved}", separator);
+            for text in [resaved, titled] {
+                let again = read(&text).unwrap_or_else(|error| panic!("{error}\n{text}"));
+                let digests =
+                    |statements: &[Statement]| statements.iter().map(Statement::digest).collect::<Vec<_>>();
+                assert_eq!(digests(&again), digests(&original), "{text}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_file_that_is_cut_off_anywhere_is_refused_or_tells_that_it_cannot_be_checked() {
+    for text in [CAMT, MT940, BAI2, ADYEN] {
+        let original = read(text).unwrap();
+        for end in (0..text.trim_end().len()).filter(|end| text.is_char_boundary(*end)) {
+            let Ok(statements) = read(&text[..end]) else { continue };
+            for statement in statements {
+                let is_whole = original.iter().any(|whole| whole.lines == statement.lines);
+                let is_unchecked = statement.closing.is_none();
+                assert!(is_whole || is_unchecked, "{end}: {}", &text[..end]);
+            }
+        }
+    }
+}
+
+#[test]
+fn a_refusal_names_the_line_and_the_remedy() {
+    for (text, expected) in [
+        (CAMT.replace("97.00", "98.00"), "does not add up"),
+        (CAMT.replace("BkToCstmrStmt", "BkToCstmrAcctRpt"), "camt.052"),
+        (
+            CAMT.replace("</Ntry>\n      <Ntry>\n        <Amt Ccy=\"EUR\">80.00", "</Ntri>"),
+            "cut off or changed",
+        ),
+        (MT940.replace("D72,", "D71,"), "does not add up"),
+        (MT940.replace(":61:2701020102D20,00", ":61:2713020102D20,00"), "line 9: :61: \"271302\" is no date"),
+        (BAI2.replace("16,195,8000", "16,195,80x0"), "line 7: \"80x0\" is no amount"),
+        (BAI2.replace("99,460450,1,11/", ""), "record 99"),
+        (STRIPE.replace("1231.62", "1231.63"), "line 2: amount 1250.00 less fee 18.38 is not net 1231.63"),
+        (
+            ADYEN.replace("8816178914079999,c-2,mc,2026-12-21", "8.81618E+15,c-2,mc,2026-12-21"),
+            "line 3: \"8.81618E+15\": a spreadsheet",
+        ),
+        (ADYEN.replace("1225.00", "1224.00"), "does not add up"),
+        ("name,amount\na,1\n".to_owned(), "no statement in a known format"),
+    ] {
+        let error = refusal(&text);
+        assert!(error.contains(expected), "{expected:?} is not in {error:?}");
+    }
+}
+
+/// Movements of one day: cents, and whether they came in.
+fn movements() -> impl Strategy<Value = Vec<(u32, bool)>> {
+    prop::collection::vec((1..10_000_000_u32, any::<bool>()), 0..20)
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn what_a_naive_writer_writes_is_read_back(movements in movements(), opening in -1_000_000_i64..1_000_000) {
+        let eur = Currency::from_code("EUR").unwrap();
+        let signed = |(cents, is_credit): &(u32, bool)| if *is_credit { i64::from(*cents) } else { -i64::from(*cents) };
+        let closing = opening + movements.iter().map(signed).sum::<i64>();
+        let decimal = |cents: i64| Amount::from_minor(cents.abs(), eur).to_text(eur);
+
+        let balance = |cents: i64| format!("{}261224EUR{}", if cents < 0 { "D" } else { "C" }, decimal(cents).replace('.', ","));
+        let mut mt940 = format!(":20:X\n:25:1\n:28C:1\n:60F:{}\n", balance(opening));
+        let mark = |cents: i64| if cents < 0 { "DBIT" } else { "CRDT" };
+        let amount = |cents: i64| format!("<Amt Ccy='EUR'>{}</Amt><CdtDbtInd>{}</CdtDbtInd>", decimal(cents), mark(cents));
+        let bal = |code, cents| format!("<Bal><Tp><CdOrPrtry><Cd>{code}</Cd></CdOrPrtry></Tp>{}<Dt><Dt>2026-12-24</Dt></Dt></Bal>", amount(cents));
+        let mut camt = format!("<Document><BkToCstmrStmt><Stmt><Id>1</Id>{}{}", bal("OPBD", opening), bal("CLBD", closing));
+        let mut bai2 = format!("01,a,b,261224,0000,1,,,2/\n02,a,b,1,261224,,EUR/\n03,1,,010,{opening},,,015,{closing},,/\n");
+        let mut total = opening + closing;
+        for movement in &movements {
+            let cents = signed(movement);
+            mt940 += &format!(":61:261224{}{}NTRFNONREF\n", if cents < 0 { "D" } else { "C" }, decimal(cents).replace('.', ","));
+            camt += &format!("<Ntry>{}<BookgDt><Dt>2026-12-24</Dt></BookgDt></Ntry>", amount(cents));
+            bai2 += &format!("16,{},{},Z,,,\n", if cents < 0 { 475 } else { 165 }, cents.abs());
+            total += cents.abs();
+        }
+        mt940 += &format!(":62F:{}\n-\n", balance(closing));
+        camt += "</Stmt></BkToCstmrStmt></Document>";
+        bai2 += &format!("49,{total},1/\n98,{total},1,1/\n99,{total},1,1/\n");
+        let expected: Vec<Amount> = movements.iter().map(|movement| Amount::from_minor(signed(movement), eur)).collect();
+        for text in [mt940, camt, bai2] {
+            let statements = read(&text).unwrap_or_else(|error| panic!("{error}\n{text}"));
+            prop_assert_eq!(statements[0].lines.iter().map(|line| line.net).collect::<Vec<_>>(), expected.clone());
+        }
+    }
+
+    #[test]
+    fn damaged_files_never_stop_the_reader(file in 0..5_usize, at in any::<prop::sample::Index>(), bytes in prop::collection::vec(any::<u8>(), 0..8), removed in 0..40_usize) {
+        let mut text = [CAMT, MT940, BAI2, STRIPE, ADYEN][file].as_bytes().to_vec();
+        let at = at.index(text.len());
+        let end = (at + removed).min(text.len());
+        text.splice(at..end, bytes);
+        let _ = statement::read(&text, Spelling::default());
+    }
+}

@@ -1,0 +1,83 @@
+//! A history of some days with all kinds of events, made by the engine itself.
+#![allow(dead_code, unreachable_pub, reason = "each test file uses its part")]
+
+use test_exchange::pair::{Draw, Generator, OwnedCommand, Pair, WORLD};
+use test_exchange::support::{GATEWAY, INCARNATION};
+use engine::{Exchange, Replica};
+use rand::rngs::SmallRng;
+use rand::{Rng, SeedableRng};
+use std::collections::BTreeMap;
+use wire::calendar::Date;
+use wire::command::RulesVersion;
+use wire::event::{self, PublishingEngine};
+use wire::{Nanos, Rules};
+
+/// The day on which it begins.
+pub const FIRST: Date = Date { year: 2026, month: 12, day: 19 };
+/// The time between two bursts of commands: a little more than a third of a day.
+const PAUSE: u64 = 30_000 * Nanos::SECOND.0;
+
+/// The events of a history, and the engine at the end of each day.
+pub struct ExchangeHistory {
+    pub events: Vec<Vec<u8>>,
+    pub ends: BTreeMap<Date, Replica<Exchange>>,
+    pair: Pair,
+}
+
+impl ExchangeHistory {
+    /// A small exchange in the morning of the first day.
+    pub fn new() -> Self {
+        let mut pair = Pair::new(WORLD, None);
+        pair.venue.log.now = Nanos(FIRST.begin().expect("there is such a day").0 + PAUSE);
+        let mut history = Self { events: Vec::new(), ends: BTreeMap::new(), pair };
+        history.execute(Generator::prologue());
+        history
+    }
+
+    /// Applies these commands.
+    pub fn execute(&mut self, commands: impl IntoIterator<Item = OwnedCommand>) {
+        for command in commands {
+            self.pair.apply(GATEWAY, INCARNATION, &command).expect("engine and model agree");
+            self.apply();
+        }
+    }
+
+    /// Lets some hours pass.
+    pub fn pause(&mut self) {
+        let now = &mut self.pair.venue.log.now;
+        let day = Date::of(*now);
+        now.0 += PAUSE;
+        if Date::of(*now) > day {
+            self.ends.insert(day, self.pair.venue.replica.clone());
+        }
+    }
+
+    /// Applies randomly generated commands with pauses among them, the second third under rules version 2, the last one under
+    /// version 4, which has the ledger.
+    pub fn draw(mut self, seed: u64, commands: usize, pauses: usize) -> Self {
+        let (mut random, mut generator) = (SmallRng::seed_from_u64(seed), Generator::new());
+        for at in 1..=commands {
+            for (begins, rules) in [(commands / 3, Rules(2)), (commands * 2 / 3, Rules(4))] {
+                if at == begins {
+                    self.execute([RulesVersion { rules, reserved: [0; 4] }.into()]);
+                    generator.go_on_under(rules);
+                }
+            }
+            let draw = Draw::new(std::array::from_fn(|_| random.random()));
+            generator.step(&mut self.pair, draw).expect("engine and model agree");
+            self.apply();
+            if at % (commands / (pauses + 1)).max(1) == 0 {
+                self.pause();
+            }
+        }
+        self
+    }
+
+    fn apply(&mut self) {
+        for bytes in self.pair.venue.replica.events() {
+            let mut bytes = bytes.to_vec();
+            event::set_publisher(&mut bytes, PublishingEngine::default());
+            self.events.push(bytes);
+        }
+    }
+}

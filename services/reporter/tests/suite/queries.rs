@@ -1,0 +1,387 @@
+//! Runs the queries of `docs/REPORTS.md`, which exist only there. DuckDB comes from PyPI. The tests are
+//! skipped, with a message, where it or PostgreSQL is not available.
+
+
+
+use follower::View as _;
+use crate::history::ExchangeHistory;
+use node::configuration::Destination;
+use test_exchange::pair::OwnedCommand;
+use reporter::parts::Task;
+use reporter::records::{Balance, OpenOrder, Order, Position, Trade, Transfer};
+use reporter::table::schema;
+use reporter::{Reporter, Settings, Store, end_of_day};
+use serde_json::{Value, json};
+use std::io::Write as _;
+use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Output, Stdio};
+use test_exchange::support::{ALICE, BOB, cancel, order};
+use wire::command::{BustTrade, CorrectTrade, NewOrder, OperatorAction, Side};
+use wire::{AccountId, Event, Price, Qty, SessionId, TradeId};
+
+const DOCUMENT: &str = include_str!("../../../../docs/REPORTS.md");
+const CAROL: SessionId = SessionId(3);
+
+/// Runs queries in the current directory and prints the rows of each.
+const ASK: &str = "
+import decimal, duckdb, json, sys
+def text(value):
+    return f'{value:f}' if isinstance(value, decimal.Decimal) else str(value)
+database = duckdb.connect()
+answers = []
+for query in json.load(sys.stdin):
+    answer = database.execute(query)
+    answers.append(answer.fetchall() if answer.description else [])
+print(json.dumps(answers, default=text))
+";
+
+/// The query of the document with this name.
+fn query(name: &str) -> &'static str {
+    let blocks = DOCUMENT.split("```sql\n").skip(1).map(|rest| rest.split("```").next().unwrap());
+    let mut found = blocks.filter(|block| block.starts_with(&format!("-- {name}\n")));
+    let query = found.next().unwrap_or_else(|| panic!("the document has no query \"{name}\""));
+    assert!(found.next().is_none(), "two queries are called \"{name}\"");
+    query
+}
+
+/// A Python with DuckDB, installed once below the build directory. `None` if it is not available.
+fn python() -> Option<PathBuf> {
+    // A second installation would rewrite the files while another test uses them.
+    static PYTHON: std::sync::LazyLock<Option<PathBuf>> = std::sync::LazyLock::new(install_duckdb);
+    PYTHON.clone()
+}
+
+fn install_duckdb() -> Option<PathBuf> {
+    let place = Path::new(env!("CARGO_TARGET_TMPDIR")).join("duckdb");
+    let python = place.join("bin/python");
+    let works = |python: &Path| {
+        let tried = Command::new(python).args(["-c", "import duckdb"]).stderr(Stdio::null()).status();
+        tried.is_ok_and(|status| status.success())
+    };
+    if !works(&python) {
+        let quiet = |command: &mut Command| command.stdout(Stdio::null()).stderr(Stdio::null()).status().ok();
+        quiet(Command::new("python3").args(["-m", "venv"]).arg(&place))?;
+        quiet(Command::new(&python).args([
+            "-m",
+            "pip",
+            "install",
+            "--quiet",
+            "--disable-pip-version-check",
+            "duckdb",
+        ]))?;
+    }
+    works(&python).then_some(python)
+}
+
+fn ask(python: &Path, directory: &Path, queries: &[String]) -> Vec<Value> {
+    let mut process = Command::new(python)
+        .args(["-c", ASK])
+        .current_dir(directory)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    process.stdin.take().unwrap().write_all(json!(queries).to_string().as_bytes()).unwrap();
+    let output = process.wait_with_output().unwrap();
+    assert!(output.status.success(), "DuckDB refuses a query");
+    serde_json::from_slice(&output.stdout).unwrap()
+}
+
+/// An order for instrument I1 from the owner of this account.
+fn of(account: u32, order: NewOrder) -> OwnedCommand {
+    NewOrder { account: AccountId(account), ..order }.into()
+}
+
+/// A trading day that is small enough to be checked by hand. Fees: 0.1003 % for the maker, 0.2507 % for the
+/// taker.
+fn scenario() -> Vec<OwnedCommand> {
+    let act = OperatorAction::default();
+    vec![
+        of(1, order(ALICE, "s1", Side::Sell, 100, 1_000)),
+        of(3, order(BOB, "b1", Side::Buy, 60, 1_000)),
+        of(4, order(CAROL, "b2", Side::Buy, 40, 1_005)),
+        of(1, order(ALICE, "b3", Side::Buy, 50, 990)),
+        of(3, order(BOB, "s2", Side::Sell, 20, 990)),
+        BustTrade { trade: TradeId(3), act }.into(),
+        CorrectTrade { trade: TradeId(2), price: Price(995), qty: Qty(40), act }.into(),
+        of(4, order(CAROL, "b4", Side::Buy, 10, 980)),
+        cancel(CAROL, "c4", "b4", Side::Buy).into(),
+        of(4, order(CAROL, "x1", Side::Sell, 10, 1_001)),
+        of(3, order(BOB, "b5", Side::Buy, 10, 990)),
+    ]
+}
+
+/// Writes the reports of a history as the node does.
+fn write(history: &ExchangeHistory, directory: &Path) {
+    let store = Store::open(&Destination::Directory(directory.join("reports"))).unwrap();
+    let settings = Settings { cluster: 7, open_orders: 1 << 10, trades: 1 << 10, rows: 400 };
+    let mut reporter = Reporter::new(&settings, store.progress(7).unwrap());
+    for bytes in &history.events {
+        reporter.handle(&Event::read(bytes).unwrap()).unwrap();
+        while let Some(task) = reporter.next_task() {
+            match task {
+                Task::Files(files) => store.write(files).unwrap(),
+                Task::EndOfDay { day, upto } => {
+                    let replica = &history.ends[&day.date];
+                    assert!(replica.position().seq >= upto.seq);
+                    store.write(&end_of_day::files(replica, reporter.record_builder(), *day, 7)).unwrap();
+                }
+            }
+            reporter.complete_task();
+        }
+    }
+}
+
+#[test]
+fn the_documented_queries_return_the_trades_and_orders() {
+    let Some(python) = python() else {
+        println!("skipped: DuckDB cannot be had here (python3 with venv, and PyPI, are needed)");
+        return;
+    };
+    let mut history = ExchangeHistory::new();
+    history.execute(scenario());
+    history.pause();
+    history.pause();
+    let history = history.draw(20_261_220, 4_000, 9);
+    let directory = tempfile::tempdir().unwrap();
+    write(&history, directory.path());
+
+    let set = |what: &str, value: &str| format!("SET VARIABLE {what} = {value}");
+    let mut queries = vec![query("tables").to_owned(), query("settings").to_owned()];
+    queries.extend([set("symbol", "'I1'"), set("participant", "3")]);
+    let first = queries.len();
+    queries.extend(
+        ["trade history", "a participant's orders", "book at midnight"].map(|name| query(name).to_owned()),
+    );
+    queries.push(set("participant", "1"));
+    queries.push(query("a participant's day").to_owned());
+    let reconciled = queries.len();
+    for day in history.ends.keys() {
+        queries.push(set("day", &format!("DATE '{day}'")));
+        queries.extend(["reconcile positions", "reconcile money"].map(|name| query(name).to_owned()));
+    }
+    let answers = ask(&python, directory.path(), &queries);
+
+    let columns = |answer: &Value, columns: &[usize]| -> Vec<Vec<String>> {
+        let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        let short = |value: &Value| match text(value) {
+            number if number.contains('.') && number.ends_with('0') => {
+                number.trim_end_matches('0').trim_end_matches('.').to_owned()
+            }
+            other => other,
+        };
+        let rows = answer.as_array().unwrap().iter();
+        rows.map(|row| columns.iter().map(|column| short(&row[*column])).collect()).collect()
+    };
+    assert_eq!(
+        columns(&answers[first], &[1, 2, 3, 4, 5, 6]),
+        [["1", "10", "60", "P2", "P1", "trade"], ["2", "9.95", "40", "P3", "P1", "correction"]],
+        "the third was undone"
+    );
+    assert_eq!(
+        columns(&answers[first + 1], &[3, 5, 6, 7, 8, 9, 10, 11]),
+        [
+            ["buy", "40", "10.05", "filled", "null", "40", "10", "1.0028"],
+            ["buy", "10", "9.8", "cancelled", "requested", "0", "null", "0"],
+            ["sell", "10", "10.01", "refused", "off tick", "0", "null", "0"],
+        ]
+    );
+    assert_eq!(columns(&answers[first + 2], &[0, 1, 2, 3]), [["buy", "9.9", "40", "2"]]);
+    let sums = columns(&answers[first + 4], &[0, 1, 2, 3, 4, 5]);
+    assert_eq!(sums, [["I1", "null", "null", "100", "998", "1.0009"]]);
+
+    assert!(history.ends.len() >= 3, "{:?}", history.ends.keys());
+    for (day, answers) in history.ends.keys().zip(answers[reconciled..].chunks(3)) {
+        assert_eq!(
+            answers[1..],
+            [json!([]), json!([])],
+            "{day}: the reports differ from what the engine holds"
+        );
+    }
+
+    // The queries must detect errors: without the trades of one instrument, positions and money differ.
+    let last = history.ends.keys().last().unwrap();
+    std::fs::remove_dir_all(directory.path().join(format!("reports/trades/day={last}/symbol=I1"))).unwrap();
+    let mut again = queries[..2].to_vec();
+    again.extend(queries[queries.len() - 3..].iter().cloned());
+    let answers = ask(&python, directory.path(), &again);
+    assert!(answers[3..].iter().all(|rows| !rows.as_array().unwrap().is_empty()), "{answers:?}");
+}
+
+#[test]
+fn a_day_has_the_same_trades_for_readers_in_every_time_zone() {
+    let Some(python) = python() else {
+        println!("skipped: DuckDB cannot be had here (python3 with venv, and PyPI, are needed)");
+        return;
+    };
+    let history = ExchangeHistory::new().draw(20_261_221, 4_000, 9);
+    let directory = tempfile::tempdir().unwrap();
+    write(&history, directory.path());
+    let trade_history = query("trade history").trim_end().trim_end_matches(';');
+    let read_in = |zone: &str| {
+        let mut queries = vec![format!("SET TimeZone = '{zone}'"), query("tables").to_owned()];
+        queries.push("SET VARIABLE symbol = 'I1'".to_owned());
+        queries.push(query("trades for postgresql").replace("getvariable('day')", "DATE '2026-12-20'"));
+        let (first, days) = (queries.len(), history.ends.keys());
+        for day in days {
+            queries.push(format!("SET VARIABLE day = DATE '{day}'"));
+            queries.push(format!("SELECT trade, price, quantity FROM ({trade_history}) ORDER BY trade"));
+            queries.push("SELECT count(*) FROM trades WHERE time::DATE = getvariable('day')".to_owned());
+        }
+        let answers = ask(&python, directory.path(), &queries);
+        let (message, by_time): (Vec<_>, Vec<_>) =
+            answers[first..].chunks(3).map(|answers| (answers[1].clone(), answers[2].clone())).unzip();
+        (message, by_time, std::fs::read_to_string(directory.path().join("trades.csv")).unwrap())
+    };
+    let (message, by_time, file) = read_in("UTC");
+    assert!(message.iter().map(|rows| rows.as_array().unwrap().len()).sum::<usize>() > 50, "{message:?}");
+    // Earlier trades can be corrected on that day.
+    let mut matched = file.lines().skip(1).filter(|line| line.contains(",trade,"));
+    assert!(file.lines().count() > 10 && matched.all(|line| line.contains(",2026-12-20 ")), "{file}");
+    for zone in ["Asia/Tokyo", "America/New_York", "Australia/Sydney"] {
+        let (there, by_local_time, file_there) = read_in(zone);
+        assert_eq!(there, message, "{zone}");
+        assert_eq!(file_there, file, "{zone}");
+        assert_ne!(by_local_time, by_time, "{zone}: there are trades that are of another day there");
+    }
+}
+
+/// A PostgreSQL server for one test.
+struct Server {
+    programs: PathBuf,
+    home: tempfile::TempDir,
+    process: Child,
+}
+
+/// PostgreSQL does not run as root, so it gets this user.
+const NOBODY: u32 = 65_534;
+
+/// A command that runs as another user if the test runs as root.
+fn unprivileged(program: &Path) -> Command {
+    let mut command = Command::new(program);
+    if std::fs::metadata("/proc/self").unwrap().uid() == 0 {
+        command.uid(NOBODY).gid(NOBODY);
+    }
+    command.stdout(Stdio::null()).stderr(Stdio::null());
+    command
+}
+
+impl Server {
+    /// Starts the server; `None` if PostgreSQL is not installed.
+    fn start() -> Option<Self> {
+        let debian = std::fs::read_dir("/usr/lib/postgresql").into_iter().flatten();
+        let debian = debian.map(|version| version.unwrap().path().join("bin"));
+        let path = std::env::var_os("PATH").unwrap_or_default();
+        let has_all = |place: &PathBuf| {
+            ["initdb", "pg_ctl", "postgres", "psql"].iter().all(|program| place.join(program).exists())
+        };
+        let programs = std::env::split_paths(&path).chain(debian).find(has_all)?;
+        let home = tempfile::tempdir().unwrap();
+        if std::fs::metadata("/proc/self").unwrap().uid() == 0 {
+            std::os::unix::fs::chown(home.path(), Some(NOBODY), Some(NOBODY)).unwrap();
+        }
+        let data = home.path().join("data");
+        let made = unprivileged(&programs.join("initdb"))
+            .args(["--username=postgres", "--auth=trust", "--no-sync", "-D"])
+            .arg(&data)
+            .current_dir(home.path())
+            .status()
+            .unwrap();
+        assert!(made.success(), "initdb fails");
+        // It listens on a Unix socket only.
+        let process = unprivileged(&programs.join("postgres"))
+            .args(["-c", "listen_addresses=", "-k"])
+            .arg(home.path())
+            .arg("-D")
+            .arg(&data)
+            .current_dir(home.path())
+            .spawn()
+            .unwrap();
+        let server = Self { programs, home, process };
+        let mut patience = 600;
+        while !server.ask(server.home.path(), "SELECT 1").status.success() {
+            assert!(patience > 0, "it does not start");
+            patience -= 1;
+            std::thread::park_timeout(std::time::Duration::from_millis(50));
+        }
+        Some(server)
+    }
+
+    fn ask(&self, directory: &Path, script: &str) -> Output {
+        let mut process = Command::new(self.programs.join("psql"))
+            .args(["-v", "ON_ERROR_STOP=1", "-qtA", "-U", "postgres", "-h"])
+            .arg(self.home.path())
+            .current_dir(directory)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
+        process.stdin.take().unwrap().write_all(script.as_bytes()).unwrap();
+        process.wait_with_output().unwrap()
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        let mut stop = unprivileged(&self.programs.join("pg_ctl"));
+        let _ = stop.args(["stop", "-m", "immediate", "-D"]).arg(self.home.path().join("data")).status();
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
+
+#[test]
+fn a_day_imported_into_postgresql_repeatedly_is_there_once() {
+    let (Some(python), Some(server)) = (python(), Server::start()) else {
+        println!(
+            "skipped: this needs DuckDB (see above) and PostgreSQL (Debian: apt-get install postgresql)"
+        );
+        return;
+    };
+    let mut history = ExchangeHistory::new();
+    history.execute(scenario());
+    // Until the day is over, so that its files are written.
+    (0..8).for_each(|_| history.pause());
+    let history = history.draw(1, 20, 1);
+    let directory = tempfile::tempdir().unwrap();
+    write(&history, directory.path());
+    let day = format!("SET VARIABLE day = DATE '{}'", history.ends.keys().next().unwrap());
+    let sums = "SELECT count(*), sum(value)::TEXT, sum(buyer_fee + seller_fee)::TEXT FROM ";
+    let queries = [
+        day,
+        query("trades for postgresql").to_owned(),
+        format!("{sums} 'reports/trades/*/*/*.parquet' WHERE day = getvariable('day')"),
+    ];
+    let answers = ask(&python, directory.path(), &queries);
+    let [count, value, fees] = [0, 1, 2].map(|column| answers[2][0][column].to_string().replace('"', ""));
+    assert!(count.parse::<u32>().unwrap() > 3, "{count}");
+    for _ in 0..2 {
+        let taken = server.ask(directory.path(), query("trades into postgresql"));
+        assert!(taken.status.success(), "{taken:?}");
+        let message = server.ask(directory.path(), &format!("{sums} trades"));
+        assert_eq!(String::from_utf8_lossy(&message.stdout).trim(), format!("{count}|{value}|{fees}"));
+    }
+    let stands =
+        server.ask(directory.path(), "SELECT what FROM trades_as_they_stand WHERE trade <= 3 ORDER BY trade");
+    assert_eq!(String::from_utf8_lossy(&stands.stdout).trim(), "trade\ncorrection\nbust");
+}
+
+#[test]
+fn the_document_names_every_column() {
+    let tables = [
+        schema::<Trade>(),
+        schema::<Order>(),
+        schema::<Transfer>(),
+        schema::<Balance>(),
+        schema::<Position>(),
+        schema::<OpenOrder>(),
+    ];
+    for heading in tables.iter().flatten() {
+        let name = heading.name.trim_start_matches("buyer_").trim_start_matches("seller_");
+        assert!(DOCUMENT.contains(&format!("`{name}`")), "{} is not explained", heading.name);
+    }
+    assert!(DOCUMENT.contains("`log_sequence`"));
+}

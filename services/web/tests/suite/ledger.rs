@@ -1,0 +1,132 @@
+//! After any run of the engine, its events alone yield the engine's accounts: money, positions, and what is
+//! withheld of both.
+
+
+use test_exchange::pair::{ACCOUNTS, CURRENCIES, Draw, Generator, INSTRUMENTS, OwnedCommand, Pair, WORLD};
+use rand::rngs::SmallRng;
+use rand::{Rng, SeedableRng};
+use std::collections::BTreeMap;
+use test_exchange::support::{GATEWAY, INCARNATION};
+use web::ExchangeState;
+use wire::command::RulesVersion;
+use wire::event::{self, PublishingEngine};
+use wire::terms::{Checks, Side};
+use wire::{AccountId, CurrencyId, Event, InstrumentId, Money, Rules};
+
+/// The interval, in commands, at which accounts are compared, since each comparison reads every open order.
+const EVERY: usize = 7;
+
+fn apply_events(state: &mut ExchangeState, pair: &Pair) {
+    for bytes in pair.venue.replica.events() {
+        let mut bytes = bytes.to_vec();
+        event::set_publisher(&mut bytes, PublishingEngine::default());
+        state
+            .apply(&Event::read(&bytes).expect("a spoken event is whole"))
+            .expect("the engine does not contradict itself");
+    }
+}
+
+fn compare(state: &ExchangeState, pair: &Pair, at: usize) {
+    let exchange = pair.venue.replica.machine();
+    for account in (1..ACCOUNTS).map(AccountId) {
+        let (mut money, mut shares) = (BTreeMap::new(), BTreeMap::new());
+        state.withheld(account, |instrument, order, needs| match { order.terms }.side {
+            Side::Buy => *money.entry(instrument.terms.currency).or_insert(0) += needs,
+            Side::Sell => *shares.entry(instrument.terms.instrument).or_insert(0) += needs,
+        });
+        let has: BTreeMap<_, _> = state.ledger.money_of(account).collect();
+        for currency in (1..CURRENCIES).map(CurrencyId) {
+            let cash = exchange.cash(account, currency);
+            let found = has.get(&currency).copied().unwrap_or(Money(0)).0;
+            let withheld =
+                money.get(&currency).copied().unwrap_or(0) + state.ledger.held(account, currency).0;
+            let engine = (cash.available.0, cash.withheld.0);
+            assert_eq!(
+                (found - withheld, withheld),
+                engine,
+                "command {at}: account {account}, currency {currency}"
+            );
+        }
+        let has: BTreeMap<_, _> = state.ledger.shares_of(account).collect();
+        for instrument in (1..INSTRUMENTS).map(InstrumentId) {
+            let holding = exchange.holding(account, instrument);
+            let position = has.get(&instrument).copied().unwrap_or(0);
+            assert_eq!(
+                position, holding.position,
+                "command {at}: account {account}, instrument {instrument}"
+            );
+            let funded =
+                exchange.instrument(instrument).is_some_and(|known| known.terms.checks == Checks::Funds);
+            let withheld = if funded { i128::from(holding.open_sells.0) } else { 0 };
+            assert_eq!(
+                shares.get(&instrument).copied().unwrap_or(0),
+                withheld,
+                "command {at}: {account}, {instrument}"
+            );
+        }
+    }
+}
+
+/// The state of a web node, and an exchange that has begun.
+fn begin(prologue: Vec<OwnedCommand>) -> (ExchangeState, Pair) {
+    let mut pair = Pair::new(exchange::Limits { resting_orders: 90, ..WORLD }, None);
+    // Every trade that can be corrected is kept.
+    let books = orders::Limits {
+        open_orders: WORLD.resting_orders + 1,
+        done_orders: 64,
+        executions: WORLD.trades,
+        levels: 1 << 10,
+        instruments: 8,
+        sessions: 8,
+    };
+    let mut state = ExchangeState::new(&market::Limits { books, trades: 64, candles: 4 });
+    for command in prologue {
+        pair.apply(GATEWAY, INCARNATION, &command).expect("engine and model agree");
+        apply_events(&mut state, &pair);
+    }
+    (state, pair)
+}
+
+#[test]
+fn trading_accounts_are_the_engines_through_transfers_and_holds() {
+    let mut random = SmallRng::seed_from_u64(20_261_224);
+    let mut prologue = Generator::prologue();
+    prologue.push(RulesVersion { rules: exchange::RULES, reserved: [0; 4] }.into());
+    let (mut state, mut pair) = begin(prologue);
+    let mut generator = Generator::under(exchange::RULES).for_ledger();
+    for at in 0..20_000 {
+        if at % 40 == 0 {
+            // Holds expire after whole seconds.
+            pair.venue.log.now.0 += 300_000_000;
+        }
+        let draw = Draw::new(std::array::from_fn(|_| random.random()));
+        generator.step(&mut pair, draw).expect("engine and model agree");
+        apply_events(&mut state, &pair);
+        if at % EVERY == 0 {
+            compare(&state, &pair, at);
+        }
+    }
+}
+
+#[test]
+fn accounts_are_the_engines_through_fills_busts_corrections_and_withdrawals() {
+    let mut random = SmallRng::seed_from_u64(20_261_219);
+    let (mut state, mut pair) = begin(Generator::prologue());
+    let mut generator = Generator::new();
+    for at in 0..60_000 {
+        if at == 30_000 {
+            let rules = RulesVersion { rules: Rules(2), reserved: [0; 4] };
+            pair.apply(GATEWAY, INCARNATION, &rules.into()).expect("engine and model agree");
+            apply_events(&mut state, &pair);
+            generator.go_on_under(Rules(2));
+        }
+        let draw = Draw::new(std::array::from_fn(|_| random.random()));
+        generator.step(&mut pair, draw).expect("engine and model agree");
+        apply_events(&mut state, &pair);
+        if at % EVERY == 0 {
+            compare(&state, &pair, at);
+        }
+    }
+    let seen = &pair.coverage;
+    assert_eq!(seen.missing(), [""; 0], "everything that can happen did:\n{seen}");
+}

@@ -1,0 +1,79 @@
+//! Missed reports of many sessions are fetched from any logger that has them.
+
+
+
+use archive::{FetchedReports, ReportFetcher, ReportRange, ReportSource};
+use journal::{Journal, Options, Stream};
+use seal::Peer;
+use crate::serving_support::{Logger, frames, wait_until};
+use std::path::Path;
+use wire::event::{self, EventMetadata, GatewayOpened, PublishingEngine};
+use wire::*;
+
+/// Events for sessions 1 to 3 in turn.
+fn event(number: u64) -> Vec<u8> {
+    let address = EventMetadata {
+        outbound: Outbound(number),
+        cause: Position::GENESIS,
+        timestamp: Nanos(7),
+        session: SessionId((number - 1) as u32 % 3 + 1),
+        report: ReportSeq((number - 1) as u32 / 3 + 1),
+    };
+    let body = GatewayOpened { gateway: NodeId(1), reserved: [0; 2], incarnation: Incarnation(2) };
+    let mut to = [0; MAX_FRAME_LEN];
+    let length = event::write(&mut to, address, &body);
+    event::set_publisher(&mut to[..length], PublishingEngine::default());
+    to[..length].to_vec()
+}
+
+fn journal(logger: &Logger) -> Journal {
+    let dir: &Path = &logger.log.with_file_name("events");
+    let options = Options {
+        cluster: wire::cluster_id("test"),
+        stream: Stream::Events,
+        segment_len: 64 << 10,
+        create: true,
+        power_cut: false,
+    };
+    Journal::open(dir, &options, &mut |_| {}).unwrap().0
+}
+
+fn wait(recalling: &mut ReportFetcher) -> FetchedReports {
+    let mut found = None;
+    wait_until(|| {
+        found = found.take().or_else(|| recalling.poll());
+        found.is_some()
+    });
+    found.unwrap()
+}
+
+fn wanted(session: u32, behind: u32, upto: u32) -> ReportRange {
+    ReportRange { session: SessionId(session), behind: ReportSeq(behind), upto: ReportSeq(upto) }
+}
+
+#[test]
+fn each_session_gets_its_own_events_once_the_journal_holds_all() {
+    let logger = Logger::start(&frames(1));
+    let mut journal = journal(&logger);
+    (1..=30).for_each(|number| journal.append(&event(number)).unwrap());
+    // The first logger is not reachable.
+    let gone = Peer { address: "127.0.0.1:9".parse().unwrap(), key: None };
+    let mut recalling = ReportFetcher::start(vec![gone, logger.peer]).unwrap();
+    recalling.request(wanted(1, 2, 4), Outbound(30));
+    recalling.request(wanted(3, 0, 1), Outbound(30));
+    recalling.request(wanted(1, 0, 1), Outbound(30));
+    let mut found = [0; 3].map(|_| wait(&mut recalling));
+    found.sort_by_key(|found| found.wanted);
+    let of = |wanted, numbers: &[u64]| FetchedReports {
+        wanted,
+        events: numbers.iter().flat_map(|n| event(*n)).collect(),
+    };
+    assert_eq!(found, [of(wanted(1, 0, 1), &[1]), of(wanted(1, 2, 4), &[7, 10]), of(wanted(3, 0, 1), &[3])]);
+
+    recalling.request(wanted(2, 9, 12), Outbound(35));
+    (31..=34).for_each(|number| journal.append(&event(number)).unwrap());
+    std::thread::yield_now();
+    assert_eq!(recalling.poll(), None, "one more can come");
+    journal.append(&event(35)).unwrap();
+    assert_eq!(wait(&mut recalling), of(wanted(2, 9, 12), &[29, 32, 35]));
+}

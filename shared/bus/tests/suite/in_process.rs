@@ -1,0 +1,113 @@
+//! Sockets of one process exchange datagrams without the kernel, and reach others through it.
+
+
+use bus::in_process::{self, Reader};
+use bus::{DatagramSocket, Destination, SendOutcome, SocketOptions, Transmit};
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
+use std::os::fd::AsRawFd;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
+
+const ANY_PORT: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0);
+/// Groups of this test, on ports that the kernel has just given to it.
+const GROUP: Ipv4Addr = Ipv4Addr::new(239, 255, 78, 1);
+const INTERNAL_GROUP: Ipv4Addr = Ipv4Addr::new(239, 255, 78, 2);
+
+fn free_port() -> u16 {
+    UdpSocket::bind(ANY_PORT).unwrap().local_addr().unwrap().port()
+}
+
+/// A member of the group that is no socket of `bus`, as in another process.
+fn member_elsewhere(group: SocketAddrV4) -> UdpSocket {
+    let socket = socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::DGRAM, None).unwrap();
+    socket.set_reuse_address(true).unwrap();
+    socket.bind(&SocketAddr::V4(group).into()).unwrap();
+    let socket = UdpSocket::from(socket);
+    socket.join_multicast_v4(group.ip(), &Ipv4Addr::LOCALHOST).unwrap();
+    socket.set_read_timeout(Some(Duration::from_millis(200))).unwrap();
+    socket
+}
+
+/// Everything that arrives within some milliseconds.
+fn receive_all(socket: &mut DatagramSocket) -> Vec<(SocketAddr, Vec<u8>)> {
+    let mut received = Vec::new();
+    for _ in 0..20 {
+        while socket.recv(|from, bytes| received.push((from, bytes.to_vec()))).unwrap() > 0 {}
+        std::thread::park_timeout(Duration::from_millis(1));
+    }
+    received
+}
+
+#[test]
+fn each_datagram_arrives_once_and_other_processes_receive_groups_that_are_not_internal() {
+    let group = SocketAddrV4::new(GROUP, free_port());
+    let internal = SocketAddrV4::new(INTERNAL_GROUP, free_port());
+    in_process::enable(&[internal]);
+    let options = &SocketOptions::LOOPBACK;
+    let mut members = [group, internal].map(|group| DatagramSocket::join(group, options).unwrap());
+    let elsewhere = [group, internal].map(member_elsewhere);
+    // The kernel returns datagrams of senders that are opened later, too.
+    let mut sender = DatagramSocket::bind(ANY_PORT, options).unwrap();
+    let from = SocketAddr::V4(sender.local_addr());
+
+    for group in [group, internal] {
+        assert_eq!(sender.send_to(b"hello", group.into()).unwrap(), SendOutcome::Sent);
+        let batch = Transmit { to: Destination::Group, bytes: b"aaabbbcc", segment_len: 3 };
+        assert_eq!(sender.send(&batch, group.into()).unwrap(), SendOutcome::Sent);
+    }
+    let expected = [&b"hello"[..], b"aaa", b"bbb", b"cc"].map(|bytes| (from, bytes.to_vec()));
+    for member in &mut members {
+        assert_eq!(receive_all(member), expected);
+    }
+    let mut buffer = [0; 100];
+    let length = elsewhere[0].recv(&mut buffer).unwrap();
+    assert_eq!(&buffer[..length], b"hello");
+    assert!(elsewhere[1].recv(&mut buffer).is_err(), "all members of this group are in the process");
+
+    // A peer of this process, then one elsewhere, and an answer from there.
+    let mut peer = DatagramSocket::bind(ANY_PORT, options).unwrap();
+    sender.send_to(b"near", peer.local_addr().into()).unwrap();
+    assert_eq!(receive_all(&mut peer), [(from, b"near".to_vec())]);
+    let far = UdpSocket::bind(ANY_PORT).unwrap();
+    sender.send_to(b"far", far.local_addr().unwrap()).unwrap();
+    let (length, back) = far.recv_from(&mut buffer).unwrap();
+    assert_eq!((&buffer[..length], back), (&b"far"[..], from));
+    far.send_to(b"answer", back).unwrap();
+    assert_eq!(receive_all(&mut sender), [(far.local_addr().unwrap(), b"answer".to_vec())]);
+
+    // A closed socket is no destination any more, though several senders know it, and its port can be used again.
+    let address = peer.local_addr();
+    let mut other_sender = DatagramSocket::bind(ANY_PORT, options).unwrap();
+    sender.send_to(b"one", address.into()).unwrap();
+    other_sender.send_to(b"other", address.into()).unwrap();
+    drop(peer);
+    let again = UdpSocket::bind(address).unwrap();
+    again.set_read_timeout(Some(Duration::from_millis(200))).unwrap();
+    sender.send_to(b"again", address.into()).unwrap();
+    assert_eq!(again.recv(&mut buffer).unwrap(), 5);
+
+    a_sleeping_reader_is_woken(&mut sender);
+}
+
+/// In the same test, since `enable` holds for the whole process.
+fn a_sleeping_reader_is_woken(sender: &mut DatagramSocket) {
+    let woken = Arc::new(AtomicU32::new(0));
+    let reader = {
+        let woken = Arc::clone(&woken);
+        Arc::new(Reader::new(move || {
+            woken.fetch_add(1, Ordering::SeqCst);
+        }))
+    };
+    let mut socket = DatagramSocket::bind(ANY_PORT, &SocketOptions::LOOPBACK).unwrap();
+    in_process::set_reader(&[socket.as_raw_fd()], Some(&reader));
+    let mut send = || sender.send_to(b"x", socket.local_addr().into()).unwrap();
+    send();
+    assert!(!reader.may_sleep(), "a datagram came while the thread was awake");
+    assert!(reader.may_sleep());
+    send();
+    send();
+    assert_eq!(woken.load(Ordering::SeqCst), 1, "one wake-up is enough");
+    reader.awake();
+    assert_eq!(receive_all(&mut socket).len(), 3);
+}

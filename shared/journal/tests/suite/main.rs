@@ -1,0 +1,15 @@
+//! The integration tests of this crate, in one binary so that they are compiled and linked once.
+
+#![allow(clippy::unwrap_used, reason = "a test that panics has failed")]
+
+mod append_and_read;
+mod archiving;
+mod damage;
+mod directory;
+mod golden;
+mod rate;
+mod reading;
+mod sealing;
+mod support;
+mod syncing;
+mod write_amplification;

@@ -1,0 +1,289 @@
+//! Reading beside the writer: ranges of frames, following the journal, and events of single sessions.
+
+
+
+use journal::{
+    History, HistoryError, Journal, JournalError, ReportRange, Stream, Tail, TailError, holds, last_event,
+    reports,
+};
+use proptest::prelude::*;
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+use crate::support::*;
+use wire::event::{self, EventMetadata, GatewayOpened, PublishingEngine, set_publisher};
+use wire::*;
+
+fn position(messages: &[Vec<u8>], number: u64) -> Position {
+    match number {
+        0 => Position::GENESIS,
+        _ => Frame::read(&messages[number as usize - 1]).unwrap().position(),
+    }
+}
+
+/// Reads the messages after `after` up to `upto`.
+fn range(dir: &Path, after: Position, upto: Position) -> Result<Vec<Vec<u8>>, HistoryError> {
+    let mut history = History::open(dir, after, upto)?;
+    let mut taken = Vec::new();
+    while let Some(mut piece) = history.next_piece()? {
+        while !piece.is_empty() {
+            let length = usize::from(u16::from_le_bytes([piece[4], piece[5]]));
+            taken.push(piece[..length].to_vec());
+            piece = &piece[length.next_multiple_of(8)..];
+        }
+    }
+    assert_eq!(history.left(), 0);
+    Ok(taken)
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(40))]
+    #[test]
+    fn any_range_is_read_as_it_was_appended(archived in 0..120_u64, ends in prop::collection::vec((0..150_u64, 0..150_u64), 20)) {
+        let dir = tempfile::tempdir().unwrap();
+        let messages = Stamper::new().many(150);
+        let (mut journal, _) = open(dir.path(), Stream::Frames);
+        append_all(&mut journal, &messages);
+        let mut syncer = journal.syncer();
+        syncer.sync_once().unwrap();
+        while syncer.seal_once().unwrap().is_some() {}
+        while syncer.archive_once(position(&messages, archived + 1)).unwrap().is_some() {}
+        for (one, other) in ends.into_iter().chain([(0, 150), (150, 150), (0, 0)]) {
+            let (after, upto) = (one.min(other), one.max(other));
+            let taken = range(dir.path(), position(&messages, after), position(&messages, upto)).unwrap();
+            prop_assert_eq!(taken, &messages[after as usize..upto as usize]);
+        }
+    }
+}
+
+#[test]
+fn a_position_that_the_log_does_not_hold_is_refused_with_the_one_it_holds() {
+    let dir = tempfile::tempdir().unwrap();
+    let messages = Stamper::new().many(150);
+    append_all(&mut open(dir.path(), Stream::Frames).0, &messages);
+    let whole = position(&messages, 150);
+    for number in 0..=150 {
+        let right = position(&messages, number);
+        holds(dir.path(), right).unwrap();
+        for wrong in [
+            Position { chain: Chain(right.chain.0 ^ 1), ..right },
+            Position { epoch: wire::Epoch(right.epoch.0 + 1), ..right },
+        ] {
+            let after = range(dir.path(), wrong, whole);
+            let upto = range(dir.path(), Position::GENESIS, wrong);
+            for refused in [after, upto] {
+                let error = refused.unwrap_err();
+                assert!(
+                    matches!(error, HistoryError::NotHeld { position, .. } if position == wrong),
+                    "{error}"
+                );
+            }
+        }
+    }
+    let beyond = Position { seq: Seq(151), ..whole };
+    let error = range(dir.path(), Position::GENESIS, beyond).unwrap_err().to_string();
+    assert!(error.contains("behind 150"), "{error}");
+    let far = Position { seq: Seq(u64::MAX), ..whole };
+    assert!(matches!(range(dir.path(), whole, far), Err(HistoryError::NotHeld { .. })));
+    let error = range(dir.path(), whole, position(&messages, 3)).unwrap_err();
+    assert!(matches!(error, HistoryError::Order { .. }), "{error}");
+}
+
+#[test]
+fn a_missing_or_damaged_record_is_an_error_and_never_the_end() {
+    let dir = tempfile::tempdir().unwrap();
+    let messages = Stamper::new().many(150);
+    append_all(&mut open(dir.path(), Stream::Frames).0, &messages);
+    let (first, last) = (Position::GENESIS, position(&messages, 150));
+    let files = segments(dir.path());
+    for change in
+        [|bytes: &mut Vec<u8>| bytes[1000..1400].fill(0), |bytes: &mut Vec<u8>| bytes[1000..1400].fill(0xFF)]
+    {
+        let whole = fs::read(&files[1]).unwrap();
+        edit(&files[1], change);
+        assert!(range(dir.path(), first, last).is_err());
+        fs::write(&files[1], whole).unwrap();
+    }
+    fs::remove_file(&files[1]).unwrap();
+    let error = range(dir.path(), first, last).unwrap_err();
+    assert!(matches!(error, HistoryError::Journal(JournalError::MissingSegment { .. })), "{error}");
+}
+
+#[test]
+fn a_log_can_be_read_while_it_is_written_and_archived() {
+    let dir = tempfile::tempdir().unwrap();
+    let messages = Stamper::new().many(6_000);
+    let (mut journal, _) = open(dir.path(), Stream::Frames);
+    let mut syncer = journal.syncer();
+    append_all(&mut journal, &messages[..100]);
+    std::thread::scope(|scope| {
+        let writer = scope.spawn(|| {
+            for (nth, message) in (101..).zip(&messages[100..]) {
+                journal.append(message).unwrap();
+                if nth % 200 == 0 {
+                    syncer.sync_once().unwrap();
+                    while syncer.seal_once().unwrap().is_some() {}
+                    while syncer.archive_once(position(&messages, nth - 100)).unwrap().is_some() {}
+                    assert!(journal.first() > nth - 200);
+                }
+            }
+        });
+        let mut upto = 100;
+        while !writer.is_finished() {
+            assert_eq!(
+                range(dir.path(), Position::GENESIS, position(&messages, upto)).unwrap(),
+                messages[..upto as usize]
+            );
+            upto = (upto + 100).min(6_000);
+            while !writer.is_finished() && holds(dir.path(), position(&messages, upto)).is_err() {
+                std::thread::yield_now();
+            }
+        }
+        writer.join().unwrap();
+    });
+    assert_eq!(range(dir.path(), Position::GENESIS, position(&messages, 6_000)).unwrap(), messages);
+}
+
+fn follow(dir: &Path, from: u64) -> Result<Tail, TailError> {
+    Tail::open(dir, Stream::Events, from)
+}
+
+/// Reads all records written so far.
+fn read_available(tail: &mut Tail) -> Result<Vec<Vec<u8>>, JournalError> {
+    let mut taken = Vec::new();
+    loop {
+        let mut piece = tail.next_piece()?;
+        if piece.is_empty() {
+            return Ok(taken);
+        }
+        while !piece.is_empty() {
+            let length = usize::from(prelude::peek(piece).unwrap().length);
+            taken.push(piece[..length].to_vec());
+            piece = &piece[length.next_multiple_of(8)..];
+        }
+    }
+}
+
+fn append(journal: &mut Journal, count: u64) -> Vec<Vec<u8>> {
+    let all: Vec<_> = (journal.next()..journal.next() + count).map(event).collect();
+    append_all(journal, &all);
+    all
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(48))]
+    #[test]
+    fn a_follower_reads_every_record_once_and_in_order(first in 0..200_u64, from in 1..250_u64, later in prop::collection::vec(0..90_u64, 0..8)) {
+        let dir = tempfile::tempdir().unwrap();
+        let mut journal = open(dir.path(), Stream::Events).0;
+        let mut expected = append(&mut journal, first).split_off((from - 1).min(first) as usize);
+        let mut tail = match follow(dir.path(), from) {
+            Err(TailError::Awaited { last }) => {
+                prop_assert!(from > first + 1 && last == first);
+                return Ok(());
+            }
+            tail => tail.unwrap(),
+        };
+        prop_assert!(from <= first + 1);
+        for count in later {
+            prop_assert_eq!(read_available(&mut tail).unwrap(), expected);
+            expected = append(&mut journal, count);
+        }
+        prop_assert_eq!(read_available(&mut tail).unwrap(), expected);
+    }
+}
+
+#[test]
+fn a_removed_record_differs_from_one_that_is_not_written_yet() {
+    let dir = tempfile::tempdir().unwrap();
+    assert!(matches!(follow(dir.path(), 1), Err(TailError::Awaited { last: 0 })), "there is no journal yet");
+    let mut journal = open(dir.path(), Stream::Events).0;
+    append(&mut journal, 300);
+    let files = segments(dir.path());
+    std::fs::remove_file(&files[0]).unwrap();
+    let Err(TailError::Gone { first }) = follow(dir.path(), 1) else { panic!("it was removed") };
+    assert!(first > 1 && follow(dir.path(), first).is_ok());
+    assert!(matches!(follow(dir.path(), 302), Err(TailError::Awaited { last: 300 })));
+}
+
+#[test]
+fn a_follower_reads_archived_segments_too() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut journal = open(dir.path(), Stream::Events).0;
+    let all = append(&mut journal, 300);
+    let (files, archive) = (segments(dir.path()), dir.path().join("archive"));
+    std::fs::create_dir(&archive).unwrap();
+    for file in &files[..2] {
+        std::fs::rename(file, archive.join(file.file_name().unwrap())).unwrap();
+    }
+    assert_eq!(read_available(&mut follow(dir.path(), 1).unwrap()).unwrap(), all);
+}
+
+/// One event for each entry, numbered within its session. Session 0 stands for events without an addressee.
+fn events(sessions: &[u32]) -> Vec<Vec<u8>> {
+    let mut told: BTreeMap<u32, u32> = BTreeMap::new();
+    let event = |(nth, session): (usize, &u32)| {
+        let count = told.entry(*session).or_default();
+        *count += 1;
+        let report = if *session == 0 { 0 } else { *count };
+        let address = EventMetadata {
+            outbound: Outbound(nth as u64 + 1),
+            cause: Position::GENESIS,
+            timestamp: Nanos(7),
+            session: SessionId(*session),
+            report: ReportSeq(report),
+        };
+        let body = GatewayOpened { gateway: NodeId(1), reserved: [0; 2], incarnation: Incarnation(2) };
+        let mut to = [0; MAX_FRAME_LEN];
+        let length = event::write(&mut to, address, &body);
+        set_publisher(&mut to[..length], PublishingEngine::default());
+        to[..length].to_vec()
+    };
+    sessions.iter().enumerate().map(event).collect()
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(48))]
+    #[test]
+    fn any_ranges_of_session_events_are_found(
+        sessions in prop::collection::vec(0..5_u32, 1..400), wanted in prop::collection::btree_map(1..7_u32, (0..60_u32, 0..60_u32), 0..5),
+    ) {
+        let dir = tempfile::tempdir().unwrap();
+        let all = events(&sessions);
+        let mut journal = open(dir.path(), Stream::Events).0;
+        append_all(&mut journal, &all);
+        prop_assert_eq!(last_event(dir.path()).unwrap(), Outbound(all.len() as u64));
+        let wanted: Vec<ReportRange> = wanted
+            .into_iter()
+            .map(|(session, (behind, upto))| ReportRange { session: SessionId(session), behind: ReportSeq(behind), upto: ReportSeq(upto) })
+            .collect();
+        let is_wanted = |event: &&Vec<u8>| {
+            let (session, report) = event::addressee(event);
+            wanted.iter().any(|one| one.session == session && one.behind < report && report <= one.upto)
+        };
+        let expected: Vec<u8> = all.iter().filter(is_wanted).flatten().copied().collect();
+        prop_assert_eq!(reports(dir.path(), &wanted).unwrap(), expected);
+    }
+}
+
+#[test]
+fn the_search_reads_no_more_segments_than_needed() {
+    let dir = tempfile::tempdir().unwrap();
+    let all = events(&[1; 300]);
+    append_all(&mut open(dir.path(), Stream::Events).0, &all);
+    let files = segments(dir.path());
+    assert!(files.len() > 3);
+    // An invalid file that is not read does no harm.
+    std::fs::write(&files[0], b"nothing of a segment").unwrap();
+    let last = ReportRange { session: SessionId(1), behind: ReportSeq(298), upto: ReportSeq(300) };
+    assert_eq!(reports(dir.path(), &[last]).unwrap(), all[298..].concat());
+    assert!(reports(dir.path(), &[ReportRange { behind: ReportSeq(0), ..last }]).is_err());
+}
+
+#[test]
+fn an_empty_journal_has_no_event() {
+    let dir = tempfile::tempdir().unwrap();
+    assert_eq!(last_event(dir.path()).unwrap(), Outbound(0));
+    let all = ReportRange { session: SessionId(1), behind: ReportSeq(0), upto: ReportSeq(9) };
+    assert_eq!(reports(dir.path(), &[all]).unwrap(), []);
+}

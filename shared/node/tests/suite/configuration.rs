@@ -1,0 +1,659 @@
+//! The configuration: which values are accepted, and that errors name the line and the reason.
+
+
+use bus::GroupTransport;
+use cluster::{EngineMode, Role};
+use crate::common::{default_text, parse, with};
+use node::Configuration;
+use node::configuration::{Destination, Divergence, Durability, Retain, SessionLimits};
+use std::fmt::Write as _;
+use std::net::Ipv4Addr;
+use std::path::Path;
+use wire::Nanos;
+use wire::terms::{CancelOnDisconnect, CancelWhen};
+
+/// More nodes of a role, each with its own address and id.
+fn more_nodes(role: &str, count: u16) -> String {
+    let mut text = String::new();
+    for n in 1..=count {
+        let (id, port) = (100 + n, 32_000 + n);
+        writeln!(text, "[[node]]\nname = \"{role}-more-{n}\"\nid = {id}\nrole = \"{role}\"").unwrap();
+        writeln!(text, "address = \"127.0.0.1:{port}\"").unwrap();
+        if role == "sequencer" {
+            writeln!(text, "commands = \"127.0.0.1:{}\"", port + 100).unwrap();
+        }
+    }
+    text
+}
+
+/// The line of the last node of the text, as errors name it.
+fn last_node(more: &str) -> String {
+    let text = format!("{}\n{more}", default_text());
+    let line = text.lines().enumerate().filter(|(_, line)| *line == "[[node]]").last().unwrap().0 + 1;
+    format!("line {line}: ")
+}
+
+/// The error for the default cluster with one text replaced.
+fn refusal(from: &str, to: &str) -> String {
+    let text = default_text();
+    assert!(text.contains(from), "the default cluster.toml no longer holds {from:?}");
+    parse(&text.replacen(from, to, 1)).expect_err("the configuration should have been refused")
+}
+
+#[test]
+fn the_default_cluster_is_accepted() {
+    let cluster = parse(&default_text()).unwrap();
+    assert_eq!(cluster.name, "demo");
+    assert_eq!(cluster.data, Path::new("conf/data"));
+    assert_eq!(cluster.sequencer().name, "sequencer-1");
+    assert_eq!(
+        cluster.nodes_of(Role::Engine).map(|e| e.mode).collect::<Vec<_>>(),
+        [EngineMode::Hot, EngineMode::Warm]
+    );
+    assert_eq!({ cluster.instruments[0].tick }.0, 100);
+}
+
+#[test]
+fn an_unknown_node_is_refused_with_the_names_of_the_configured_nodes() {
+    let error = parse(&default_text()).unwrap().node("engine-9").unwrap_err().to_string();
+    assert!(error.contains("no node is called \"engine-9\""), "{error}");
+    assert!(error.contains("sequencer-1, sequencer-2, engine-1"), "{error}");
+}
+
+#[test]
+fn the_error_for_a_missing_file_names_it() {
+    let error = Configuration::load(Path::new("/nowhere/cluster.toml")).unwrap_err().to_string();
+    assert!(error.contains("/nowhere/cluster.toml"), "{error}");
+}
+
+#[test]
+fn every_error_names_file_line_and_reason() {
+    let cases = [
+        ("tag = \"DEM\"", "tag = \"demo\"", "line 6: the tag must be three"),
+        ("239.255.42.3:31003", "239.255.42.1:31001", "line 11: 239.255.42.1:31001 carries another stream"),
+        ("239.255.42.3:31003", "10.0.0.1:31002", "line 11: 10.0.0.1:31002 is no multicast group"),
+        ("id = 2\nrole", "id = 1\nrole", "have the same id 1"),
+        ("name = \"engine-2\"", "name = \"engine-1\"", "line 41: two nodes are called \"engine-1\""),
+        ("127.0.0.1:31013", "127.0.0.1:31012", "have the same address"),
+        ("127.0.0.1:31112", "127.0.0.1:31113", "have the same address"),
+        ("127.0.0.1:31115", "127.0.0.1:9878", "metrics needs a port of its own"),
+        ("mode = \"warm\"", "mode = \"hot\"", "exactly one engine must have mode = \"hot\", not 2"),
+        (
+            "role = \"engine\"\nmode = \"hot\"",
+            "role = \"engine\"",
+            "mode = \"hot\" or \"warm\" belongs to every engine",
+        ),
+        ("fix = \"127.0.0.1:9878\"", "", "fix = \"address:port\" belongs to every gateway"),
+        (
+            "address = \"127.0.0.1:31011\"",
+            "address = \"127.0.0.1:0\"",
+            "node \"sequencer-1\": address must be",
+        ),
+        ("comp_id = \"CLIENT2\"", "comp_id = \"CLIENT1\"", "two sessions have the CompID"),
+        (
+            "comp_id = \"CLIENT2\"",
+            "comp_id = \"CLIENT2\"\nversion = \"FIX.5.0\"",
+            "unknown variant `FIX.5.0`, expected `FIX.4.2` or `FIX.4.4`",
+        ),
+        ("id = 2\ncomp_id", "id = 4096\ncomp_id", "session id 4096 must lie between 1 and 4095"),
+        ("comp_id = \"CLIENT2\"", "comp_id = \"CLIENT2\"\ncount = 3", "# stand once in comp_id"),
+        ("comp_id = \"CLIENT2\"", "comp_id = \"C#\"\ncount = 4095", "session id 4096 must lie between"),
+        ("comp_id = \"CLIENT1\"\n", "comp_id = \"CLIENT#\"\ncount = 2\n", "session id 2 is taken"),
+        ("hard_rate = 0", "hard_rate = 5", "hard_rate (5) must not be below max_rate"),
+        ("id = 2\nsymbol", "id = 9999\nsymbol", "id 9999 must lie between 1 and 4095"),
+        ("id = 2\nsymbol = \"BTC-USD\"", "id = 2\nsymbol = \"AMZN\"", "the symbol is taken"),
+        (
+            "id = 2\nsymbol = \"BTC-USD\"",
+            "id = 2\nsymbol = \"A-SYMBOL-THAT-IS-TOO-LONG\"",
+            "at most 16 are allowed",
+        ),
+        ("tick = 1\n", "tick = 0\n", "tick and lot must lie in"),
+        ("role = \"logger\"", "role = \"looger\"", "line 52"),
+        ("data = \"data\"", "dta = \"data\"", "unknown field `dta`"),
+        ("[streams] ", "[timing]\nheartbeat = \"10\"\n[streams] ", "is no duration"),
+        ("[streams] ", "[rings]\nsequenced = 1000\n[streams] ", "must be a power of two"),
+        ("[streams] ", "[faults]\ndrop = \"60%\"\n[streams] ", "more than 50%"),
+    ];
+    for (from, to, expected) in cases {
+        let error = refusal(from, to);
+        assert!(error.contains("conf/cluster.toml"), "{error}");
+        assert!(error.contains(expected), "expected {expected:?} in: {error}");
+    }
+}
+
+#[test]
+fn a_session_has_the_version_of_fix_that_is_configured() {
+    let text =
+        default_text().replace("comp_id = \"CLIENT2\"", "comp_id = \"CLIENT2\"\nversion = \"FIX.4.2\"");
+    let versions: Vec<_> = parse(&text).unwrap().sessions.iter().map(|session| session.version).collect();
+    assert_eq!(versions, [fix::Version::Fix44, fix::Version::Fix42]);
+}
+
+#[test]
+fn orders_survive_a_disconnect_unless_cancel_on_disconnect_is_configured() {
+    let with = |more: &str| {
+        parse(&default_text().replace("comp_id = \"CLIENT2\"", &format!("comp_id = \"CLIENT2\"\n{more}")))
+    };
+    let cancels =
+        |more| with(more).unwrap().sessions.iter().map(|session| session.cancel).collect::<Vec<_>>();
+    let never = CancelOnDisconnect::NEVER;
+    assert_eq!(cancels(""), [never, never]);
+    let gone = CancelOnDisconnect { when: CancelWhen::Gone, reserved: 0, after_ms: 1_500 };
+    assert_eq!(cancels("cancel_when = \"gone\"\ncancel_after = \"1500ms\""), [never, gone]);
+    for wrong in ["cancel_after = \"61s\"", "cancel_after = \"1us\""] {
+        let refused = with(wrong).unwrap_err().to_string();
+        assert!(
+            refused.contains("session \"CLIENT2\": cancel_after must be a number of milliseconds"),
+            "{refused}"
+        );
+    }
+}
+
+#[test]
+fn one_entry_with_a_count_defines_many_sessions_with_the_same_limits() {
+    let more = "[engine]\nsessions = 30000\n\n[[session]]\nid = 100\ncomp_id = \"DESK-#\"\ncount = 20000\nmax_in_flight = 7\n";
+    let cluster = with(more).unwrap();
+    let [first, .., last] = &cluster.sessions[2..] else { panic!("there are many") };
+    assert_eq!((first.id.0, first.comp_id.as_str()), (100, "DESK-100"));
+    assert_eq!((last.id.0, last.comp_id.as_str()), (20_099, "DESK-20099"));
+    let limits = SessionLimits { rate: 10_000, hard_rate: 50_000, in_flight: 7 };
+    assert_eq!((first.limits, last.limits), (limits, limits));
+    let none = SessionLimits { rate: u32::MAX, hard_rate: u32::MAX, in_flight: 4_096 };
+    assert_eq!(cluster.sessions[0].limits, none, "0 is no limit");
+    assert!(cluster.fix.max_connections > cluster.sessions.len());
+}
+
+#[test]
+fn missing_keys_have_the_documented_defaults() {
+    let cluster = parse(&default_text()).unwrap();
+    assert_eq!(cluster.log.durability, Durability::Written);
+    assert_eq!((cluster.rings.uncommitted, cluster.rings.reorder), (4_096, 8_192));
+    let millis = |ns: wire::Nanos| ns.0 / 1_000_000;
+    let timing = cluster.timing;
+    assert_eq!([timing.lead, timing.failover, timing.grant, timing.election].map(millis), [5, 250, 50, 500]);
+    assert_eq!(cluster.network.interface, None);
+}
+
+#[test]
+fn the_documented_example_is_valid_and_its_values_are_the_defaults() {
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/CONFIGURATION.md");
+    let page = std::fs::read_to_string(page).unwrap();
+    let example = page.split("```toml\n").nth(1).and_then(|rest| rest.split("```").next()).unwrap();
+    let default = default_text();
+    let nodes = &default[default.find("[[node]]").unwrap()..];
+    let documented = parse(&format!("{example}\n{nodes}")).unwrap();
+    let defaults = parse(&default).unwrap();
+    let without_interface = |mut cluster: Configuration| {
+        cluster.network.interface = None;
+        format!("{cluster:?}")
+    };
+    assert_eq!(without_interface(documented), without_interface(defaults));
+}
+
+/// The default cluster without its nodes of this role, and with more text at its end.
+fn without(role: &str, more: &str) -> Result<Configuration, String> {
+    let text = default_text();
+    let (head, rest) = text.split_at(text.find("[[node]]").unwrap());
+    let (nodes, tail) = rest.split_at(rest.find("[[session]]").unwrap());
+    let of_role = format!("role = \"{role}\"");
+    let kept: String = nodes.split_inclusive("\n\n").filter(|node| !node.contains(&of_role)).collect();
+    parse(&format!("{head}{kept}{tail}\n{more}"))
+}
+
+#[test]
+fn only_odd_numbers_of_supervisors_up_to_five_are_accepted() {
+    for count in [1, 3, 5] {
+        let cluster = without("supervisor", &more_nodes("supervisor", count)).unwrap();
+        assert_eq!(cluster.nodes_of(Role::Supervisor).count(), usize::from(count));
+    }
+    for count in [2, 4] {
+        let error = without("supervisor", &more_nodes("supervisor", count)).unwrap_err();
+        let expected = format!("an even number of supervisors ({count}) survives no more");
+        assert!(error.contains(&expected), "{error}");
+    }
+    for count in [6, 7] {
+        let error = without("supervisor", &more_nodes("supervisor", count)).unwrap_err();
+        assert!(error.contains(&format!("{count} supervisors are too many: at most 5")), "{error}");
+    }
+    let error = without("supervisor", "").unwrap_err();
+    assert!(error.contains("there must be at least one node with role = \"supervisor\""), "{error}");
+    let more = more_nodes("supervisor", 1);
+    assert!(with(&more).unwrap_err().contains(&last_node(&more)), "the error names the line of the last one");
+}
+
+#[test]
+fn only_odd_numbers_of_loggers_up_to_seven_are_accepted_and_all_of_them_vote() {
+    for count in [1, 3, 5, 7] {
+        let cluster = without("logger", &more_nodes("logger", count)).unwrap();
+        let voters: Vec<u16> = cluster.voters().into_iter().map(|id| id.0).collect();
+        assert_eq!(voters, (101..101 + count).collect::<Vec<_>>());
+    }
+    for count in [2, 4, 6] {
+        let error = without("logger", &more_nodes("logger", count)).unwrap_err();
+        let expected = format!("an even number of loggers ({count}) survives no more");
+        assert!(error.contains(&expected), "{error}");
+    }
+    for count in [8, 9] {
+        let error = without("logger", &more_nodes("logger", count)).unwrap_err();
+        assert!(error.contains("loggers are too many: at most 7"), "{error}");
+    }
+}
+
+#[test]
+fn every_sequencer_needs_an_address_for_commands_that_no_other_node_has() {
+    let standby = more_nodes("sequencer", 1);
+    assert_eq!(with(&standby).unwrap().nodes_of(Role::Sequencer).count(), 3);
+    let error = with(&standby.replace("commands = \"127.0.0.1:32101\"\n", "")).unwrap_err();
+    assert!(error.contains("commands = \"address:port\" belongs to every sequencer"), "{error}");
+    for taken in ["127.0.0.1:31021", "127.0.0.1:31014"] {
+        let error = with(&standby.replace("127.0.0.1:32101", taken)).unwrap_err();
+        assert!(error.contains(&format!("have the same address {taken}")), "{error}");
+    }
+}
+
+#[test]
+fn a_supervisors_tcp_port_conflicts_with_other_tcp_ports_and_not_with_udp_ports() {
+    let at = |port: &str| without("supervisor", &more_nodes("supervisor", 1).replace("32001", port));
+    assert!(at("31012").is_ok(), "the engine's port is one of UDP");
+    for (node, port) in [("gateway-1", "9878"), ("logger-1", "31014")] {
+        let error = at(port).unwrap_err();
+        let expected = format!("\"{node}\" and \"supervisor-more-1\" have the same address 127.0.0.1:{port}");
+        assert!(error.contains(&expected), "{error}");
+    }
+}
+
+#[test]
+fn snapshots_can_be_turned_off_and_at_least_one_is_kept() {
+    let snapshot = with("[snapshot]\ncommands = 0\nevery = \"0s\"\nkeep = 1\n").unwrap().snapshot;
+    assert_eq!((snapshot.commands, snapshot.every.0, snapshot.keep), (0, 0, 1));
+    let defaults = with("").unwrap().snapshot;
+    assert_eq!((defaults.commands, defaults.every.0, defaults.keep), (1_000_000, 3_600_000_000_000, 3));
+    let line = default_text().lines().count() + 3;
+    for (key, value) in [("commands", "99"), ("every", "\"999ms\""), ("keep", "0"), ("keep", "65")] {
+        let error = with(&format!("[snapshot]\n{key} = {value}\n")).unwrap_err();
+        assert!(error.contains(&format!("line {line}: {key} must ")), "{error}");
+    }
+}
+
+#[test]
+fn a_logger_keeps_all_segments_unless_it_is_configured_to_archive_them() {
+    assert_eq!(with("").unwrap().log.retain, Retain::All);
+    assert_eq!(with("[log]\nretain = \"since-snapshot\"\n").unwrap().log.retain, Retain::SinceSnapshot);
+    let error = with("[log]\nretain = \"some\"\n").unwrap_err();
+    assert!(error.contains("expected `all` or `since-snapshot`"), "{error}");
+}
+
+#[test]
+fn reports_are_stored_in_the_reporters_data_directory_unless_a_store_is_configured() {
+    let node = |reports: &str| {
+        let reporter =
+            "[[node]]\nname = \"reporter-1\"\nid = 99\nrole = \"reporter\"\naddress = \"127.0.0.1:32099\"";
+        let cluster = with(&format!("{reporter}\n{reports}"))?;
+        Ok(cluster.reports_of(cluster.node("reporter-1").unwrap()))
+    };
+    let directory = |path: &str| Ok::<_, String>(Destination::Directory(path.into()));
+    assert_eq!(node(""), directory("conf/data/reporter-1/reports"));
+    assert_eq!(node("[reports]\nstore = \"/srv/reports\""), directory("/srv/reports"));
+    let bucket = "s3://venue/reports".to_owned();
+    assert_eq!(node("[reports]\nstore = \"s3://venue/reports\""), Ok(Destination::Url(bucket)));
+    assert!(node("[reports]\nstore = \"\"").unwrap_err().contains("must be a directory"));
+    assert!(node("[reports]\nrows = 5").unwrap_err().contains("rows must lie between 100 and"));
+    assert!(node("[reports]\nevery = \"1ms\"").unwrap_err().contains("between 100ms and 1h"));
+}
+
+#[test]
+fn the_default_transport_is_multicast_and_aeron_needs_odd_groups() {
+    assert_eq!(with("").unwrap().network.carrier, GroupTransport::Multicast);
+    let over_aeron = |more: &str| with(&format!("[network]\ntransport = \"aeron\"\n{more}"));
+    let GroupTransport::Aeron(aeron) = over_aeron("").unwrap().network.carrier else {
+        panic!("Aeron is configured")
+    };
+    assert_eq!((aeron.term_length, aeron.poll_interval), (1 << 20, Nanos::from_micros(200)));
+    for (more, expected) in [
+        ("[network.aeron]\nterm_length = \"100KiB\"\n", "term_length must be a power of two"),
+        ("[network.aeron]\nlook_every = \"1s\"\n", "look_every must lie between"),
+    ] {
+        let error = over_aeron(more).unwrap_err();
+        assert!(error.contains(expected), "{error}");
+    }
+    let even = default_text().replace("239.255.42.3:31003", "239.255.42.8:31003");
+    assert!(parse(&even).is_ok(), "multicast takes any group");
+    let error = parse(&format!("{even}\n[network]\ntransport = \"aeron\"\n")).unwrap_err();
+    assert!(error.contains("line 11: 239.255.42.8:31003 cannot be carried by Aeron"), "{error}");
+}
+
+#[test]
+fn every_stream_needs_a_group_of_its_own() {
+    let groups = ["239.255.42.1:31001", "239.255.42.2:31002", "239.255.42.3:31003"];
+    for (stream, group) in
+        [("acks", "239.255.42.4:31004"), ("control", "239.255.42.5:31005"), ("engines", "239.255.42.6:31006")]
+    {
+        for taken in groups {
+            let error = refusal(group, taken);
+            assert!(error.contains(&format!("{taken} carries another stream already")), "{error}");
+        }
+        let error = refusal(&format!("{stream} = \"{group}\"\n"), "");
+        assert!(error.contains(&format!("missing field `{stream}`")), "{error}");
+    }
+}
+
+#[test]
+fn every_ring_of_frames_or_events_must_hold_more_than_the_uncommitted_frames() {
+    for ring in ["sequenced", "events", "engine", "reorder"] {
+        let error = with(&format!("[rings]\nuncommitted = 4096\n{ring} = 4096\n")).unwrap_err();
+        let line = default_text().lines().count() + 4;
+        let expected = format!("line {line}: ring \"{ring}\" (4096) must be longer than the 4096 frames");
+        assert!(error.contains(&expected), "expected {expected:?} in: {error}");
+    }
+    let error = with("[rings]\nuncommitted = 8192\n").unwrap_err();
+    assert!(error.contains("ring \"reorder\" (8192) must be longer than the 8192 frames"), "{error}");
+    let error = with("[rings]\nuncommitted = 0\n").unwrap_err();
+    assert!(error.contains("uncommitted must lie between 1 and 1048576, not 0"), "{error}");
+    assert!(with("[rings]\nuncommitted = 4095\nreorder = 4096\ncommands = 64\n").is_ok());
+}
+
+#[test]
+fn failover_must_be_at_least_four_heartbeats_of_the_sequencer() {
+    let head = default_text().lines().count() + 1;
+    for (key, value) in [("lead", "63ms"), ("heartbeat", "63ms")] {
+        let error = with(&format!("[timing]\n{key} = \"{value}\"\nfailover = \"250ms\"\n")).unwrap_err();
+        let expected = format!("line {}: failover must be at least 4 times {key}", head + 3);
+        assert!(error.contains(&expected), "expected {expected:?} in: {error}");
+    }
+    let cluster = with("[timing]\nlead = \"62ms\"\nheartbeat = \"62ms\"\nfailover = \"248ms\"\n").unwrap();
+    assert_eq!(cluster.timing.failover.0, 248_000_000);
+    for key in ["lead", "failover", "grant", "election"] {
+        let error = with(&format!("[timing]\n{key} = \"61s\"\n")).unwrap_err();
+        assert!(error.contains(&format!("line {}: timing \"{key}\" must lie between", head + 2)), "{error}");
+    }
+}
+
+#[test]
+fn new_orders_are_halted_while_engines_differ_unless_follow_is_configured() {
+    assert_eq!(with("").unwrap().divergence, Divergence::Halt);
+    assert_eq!(with("[engine]\ndivergence = \"halt\"\n").unwrap().divergence, Divergence::Halt);
+    assert_eq!(with("[engine]\ndivergence = \"follow\"\n").unwrap().divergence, Divergence::Follow);
+    let error = with("[engine]\ndivergence = \"ignore\"\n").unwrap_err();
+    assert!(error.contains("`halt` or `follow`"), "{error}");
+}
+
+#[test]
+fn durability_is_either_written_or_synced() {
+    let cluster = with("[log]\ndurability = \"synced\"\n").unwrap();
+    assert_eq!(cluster.log.durability, Durability::Synced);
+    let error = with("[log]\ndurability = \"hoped\"\n").unwrap_err();
+    assert!(error.contains("unknown variant `hoped`, expected `written` or `synced`"), "{error}");
+}
+
+#[test]
+fn without_an_interface_each_node_uses_that_of_its_own_address() {
+    let spread = default_text().replace("127.0.0.1:31014", "10.0.0.4:31014");
+    let interface = |text: &str, name: &str| {
+        let cluster = parse(text).unwrap();
+        cluster.socket_options(cluster.node(name).unwrap()).interface
+    };
+    assert_eq!(interface(&spread, "logger-1"), Ipv4Addr::new(10, 0, 0, 4));
+    assert_eq!(interface(&spread, "engine-1"), Ipv4Addr::LOCALHOST);
+    let configured = format!("{spread}\n[network]\ninterface = \"10.0.0.9\"\n");
+    assert_eq!(interface(&configured, "logger-1"), Ipv4Addr::new(10, 0, 0, 9));
+}
+
+#[test]
+fn a_console_uses_the_given_interface_then_the_configured_one_then_that_of_the_nodes() {
+    let asked = Ipv4Addr::new(10, 0, 0, 7);
+    let together = default_text();
+    let spread = together.replace("127.0.0.1:31014", "10.0.0.4:31014");
+    let configured = format!("{spread}\n[network]\ninterface = \"10.0.0.9\"\n");
+    let interface = |text: &str, asked| parse(text).unwrap().console_options(asked).interface;
+    assert_eq!(interface(&configured, Some(asked)), asked);
+    assert_eq!(interface(&configured, None), Ipv4Addr::new(10, 0, 0, 9));
+    assert_eq!(interface(&together, None), Ipv4Addr::LOCALHOST);
+    assert_eq!(interface(&spread, None), Ipv4Addr::UNSPECIFIED);
+}
+
+#[test]
+fn real_time_threads_that_never_sleep_need_cores_of_their_own() {
+    let taken = with("[threads]\npriority = 10").unwrap();
+    assert!(taken.nodes.iter().all(|node| node.thread(0).priority == 10));
+    let spins = |more: &str| with(&format!("[threads]\nidle = \"spin\"\n{more}"));
+    assert!(spins("").is_ok());
+    let refused = spins("priority = 10").expect_err("no other thread would run");
+    assert!(refused.contains("sequencer-1") && refused.contains("pin = [..]"), "{refused}");
+    let refused = with("[threads]\npriority = 100").expect_err("there is no such priority");
+    assert!(refused.contains("priority lies between 0"), "{refused}");
+}
+
+#[test]
+fn a_permission_that_needs_two_operators_is_refused_if_fewer_than_two_have_it() {
+    let operator = |name: &str, more: &str| format!("[[operator]]\nname = \"{name}\"\n{more}\n");
+    let good = format!("key = \"{}\"\nmay = [\"market\", \"nodes\"]", "0a".repeat(32));
+    let cluster = with(&operator("anna", &good)).unwrap();
+    assert_eq!(cluster.operators.entries[0].key, [10; 32]);
+    assert!(cluster.operators.two.is_empty());
+    let refused = |more: &str| with(more).expect_err("it should have been refused");
+    let twice = operator("anna", &good) + &operator("anna", &good);
+    assert!(
+        refused(&twice).contains("operator \"anna\": another operator has that name"),
+        "{}",
+        refused(&twice)
+    );
+    let short = operator("anna", "key = \"0a\"\nmay = [\"market\"]");
+    assert!(refused(&short).contains("64 hexadecimal digits"), "{}", refused(&short));
+    let idle = operator("anna", &good.replace("\"market\", \"nodes\"", ""));
+    assert!(refused(&idle).contains("at least one office"), "{}", refused(&idle));
+    let alone = format!("{}[operators]\ntwo = [\"nodes\"]", operator("anna", &good));
+    assert!(refused(&alone).contains("\"nodes\" needs two operators"), "{}", refused(&alone));
+    assert!(with(&(operator("ben", &good) + &alone)).is_ok());
+}
+
+#[test]
+fn the_clusters_key_must_be_in_a_file_that_other_users_cannot_read() {
+    use std::os::unix::fs::PermissionsExt as _;
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("cluster.key");
+    let section = format!("[network]\nkey = \"{}\"", path.display());
+    assert!(with(&section).expect_err("there is no such file").contains("cannot read"));
+    std::fs::write(&path, "0a".repeat(32)).unwrap();
+    std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o644)).unwrap();
+    assert!(with(&section).expect_err("other users may read it").contains("chmod o="));
+    std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o640)).unwrap();
+    let cluster = with(&section).unwrap();
+    assert_eq!(cluster.network.key, Some(seal::Key::new([10; 32])));
+    let longest = with("").unwrap().network.max_datagram;
+    assert_eq!(cluster.network.max_datagram, longest - seal::SEAL_LEN, "each datagram has a seal");
+    std::fs::write(&path, "a word that can be guessed").unwrap();
+    assert!(with(&section).expect_err("that is no key").contains("64 hexadecimal digits"));
+}
+
+#[test]
+fn datagrams_fit_ethernet_by_default_and_are_longer_on_the_loopback_interface() {
+    let longest = |section: &str| with(section).unwrap().network.max_datagram;
+    assert_eq!(longest(""), 16 << 10);
+    assert_eq!(longest("[network]\ninterface = \"10.0.0.1\""), 1_472);
+    assert_eq!(longest("[network]\nmax_datagram = \"9000B\""), 9_000);
+}
+
+#[test]
+fn a_publisher_needs_multicast_groups_that_carry_no_other_stream() {
+    let publisher = |name: &str, id: u16, more: &str| {
+        format!(
+            "[[node]]\nname = \"{name}\"\nid = {id}\nrole = \"publisher\"\naddress = \"127.0.0.1:{}\"\n{more}\n",
+            32_000 + id
+        )
+    };
+    let one = publisher("one", 101, "feed = \"239.255.43.1:32201\"\ndepth = \"239.255.43.2:32202\"");
+    let cluster = with(&one).unwrap();
+    let node = cluster.node("one").unwrap();
+    assert_eq!((node.role, node.levels), (Role::Publisher, 5));
+    for (more, reason) in [
+        ("", "feed = \"group:port\" belongs to every publisher"),
+        ("feed = \"127.0.0.1:32203\"", "127.0.0.1:32203 is no multicast group"),
+        ("feed = \"239.255.42.3:31003\"", "239.255.42.3:31003 carries another stream already"),
+        ("feed = \"239.255.43.3:32203\"\ndepth = \"239.255.43.3:32203\"", "carries another stream already"),
+        (
+            "feed = \"239.255.43.2:32202\"",
+            "nodes \"one\" and \"other\" publish in the same group 239.255.43.2:32202",
+        ),
+        ("feed = \"239.255.43.3:32203\"\nlevels = 9", "levels to those with a depth"),
+        (
+            "feed = \"239.255.43.3:32203\"\ndepth = \"239.255.43.4:32204\"\nlevels = 0",
+            "levels lies between 1 and 100",
+        ),
+    ] {
+        let more = format!("{one}\n{}", publisher("other", 102, more));
+        let refused = with(&more).unwrap_err();
+        assert!(refused.contains(reason) && refused.contains(&last_node(&more)), "{refused}");
+    }
+    let gateway =
+        refusal("fix = \"127.0.0.1:9878\"", "fix = \"127.0.0.1:9878\"\nfeed = \"239.255.43.1:32201\"");
+    assert!(gateway.contains("publishers only"), "{gateway}");
+}
+
+/// The default cluster with a web node that has these keys.
+fn with_web(fields: &str, section: &str) -> Result<Configuration, String> {
+    let node = "[[node]]\nname = \"web-1\"\nid = 200\nrole = \"web\"\naddress = \"127.0.0.1:32500\"\n";
+    with(&format!("{node}{fields}\n{section}"))
+}
+
+#[test]
+fn a_web_node_needs_a_public_address_or_one_for_api_keys() {
+    let api = "api = \"127.0.0.1:8081\"\nkeys = \"web.keys\"";
+    let cluster = with_web(&format!("http = \"127.0.0.1:8080\"\n{api}"), "").unwrap();
+    let node = cluster.node("web-1").unwrap();
+    assert_eq!(node.keys.as_deref(), Some(Path::new("conf/web.keys")));
+    assert!(with_web(api, "[web]\ndemo = true\norigins = [\"https://desk.example\"]").is_ok());
+    for (fields, section, why) in [
+        ("", "", "http = \"address:port\" belongs to every web node"),
+        ("api = \"127.0.0.1:8081\"", "", "api needs keys"),
+        ("http = \"127.0.0.1:9878\"", "", "have the same address 127.0.0.1:9878"),
+        ("http = \"0.0.0.0:8080\"", "[web]\ndemo = true", "must be 127.0.0.1"),
+        ("http = \"127.0.0.1:8080\"", "[web]\norigins = [\"*\"]", "an origin is a scheme and a host"),
+        ("http = \"127.0.0.1:8080\"", "[web]\nmax_rate = 0", "at least 1"),
+        (api, "[web]\ngateway_ca = \"exchange.pem\"", "there is none"),
+        (api, "[web]\ngateway_name = \"fix.exchange.example\"", "gateway_name needs gateway_ca"),
+    ] {
+        let error = with_web(fields, section).unwrap_err();
+        assert!(error.contains(why), "{why:?} is not in {error}");
+    }
+}
+
+#[test]
+fn byte_order_marks_line_ends_and_blanks_change_nothing() {
+    let clean = format!("{:?}", parse(&default_text()).unwrap());
+    let text = default_text();
+    for (how, saved) in [
+        ("a byte order mark", format!("\u{feff}{text}")),
+        ("line ends of Windows", text.replace('\n', "\r\n")),
+        (
+            "blanks behind symbols, names and codes",
+            text.replace("\"AMZN\"", "\"AMZN \"")
+                .replace("\"Client One\"", "\" Client One\\t\"")
+                .replace("\"USD\"", "\"USD \""),
+        ),
+        (
+            "blanks behind CompIDs and times",
+            text.replace("\"CLIENT1\"", "\"CLIENT1 \"").replace("\"demo\"", "\"demo  \""),
+        ),
+        ("no line end behind the last line", text.trim_end().to_owned()),
+        ("carriage returns alone", text.replace('\n', "\r")),
+        ("no-break spaces in names", text.replace("\"Client One\"", "\"Client\u{a0}One\"")),
+    ] {
+        assert_ne!(saved, text, "{how}");
+        assert_eq!(format!("{:?}", parse(&saved).unwrap()), clean, "{how}");
+    }
+}
+
+#[test]
+fn a_path_may_begin_in_the_home_directory() {
+    let home = std::env::var("HOME").unwrap();
+    let text = default_text().replace("data = \"data\"", "data = \"~/exchange\"");
+    assert_eq!(parse(&text).unwrap().data, Path::new(&home).join("exchange"));
+    let text = default_text().replace("data = \"data\"", "data = \"~old\"");
+    assert_eq!(parse(&text).unwrap().data, Path::new("conf/~old"));
+}
+
+#[test]
+fn a_misspelt_word_is_refused_with_the_one_that_was_probably_meant() {
+    for (from, to, hint) in [
+        ("comp_id = \"CLIENT1\"", "compid = \"CLIENT1\"", "did you mean `comp_id`?"),
+        ("[[session]]\nid = 1\n", "[[sesion]]\nid = 1\n", "did you mean `session`?"),
+        ("data = \"data\"", "dta = \"data\"", "did you mean `data`?"),
+        ("role = \"logger\"", "role = \"looger\"", "did you mean `logger`?"),
+        ("name = \"demo\"", "name = \u{201c}demo\u{201d}", "write \" instead of \u{201c}"),
+        ("name = \"demo\"", "name =\u{a0}\"demo\"", "no-break space"),
+        ("[cluster]", "```toml\n[cluster]", "take this line out"),
+        ("id = 1\nrole", "id = \"1\"\nrole", "write the number without quotation marks"),
+        (
+            "symbol = \"AMZN\"\nprice",
+            "symbol = \"ZÜRI\"\nprice",
+            "the symbol holds \"Ü\": only ASCII is allowed",
+        ),
+        (
+            "name = \"Client One\"",
+            "name = \"Kundin Müller & Co\"",
+            "the name holds \"ü\": only ASCII is allowed",
+        ),
+        (
+            "comp_id = \"CLIENT1\"",
+            "comp_id = \"MÜLLER\"",
+            "session \"MÜLLER\": a CompID must have 1 to 32 printable characters of ASCII",
+        ),
+    ] {
+        let error = refusal(from, to);
+        assert!(error.contains(hint), "expected {hint:?} in: {error}");
+        assert!(error.contains("line "), "{error}");
+    }
+}
+
+#[test]
+fn a_file_in_another_encoding_is_refused_with_the_remedy() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("cluster.toml");
+    let utf16: Vec<u8> = "\u{feff}[cluster]".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for (bytes, why) in [
+        (utf16, "it is saved as UTF-16; save the file as UTF-8"),
+        (b"[cluster]\nname = \"Z\xfcrich\"".to_vec(), "line 2 holds a character of another encoding"),
+    ] {
+        std::fs::write(&file, bytes).unwrap();
+        let error = Configuration::load(&file).unwrap_err().to_string();
+        assert!(error.contains(why), "expected {why:?} in: {error}");
+    }
+}
+
+#[test]
+fn clients_are_listened_for_in_either_family_and_names_become_addresses() {
+    let gateway = |fix: &str| {
+        let text = default_text().replace("fix = \"127.0.0.1:9878\"", &format!("fix = \"{fix}\""));
+        parse(&text)
+            .map(|cluster| cluster.nodes.iter().find(|node| node.role == Role::Gateway).unwrap().clone())
+    };
+    for (written, listener, ipv4) in [
+        ("[::1]:9878", "[::1]:9878", None),
+        ("[::]:9878", "[::]:9878", Some("0.0.0.0:9878")),
+        ("localhost:9878", "127.0.0.1:9878", Some("127.0.0.1:9878")),
+    ] {
+        let node = gateway(written).unwrap();
+        assert_eq!(node.listeners.fix, Some(listener.parse().unwrap()), "{written}");
+        assert_eq!(node.fix, ipv4.map(|address| address.parse().unwrap()), "{written}");
+    }
+    let all = gateway("[::]:9878").unwrap();
+    assert_eq!(all.reachable(all.listeners.fix.unwrap()), "127.0.0.1:9878".parse().unwrap());
+    for (written, reason) in [("::1:9878", "[::1:9878]:8080"), ("127.0.0.1", "no port")] {
+        let refused = gateway(written).unwrap_err();
+        assert!(refused.contains(reason) && refused.contains("line "), "{refused}");
+    }
+}
+
+#[test]
+fn the_clusters_own_addresses_are_ipv4_and_mean_the_same_on_every_host() {
+    let sequencer = |address: &str| default_text().replace("127.0.0.1:31011", address);
+    assert!(parse(&sequencer("localhost:31011")).is_ok());
+    let refused = parse(&sequencer("[::1]:31011")).unwrap_err();
+    assert!(
+        refused.contains("node \"sequencer-1\": address:") && refused.contains("IPv4 multicast"),
+        "{refused}"
+    );
+    let elsewhere = sequencer("localhost:31011").replace("127.0.0.1:31014", "10.0.0.4:31014");
+    let refused = parse(&elsewhere).unwrap_err();
+    assert!(refused.contains("other hosts do not reach"), "{refused}");
+}

@@ -1,0 +1,81 @@
+//! A sleeping thread is woken by its sockets, reads those that are readable, and misses none of them.
+
+use bus::{DatagramSocket, Socket, SocketOptions};
+use node::{Idle, IdleStrategy};
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
+use std::os::fd::AsRawFd;
+use wire::Nanos;
+
+/// Early enough that the interval after which all sockets are read has not passed.
+const NOW: Nanos = Nanos(1);
+
+fn socket() -> DatagramSocket {
+    DatagramSocket::bind(SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0), &SocketOptions::LOOPBACK).unwrap()
+}
+
+fn read(socket: &mut DatagramSocket) -> usize {
+    socket.recv(|_, _| {}).unwrap()
+}
+
+/// Two sockets without data, and the thread's way to wait for them.
+fn idle_on_two_sockets() -> (DatagramSocket, DatagramSocket, Idle) {
+    let (mut one, mut other) = (socket(), socket());
+    let idle = Idle::new(IdleStrategy::Block, &[one.as_raw_fd(), other.as_raw_fd()]).unwrap();
+    assert_eq!((read(&mut one), read(&mut other)), (0, 0));
+    (one, other, idle)
+}
+
+fn send_to(socket: &DatagramSocket) {
+    let sender = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+    sender.send_to(b"data", SocketAddr::V4(socket.local_addr())).unwrap();
+}
+
+#[test]
+fn a_socket_that_was_read_empty_is_read_again_once_the_kernel_reports_data() {
+    let (mut one, mut other, mut idle) = idle_on_two_sockets();
+    send_to(&one);
+    assert_eq!(read(&mut one), 0, "the poll has not reported it yet, so it is not read");
+    idle.idle(0, NOW, None).unwrap();
+    assert_eq!((read(&mut one), read(&mut other)), (1, 0));
+}
+
+#[test]
+fn a_thread_that_one_socket_keeps_busy_reads_the_others_too() {
+    let (_busy, mut other, mut idle) = idle_on_two_sockets();
+    send_to(&other);
+    idle.idle(1, NOW, None).unwrap();
+    idle.idle(1, NOW.saturating_add(Nanos(100_000)), None).unwrap();
+    assert_eq!(read(&mut other), 1);
+}
+
+#[test]
+fn sockets_that_no_thread_waits_for_are_always_read() {
+    let (mut one, _other, idle) = idle_on_two_sockets();
+    drop(idle);
+    send_to(&one);
+    assert_eq!(read(&mut one), 1);
+}
+
+#[test]
+fn a_forced_read_finds_data_that_the_kernel_has_not_reported_yet() {
+    let (mut one, _other, _idle) = idle_on_two_sockets();
+    send_to(&one);
+    one.schedule_read();
+    assert_eq!(read(&mut one), 1);
+}
+
+#[test]
+fn a_socket_that_is_not_urgent_wakes_no_thread_and_is_read_on_a_forced_read_or_once_it_is_urgent() {
+    let (mut one, mut other, mut idle) = idle_on_two_sockets();
+    one.set_wakeups(false);
+    send_to(&one);
+    send_to(&other);
+    idle.idle(0, NOW, None).unwrap();
+    assert_eq!((read(&mut one), read(&mut other)), (0, 1));
+    one.schedule_read();
+    assert_eq!(read(&mut one), 1);
+    send_to(&one);
+    one.set_wakeups(true);
+    idle.idle(0, NOW, None).unwrap();
+    assert_eq!(read(&mut one), 1);
+}

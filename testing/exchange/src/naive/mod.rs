@@ -1,0 +1,510 @@
+//! A second implementation of the exchange, as simple as possible: lists, scans and sorts, written from `docs/MATCHING.md` alone.
+//! It shares only the types of `wire` with the engine. What follows from the open orders, such as withheld money, is computed
+//! each time and never stored.
+
+mod accounts;
+mod administration;
+mod auction;
+mod cancel_replace;
+mod disconnects;
+mod drop_copies;
+mod fault;
+mod forgetting;
+mod ledger;
+mod limits;
+mod new_order;
+mod order;
+mod sessions;
+mod status;
+mod trading;
+
+use crate::support::{OwnedEvent, OwnedExtension};
+use exchange::Limits;
+pub use fault::Fault;
+use order::{LadderKind, Order};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use wire::command::{CancelOnDisconnect, InstrumentTerms, Permission, Presence, RiskLimits, Side};
+use wire::event::{
+    CancelReason, Cancelled, EpochStarted, GatewayOpened, OrderStatus, OrderView, RejectReason,
+    RulesActivated,
+};
+use wire::extension::ChangeIdCheck;
+use wire::{
+    AccountId, ClOrdId, Command, CommandExtension, CompId, Incarnation, InstrumentId, Nanos, NodeId,
+    ReportSeq, SessionId,
+};
+
+/// What a ClOrdID was used for.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum ClOrdIdUse {
+    /// An open order.
+    Open(u64),
+    /// A closed order, in its last state.
+    Closed(u64, OrderView),
+    /// A request for this order, or the order before a replace.
+    Redirect(u64),
+}
+
+/// An account's position and open orders in an instrument.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Position {
+    pub position: i128,
+    pub open_buys: u64,
+    pub open_sells: u64,
+    pub open_orders: u32,
+    pub day_volume: u64,
+}
+
+/// One price level: price, shown and hidden quantity, number of orders.
+pub type Level = (i64, u64, u64, u32);
+
+/// One event: session, report number, body; for a drop copy, how many events before it the original is, and whose; and the
+/// extension.
+pub type Outcome = Vec<(SessionId, ReportSeq, OwnedEvent, Option<(u64, SessionId)>, Option<OwnedExtension>)>;
+
+/// A gateway instance.
+type Owner = (NodeId, Incarnation);
+
+#[derive(Clone, Copy, Debug)]
+struct Instrument {
+    terms: InstrumentTerms,
+    /// 0 before the first trade.
+    last: i64,
+    /// 0 if there is none.
+    reference: i64,
+}
+
+#[derive(Clone, Debug)]
+pub struct Model {
+    limits: Limits,
+    fault: Option<Fault>,
+    /// The active version of the rulebook.
+    rules: u32,
+    /// When the trading day began, under rules 2.
+    day_began: u64,
+    out: Outcome,
+    /// Number of events of earlier commands.
+    events: u64,
+    seq: u64,
+    now: u64,
+    sender: Owner,
+    owners: BTreeMap<u32, Owner>,
+    reports: BTreeMap<u32, u32>,
+    /// The client's next message number.
+    expected: BTreeMap<u32, u32>,
+    deliveries: BTreeMap<u32, sessions::Delivery>,
+    /// When sessions' numbers were last reset, under rules 2.
+    numbers_began: BTreeMap<u32, u64>,
+    comp_ids: BTreeMap<u32, CompId>,
+    /// What logged on sessions have agreed for a lost connection.
+    disconnect_rules: BTreeMap<u32, CancelOnDisconnect>,
+    /// When sessions' orders are cancelled because their client is gone.
+    disconnects: BTreeMap<u32, u64>,
+    /// Drop copies: the source, and the session that receives them.
+    copies: BTreeSet<(drop_copies::Source, u32)>,
+    participants_of: BTreeMap<u32, u32>,
+    /// Under rules 4: the command that took a session from its participant last, and when.
+    moved: BTreeMap<u32, (u64, u64)>,
+    instruments: BTreeMap<u32, Instrument>,
+    currencies: BTreeMap<u16, (u8, wire::CurrencyCode)>,
+    /// By number: whether the kill switch is on.
+    participants: BTreeMap<u32, bool>,
+    accounts: BTreeMap<u32, u32>,
+    /// All open orders, on all ladders.
+    orders: Vec<Order>,
+    cl_ord_ids: BTreeMap<(SessionId, ClOrdId), ClOrdIdUse>,
+    /// The same, the oldest first, with the commands that used them.
+    ids_by_age: VecDeque<((SessionId, ClOrdId), u64)>,
+    /// All ids of the day with their orders, as a gateway keeps them.
+    index: BTreeMap<(SessionId, ClOrdId), u64>,
+    /// Orders of which an id was forgotten.
+    orders_without_id: BTreeSet<u64>,
+    forgotten_up_to: u64,
+    has_forgotten: bool,
+    /// What the gateway says about the ids of the present command.
+    ids: Option<ChangeIdCheck>,
+    ranks: u64,
+    last_trade: u64,
+    trades: Vec<trading::Trade>,
+    /// Available and withheld together, by account and currency.
+    money: BTreeMap<(u32, u16), i128>,
+    /// Money that a planted fault does not release.
+    leaked: BTreeMap<(u32, u16), i128>,
+    deposits: BTreeMap<u16, i128>,
+    collected: BTreeMap<u16, i128>,
+    positions: BTreeMap<(u32, u32), i128>,
+    volumes: BTreeMap<(u32, u32), u64>,
+    shares: BTreeMap<u32, i128>,
+    holdings: BTreeSet<(u32, u32)>,
+    /// By account, and instrument or all.
+    risk: BTreeMap<(u32, u32), RiskLimits>,
+    /// Participants that are not verified.
+    unverified: BTreeSet<u32>,
+    /// By account, and instrument or all.
+    permissions: BTreeMap<(u32, u32), Permission>,
+    ledger: ledger::Ledger,
+}
+
+impl Model {
+    pub fn new(limits: Limits, fault: Option<Fault>) -> Self {
+        Self {
+            limits,
+            fault,
+            rules: 0,
+            day_began: 0,
+            out: Vec::new(),
+            events: 0,
+            seq: 0,
+            now: 0,
+            sender: (NodeId(0), Incarnation(0)),
+            owners: BTreeMap::new(),
+            reports: BTreeMap::new(),
+            expected: BTreeMap::new(),
+            deliveries: BTreeMap::new(),
+            numbers_began: BTreeMap::new(),
+            comp_ids: BTreeMap::new(),
+            disconnect_rules: BTreeMap::new(),
+            disconnects: BTreeMap::new(),
+            copies: BTreeSet::new(),
+            participants_of: BTreeMap::new(),
+            moved: BTreeMap::new(),
+            instruments: BTreeMap::new(),
+            currencies: BTreeMap::new(),
+            participants: BTreeMap::new(),
+            accounts: BTreeMap::new(),
+            orders: Vec::new(),
+            cl_ord_ids: BTreeMap::new(),
+            ids_by_age: VecDeque::new(),
+            index: BTreeMap::new(),
+            orders_without_id: BTreeSet::new(),
+            forgotten_up_to: 0,
+            has_forgotten: false,
+            ids: None,
+            ranks: 0,
+            last_trade: 0,
+            trades: Vec::new(),
+            money: BTreeMap::new(),
+            leaked: BTreeMap::new(),
+            deposits: BTreeMap::new(),
+            collected: BTreeMap::new(),
+            positions: BTreeMap::new(),
+            volumes: BTreeMap::new(),
+            shares: BTreeMap::new(),
+            holdings: BTreeSet::new(),
+            risk: BTreeMap::new(),
+            unverified: BTreeSet::new(),
+            permissions: BTreeMap::new(),
+            ledger: ledger::Ledger::default(),
+        }
+    }
+
+    /// Executes one command and returns its events, in order.
+    pub fn apply(
+        &mut self,
+        seq: u64,
+        timestamp: Nanos,
+        source: NodeId,
+        incarnation: Incarnation,
+        command: &Command<'_>,
+        extension: Option<CommandExtension<'_>>,
+    ) -> Outcome {
+        (self.seq, self.now, self.sender) = (seq, timestamp.0, (source, incarnation));
+        self.expire();
+        self.expire_holds();
+        self.cancel_disconnected();
+        self.forget_ids();
+        self.note_message(command);
+        let extension = extension.filter(|_| self.rules >= 2);
+        self.ids = extension.and_then(|extension| extension.ids()).filter(|_| self.rules >= 3);
+        let refused = match extension {
+            Some(CommandExtension::Refused(refused)) => Some((refused.reason, refused.text)),
+            _ => None,
+        };
+        match command {
+            Command::BeginNumbers(_) | Command::ResetSession(_) | Command::NameSession(_)
+                if self.rules < 2 =>
+            {
+                self.refuse(command.kind() as u8, RejectReason::OutOfRange);
+            }
+            Command::RaiseLimit(_) if self.rules < 4 => {
+                self.refuse(command.kind() as u8, RejectReason::OutOfRange);
+            }
+            Command::OpenAccount(_)
+            | Command::TransferMoney(_)
+            | Command::ResolveHold(_)
+            | Command::TransferLegs(_)
+            | Command::SetAccountStatus(_)
+                if self.rules < 3 =>
+            {
+                self.refuse(command.kind() as u8, RejectReason::OutOfRange);
+            }
+            Command::MoveAccount(_) if self.rules < 5 => {
+                self.refuse(command.kind() as u8, RejectReason::OutOfRange);
+            }
+            Command::SendMoney(_) | Command::ResolveSent(_) if self.rules < 4 => {
+                self.refuse(command.kind() as u8, RejectReason::OutOfRange);
+            }
+            Command::OpenAccount(_)
+            | Command::TransferMoney(_)
+            | Command::ResolveHold(_)
+            | Command::TransferLegs(_)
+            | Command::SendMoney(_)
+            | Command::ResolveSent(_) => {
+                let check = match extension {
+                    Some(CommandExtension::LedgerId(check)) => Some(check),
+                    _ => None,
+                };
+                self.ask_ledger(command, check);
+            }
+            request
+                if extension.is_some_and(|extension| extension.is_possible_resend())
+                    && self.answer_possible_resend(request) => {}
+            Command::BeginNumbers(c) => self.begin_numbers(c),
+            Command::ResetSession(c) => self.reset_session(c),
+            Command::NameSession(c) => self.name_session(c),
+            Command::Tick(_) | Command::EpochOpen(_) | Command::Snapshot(_) | Command::Quarantine(_) => {}
+            Command::EpochStart(c) => {
+                self.announce(EpochStarted { sequencer: c.sequencer, adopted: c.adopted, reserved: [0; 5] });
+            }
+            Command::RulesVersion(c) if self.rules >= 2 && c.rules.0 < self.rules => {
+                self.refuse(0x03, RejectReason::OutOfRange);
+            }
+            Command::RulesVersion(c) => {
+                if self.rules < 3 && c.rules.0 >= 3 {
+                    self.begin_forgetting();
+                    self.instruments.values_mut().for_each(|known| known.terms.reserved = 0);
+                }
+                self.rules = c.rules.0;
+                self.announce(RulesActivated { rules: c.rules, reserved: [0; 4] });
+            }
+            Command::GatewayOpen(_) => {
+                self.announce(GatewayOpened { gateway: source, reserved: [0; 2], incarnation });
+                self.lose_connections(source, |life| life < incarnation);
+            }
+            Command::GatewayPresence(c) if c.presence == Presence::Silent => {
+                self.lose_connections(c.gateway, |life| life <= { c.incarnation });
+            }
+            Command::GatewayPresence(c) => self.restore_connections((c.gateway, c.incarnation)),
+            Command::SessionLogon(c) => self.log_on(c),
+            Command::SessionLogout(c) => self.log_out(c),
+            Command::SessionMark(c) => self.mark(c),
+            Command::NewOrder(c) => self.new_order(c),
+            Command::CancelOrder(c) => self.cancel(c, refused),
+            Command::ReplaceOrder(c) => self.replace(c, refused),
+            Command::MassCancel(c) => self.mass_cancel(c),
+            Command::StatusRequest(c) => self.status(c),
+            Command::MassStatusRequest(c) => self.mass_status(c),
+            Command::SetPhase(c) => self.set_phase(c),
+            other => self.administer(other),
+        }
+        self.cancel_disconnected();
+        self.events += self.out.len() as u64;
+        std::mem::take(&mut self.out)
+    }
+
+    fn is_valid_session(&self, session: SessionId) -> bool {
+        session.0 > 0 && session.0 < self.limits.sessions
+    }
+
+    fn report(&mut self, session: SessionId, said: impl Into<OwnedEvent>) {
+        self.report_extended(session, said, None);
+    }
+
+    fn report_extended(
+        &mut self,
+        session: SessionId,
+        said: impl Into<OwnedEvent>,
+        more: Option<OwnedExtension>,
+    ) {
+        let (said, report) = (said.into(), self.next_report(session));
+        self.out.push((session, report, said, None, more));
+        self.report_copies(session, &said, more);
+    }
+
+    /// The number of the next event.
+    fn next_event(&self) -> u64 {
+        self.events + self.out.len() as u64 + 1
+    }
+
+    /// The number of the next event for a session.
+    fn next_report(&mut self, session: SessionId) -> ReportSeq {
+        if !self.is_valid_session(session) {
+            return ReportSeq(0);
+        }
+        let count = self.reports.entry(session.0).or_default();
+        *count += 1;
+        ReportSeq(*count)
+    }
+
+    fn announce(&mut self, said: impl Into<OwnedEvent>) {
+        self.out.push((SessionId(0), ReportSeq(0), said.into(), None, None));
+    }
+
+    fn is_logged_on(&self, session: SessionId) -> bool {
+        self.owners.get(&session.0) == Some(&self.sender)
+    }
+
+    /// 0 for none.
+    fn participant_of(&self, session: SessionId) -> u32 {
+        self.participants_of.get(&session.0).copied().unwrap_or(0)
+    }
+
+    /// §11: orders expire before the command is executed.
+    fn expire(&mut self) {
+        let late = u64::from(self.fault == Some(Fault::ExpiryOffByOne));
+        let mut over: Vec<(u64, u64)> = self
+            .orders
+            .iter()
+            .filter(|o| o.ask.expire != 0 && o.ask.expire.saturating_add(late) <= self.now)
+            .map(|o| (o.ask.expire, o.id))
+            .collect();
+        over.sort_unstable();
+        for (_, id) in over {
+            self.cancel_resting(id, CancelReason::Expired, ClOrdId::default());
+        }
+    }
+
+    fn rank(&mut self) -> u64 {
+        self.ranks += 1;
+        self.ranks
+    }
+
+    fn find(&self, id: u64) -> usize {
+        self.orders.iter().position(|o| o.id == id).expect("an open order")
+    }
+
+    fn cancel_resting(&mut self, id: u64, reason: CancelReason, request: ClOrdId) {
+        let at = self.find(id);
+        let order = self.orders.remove(at);
+        self.report_cancelled(&order, reason, request);
+    }
+
+    /// Reports a cancelled order, which is in no list any more.
+    fn report_cancelled(&mut self, order: &Order, reason: CancelReason, request: ClOrdId) {
+        let over = matches!(reason, CancelReason::Expired | CancelReason::AuctionRemainder);
+        let status = if over { OrderStatus::Expired } else { OrderStatus::Cancelled };
+        self.leak(order);
+        let view = OrderView { status, leaves: wire::Qty(0), ..order.view() };
+        self.cl_ord_ids.insert((order.session, order.cl_ord_id), ClOrdIdUse::Closed(order.id, view));
+        self.report(order.session, Cancelled { order: view, request, reason, reserved: [0; 3] });
+    }
+
+    /// The numbers of the open orders that `wanted` selects, lowest first.
+    fn open_where(&self, wanted: impl Fn(&Order) -> bool) -> Vec<u64> {
+        let mut ids: Vec<u64> = self.orders.iter().filter(|o| wanted(o)).map(|o| o.id).collect();
+        ids.sort_unstable();
+        ids
+    }
+
+    /// One side of the book, in matching order.
+    fn book(&self, instrument: InstrumentId, side: Side) -> Vec<&Order> {
+        let newest = self.fault == Some(Fault::NewestFirst);
+        let mut book: Vec<&Order> =
+            self.orders.iter().filter(|o| o.is_on(instrument, side, LadderKind::Book)).collect();
+        book.sort_by_key(|o| {
+            let rank = i128::from(o.rank);
+            (if side == Side::Buy { -o.limit } else { o.limit }, if newest { -rank } else { rank })
+        });
+        book
+    }
+
+    fn stop_queue(&self, instrument: InstrumentId, side: Side) -> Vec<&Order> {
+        let mut stops: Vec<&Order> =
+            self.orders.iter().filter(|o| o.is_on(instrument, side, LadderKind::Stop)).collect();
+        stops.sort_by_key(|o| (if side == Side::Buy { o.ask.stop } else { -o.ask.stop }, o.rank));
+        stops
+    }
+
+    /// One side of the book, in matching order.
+    pub fn queue(&self, instrument: InstrumentId, side: Side) -> Vec<OrderView> {
+        self.book(instrument, side).iter().map(|o| o.view()).collect()
+    }
+
+    /// The price levels of one side, best first.
+    pub fn levels(&self, instrument: InstrumentId, side: Side) -> Vec<Level> {
+        let mut levels: Vec<Level> = Vec::new();
+        for o in self.book(instrument, side) {
+            if levels.last().is_none_or(|level| level.0 != o.limit) {
+                levels.push((o.limit, 0, 0, 0));
+            }
+            let level = levels.last_mut().expect("just made");
+            level.1 += o.shown;
+            level.2 += o.leaves() - o.shown;
+            level.3 += 1;
+        }
+        levels
+    }
+
+    /// The stop orders of one side, in the order in which they would be triggered.
+    pub fn stops(&self, instrument: InstrumentId, side: Side) -> Vec<OrderView> {
+        self.stop_queue(instrument, side).iter().map(|o| o.view()).collect()
+    }
+
+    /// The orders for the closing auction, in the order of their queue.
+    pub fn waiting(&self, instrument: InstrumentId) -> Vec<OrderView> {
+        let mut waiting: Vec<&Order> = self
+            .orders
+            .iter()
+            .filter(|o| o.ask.instrument == instrument && o.ladder == LadderKind::AtClose)
+            .collect();
+        waiting.sort_by_key(|o| o.rank);
+        waiting.iter().map(|o| o.view()).collect()
+    }
+
+    pub fn open(&self) -> impl ExactSizeIterator<Item = (SessionId, OrderView)> {
+        self.orders.iter().map(|o| (o.session, o.view()))
+    }
+
+    /// The gateway instance through which a session is logged on.
+    pub fn owner(&self, session: SessionId) -> Option<(NodeId, Incarnation)> {
+        self.owners.get(&session.0).copied()
+    }
+
+    /// The accounts of a session's participant.
+    pub fn accounts_of(&self, session: SessionId) -> Vec<u32> {
+        let participant = self.participant_of(session);
+        self.accounts
+            .iter()
+            .filter(|(_, owner)| **owner == participant)
+            .map(|(account, _)| *account)
+            .collect()
+    }
+
+    /// The participants whose kill switch is thrown.
+    pub fn stopped(&self) -> Vec<u32> {
+        self.participants.iter().filter(|(_, stopped)| **stopped).map(|(number, _)| *number).collect()
+    }
+
+    /// The participants who are not verified.
+    pub fn unverified(&self) -> Vec<u32> {
+        self.unverified.iter().copied().collect()
+    }
+
+    /// The accounts that may not do all in an instrument, or in all.
+    pub fn restricted(&self) -> Vec<(AccountId, InstrumentId)> {
+        let restricted = self.permissions.iter().filter(|(_, permission)| **permission != Permission::Trade);
+        restricted
+            .map(|((account, instrument), _)| (AccountId(*account), InstrumentId(*instrument)))
+            .collect()
+    }
+
+    /// The number of the last trade.
+    pub fn last_trade(&self) -> u64 {
+        self.last_trade
+    }
+
+    /// How many orders are open.
+    pub fn open_orders(&self) -> usize {
+        self.orders.len()
+    }
+
+    /// How many client order ids are used.
+    pub fn names_used(&self) -> usize {
+        self.cl_ord_ids.len()
+    }
+
+    /// An instrument's terms as in force, its last price and its reference price.
+    pub fn instrument(&self, id: InstrumentId) -> Option<(InstrumentTerms, i64, i64)> {
+        self.instruments.get(&id.0).map(|i| (i.terms, i.last, i.reference))
+    }
+}

@@ -1,0 +1,210 @@
+//! Differential test: engine and model execute the same commands, and must have the same events and state.
+
+mod coverage;
+mod draw;
+mod generator;
+mod ledger;
+mod operators;
+mod owned_command;
+mod shrink;
+mod traders;
+
+pub use coverage::Coverage;
+pub use draw::{Draw, NUMBERS};
+pub use generator::Generator;
+pub use owned_command::OwnedCommand;
+pub use shrink::{Step, shortest};
+
+use crate::naive::{Fault, Model};
+use crate::support::{OwnedEvent, SentEvent, TestVenue};
+use exchange::Limits;
+use std::collections::BTreeMap;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use wire::command::{Side, Transfer};
+use wire::{AccountId, CurrencyId, Frame, Incarnation, InstrumentId, NodeId};
+
+/// The registry sizes that are compared. Numbers above them are used too, and refused.
+pub const INSTRUMENTS: u32 = 8;
+pub const ACCOUNTS: u32 = 8;
+pub const CURRENCIES: u16 = 4;
+
+/// Limits so small that each is reached now and then.
+pub const WORLD: Limits = Limits {
+    instruments: 8,
+    sessions: 5,
+    resting_orders: 100,
+    names: 30_000,
+    accounts: 8,
+    holdings: 40,
+    participants: 8,
+    currencies: 4,
+    trades: 24,
+    levels: 1 << 12,
+    events_reserved: 64,
+};
+
+/// Engine and model, side by side.
+pub struct Pair {
+    pub venue: TestVenue,
+    pub model: Model,
+    pub coverage: Coverage,
+    outbound: u64,
+    /// Deposits less withdrawals, by the events of the engine.
+    money: BTreeMap<u16, i128>,
+    shares: BTreeMap<u32, i128>,
+}
+
+impl Pair {
+    pub fn new(limits: Limits, fault: Option<Fault>) -> Self {
+        Self {
+            venue: TestVenue::empty(limits),
+            model: Model::new(limits, fault),
+            coverage: Coverage::default(),
+            outbound: 0,
+            money: BTreeMap::new(),
+            shares: BTreeMap::new(),
+        }
+    }
+
+    /// Executes the command on both sides. An error says how the events differ, or that the engine has panicked.
+    pub fn apply(
+        &mut self,
+        source: NodeId,
+        incarnation: Incarnation,
+        owned: &OwnedCommand,
+    ) -> Result<(), String> {
+        let bytes = owned.stamp(&mut self.venue.log, source, incarnation);
+        let applied = catch_unwind(AssertUnwindSafe(|| self.venue.apply(&bytes)));
+        let got = applied.map_err(|_| format!("{owned:?}\nthe engine panicked"))?;
+        let frame = Frame::read(&bytes).expect("just stamped");
+        let header = frame.header();
+        let command = frame.command().expect("just written");
+        let want = self.model.apply(
+            header.sequence.0,
+            header.timestamp,
+            source,
+            incarnation,
+            &command,
+            frame.extension(),
+        );
+        for at in 0..got.len().max(want.len()) {
+            let want = want.get(at).map(|(session, report, event, copy, more)| SentEvent {
+                outbound: wire::Outbound(self.outbound + 1 + at as u64),
+                session: *session,
+                report: *report,
+                body: *event,
+                copy: copy.map(|(before, of)| (wire::Outbound(self.outbound + 1 + at as u64 - before), of)),
+                more: *more,
+            });
+            if got.get(at) != want.as_ref() {
+                let got = got.get(at);
+                return Err(format!(
+                    "{owned:?}\nevent {at}\nthe engine says {got:?}\nthe model says  {want:?}"
+                ));
+            }
+        }
+        self.outbound += got.len() as u64;
+        for events in &got {
+            self.coverage.note(&events.body, events.copy.is_some());
+            self.count_deposits(&events.body);
+        }
+        Ok(())
+    }
+
+    fn count_deposits(&mut self, event: &OwnedEvent) {
+        let way = |direction| if direction == Transfer::Deposit { 1 } else { -1 };
+        match event {
+            OwnedEvent::MoneyMoved(b) => {
+                *self.money.entry({ b.currency }.0).or_default() += { b.amount }.0 * way(b.direction);
+            }
+            OwnedEvent::SharesMoved(b) => {
+                let qty = i128::from({ b.qty }.0);
+                *self.shares.entry({ b.instrument }.0).or_default() += qty * way(b.direction);
+            }
+            _ => {}
+        }
+    }
+
+    /// Compares the whole state, lets the engine audit itself, and checks the sums of money and shares.
+    pub fn compare(&self) -> Result<(), String> {
+        self.venue.replica.machine().audit().map_err(|violation| violation.to_string())?;
+        for instrument in (0..INSTRUMENTS).map(InstrumentId) {
+            self.compare_instrument(instrument)?;
+        }
+        self.compare_ledger()?;
+        self.compare_accounts()
+    }
+
+    fn compare_instrument(&self, id: InstrumentId) -> Result<(), String> {
+        let exchange = self.venue.replica.machine();
+        let Some((terms, last, reference)) = self.model.instrument(id) else {
+            return if exchange.book(id).is_some() { Err(format!("{id} is defined")) } else { Ok(()) };
+        };
+        let (Some(known), Some(book)) = (exchange.instrument(id), exchange.book(id)) else {
+            return Err(format!("instrument {id} is not defined"));
+        };
+        same("last and reference price", id, &(known.last.0, known.reference.0), &(last, reference))?;
+        let without_reference = |mut terms: wire::command::InstrumentTerms| {
+            terms.bands.reference = wire::Price(0);
+            terms
+        };
+        same("terms", id, &without_reference(known.terms), &without_reference(terms))?;
+        for side in [Side::Buy, Side::Sell] {
+            same("book", id, &book.queue(side).collect::<Vec<_>>(), &self.model.queue(id, side))?;
+            let levels: Vec<_> =
+                book.levels(side).map(|l| (l.price.0, l.qty.0, l.hidden.0, l.orders)).collect();
+            same("levels", id, &levels, &self.model.levels(id, side))?;
+            same("stops", id, &exchange.stops(id, side).collect::<Vec<_>>(), &self.model.stops(id, side))?;
+        }
+        same("waiting orders", id, &exchange.waiting(id).collect::<Vec<_>>(), &self.model.waiting(id))
+    }
+
+    fn compare_accounts(&self) -> Result<(), String> {
+        let exchange = self.venue.replica.machine();
+        let mut shares: BTreeMap<u32, i128> = BTreeMap::new();
+        for currency in (1..CURRENCIES).map(CurrencyId) {
+            let mut sum = exchange.collected(currency).0;
+            same("fees", currency, &exchange.collected(currency), &self.model.collected(currency))?;
+            for account in (1..ACCOUNTS).map(AccountId) {
+                let cash = exchange.cash(account, currency);
+                let got = (cash.available, cash.withheld);
+                same("cash", (account, currency), &got, &self.model.cash(account, currency))?;
+                sum += got.0.0 + got.1.0;
+            }
+            sum += self.opened_money(currency);
+            same("sum of money", currency, &sum, self.money.get(&currency.0).unwrap_or(&0))?;
+            same("deposits", currency, &exchange.deposited(currency).0, &sum)?;
+        }
+        for account in (1..ACCOUNTS).map(AccountId) {
+            for instrument in (0..INSTRUMENTS).map(InstrumentId) {
+                let held = exchange.holding(account, instrument);
+                let got = crate::naive::Position {
+                    position: held.position,
+                    open_buys: held.open_buys.0,
+                    open_sells: held.open_sells.0,
+                    open_orders: held.open_orders,
+                    day_volume: held.day_volume,
+                };
+                same("holding", (account, instrument), &got, &self.model.holding(account, instrument))?;
+                *shares.entry(instrument.0).or_default() += held.position;
+            }
+        }
+        for (instrument, sum) in shares {
+            same("sum of shares", instrument, &sum, self.shares.get(&instrument).unwrap_or(&0))?;
+        }
+        Ok(())
+    }
+}
+
+fn same<T: PartialEq + std::fmt::Debug>(
+    what: &str,
+    of: impl std::fmt::Debug,
+    got: &T,
+    want: &T,
+) -> Result<(), String> {
+    if got == want {
+        Ok(())
+    } else {
+        Err(format!("{what} of {of:?}: \nthe engine has {got:?}\nthe model has  {want:?}"))
+    }
+}

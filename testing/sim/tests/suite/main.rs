@@ -1,0 +1,14 @@
+//! The integration tests of this crate, in one binary so that they are compiled and linked once.
+
+#![allow(clippy::unwrap_used, reason = "a test that panics has failed")]
+
+mod catch_up;
+mod clusters;
+#[cfg(lockstep_planted)]
+mod divergence;
+mod false_alarms;
+mod placement;
+#[cfg(lockstep_planted)]
+mod poison;
+mod scenarios;
+mod seeds;

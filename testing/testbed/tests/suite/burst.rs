@@ -1,0 +1,68 @@
+//! Clients offer several times what the engines can execute: gateways refuse the excess at once, and nothing else suffers.
+
+
+use hdrhistogram::Histogram;
+use launcher::LocalPlan;
+use node::Shutdown;
+use std::time::Duration;
+use crate::support::Cluster;
+use testbed::cluster::checker_inputs;
+use testbed::load::burst::{self, Burst, BurstReport, DutyCycle};
+use wire::Nanos;
+
+/// Frames in the ring before an engine.
+const RING: usize = 2_048;
+/// Several times the capacity of engines that run for a fortieth of the time.
+const BURST: Burst = Burst {
+    rate: 8_000,
+    measured_rate: 300,
+    duration: Nanos(3 * Nanos::SECOND.0),
+    priority: 0,
+    engines: DutyCycle::new(25, Duration::from_millis(40)),
+};
+
+#[test]
+fn gateways_refuse_the_excess_of_a_burst_at_once_and_accepted_orders_are_executed_in_time() {
+    let plan = LocalPlan { sessions: 5, more: burst::settings(RING), ..LocalPlan::default() };
+    let mut cluster = Cluster::start(&plan);
+    let directory = tempfile::tempdir().unwrap();
+    let report = BURST
+        .run(
+            &mut cluster.cluster,
+            &plan.comp_ids(),
+            &plan.instruments,
+            directory.path(),
+            &Shutdown::default(),
+        )
+        .unwrap_or_else(|error| panic!("{error:#}"));
+
+    let BurstReport { answer_times, refused_by_gateways, sequencer_waits, measured, .. } = &report;
+    let median = |histogram: &Histogram<u64>| Duration::from_nanos(histogram.value_at_quantile(0.5));
+    let (accepted, refused) = (median(&answer_times.accepted), median(&answer_times.refused));
+    println!(
+        "{refused_by_gateways} orders refused by gateways, of {} and {} requests; the sequencer waited {sequencer_waits} times\n\
+         {refused:?} until an order was refused, {accepted:?} until one was accepted, {:?} until one was cancelled",
+        report.burst.sent.total(),
+        measured.sent.total(),
+        median(&answer_times.cancels)
+    );
+    assert!(
+        *refused_by_gateways > 0 && !answer_times.refused.is_empty(),
+        "the gateways refused nothing:\n{}",
+        report.burst
+    );
+    assert!(
+        refused < accepted,
+        "a refusal waits for no engine: it took {refused:?}, an accepted order {accepted:?}"
+    );
+    assert!(
+        !answer_times.cancels.is_empty() && answer_times.cancels_refused == 0,
+        "gateways refuse no cancels:\n{measured}"
+    );
+
+    assert_eq!(cluster.cluster.board().disagreement(), None);
+    let configuration = cluster.cluster.configuration().clone();
+    let _written = cluster.stop_and_leave();
+    let verdict = checker::check(&checker_inputs(&configuration, report.records), &mut |_| {}).unwrap();
+    assert!(verdict.is_clean() && verdict.counts.acknowledged > 0, "{verdict}");
+}

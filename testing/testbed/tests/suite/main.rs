@@ -1,0 +1,51 @@
+//! The integration tests of this crate, in one binary so that they are compiled and linked once.
+
+#![allow(clippy::unwrap_used, reason = "a test that panics has failed")]
+
+mod acceptance;
+mod at;
+mod burst;
+mod calendar;
+mod changed_configuration;
+mod chaos;
+mod chaos_series;
+mod checkpoints;
+mod client_order_ids;
+mod clients;
+#[path = "../../../../services/publisher/tests/suite/consumer/mod.rs"]
+mod consumer;
+mod end_to_end;
+#[cfg(lockstep_planted)]
+mod engine_panic;
+mod fix_client;
+mod followers;
+mod full_disk;
+mod lab;
+mod load;
+mod manual;
+mod many_instruments;
+mod market_data;
+mod market_lines;
+mod neighbours;
+mod operator_mistakes;
+mod operators;
+mod page;
+mod passwords;
+mod payments;
+mod payments_under_kills;
+mod power_cut;
+mod quickfix;
+mod relay;
+mod sample_client;
+mod schema;
+mod shapes;
+mod since_snapshot;
+mod snapshots;
+mod support;
+mod tls;
+mod wallet;
+mod wallet_bulk;
+mod web;
+mod web_api;
+#[cfg(lockstep_planted)]
+mod wrong_engine;

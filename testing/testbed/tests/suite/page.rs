@@ -1,0 +1,24 @@
+//! The web page in a real browser: the tests in `services/web/page/tests`, which start a demo of their own. They need Node.js, the packages of
+//! `services/web/page` and Chromium; without them the test is skipped.
+
+
+
+use crate::support;
+use std::process::Command;
+use crate::support::browser::Browser;
+
+#[test]
+fn the_page_works_in_a_browser_while_nodes_are_killed() {
+    let Some(Browser { node, chromium, page }) = Browser::find() else { return };
+    let tested = Command::new(node)
+        .arg(page.join("node_modules/@playwright/test/cli.js"))
+        .arg("test")
+        .current_dir(page)
+        .env("CHROMIUM", chromium)
+        .env("LOCKSTEP", support::lockstep())
+        .output()
+        .unwrap();
+    let [stdout, stderr] =
+        [tested.stdout, tested.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
+    assert!(tested.status.success(), "{stdout}\n{stderr}");
+}

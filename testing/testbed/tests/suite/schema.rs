@@ -1,0 +1,52 @@
+//! The web node conforms to the schema of its interface: schemathesis (PyPI) sends valid and invalid requests, and checks each response
+//! against the schema. Without `schemathesis` the test is skipped.
+
+
+
+use launcher::{LocalPlan, token_of};
+use std::process::Command;
+use crate::support::Cluster;
+use crate::support::client::wait_until;
+use crate::support::web::HttpClient;
+
+/// A valid request can still violate a rule of the exchange, or exceed a rate limit. A batch or bulk is answered though some of its
+/// requests are malformed.
+const RULES: &str = r#"
+[checks]
+positive_data_acceptance.expected-statuses = ["2xx", "401", "403", "404", "409", "422", "429"]
+[[operations]]
+include-name = "POST /v1/order/batch"
+checks.negative_data_rejection.enabled = false
+[[operations]]
+include-name = "POST /v1/wallet/bulk"
+checks.negative_data_rejection.enabled = false
+"#;
+
+#[test]
+fn the_web_node_conforms_to_the_schema_of_its_interface() {
+    if Command::new("schemathesis").arg("--version").output().is_err() {
+        println!("skipped: there is no schemathesis (pip install schemathesis)");
+        return;
+    }
+    let cluster = Cluster::start(&LocalPlan { webs: 1, ..LocalPlan::default() });
+    let address = cluster.cluster.configuration().node("web-1").unwrap().api.unwrap();
+    let browser = HttpClient { address, token: None };
+    wait_until(cluster.cluster.clock(), "the web node knows what is traded", || {
+        browser.get("/v1/marketdata/instruments").body["instruments"]
+            .as_array()
+            .is_some_and(|all| !all.is_empty())
+    });
+    let home = tempfile::tempdir().unwrap();
+    std::fs::write(home.path().join("rules.toml"), RULES).unwrap();
+    let tested = Command::new("schemathesis")
+        .current_dir(home.path())
+        .args(["--config-file", "rules.toml", "run", &format!("http://{address}/v1/openapi.json")])
+        .args(["--header", &format!("Authorization: Bearer {}", token_of(1))])
+        .args(["--max-examples", "10", "--seed", "1", "--phases", "coverage,fuzzing"])
+        // The web node refuses an address that asks 200 times a second, whatever the request is.
+        .args(["--rate-limit", "100/s"])
+        .output()
+        .unwrap();
+    assert!(tested.status.success(), "{}", String::from_utf8_lossy(&tested.stdout));
+    cluster.stop();
+}

@@ -37,7 +37,7 @@ impl Exchange {
     pub(crate) fn define_instrument(&mut self, command: &DefineInstrument, context: &mut CommandContext<'_>) {
         let orders = &mut self.orders;
         let open = || LADDER_DIRECTIONS.map(|direction| orders.open(direction))[0].0;
-        let defined = self.instruments.define(&command.terms, self.rules >= Rules(3), &self.accounts, open);
+        let defined = self.instruments.define(&command.terms, self.rules, &self.accounts, open);
         let done = defined.map(|instrument| InstrumentDefined { terms: instrument.terms });
         announce_result(CommandKind::DefineInstrument, done.ok_or(RejectReason::InstrumentRefused), context);
     }
@@ -117,7 +117,7 @@ impl Exchange {
             Err(RejectReason::UnknownParticipant)
         } else {
             let now = MovedSession { by: context.seq, at: context.timestamp };
-            self.sessions.assign(session, participant, self.has_rules_4().then_some(now));
+            self.sessions.assign(session, participant, self.rules.tracks_moved_sessions().then_some(now));
             Ok(SessionAssigned { session, participant })
         };
         announce_result(CommandKind::AssignSession, done, context);

@@ -291,7 +291,7 @@ fn audit_cl_ord_ids(exchange: &Exchange) -> Result<(), Violation> {
     if !names.is_consistent() || !exchange.session_orders.is_consistent(orders) {
         return Err(Violation::Indexes);
     }
-    if exchange.has_rules_3() {
+    if exchange.rules.forgets_old_ids() {
         // The oldest are forgotten, except those of open orders.
         let room = exchange.limits.names as usize / 2;
         return if room < open { Err(Violation::NamesShort { room, open }) } else { Ok(()) };

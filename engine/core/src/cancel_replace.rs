@@ -173,7 +173,7 @@ impl Exchange {
         context: &CommandContext<'_>,
     ) -> Target {
         let is_owner = self.sessions.accept_message(session, context.sender, client_seq);
-        let target = if self.has_rules_2() {
+        let target = if self.rules.former_ids_find_the_order() {
             let (probable, _) = self.probably_named(context.seq);
             let used = if self.cl_ord_ids.is_at(probable, session, &orig) {
                 self.use_of(probable)
@@ -292,7 +292,7 @@ impl Exchange {
         checks::check_numbers(instrument, &terms, now)?;
         terms.min_qty = own.min_qty;
         let (qty, cum) = (terms.qty, order.view.cum);
-        if qty <= cum && !self.has_rules_2() {
+        if qty <= cum && !self.rules.replace_below_filled_ends_the_order() {
             return Err(RejectReason::QuantityBelowFilled);
         }
         let market = &instrument.market;
@@ -308,7 +308,7 @@ impl Exchange {
             return Ok(Replacement { terms, limit: order.limit, leaves: Qty(0), keeps_priority: false });
         }
         checks::check_bands(instrument, &terms)?;
-        if !self.has_rules_3() && self.cl_ord_ids.remaining() < self.orders.len() + 1 {
+        if !self.rules.forgets_old_ids() && self.cl_ord_ids.remaining() < self.orders.len() + 1 {
             return Err(RejectReason::BookFull);
         }
         self.check_participant(self.sessions.participant(order.session))?;

@@ -36,7 +36,7 @@ impl Exchange {
         for side in [Side::Buy, Side::Sell] {
             let session = was.party(side).session;
             let mut trade = was.report_of(side);
-            if self.has_rules_2() {
+            if self.rules.corrections_change_the_orders() {
                 let extension = self.change_execution(&was, &mut trade, (Price(0), Qty(0)));
                 self.report(context, session, &Extended { body: TradeBusted { trade, act }, extension });
             } else {
@@ -64,7 +64,7 @@ impl Exchange {
         for side in [Side::Buy, Side::Sell] {
             let session = is.party(side).session;
             let mut trade = is.report_of(side);
-            if self.has_rules_2() {
+            if self.rules.corrections_change_the_orders() {
                 let extension = self.change_execution(&was, &mut trade, (price, qty));
                 let party = is.party_mut(side);
                 (party.execution, party.told_by) = (context.events.outbound(), LastReport::Correction);

@@ -27,12 +27,12 @@ impl Exchange {
             report: ReportSeq(0),
         };
         let mut to = Vec::new();
-        let rules_2 = self.has_rules_2();
-        if rules_2 {
+        let has_settings = self.rules.snapshots_define_settings();
+        if has_settings {
             write_event(&mut to, metadata, &RulesActivated { rules: self.rules, reserved: [0; 4] });
             write_event(&mut to, metadata, &TradingDayBegan { since: self.day_began });
         }
-        if self.has_rules_4() {
+        if self.rules.limits_are_in_the_log() {
             for limit in EngineLimit::ALL {
                 let (value, act) = (self.limits.get(limit), OperatorAction::default());
                 write_event(&mut to, metadata, &LimitRaised { limit, reserved: [0; 3], value, act });
@@ -43,7 +43,7 @@ impl Exchange {
             write_event(&mut to, metadata, &CurrencyDefined { currency, decimals, reserved: [0; 5], code });
         }
         let participants = (0..).map(ParticipantId).zip(self.accounts.participants.iter());
-        for (participant, _) in participants.filter(|(_, found)| rules_2 && found.is_some()) {
+        for (participant, _) in participants.filter(|(_, found)| has_settings && found.is_some()) {
             // The state does not keep its name.
             let name = ParticipantName::default();
             write_event(&mut to, metadata, &ParticipantDefined { participant, reserved: [0; 4], name });
@@ -66,7 +66,7 @@ impl Exchange {
         for found in self.instruments.iter() {
             write_event(&mut to, metadata, &InstrumentDefined { terms: found.terms });
         }
-        if rules_2 {
+        if has_settings {
             settings(self, metadata, &mut to);
         }
         to

@@ -137,26 +137,6 @@ impl Exchange {
         self.orders.prefault(&Order::filler());
     }
 
-    /// Whether version 2 of the rulebook, or a later one, is active.
-    pub(crate) fn has_rules_2(&self) -> bool {
-        self.rules >= Rules(2)
-    }
-
-    /// Whether version 3 of the rulebook, or a later one, is active.
-    pub(crate) fn has_rules_3(&self) -> bool {
-        self.rules >= Rules(3)
-    }
-
-    /// Whether version 4 of the rulebook, or a later one, is active.
-    pub(crate) fn has_rules_4(&self) -> bool {
-        self.rules >= Rules(4)
-    }
-
-    /// Whether version 5 of the rulebook, or a later one, is active.
-    pub(crate) fn has_rules_5(&self) -> bool {
-        self.rules >= Rules(5)
-    }
-
     /// Sends an event to a session under its next report number.
     pub(crate) fn report<B: EventBody>(
         &mut self,
@@ -220,7 +200,7 @@ impl Exchange {
         // The gateway will refuse the logon, so the client does not count as connected.
         let too_low = command.reset == ResetSeqNums::No
             && self.sessions.get(session).is_some_and(|known| command.client_seq < known.next_client_seq);
-        let now = self.has_rules_2().then_some(context.timestamp);
+        let now = self.rules.sessions_record_their_reset().then_some(context.timestamp);
         if self.sessions.log_on(command, owner, now, context.events) {
             self.disconnects.log_on(session, command.cancel, !too_low);
             let body = SessionOpened {
@@ -310,13 +290,17 @@ impl Exchange {
                 });
             }
             // State that exists only under later rules cannot be kept under earlier ones.
-            Command::RulesVersion(version) if self.has_rules_2() && { version.rules } < self.rules => {
+            Command::RulesVersion(version)
+                if self.rules.cannot_be_lowered() && { version.rules } < self.rules =>
+            {
                 refuse_command(kind, RejectReason::OutOfRange, context);
             }
             Command::RulesVersion(version) => {
-                if { version.rules } >= Rules(3) && !self.has_rules_3() {
+                if { version.rules }.forgets_old_ids() && !self.rules.forgets_old_ids() {
                     self.begin_forgetting(context.seq);
-                    self.instruments.begin_rules_3();
+                }
+                if { version.rules }.quantities_have_decimals() && !self.rules.quantities_have_decimals() {
+                    self.instruments.begin_quantity_decimals();
                 }
                 self.rules = version.rules;
                 context.events.announce(&RulesActivated { rules: version.rules, reserved: [0; 4] });
@@ -380,12 +364,12 @@ impl StateMachine for Exchange {
         events: &mut EventSink,
     ) {
         self.look_ahead(input.at.seq);
-        let extension = if self.has_rules_2() { extension } else { None };
+        let extension = if self.rules.commands_have_extensions() { extension } else { None };
         let (mut ids, mut refused, mut is_possible_resend) = (None, None, false);
         match extension {
             Some(CommandExtension::Checked { ids: found, possible_resend }) => {
                 is_possible_resend = possible_resend;
-                if self.has_rules_3() {
+                if self.rules.forgets_old_ids() {
                     ids = Some(found);
                 }
             }

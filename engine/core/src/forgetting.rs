@@ -40,7 +40,7 @@ impl Exchange {
     /// Forgets a few of the oldest ClOrdIDs if there is little room.
     #[inline]
     pub(crate) fn forget_cl_ord_ids(&mut self) {
-        if self.cl_ord_ids.is_short() && self.has_rules_3() {
+        if self.cl_ord_ids.is_short() && self.rules.forgets_old_ids() {
             let Self { cl_ord_ids, session_orders, orders, .. } = self;
             cl_ord_ids.forget_oldest(MOST_FORGOTTEN, |slot| session_orders.lose_cl_ord_id(slot, orders));
         }

@@ -9,7 +9,7 @@ use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use wire::command::{Algorithm, Bands, Checks, InstrumentTerms, Phase, Side};
 use wire::terms::{MAX_PRICE, MAX_QTY, MAX_QUANTITY_DECIMALS};
-use wire::{CurrencyId, InstrumentId, ParticipantId, Price, Symbol};
+use wire::{CurrencyId, InstrumentId, ParticipantId, Price, Rules, Symbol};
 
 /// The ladders of each instrument: bids, offers, buy stops, sell stops, and orders for the closing auction.
 pub(crate) const LADDER_DIRECTIONS: [Direction; 5] =
@@ -188,7 +188,7 @@ impl Instruments {
 
     /// Quantities of instruments that were defined before rules 3 are whole numbers. The byte that has the decimals under rules 3 had no
     /// meaning in their definitions.
-    pub(crate) fn begin_rules_3(&mut self) {
+    pub(crate) fn begin_quantity_decimals(&mut self) {
         for instrument in self.slots.iter_mut().filter_map(|(_, slot)| slot.as_mut()) {
             instrument.terms = instrument.terms.with_quantity_decimals(0);
         }
@@ -208,12 +208,12 @@ impl Instruments {
     pub(crate) fn define(
         &mut self,
         terms: &InstrumentTerms,
-        has_rules_3: bool,
+        rules: Rules,
         accounts: &Accounts,
         ladders: impl FnOnce() -> u32,
     ) -> Option<&Instrument> {
         let (id, symbol) = (terms.instrument, terms.symbol);
-        let qty_decimals = if has_rules_3 { terms.quantity_decimals() } else { 0 };
+        let qty_decimals = if rules.quantities_have_decimals() { terms.quantity_decimals() } else { 0 };
         let scale = scale(terms, qty_decimals, accounts)?;
         let (tick, lot, lead) = (terms.tick, terms.lot, terms.lead);
         let valid = Symbol::new(symbol.as_bytes()) == Ok(symbol)

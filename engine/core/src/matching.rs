@@ -298,7 +298,7 @@ impl Exchange {
 
     /// An order as one party of a trade. Its fill report must be the next event.
     fn party(&self, order: &Order, rate: u32, fee: wire::Money, context: &CommandContext<'_>) -> TradeParty {
-        let (execution, told_by) = if self.has_rules_2() {
+        let (execution, told_by) = if self.rules.corrections_change_the_orders() {
             (context.events.outbound(), LastReport::Fill)
         } else {
             (Outbound(0), LastReport::Unknown)

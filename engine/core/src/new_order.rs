@@ -132,7 +132,11 @@ impl Exchange {
     #[cold]
     fn report_rejection(&mut self, key: &ClOrdIdKey, body: Rejected, context: &mut CommandContext<'_>) {
         let session = key.session();
-        let used = if self.has_rules_2() { self.look_up(key, context.own_id()) } else { ClOrdIdUse::Unused };
+        let used = if self.rules.duplicates_show_the_order() {
+            self.look_up(key, context.own_id())
+        } else {
+            ClOrdIdUse::Unused
+        };
         match used {
             ClOrdIdUse::Order(order) => {
                 let body = Rejected { original: self.number_of(order), ..body };
@@ -178,7 +182,7 @@ impl Exchange {
         let rests = ladder != LadderKind::Book
             || market.phase != Phase::Continuous
             || !(checks::is_immediate(terms) || checks::is_unpriced(terms));
-        if rests && self.has_rules_3() {
+        if rests && self.rules.shares_order_capacity() {
             self.check_share(session, participant)?;
         }
         let found = self.check_room(&market, command.account, rests, context.seq)?;
@@ -233,7 +237,8 @@ impl Exchange {
         now: Seq,
     ) -> Result<Option<HoldingId>, RejectReason> {
         // Each open order keeps one ClOrdID free for its cancel, unless the oldest are forgotten.
-        let cl_ord_ids = if self.has_rules_3() { 1 } else { self.orders.len() + 1 + usize::from(rests) };
+        let cl_ord_ids =
+            if self.rules.forgets_old_ids() { 1 } else { self.orders.len() + 1 + usize::from(rests) };
         if rests && self.orders.is_full() || self.cl_ord_ids.remaining() < cl_ord_ids {
             return Err(RejectReason::BookFull);
         }

@@ -102,7 +102,7 @@ impl Exchange {
 
     /// How many of the `names` are needed: by open orders, which get half of them under rules 3, by holds, or by the accounts of the ledger.
     fn used_names(&self) -> usize {
-        if !self.has_rules_3() {
+        if !self.rules.forgets_old_ids() {
             return self.cl_ord_ids.len();
         }
         (2 * self.orders.len()).max(self.ledger.used_names() as usize)

@@ -22,11 +22,12 @@ impl Exchange {
         let key = self.cl_ord_ids.key(session, cl_ord_id);
         // Under rules 1, only the present ClOrdID finds the order.
         let is_former = |id| matches!(self.cl_ord_ids.get(id).state, ClOrdIdState::Redirect(_));
-        let used = if !self.has_rules_2() && self.cl_ord_ids.find(&key).is_some_and(is_former) {
-            ClOrdIdUse::Unused
-        } else {
-            self.look_up(&key, None)
-        };
+        let used =
+            if !self.rules.former_ids_find_the_order() && self.cl_ord_ids.find(&key).is_some_and(is_former) {
+                ClOrdIdUse::Unused
+            } else {
+                self.look_up(&key, None)
+            };
         let slot = match used {
             ClOrdIdUse::Order(KnownOrder::Open(slot)) => slot,
             ClOrdIdUse::Order(KnownOrder::Closed(_)) | ClOrdIdUse::Ended(_) => {
@@ -103,11 +104,11 @@ impl Exchange {
         self.trades.end_day();
         let orders = &mut self.orders;
         self.cl_ord_ids.end_day(|slot, id| orders.order_mut(slot).cl_ord_id_ref = id);
-        if self.has_rules_3() {
+        if self.rules.forgets_old_ids() {
             self.begin_forgetting(context.seq);
         }
         context.events.announce(&DayEnded { act: command.act });
-        if self.has_rules_2() {
+        if self.rules.announces_trading_days() {
             self.day_began = context.timestamp;
             context.events.announce(&TradingDayBegan { since: context.timestamp });
         }

@@ -243,7 +243,7 @@ impl Exchange {
     /// Number of ClOrdIDs for which there must be room. Under rules 3 the others are forgotten when it is used up.
     #[must_use]
     pub fn names_needed(&self) -> usize {
-        if self.has_rules_3() { self.orders.len() } else { self.cl_ord_ids.len() }
+        if self.rules.forgets_old_ids() { self.orders.len() } else { self.cl_ord_ids.len() }
     }
 
     /// The command up to which a gateway's index must be complete, so that the exchange can tell whether a ClOrdID that it does not

@@ -1,18 +1,19 @@
 //! A replay of the log finds the right digest and the first position at which an engine differs from it.
 
-
-use test_exchange::support;
+use crate::harness::archive::Archive;
+use crate::harness::{NODE, TOKEN, position};
 use cluster::{DisputedDigest, DivergencePoint, ReplayFinding};
 use engine::dispute_replay::ReplayStep;
 use engine::{
     DisputeReplay, DisputeReplayError, DisputeReplayThread, DisputeReplayer, Exchange, HistorySource,
     RememberedDigests, ReplayRequest, Replica,
 };
-use crate::harness::archive::Archive;
-use crate::harness::{NODE, TOKEN, position};
 use node::Clock;
 use std::time::Duration;
-use test_exchange::support::{ALICE, BOB, GATEWAY, INCARNATION, LIMITS, Log, TestVenue, define, logon, order};
+use test_exchange::support;
+use test_exchange::support::{
+    ALICE, BOB, GATEWAY, INCARNATION, LIMITS, Log, TestVenue, define, logon, order,
+};
 use wire::command::Side;
 use wire::{Digest, Frame, Nanos, Position, Seq};
 

@@ -3,16 +3,15 @@
 //!
 //! Tests with an engine that misreads orders are built with `--cfg lockstep_planted` only; see `cluster::planted`.
 
-
 use crate::harness;
+use crate::harness::archive::{Archive, RecordingSnapshotWriter};
+use crate::harness::history::{opening, start_epoch};
+use crate::harness::{HEARTBEAT_INTERVAL, NODE, OTHER, Rig, Setup, TOKEN, position};
 use cluster::{
     Dispute, DisputedDigest, Disputes, DivergencePoint, EngineMode, FencedEngine, Message, NodeHeartbeat,
     ReplayFinding, Role,
 };
 use engine::Replica;
-use crate::harness::archive::{Archive, RecordingSnapshotWriter};
-use crate::harness::history::{opening, start_epoch};
-use crate::harness::{HEARTBEAT_INTERVAL, NODE, OTHER, Rig, Setup, TOKEN, position};
 use test_exchange::support::{ALICE, BOB, GATEWAY, INCARNATION, LIMITS, Log, TestVenue, order};
 use wire::command::{Side, Snapshot, SnapshotReason};
 use wire::{Digest, Frame, Incarnation, Nanos, NodeId, Position, Term};

@@ -1,6 +1,5 @@
 //! Whatever happens to epochs and engines, the executed frames form one history, and finally that of the cluster.
 
-
 use cluster::LeaderHeartbeat;
 use engine::node::{FrameGate, GateDecision};
 use proptest::prelude::*;

@@ -1,13 +1,12 @@
 //! An engine in the protocol: what it executes, when it publishes, and how it rebuilds its state after an epoch
 //! change has voided frames.
 
-
 use crate::harness;
+use crate::harness::history::{opening, start_epoch};
+use crate::harness::{NAMES, NODE, OTHER, Rig, TOKEN, position};
 use bus::{Session, StreamKind};
 use cluster::Message;
 use engine::{EngineNode, MARK_EVERY, MatchingThread, ReceivingThread, SharedMatcher};
-use crate::harness::history::{opening, start_epoch};
-use crate::harness::{NAMES, NODE, OTHER, Rig, TOKEN, position};
 use node::Duty;
 use test_exchange::support::{ALICE, BOB, GATEWAY, INCARNATION, LIMITS, Log, TestVenue, order};
 use wire::command::{Side, Tick};

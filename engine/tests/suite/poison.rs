@@ -3,12 +3,11 @@
 //!
 //! Tests that need such a command are built with `--cfg lockstep_planted` only; see `cluster::planted`.
 
-
 use crate::harness;
-use engine::{PoisonCommand, PoisonInMemory, PoisonStore, Replica};
 use crate::harness::archive::Archive;
 use crate::harness::history::opening;
 use crate::harness::{NODE, Rig, Setup, TOKEN, position};
+use engine::{PoisonCommand, PoisonInMemory, PoisonStore, Replica};
 use node::configuration::Standby;
 use test_exchange::support::{ALICE, BOB, GATEWAY, INCARNATION, LIMITS, Log, TestVenue, order};
 use wire::command::{OperatorAction, Quarantine, Side};

@@ -1,17 +1,16 @@
 //! A replica restored from a file continues exactly like the one that wrote it. Files that this engine cannot use are
 //! refused with the reason.
 
-
-use test_exchange::support;
 use archive::{HEAD_LEN, SnapshotFault, SnapshotHead, SnapshotMetadata, SnapshotReader, SnapshotStore};
 use engine::snapshot_file::{self, UnusableSnapshot};
 use engine::{EventSink, Exchange, Limits, Mark, Replica, SnapshotError, StateMachine};
-use test_exchange::pair::{Draw, Generator, Pair, Step, WORLD};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;
 use std::io::Cursor;
 use std::path::Path;
+use test_exchange::pair::{Draw, Generator, Pair, Step, WORLD};
+use test_exchange::support;
 use test_exchange::support::{GATEWAY, INCARNATION};
 use wire::command::{RulesVersion, Snapshot as TakeSnapshot, SnapshotReason};
 use wire::event::{EventData, InstrumentDefined};

@@ -1,6 +1,5 @@
 //! A child process writes the state at the moment of the fork, while the replica continues.
 
-
 use archive::SnapshotStore;
 use engine::{
     EventSink, Exchange, ForkSnapshotWriter, Limits, Replica, SnapshotOutcome, SnapshotWriter, StateMachine,

@@ -1,10 +1,9 @@
 //! The successor takes over when the hot engine's heartbeats are missing: when it does, when it does not, and from
 //! which event on it publishes.
 
-
-use bus::StreamKind;
 use crate::harness::history::opening;
 use crate::harness::{CUT_OFF, HOT_HEARTBEAT_INTERVAL, NAMES, NODE, OTHER, Rig, TAKEOVER, TOKEN, position};
+use bus::StreamKind;
 use node::Duty;
 use node::configuration::Standby;
 use test_exchange::support::{ALICE, BOB, GATEWAY, INCARNATION, LIMITS, Log, order};

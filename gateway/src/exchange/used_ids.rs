@@ -15,9 +15,6 @@ use wire::extension::{ChangeIdCheck, Extended, IdCheck, LedgerIdCheck, PossibleR
 use wire::{ClOrdId, CommandBody, Event, EventData, Nanos, OrderId, Rules, Seq, SessionId};
 use zerocopy::{Immutable, IntoBytes};
 
-/// Engines of earlier rules remember all ids of the day, and do not know the extension.
-const FIRST_RULES: Rules = Rules(3);
-
 /// The index of the client order ids that were used on this trading day, and of the ids of all requests to the ledger. It
 /// never waits for a disk.
 pub trait UsedIdIndex: Send {
@@ -146,7 +143,8 @@ impl UsedIds {
         rules: Rules,
         accounts: &DefaultAccounts,
     ) -> RequestIds {
-        if rules < FIRST_RULES {
+        // Engines of earlier rules remember all ids of the day, and do not know the extension.
+        if !rules.forgets_old_ids() {
             return RequestIds::Unchecked;
         }
         let known_owners = self.known_owners;

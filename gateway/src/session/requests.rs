@@ -310,7 +310,9 @@ impl ClientSessions {
         let (commands, client) = (&mut self.commands, &mut self.clients[index]);
         match request {
             // Engines with older rules cannot refuse it for the gateway.
-            Request::Replace(replace) if self.is_halted && self.instruments.rules < Rules(2) => {
+            Request::Replace(replace)
+                if self.is_halted && !self.instruments.rules.commands_have_extensions() =>
+            {
                 reports::refuse_cancel(
                     &mut client.fix,
                     now,
@@ -461,7 +463,7 @@ impl ClientSessions {
     /// engine cannot answer.
     fn queue_poss_dup(&mut self, index: usize, request: PossDupRequest) {
         // No gateway has sent an id to the exchange that other nodes cannot read.
-        let is_known = !request.has_long_id() || self.instruments.rules >= requests::LONG_IDS_SINCE;
+        let is_known = !request.has_long_id() || self.instruments.rules.allows_long_ids();
         if is_known && request.id_retention(self.ids_known_since) != IdRetention::Dropped {
             self.clients[index].poss_dup.add(request);
             self.queued_poss_dups.insert(index);

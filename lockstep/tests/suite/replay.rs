@@ -1,6 +1,5 @@
 //! `lockstep replay` as a process: executes logs, and compares two builds over a log.
 
-
 use crate::log::Log;
 use std::io::Write;
 use std::os::unix::fs::PermissionsExt;

@@ -1,6 +1,5 @@
 //! `lockstep statement` as a process: the postings of an account add up, and name their frames.
 
-
 use crate::log::Log;
 use serde_json::Value;
 use std::path::{Path, PathBuf};

@@ -1,9 +1,7 @@
 //! A logger fetches archived frames from other loggers over TCP, and checks them like those of the stream.
 
-
-
-use cluster::Message;
 use crate::support::{History, OtherEvents, Process, Start};
+use cluster::Message;
 use tempfile::tempdir;
 use wire::Nanos;
 

@@ -1,13 +1,11 @@
 //! Damage to a logger's journals: it is found at the next start, set aside, and repaired from other loggers in another
 //! incarnation. A cluster's only logger refuses to start.
 
-
-
+use crate::support::{History, Process, Start, cluster};
 use journal::{Journal, JournalError, Options, Stream};
 use logger::{PromiseFile, PromiseStore};
 use std::fs;
 use std::path::{Path, PathBuf};
-use crate::support::{History, Process, Start, cluster};
 use tempfile::{TempDir, tempdir};
 use wire::{Incarnation, Nanos, Position};
 

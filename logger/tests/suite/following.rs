@@ -1,10 +1,8 @@
 //! A logger follows an epoch's history: truncation, acknowledgements, repair and events.
 
-
-
+use crate::support::{History, Process, Start};
 use bus::StreamKind::{self, Events, Sequenced};
 use node::configuration::Durability;
-use crate::support::{History, Process, Start};
 use tempfile::tempdir;
 use wire::{Incarnation, Nanos, Position};
 

@@ -1,7 +1,6 @@
 //! A logger without an incarnation fetches committed frames over TCP, including archived ones.
 
-
-
+use crate::support::{History, Process, Start, cluster};
 use archive::{HistoryServer, HistoryServerSettings, JournalEpoch, SnapshotInfo, SnapshotStore};
 use journal::{Journal, Options, Stream};
 use logger::{catch_up, fetch_log_base};
@@ -11,7 +10,6 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
-use crate::support::{History, Process, Start, cluster};
 use tempfile::{TempDir, tempdir};
 use wire::{Digest, Incarnation, Nanos, Outbound, Position, Rules, Seq};
 

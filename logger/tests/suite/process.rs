@@ -1,13 +1,11 @@
 //! The logger's process over the loopback interface, from its first heartbeat to a clean end.
 
-
-
+use crate::process_support::{CONNECT, OtherNodes, Sequencer, configuration, start_logger};
 use crate::support;
+use crate::support::History;
 use archive::HistoryClient;
 use logger::{DurableState, PromiseFile, PromiseStore};
-use crate::process_support::{CONNECT, OtherNodes, Sequencer, configuration, start_logger};
 use std::process::Command;
-use crate::support::History;
 use wire::{Incarnation, Position};
 
 fn check_process_with(durability: &str) {

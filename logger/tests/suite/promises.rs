@@ -1,12 +1,10 @@
 //! Promises and incarnations of a logger. Both are stored before they are sent.
 
-
-
+use crate::support::{History, LOGGER, Output, Process, Start, cluster, wipe};
 use bus::StreamKind;
 use cluster::{Electorate, Grant, Message, NodeHeartbeat, PrepareResponse, Promise, Quorum, Role, Voter};
 use logger::{PromiseFile, PromiseStore, Unsynced};
 use node::configuration::Durability;
-use crate::support::{History, LOGGER, Output, Process, Start, cluster, wipe};
 use tempfile::tempdir;
 use wire::command::{AdoptedHistory, CommitStart};
 use wire::{Ack, Epoch, Incarnation, Nanos, NodeId, Position, Term};

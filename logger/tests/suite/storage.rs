@@ -4,16 +4,15 @@
 
 #![allow(clippy::print_stderr, reason = "a skipped test says why")]
 
-
-use launcher::NodeProcess;
 use crate::process_support::{OtherNodes, Sequencer, configuration_with, start_logger};
-use testing::own_process;
+use crate::support::History;
+use launcher::NodeProcess;
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::Duration;
-use crate::support::History;
+use testing::own_process;
 use wire::{Incarnation, Nanos};
 
 const MIB: u64 = 1 << 20;

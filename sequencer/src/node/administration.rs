@@ -13,7 +13,7 @@ use wire::{Command, CommandKind, InstrumentId, Nanos, OperatorName, ReasonText, 
 /// The first rules under which the log has the CompIDs of sessions.
 const NAMING: Rules = CommandKind::NameSession.since();
 /// The rules under which quantities can have decimals.
-const FRACTIONS: Rules = Rules(3);
+const FRACTIONS: Rules = Rules::QUANTITY_DECIMALS_SINCE;
 
 /// The first rules under which engines do what a command says.
 fn required_rules(command: &Command<'_>) -> Rules {

@@ -1,7 +1,6 @@
 //! The network loses, repeats and reorders the gateways' packets, and still each gateway's commands are stamped once and in
 //! their order.
 
-
 use bus::mold::{self, Packet};
 use bus::{GapConfig, Session, StreamKind};
 use cluster::{GatewayInstance, StreamState, StreamUpdate};

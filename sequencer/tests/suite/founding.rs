@@ -1,6 +1,5 @@
 //! An exchange is founded once: the next leader stamps the missing commands, and none twice.
 
-
 use cluster::{StreamState, StreamUpdate};
 use node::{Configuration, FoundingCommand};
 use sequencer::Stamper;

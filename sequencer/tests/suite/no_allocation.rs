@@ -1,6 +1,5 @@
 //! Receiving, stamping and publishing a command allocates nothing.
 
-
 use bus::mold::{self, Packet};
 use bus::{GapConfig, Publisher, PublisherConfig, Session, StreamKind};
 use cluster::{GatewayInstance, StreamState};

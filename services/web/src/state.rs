@@ -208,7 +208,7 @@ impl ExchangeState {
                 self.participants.insert(body.participant);
             }
             EventData::RulesActivated(body) => {
-                self.knows_long_ids = { body.rules } >= Rules(3);
+                self.knows_long_ids = { body.rules }.allows_long_ids();
                 self.has_long_ids |= self.knows_long_ids && self.orders.instruments().next().is_none();
             }
             EventData::DayEnded(_) => {

@@ -34,6 +34,7 @@ mod ledger;
 pub mod long_text;
 pub mod position;
 pub mod prelude;
+mod rules;
 pub mod terms;
 pub mod text;
 pub mod units;

@@ -1,8 +1,7 @@
 //! The control log with one and with three supervisors: all apply the same records in the same order, also
 //! after losing leaders, members and stores.
 
-
-
+use crate::support::{CLUSTER, Cluster, GIVE_UP_AFTER, Member};
 use node::Clock;
 use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition};
 use seal::Key;
@@ -10,7 +9,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use supervisor::raft::RaftLog;
-use crate::support::{CLUSTER, Cluster, GIVE_UP_AFTER, Member};
 use wire::NodeId;
 
 /// Asserts that these members applied the same records, and returns their number.

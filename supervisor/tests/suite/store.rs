@@ -1,10 +1,8 @@
 //! Opening a damaged, foreign or busy store: the error names the file and what to do.
 
-
-
+use crate::support::{CLUSTER, Cluster, Member};
 use std::path::Path;
 use supervisor::raft::RaftLogError;
-use crate::support::{CLUSTER, Cluster, Member};
 use wire::NodeId;
 
 /// A stopped cluster of one supervisor with some records in its store.

@@ -1,9 +1,9 @@
 //! Commands with numbers of every size for an exchange with little capacity, which audits itself after each.
 
-use test_exchange::pair::Generator;
-use test_exchange::support::{GATEWAY, INCARNATION, TestVenue};
 use super::wild::Wild;
 use exchange::Limits;
+use test_exchange::pair::Generator;
+use test_exchange::support::{GATEWAY, INCARNATION, TestVenue};
 use wire::command::RulesVersion;
 
 /// Limits that are reached soon.

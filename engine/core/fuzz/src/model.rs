@@ -1,9 +1,9 @@
 //! Engine and naive model execute the same commands, and have the same events and state.
 
 use super::commands::{COMMANDS, LATEST, LIMITS};
+use super::wild::Wild;
 use test_exchange::pair::{Draw, Generator, NUMBERS, OwnedCommand, Pair};
 use test_exchange::support::{GATEWAY, INCARNATION};
-use super::wild::Wild;
 use wire::Rules;
 
 /// Half of the inputs generate commands that mostly make sense, half arbitrary ones; half of both begin with the latest rules.

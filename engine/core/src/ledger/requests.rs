@@ -487,7 +487,7 @@ impl Exchange {
             Some(RejectReason::DropCopyOnly)
         } else if participant == ParticipantId(0) {
             Some(RejectReason::UnknownParticipant)
-        } else if id.is_empty() || self.has_rules_5() && id.is_forwarded() {
+        } else if id.is_empty() || self.rules.reserves_forwarded_ids() && id.is_forwarded() {
             Some(RejectReason::OutOfRange)
         } else {
             None

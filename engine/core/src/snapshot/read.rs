@@ -38,7 +38,7 @@ impl Exchange {
         }
         let mut exchange = self;
         if let Some((name, taken, granted)) = { head.limits }.first_difference(&exchange.limits.deciding()) {
-            if { head.rules } < Rules(4) {
+            if !{ head.rules }.limits_are_in_the_log() {
                 return Err(SnapshotError::OtherLimits { name, taken, granted });
             }
             // They belong to the history. What only reserves memory is this engine's own.
@@ -207,7 +207,7 @@ impl Exchange {
         read_section(from, "instruments", |InstrumentRecord { terms, last, reference, shares }| {
             let orders = &mut self.orders;
             let open = || LADDER_DIRECTIONS.map(|direction| orders.open(direction))[0].0;
-            self.instruments.define(&terms, self.rules >= Rules(3), &self.accounts, open)?;
+            self.instruments.define(&terms, self.rules, &self.accounts, open)?;
             let found = self.instruments.get_mut(terms.instrument)?;
             (found.last, found.reference) = (last, reference);
             self.accounts.shares[found.market.id.0 as usize] = shares;
@@ -302,7 +302,7 @@ impl Exchange {
             Some(())
         })?;
         // Under rules 3, the last ClOrdID of an ended order may be forgotten before others of it.
-        if self.cl_ord_ids.link_redirects() || self.has_rules_3() {
+        if self.cl_ord_ids.link_redirects() || self.rules.forgets_old_ids() {
             Ok(())
         } else {
             Err(SnapshotError::Record { section: "names" })

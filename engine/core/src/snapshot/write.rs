@@ -33,13 +33,13 @@ impl Exchange {
     /// The version in which this state is written: the oldest that can hold all of it.
     #[must_use]
     pub fn snapshot_version(&self) -> u32 {
-        if self.has_rules_5() {
+        if self.rules.reserves_forwarded_ids() {
             SNAPSHOT_VERSION
-        } else if self.has_rules_4() {
+        } else if self.rules.limits_are_in_the_log() {
             9
-        } else if self.has_rules_3() {
+        } else if self.rules.has_ledger() {
             8
-        } else if self.has_rules_2() {
+        } else if self.rules.corrections_change_the_orders() {
             7
         } else if self.cl_ord_ids.iter().any(|(used, ..)| closed_order(used).is_some()) {
             6

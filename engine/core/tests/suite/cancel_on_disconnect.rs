@@ -1,8 +1,7 @@
 //! Cancel on disconnect.
 
-
-use test_exchange::support;
 use exchange::{Exchange, StateMachine};
+use test_exchange::support;
 use test_exchange::support::{
     ALICE, BOB, GATEWAY, INCARNATION, LIMITS, OwnedEvent, SentEvent, TestVenue, accepted, define, logon,
     order, with_terms,

@@ -1,8 +1,7 @@
 //! Drop copies: a session receives the execution reports of others, each once and in order.
 
-
-use test_exchange::support;
 use exchange::{Exchange, StateMachine};
+use test_exchange::support;
 use test_exchange::support::{
     ACME, ALICE, BOB, LIMITS, OwnedEvent, SentEvent, TestVenue, accepted, cancel, define, logon, order,
     reason, rejected,

@@ -1,13 +1,11 @@
 //! A gateway computes its index of client order ids from the events alone. It must have the ids that the rulebook calls
 //! used, after every kind of command.
 
-
-
 use identifiers::{Directory, DiskFile, IdLookup, IdOwner, IdReader, IndexLimits, OrderIds, PublishedIds};
-use test_exchange::pair::{Draw, Generator, Pair, WORLD};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeSet;
+use test_exchange::pair::{Draw, Generator, Pair, WORLD};
 use test_exchange::support::{GATEWAY, INCARNATION};
 use wire::command::RulesVersion;
 use wire::event::{self, PublishingEngine};

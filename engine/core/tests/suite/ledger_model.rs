@@ -1,13 +1,12 @@
 //! Differential test of the ledger: engine and naive model execute the same requests, and have the same events, balances and holds.
 
-
-use test_exchange::support;
 use exchange::{EventSink, Exchange, Limits, Sequenced, StateMachine};
-use test_exchange::naive::Fault;
-use test_exchange::pair::{Coverage, Draw, Generator, NUMBERS, OwnedCommand, Pair, Step, WORLD, shortest};
 use proptest::prelude::*;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
+use test_exchange::naive::Fault;
+use test_exchange::pair::{Coverage, Draw, Generator, NUMBERS, OwnedCommand, Pair, Step, WORLD, shortest};
+use test_exchange::support;
 use test_exchange::support::{GATEWAY, INCARNATION};
 use wire::Frame;
 use wire::command::RulesVersion;

@@ -4,10 +4,9 @@
 //! product; without it the test prints a message and passes. Orders below level five are not in the data, so a book that is
 //! replayed from the start would drift away; each single change can be checked.
 
-
-use test_exchange::support;
 use exchange::{EventSink, Exchange, Limits, Sequenced, StateMachine};
 use std::path::{Path, PathBuf};
+use test_exchange::support;
 use test_exchange::support::{ALICE, BOB, GATEWAY, INCARNATION, cancel, define, logon, order, replace};
 use wire::command::{CancelOrder, NewOrder, ReplaceOrder, Side, TimeInForce};
 use wire::{Chain, ClOrdId, Command, Epoch, InstrumentId, Nanos, Position, Price, Qty, Seq};

@@ -1,13 +1,12 @@
 //! Differential test: engine and naive model execute the same commands, and have the same events, books, stops, balances and
 //! positions.
 
-
 use exchange::Limits;
-use test_exchange::naive::Fault;
-use test_exchange::pair::{Coverage, Draw, Generator, NUMBERS, OwnedCommand, Pair, Step, WORLD, shortest};
 use proptest::prelude::*;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
+use test_exchange::naive::Fault;
+use test_exchange::pair::{Coverage, Draw, Generator, NUMBERS, OwnedCommand, Pair, Step, WORLD, shortest};
 use test_exchange::support::{GATEWAY, INCARNATION};
 use wire::Rules;
 use wire::command::RulesVersion;

@@ -2,12 +2,11 @@
 //!
 //! The reserved memory must suffice. A last test shows that the counter notices growth beyond it.
 
-
-use test_exchange::support;
 use exchange::{LOOKAHEAD, Limits};
-use test_exchange::pair::{Draw, Generator, OwnedCommand, Pair};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
+use test_exchange::pair::{Draw, Generator, OwnedCommand, Pair};
+use test_exchange::support;
 use test_exchange::support::{
     ALICE, BOB, GATEWAY, INCARNATION, LIMITS, TestVenue, cancel, define, logon, order, replace, with_terms,
 };

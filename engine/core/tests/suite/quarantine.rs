@@ -1,8 +1,7 @@
 //! Quarantined commands are answered, and change nothing else.
 
-
-use test_exchange::support;
 use exchange::StateMachine;
+use test_exchange::support;
 use test_exchange::support::{
     ACME, ALICE, BOB, GATEWAY, INCARNATION, OwnedEvent, SentEvent, TestVenue, cancel, define, logon,
     mass_status, order, sent_events, status,

@@ -1,8 +1,7 @@
 //! Rules 4: limits are raised while the exchange runs, and a new exchange has them from its log.
 
-
-use test_exchange::support;
 use exchange::{EventSink, Exchange, Limits, Replica, StateMachine};
+use test_exchange::support;
 use test_exchange::support::{
     ACME, ALICE, BANK, BOB, HOUSE, LIMITS, TestVenue, VAULT, account_name, act, define, funds, lines, logon,
     open_account, order, transfer, venue_with_limits,

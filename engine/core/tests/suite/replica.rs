@@ -1,9 +1,8 @@
 //! Replicas of one log are identical, and a replica refuses frames that do not follow its log.
 
-
-use test_exchange::support;
 use exchange::{Divergence, MARK_EVERY, MARKS_KEPT, Replica, Sequenced, SnapshotError, StateMachine};
 use std::io::{self, Read, Write};
+use test_exchange::support;
 use test_exchange::support::{
     ALICE, BOB, EUR, GATEWAY, INCARNATION, LIMITS, Log, TestVenue, cancel, define, logon, order, transfer,
 };

@@ -1,10 +1,9 @@
 //! Commands under rules 1 have the same events and the same state in every later release.
 
-
 use exchange::StateMachine;
-use test_exchange::pair::{Draw, Generator, Pair, WORLD};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
+use test_exchange::pair::{Draw, Generator, Pair, WORLD};
 use test_exchange::support::{GATEWAY, INCARNATION};
 
 /// The running digest over all events, and the state's digests after every thousandth command, folded. The release that knew only

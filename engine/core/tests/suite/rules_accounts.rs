@@ -1,6 +1,5 @@
 //! Accounts: ownership, funds, settlement, fees, limits and permissions.
 
-
 use test_exchange::support;
 use test_exchange::support::{
     ACME, ALICE, BOB, CAROL, LIMITS, SAVINGS, TestVenue, VAULT, cancel, for_account, funds, lines, order,

@@ -1,6 +1,5 @@
 //! Phases and auctions: which orders each phase accepts, the auction price, and what happens to unfilled orders.
 
-
 use test_exchange::support;
 use test_exchange::support::{
     ACME, ALICE, BOB, SAVINGS, TestVenue, VAULT, act, cancel, cl_ord_id, for_account, order, reason, replace,

@@ -1,8 +1,7 @@
 //! Continuous trading by price and time: matching, cancel, replace, and the rejection of invalid orders.
 
-
-use test_exchange::support;
 use exchange::Limits;
+use test_exchange::support;
 use test_exchange::support::{
     ALICE, BOB, INCARNATION, LIMITS, OwnedEvent, SentEvent, TestVenue, accepted, book, cancel,
     cancel_rejected, cl_ord_id, define, order, reason, rejected, replace, replace_with_terms, with_terms,

@@ -1,8 +1,7 @@
 //! Client order ids in bounded memory, and the room for open orders.
 
-
-use test_exchange::support;
 use exchange::Limits;
+use test_exchange::support;
 use test_exchange::support::{
     ALICE, BOB, CAROL, LIMITS, OwnedEvent, OwnedExtension, SentEvent, TestVenue, accepted, act, cancel,
     cancel_rejected, cl_ord_id, order, reason, rejected, replace, status, venue_with_limits, with_terms,

@@ -1,6 +1,5 @@
 //! The rules of the ledger (docs/LEDGER.md) by example.
 
-
 use test_exchange::support;
 use test_exchange::support::{
     ALICE, BANK, BOB, CAROL, EUR, HOUSE, LIMITS, SAVINGS, TestVenue, VAULT, account_name, act, cl_ord_id,

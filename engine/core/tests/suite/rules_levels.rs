@@ -1,6 +1,5 @@
 //! Allocation among the orders of one price: lead market maker and pro rata.
 
-
 use test_exchange::support;
 use test_exchange::support::{
     ALICE, BOB, CAROL, HOUSE, SAVINGS, TestVenue, VAULT, cl_ord_id, for_account, order, venue_with,

@@ -1,7 +1,6 @@
 //! Order types and instructions: stops, icebergs, times in force, post only, minimum quantity, self-trade prevention, protection
 //! prices.
 
-
 use test_exchange::support;
 use test_exchange::support::{
     ALICE, BOB, CAROL, HOUSE, SAVINGS, TestVenue, VAULT, cancel, cl_ord_id, for_account, order, reason,

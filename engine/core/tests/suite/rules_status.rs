@@ -1,6 +1,5 @@
 //! Order status requests.
 
-
 use test_exchange::support;
 use test_exchange::support::{
     ALICE, BOB, OwnedEvent, SAVINGS, SentEvent, TestVenue, accepted, act, cancel, cl_ord_id, for_account,

@@ -1,6 +1,5 @@
 //! Operators' commands: mass cancels, the kill switch, busts and corrections, the end of the day, and invalid definitions.
 
-
 use test_exchange::support;
 use test_exchange::support::{
     ACME, ALICE, BOB, CAROL, EUR, HOUSE, LIMITS, SAVINGS, TestVenue, VAULT, act, cancel, cl_ord_id,

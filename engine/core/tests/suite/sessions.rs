@@ -1,8 +1,7 @@
 //! Ownership of sessions, report numbers, and the cluster's own commands.
 
-
-use test_exchange::support;
 use exchange::Owner;
+use test_exchange::support;
 use test_exchange::support::{
     ALICE, BOB, GATEWAY, INCARNATION, LIMITS, OwnedEvent, SentEvent, TestVenue, accepted, book, cancel,
     cancel_rejected, define, logon, order, reason, rejected, replace,

@@ -1,11 +1,10 @@
 //! A snapshot contains the whole state: an exchange that is restored from it continues like the one that wrote it.
 
-
-use test_exchange::support;
 use exchange::{EventSink, Exchange, Limits, Sequenced, SnapshotError, StateMachine};
-use test_exchange::pair::{Draw, Generator, Pair, Step, WORLD};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
+use test_exchange::pair::{Draw, Generator, Pair, Step, WORLD};
+use test_exchange::support;
 use test_exchange::support::{GATEWAY, INCARNATION};
 use wire::command::RulesVersion;
 use wire::event::{self, PublishingEngine};

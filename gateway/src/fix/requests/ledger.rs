@@ -80,7 +80,7 @@ pub(super) fn read(
 ) -> Result<LedgerRequest, Refusal> {
     let reader =
         RequestReader { message, instruments, id: read_id(message, tags::LEDGER_REQ_ID, instruments.rules)? };
-    if instruments.rules < Rules(3) {
+    if !instruments.rules.has_ledger() {
         return Err(reader.refused(UNSUPPORTED, NEEDS_RULES_3.to_owned()));
     }
     match message.msg_type() {
@@ -142,7 +142,7 @@ impl RequestReader<'_> {
     /// A transfer with ToCluster (5027).
     fn send(&self, session: SessionId, client_seq: u32) -> Result<SendMoney, Refusal> {
         let message = self.message;
-        self.require_rules_4()?;
+        self.require_cross_cluster_transfers()?;
         let misplaced = [tags::TRANSFER_MODE, tags::HOLD_TIMEOUT, tags::AMOUNT_RULE];
         if let Some(tag) = misplaced.into_iter().find(|tag| message.get(*tag).is_some()) {
             let name = tags::name(tag).unwrap_or_default();
@@ -167,8 +167,8 @@ impl RequestReader<'_> {
         })
     }
 
-    fn require_rules_4(&self) -> Result<(), Refusal> {
-        if self.instruments.rules < Rules(4) {
+    fn require_cross_cluster_transfers(&self) -> Result<(), Refusal> {
+        if !self.instruments.rules.has_cross_cluster_transfers() {
             return Err(self.refused(UNSUPPORTED, NEEDS_RULES_4.to_owned()));
         }
         Ok(())
@@ -177,7 +177,7 @@ impl RequestReader<'_> {
     /// The end of money for another cluster: it has SentBy (5028).
     fn resolve_sent(&self, session: SessionId, client_seq: u32) -> Result<ResolveSent, Refusal> {
         let message = self.message;
-        self.require_rules_4()?;
+        self.require_cross_cluster_transfers()?;
         if message.get(tags::TRANSFER_AMOUNT).is_some() {
             let text =
                 "TransferAmount(5005) does not go with SentBy(5028): all of the money is posted, or none";

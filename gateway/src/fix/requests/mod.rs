@@ -204,8 +204,8 @@ pub(crate) fn read(
         return Err(Refusal::Unsupported);
     }
     // Engines with older rules do not know these commands.
-    let has_rules_2 = instruments.rules >= Rules(2);
-    let is_poss_resend = has_rules_2 && message.flag(tags::POSS_RESEND);
+    let has_extensions = instruments.rules.commands_have_extensions();
+    let is_poss_resend = has_extensions && message.flag(tags::POSS_RESEND);
     let extension = PossibleResend::Yes;
     match message.msg_type() {
         b"D" => match new_order(message, session, client_seq, (instruments, calendar), accounts) {
@@ -227,7 +227,7 @@ pub(crate) fn read(
                 Ok(Request::PossResend(PossResendRequest::Cancel(Extended { body, extension })))
             }
             Ok(cancel) => Ok(Request::Cancel(cancel)),
-            Err(Refusal::Cancel(refused)) if has_rules_2 => {
+            Err(Refusal::Cancel(refused)) if has_extensions => {
                 let RefusedCancel { cl_ord_id, orig_cl_ord_id, reason, text, .. } = refused;
                 let (instrument, side, reserved) = (InstrumentId::ALL, Side::Buy, [0; 3]);
                 let body = CancelOrder {
@@ -248,7 +248,7 @@ pub(crate) fn read(
                 Ok(Request::PossResend(PossResendRequest::Replace(Extended { body, extension })))
             }
             Ok(replace) => Ok(Request::Replace(replace)),
-            Err(Refusal::Cancel(refused)) if has_rules_2 => {
+            Err(Refusal::Cancel(refused)) if has_extensions => {
                 let RefusedCancel { cl_ord_id, orig_cl_ord_id, reason, text, .. } = refused;
                 let terms = Terms::limit(InstrumentId::ALL, Side::Buy, Price(0), Qty(0));
                 let body = ReplaceOrder { session, client_seq, terms, cl_ord_id, orig_cl_ord_id };
@@ -403,15 +403,13 @@ fn read_side(message: &Message<'_>) -> Result<Result<Side, OrderProblem>, FieldE
     })
 }
 
-/// The rules under which all nodes can read ids of more than 20 characters.
-pub(crate) const LONG_IDS_SINCE: Rules = Rules(3);
-
 /// Reads an id that the client gave to an order or a request.
 fn read_id(message: &Message<'_>, tag: u32, rules: Rules) -> Result<ClOrdId, Refusal> {
     let problem = match ClOrdId::encode(message.required(tag)?) {
-        Ok(id) if id.is_encoded() && rules < LONG_IDS_SINCE => {
+        Ok(id) if id.is_encoded() && !rules.allows_long_ids() => {
             format!(
-                "it has more than 20 characters, which the exchange takes from its rules {LONG_IDS_SINCE} on"
+                "it has more than 20 characters, which the exchange takes from its rules {} on",
+                Rules::LONG_IDS_SINCE
             )
         }
         Ok(id) => return Ok(id),

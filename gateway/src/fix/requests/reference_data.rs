@@ -1,6 +1,6 @@
 //! SecurityListRequest (x), SecurityDefinitionRequest (c) and TradingSessionStatusRequest (g).
 
-use super::{LONG_IDS_SINCE, Refusal, RefusedQuery};
+use super::{Refusal, RefusedQuery};
 use crate::exchange::reference_data::Instruments;
 use fix::{FieldError, Message, session, tags};
 use wire::{ClOrdId, InstrumentId, Symbol};
@@ -52,7 +52,7 @@ pub(crate) enum InstrumentFilter {
 
 /// Reads the id of a request that the gateway answers by itself: no other node has to read it.
 fn read_id(message: &Message<'_>, tag: u32) -> Result<ClOrdId, Refusal> {
-    super::read_id(message, tag, LONG_IDS_SINCE)
+    super::read_id(message, tag, wire::Rules::LONG_IDS_SINCE)
 }
 
 fn read_symbol(

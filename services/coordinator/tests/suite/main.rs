@@ -13,7 +13,9 @@ use rand::{Rng, SeedableRng};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 use test_exchange::support;
-use test_exchange::support::{ALICE, BANK, BOB, EUR, LIMITS, OwnedEvent, SentEvent, TestVenue, account_name, act, funds};
+use test_exchange::support::{
+    ALICE, BANK, BOB, EUR, LIMITS, OwnedEvent, SentEvent, TestVenue, account_name, act, funds,
+};
 use test_exchange::support::{open_account, transfer, venue_with_limits};
 use wire::command::{
     AccountStatus, HoldAction, MoveAccount, Overdraft, ResolveHold, ResolveSent, RulesVersion, SendMoney,

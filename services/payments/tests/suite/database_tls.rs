@@ -2,7 +2,6 @@
 
 #![allow(clippy::print_stderr, reason = "why a test was skipped must be seen")]
 
-
 use crate::support;
 use payments::database::{Connection, DatabaseError};
 use std::net::TcpListener;

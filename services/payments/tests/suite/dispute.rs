@@ -1,7 +1,6 @@
 //! Disputes under simulated faults. Requests are lost and repeated, and an older backup is restored: each seller still pays what
 //! the buyers' banks have taken back, once; and what a seller lacks is its debt until it is paid.
 
-
 use payments::dispute::debt::{self, Debtor};
 use payments::dispute::{Action, Dispute, DisputeReport, DisputeStatus, Input, Part, PartState, divide};
 use payments::money::{Amount, Currency};

@@ -3,8 +3,8 @@
 
 #![allow(clippy::print_stderr, reason = "why a test was skipped must be seen")]
 
-
 use crate::support::world;
+use crate::support::world::{HOOK_SECRET, World, free_address, json_of, pause};
 use axum::Router;
 use axum::body::Bytes;
 use axum::extract::State;
@@ -21,7 +21,6 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use crate::support::world::{HOOK_SECRET, World, free_address, json_of, pause};
 
 const PACKAGE: &str = "emulate@0.11.2";
 const PAYMENTS: usize = 25;

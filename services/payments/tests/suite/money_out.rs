@@ -2,12 +2,11 @@
 
 #![allow(clippy::print_stderr, reason = "why a test was skipped must be seen")]
 
-
 use crate::support;
+use crate::support::world::{World, amount, json_of, pause};
 use payments::money::Amount;
 use serde_json::{Value, json};
 use std::os::unix::fs::PermissionsExt;
-use crate::support::world::{World, amount, json_of, pause};
 
 fn pay_out(id: &str, cents: &str, destination: &str) -> String {
     json!({"pay_out_id": id, "account": "alice", "amount": cents, "currency": "EUR", "destination": destination})

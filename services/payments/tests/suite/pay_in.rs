@@ -1,7 +1,6 @@
 //! Pay-in under simulated faults. Everything that can be lost, repeated, delayed or killed is; at the end no buyer has
 //! paid twice, no money is lost, and nothing is stuck without an alert.
 
-
 use payments::money::{Amount, Currency};
 use payments::pay_in::{
     Action, Checkout, Commission, Input, Order, OrderStatus, RefundReport, RefundState, SessionReport,

@@ -1,7 +1,6 @@
 //! Pay-outs under simulated faults: requests and answers are lost, repeated and late, processes are killed, and an older
 //! backup of the database is restored. At the end nothing was paid twice, and no money is lost or left withheld.
 
-
 use payments::money::{Amount, Currency};
 use payments::pay_out::{Action, Input, PayOut, PayOutReport, PayOutStatus, ProviderState};
 use payments::time::Time;

@@ -1,6 +1,5 @@
 //! Files against the ledger: every difference has its class, and what is corrected adds up.
 
-
 use payments::money::Amount;
 use payments::reconciliation::{
     Class, Disposition, Entry, EntryState, History, Outcome, Settings, ledger_file, reconcile,

@@ -1,6 +1,5 @@
 //! The service with the sandbox: processes, sockets, a hosted page, and kills.
 
-
 use payments::http::HttpClient;
 use payments::money::{Amount, Currency};
 use payments::provider::{Response, signature};

@@ -1,6 +1,5 @@
 //! The pages for staff, webhooks to shops, and the comparison with the wallet: with the real processes.
 
-
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use payments::database::{Connection, Value};

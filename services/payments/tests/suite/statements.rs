@@ -1,6 +1,5 @@
 //! The same statement in every format, as banks send it and as people save it.
 
-
 use payments::money::{Amount, Currency};
 use payments::statement::{self, Format, LineKind, Spelling, Statement, StatementError};
 use proptest::prelude::*;

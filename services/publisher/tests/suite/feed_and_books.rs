@@ -1,19 +1,16 @@
 //! After any run of the engine, a consumer of the feed has the engine's books.
 
-
-
-
-use test_exchange::support;
 use crate::consumer::levels::Levels;
 use crate::consumer::{Consumer, Order};
 use exchange::Exchange;
 use market::{Candle, ClosedCandle, Resolution};
-use test_exchange::pair::{Draw, Generator, OwnedCommand, Pair, WORLD};
 use persist::Reader;
 use publisher::{DepthFeed, FIRST_FEED_REFERENCE, Feed};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;
+use test_exchange::pair::{Draw, Generator, OwnedCommand, Pair, WORLD};
+use test_exchange::support;
 use test_exchange::support::{GATEWAY, INCARNATION};
 use wire::command::{AdoptedHistory, CommitStart, EpochStart, LoggerMember, MAX_LOGGERS, RulesVersion};
 use wire::event::{self, Liquidity, OrderView, PublishingEngine};

@@ -1,6 +1,5 @@
 //! The report about a copy before a site takes over with it.
 
-
 use journal::{Journal, Options, Stream};
 use relay::takeover::CopyExtent;
 use wire::command::Tick;

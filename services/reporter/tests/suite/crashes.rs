@@ -1,13 +1,10 @@
 //! Reporters stop between any two writes and are restarted with other settings. At any moment every record is
 //! in the files at most once, and in the end exactly once.
 
-
-
-
-use bytes::Bytes;
 use crate::expected::{ExpectedRows, RowSummary, comparable, rows};
-use follower::View as _;
 use crate::history::ExchangeHistory;
+use bytes::Bytes;
+use follower::View as _;
 use node::configuration::Destination;
 use object_store::memory::InMemory;
 use persist::Reader;

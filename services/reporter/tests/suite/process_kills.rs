@@ -1,9 +1,8 @@
 //! A reporter is killed repeatedly while clients trade. Its files must contain exactly what the loggers'
 //! event journal reports.
 
-
-use cluster::Role;
 use crate::expected::{ExpectedRows, Row, RowSummary, comparable, rows};
+use cluster::Role;
 use follower::{EventPosition, Follower, FollowerNode as _, Received};
 use journal::{Expected, Stream, scan_with_archive};
 use launcher::{LocalCluster, LocalPlan};

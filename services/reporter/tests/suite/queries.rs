@@ -1,12 +1,9 @@
 //! Runs the queries of `docs/REPORTS.md`, which exist only there. DuckDB comes from PyPI. The tests are
 //! skipped, with a message, where it or PostgreSQL is not available.
 
-
-
-use follower::View as _;
 use crate::history::ExchangeHistory;
+use follower::View as _;
 use node::configuration::Destination;
-use test_exchange::pair::OwnedCommand;
 use reporter::parts::Task;
 use reporter::records::{Balance, OpenOrder, Order, Position, Trade, Transfer};
 use reporter::table::schema;
@@ -17,6 +14,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
+use test_exchange::pair::OwnedCommand;
 use test_exchange::support::{ALICE, BOB, cancel, order};
 use wire::command::{BustTrade, CorrectTrade, NewOrder, OperatorAction, Side};
 use wire::{AccountId, Event, Price, Qty, SessionId, TradeId};

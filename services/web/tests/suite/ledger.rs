@@ -1,11 +1,10 @@
 //! After any run of the engine, its events alone yield the engine's accounts: money, positions, and what is
 //! withheld of both.
 
-
-use test_exchange::pair::{ACCOUNTS, CURRENCIES, Draw, Generator, INSTRUMENTS, OwnedCommand, Pair, WORLD};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;
+use test_exchange::pair::{ACCOUNTS, CURRENCIES, Draw, Generator, INSTRUMENTS, OwnedCommand, Pair, WORLD};
 use test_exchange::support::{GATEWAY, INCARNATION};
 use web::ExchangeState;
 use wire::command::RulesVersion;

@@ -1,11 +1,10 @@
 //! Damage to snapshots is detected and reported with the file's path.
 
-
+use crate::support::{file, info, put_snapshot, small};
 use archive::{
     HEAD_LEN, SnapshotError, SnapshotFault, SnapshotHead, SnapshotMetadata, SnapshotReader, SnapshotStore,
 };
 use std::io::{Cursor, Read};
-use crate::support::{file, info, put_snapshot, small};
 use tempfile::tempdir;
 use wire::Seq;
 

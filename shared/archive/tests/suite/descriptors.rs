@@ -1,13 +1,11 @@
 //! A server in a process without free descriptors.
 
-
-
-use testing::own_process;
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use crate::serving_support::{Logger, frames};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::fs::File;
 use std::net::TcpStream;
 use std::time::Duration;
+use testing::own_process;
 
 #[test]
 fn a_server_without_free_descriptors_continues_when_some_are_free_again() {

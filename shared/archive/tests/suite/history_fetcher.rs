@@ -1,19 +1,17 @@
 //! Fetching of history: an empty node begins with a snapshot and the log behind it; others fetch only the log, archives
 //! included.
 
-
-
 use crate::serving_support;
+use crate::serving_support::{KEY, Logger, frames, position_of};
+use crate::support::info;
 use archive::{
     FetchStart, Fetched, HistoryFetcher, HistoryRequest, MetadataLoader, SnapshotInfo, SnapshotMetadata,
     SnapshotStore,
 };
 use seal::Peer;
-use crate::serving_support::{KEY, Logger, frames, position_of};
 use std::fmt;
 use std::fs;
 use std::io::Write;
-use crate::support::info;
 use wire::{Chain, Frame, Position, Seq};
 
 const CLUSTER: &str = "test";

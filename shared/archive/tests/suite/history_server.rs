@@ -1,15 +1,13 @@
 //! The history server: log, snapshots, refusals and the limit of connections.
 
-
-
 use crate::serving_support;
-use crate::support;
-use archive::{ClientError, HistoryClient, MAX_CONNECTIONS, SnapshotError, SnapshotStore};
 use crate::serving_support::{Logger, TIMEOUT, frames, position_of};
+use crate::support;
+use crate::support::{info, put_snapshot, small};
+use archive::{ClientError, HistoryClient, MAX_CONNECTIONS, SnapshotError, SnapshotStore};
 use std::fs;
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use crate::support::{info, put_snapshot, small};
 use wire::{Chain, Position, Seq};
 
 fn all(client: &mut HistoryClient, after: Position, upto: Position) -> Result<Vec<Vec<u8>>, ClientError> {

@@ -1,8 +1,6 @@
 //! The throughput of the history protocol. Run it by hand: `cargo test -p archive --release --test rate -- --ignored
 //! --nocapture`.
 
-
-
 use crate::serving_support;
 use crate::serving_support::{Logger, frames, position_of};
 use std::io::{Read, Write};

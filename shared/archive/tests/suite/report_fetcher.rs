@@ -1,11 +1,9 @@
 //! Missed reports of many sessions are fetched from any logger that has them.
 
-
-
+use crate::serving_support::{Logger, frames, wait_until};
 use archive::{FetchedReports, ReportFetcher, ReportRange, ReportSource};
 use journal::{Journal, Options, Stream};
 use seal::Peer;
-use crate::serving_support::{Logger, frames, wait_until};
 use std::path::Path;
 use wire::event::{self, EventMetadata, GatewayOpened, PublishingEngine};
 use wire::*;

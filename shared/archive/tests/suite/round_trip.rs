@@ -1,10 +1,9 @@
 //! Written snapshots are read back unchanged.
 
-
+use crate::support::{file, info};
 use archive::{SnapshotInfo, SnapshotMetadata, SnapshotReader};
 use proptest::prelude::*;
 use std::io::{Read, Write};
-use crate::support::{file, info};
 use tempfile::tempdir;
 use wire::{Digest, Epoch, Seq};
 

@@ -1,16 +1,14 @@
 //! Loggers of a cluster with a key serve only clients that have it, and detect every change on the way.
 
-
-
+use crate::serving_support::{KEY, Logger, TIMEOUT, frames, position_of, request_upload};
 use crate::support;
+use crate::support::small;
 use archive::{ClientError, HistoryClient};
 use seal::{Key, Peer};
-use crate::serving_support::{KEY, Logger, TIMEOUT, frames, position_of, request_upload};
 use std::fs;
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::thread::JoinHandle;
-use crate::support::small;
 use wire::{Position, Seq};
 
 #[test]

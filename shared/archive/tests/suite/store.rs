@@ -1,9 +1,8 @@
 //! The directory of snapshots: unpublished files, uploads, and the removal of old files.
 
-
+use crate::support::{info, put_snapshot, small};
 use archive::SnapshotStore;
 use std::io::Write;
-use crate::support::{info, put_snapshot, small};
 use tempfile::tempdir;
 use wire::Seq;
 

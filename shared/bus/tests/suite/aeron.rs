@@ -2,11 +2,10 @@
 //! test prints that it was skipped, and how to install a driver.
 #![allow(clippy::unwrap_used)] // helpers of tests may fail like tests
 
-
 use crate::conformance;
+use crate::conformance::{Clock, Consumer, content, group, publication, subscription};
 use bus::aeron::MediaDriver;
 use bus::{AeronOptions, Delivery, GroupTransport, Publication, Subscription};
-use crate::conformance::{Clock, Consumer, content, group, publication, subscription};
 use std::io::Write;
 use std::net::SocketAddr;
 use std::process::Command;

@@ -1,6 +1,5 @@
 //! Sockets of one process exchange datagrams without the kernel, and reach others through it.
 
-
 use bus::in_process::{self, Reader};
 use bus::{DatagramSocket, Destination, SendOutcome, SocketOptions, Transmit};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};

@@ -2,14 +2,13 @@
 //! to UDP.
 #![allow(clippy::unwrap_used)] // helpers of tests may fail like tests
 
-
 use crate::conformance;
+use crate::conformance::{ANY_PORT, Clock, Consumer, content, group, publication, session, subscription};
 use bus::mold::{self, Packet, RequestPacket};
 use bus::{
     DatagramSocket, Delivery, Faults, GapConfig, GroupTransport, MulticastPublication, Publication,
     PublicationConfig, PublisherConfig, SocketOptions, Subscription,
 };
-use crate::conformance::{ANY_PORT, Clock, Consumer, content, group, publication, session, subscription};
 use std::net::SocketAddr;
 
 const OVER_UDP: &GroupTransport = &GroupTransport::Multicast;

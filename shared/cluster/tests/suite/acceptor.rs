@@ -1,11 +1,9 @@
 //! A logger's promises, and truncating its log where it differs from the history.
 
-
-
+use crate::support::{Log, voters};
 use cluster::acceptor::{FrameAction, LogView, PrepareOutcome, SessionStart};
 use cluster::{Acceptor, Promise};
 use proptest::prelude::*;
-use crate::support::{Log, voters};
 use wire::command::CommitStart;
 use wire::{Epoch, Position, Seq};
 

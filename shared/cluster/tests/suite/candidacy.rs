@@ -1,10 +1,8 @@
 //! How a sequencer collects promises, fetches the best log and begins its epoch.
 
-
-
+use crate::support::{voter, voters};
 use cluster::candidacy::CandidateTimeouts;
 use cluster::{Candidacy, CandidateAction, Electorate, Grant, PrepareResponse, Quorum, Voter};
-use crate::support::{voter, voters};
 use wire::command::{AdoptedHistory, CommitStart};
 use wire::{Chain, Epoch, Incarnation, Nanos, NodeId, Position, Seq};
 

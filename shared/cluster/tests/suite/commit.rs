@@ -1,10 +1,8 @@
 //! The commit rule, and a follower that applies it.
 
-
-
+use crate::support::{Log, ack, voters};
 use cluster::acceptor::LogView;
 use cluster::{CommitTracker, CommittedStream, EpochInfo};
-use crate::support::{Log, ack, voters};
 use wire::command::CommitStart;
 use wire::{Ack, Command, Epoch, Incarnation, Position, Seq};
 

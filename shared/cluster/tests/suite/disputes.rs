@@ -1,6 +1,5 @@
 //! Disputes between engines, as the supervisors settle them.
 
-
 use cluster::supervision::{DisputeBlocker, Roster, SupervisorTimeouts};
 use cluster::{
     ChangeReason, ControlRecord, ControlState, Dispute, DisputedDigest, Disputes, DivergencePoint,

@@ -1,14 +1,12 @@
 //! The decisions of supervisors, and the state after them.
 
-
-
+use crate::support::{voter, voters};
 use cluster::supervision::{Roster, SupervisorTimeouts};
 use cluster::{
     AdminCommand, ChangeReason, ControlRecord, ControlState, Electorate, HotEngine, Instruction,
     InstructionRefusal, LeaderHeartbeat, Message, NodeHeartbeat, NodeOperation, OperatorRequest, Quorum,
     RecoveryOrder, Role, Supervisor, SurvivingLogger, Voter,
 };
-use crate::support::{voter, voters};
 use wire::command::{AdoptedHistory, CommitStart, EndDay};
 use wire::terms::OperatorAction;
 use wire::{Chain, Epoch, Incarnation, Nanos, NodeId, OperatorName, Position, ReasonText, Seq, Term};

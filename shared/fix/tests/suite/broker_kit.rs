@@ -2,7 +2,6 @@
 //! messages, so they agree with them. `LOCKSTEP_WRITE=1 cargo test -p fix --test broker_kit` writes them
 //! again.
 
-
 use crate::support::stock;
 use fix::dictionary::{Format, MessageRule};
 use fix::{Version, tags};

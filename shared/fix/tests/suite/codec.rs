@@ -1,6 +1,5 @@
 //! The codec: written messages are parsed to the same fields, and any bytes are scanned without a panic.
 
-
 use crate::common::framed;
 use fix::*;
 use proptest::prelude::*;

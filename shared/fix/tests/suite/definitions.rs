@@ -1,10 +1,9 @@
 //! The session protocol in both versions, by the cases of `support/definitions.txt`.
 
-
-use crate::support::definitions;
-use crate::support::stock;
 use crate::common::{SECOND, START, lines};
+use crate::support::definitions;
 use crate::support::definitions::{COMP_IDS, Exchange};
+use crate::support::stock;
 use fix::*;
 use wire::Nanos;
 

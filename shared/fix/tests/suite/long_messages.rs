@@ -1,6 +1,5 @@
 //! Messages above the size limit are rejected once, and the session goes on.
 
-
 use crate::common::*;
 use fix::*;
 

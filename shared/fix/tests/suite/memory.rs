@@ -1,7 +1,6 @@
 //! Memory of a session: an idle one needs little, since a gateway has thousands, and a busy one allocates
 //! nothing for a message.
 
-
 use crate::common::{SECOND, START, framed, timestamp_of};
 use fix::*;
 use testing::allocations::{self, CountingAllocator};

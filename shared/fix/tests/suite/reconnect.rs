@@ -1,7 +1,6 @@
 //! Two sessions exchange messages while the connection breaks at any byte, again and again. Each application
 //! message still arrives once and in order, and both sides agree on the sequence numbers in the end.
 
-
 use crate::common;
 use crate::common::{SECOND, START};
 use fix::*;

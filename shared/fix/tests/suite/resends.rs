@@ -1,7 +1,6 @@
 //! Resends: for a session that another process had before, with NextExpectedMsgSeqNum(789), and for peers
 //! that queue early messages.
 
-
 use crate::common::*;
 use fix::*;
 use proptest::prelude::*;

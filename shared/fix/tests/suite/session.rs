@@ -1,6 +1,5 @@
 //! The session protocol (FIX 4.4 volume 2).
 
-
 use crate::common::*;
 use fix::*;
 use wire::Nanos;

@@ -1,12 +1,11 @@
 //! Our dictionaries agree with those of a stock QuickFIX.
 
-
 use crate::support::stock;
+use crate::support::stock::Layout;
 use fix::Version;
 use fix::dictionary::{Format, Group, MessageRule};
 use hotfix_dictionary::FixDatatype;
 use std::collections::BTreeSet;
-use crate::support::stock::Layout;
 
 /// Fields that we support and the standard does not have in these messages: (MsgType, tag).
 const EXTENSIONS: [(&str, u32); 5] = [("D", 2964), ("G", 2964), ("q", 1), ("A", 35002), ("A", 35003)];

@@ -1,6 +1,5 @@
 //! A follower applies every event once and in order, even if loggers or the follower fail.
 
-
 use archive::{HistoryServer, HistoryServerSettings, JournalEpoch, SnapshotStore};
 use follower::{EventPosition, FollowError, Follower, Received, View};
 use journal::{Journal, Options, Stream};

@@ -1,7 +1,5 @@
 //! An index is copied again and again while it is written. No copy lacks an id.
 
-
-
 use crate::history;
 use crate::history::History;
 use identifiers::{

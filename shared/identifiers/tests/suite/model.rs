@@ -1,10 +1,8 @@
 //! The index beside a `BTreeMap`, over a disk that fails, is full, and loses what was not synced.
 
-
-
 use crate::disk;
-use crate::history;
 use crate::disk::Disk;
+use crate::history;
 use crate::history::{History, Step};
 use identifiers::{IdIndexError, IdLookup, IdReader, IndexLimits, OrderIds, PublishedIds};
 use proptest::prelude::*;

@@ -1,11 +1,9 @@
 //! Appended messages are read back: across segments, after reopening, after truncation, and compared with a
 //! naive model.
 
-
-
+use crate::support::*;
 use journal::{JournalError, RecordFault, Stream};
 use proptest::prelude::*;
-use crate::support::*;
 use wire::Epoch;
 
 #[test]

@@ -1,8 +1,7 @@
 //! Archiving: only full, sealed segments before a position that the log holds are moved, and the journal
 //! continues to work.
 
-
-
+use crate::support::*;
 use journal::{
     Damage, Expected, History, HistoryError, Journal, JournalError, Stream, Syncer, archived_segment,
     begin_behind, move_archived, read_seals, scan_with_archive,
@@ -10,7 +9,6 @@ use journal::{
 use std::fs;
 use std::ops::ControlFlow;
 use std::path::Path;
-use crate::support::*;
 use wire::{Chain, Frame, Outbound, Position, Seq};
 
 fn position(messages: &[Vec<u8>], number: u64) -> Position {

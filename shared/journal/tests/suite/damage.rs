@@ -1,11 +1,9 @@
 //! Damage by storage: a torn end is cut, any other damage is refused with its place.
 
-
-
+use crate::support::*;
 use journal::{HeaderFault, Journal, JournalError, RecordFault, Stream};
 use std::fs;
 use std::path::Path;
-use crate::support::*;
 
 /// A journal of this many records, not synced.
 fn written(records: u64) -> (tempfile::TempDir, Vec<Vec<u8>>) {

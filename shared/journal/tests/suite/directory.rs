@@ -1,13 +1,11 @@
 //! Files of a journal that were changed by other programs, while a writer runs or between two writers.
 
-
-
+use crate::support::*;
 use journal::{Journal, JournalError, Stream, copy_allocated};
 use rustix::fs::{FallocateFlags, fallocate};
 use std::fs::{self, File};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use crate::support::*;
 
 fn only_segment(dir: &Path) -> PathBuf {
     dir.join("00000000000000000001.seg")

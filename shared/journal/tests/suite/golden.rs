@@ -4,12 +4,10 @@
 //! If a format changes on purpose, raise its version, keep the old samples, and add one of the new version
 //! (`cargo test -p journal --test golden -- --ignored` writes it).
 
-
-
+use crate::support::*;
 use journal::Stream;
 use std::fs;
 use std::path::{Path, PathBuf};
-use crate::support::*;
 use wire::prelude::VERSION;
 
 fn sample(wire_version: u8, stream: &str) -> PathBuf {

@@ -1,11 +1,9 @@
 //! Measures appends per second of one thread. Run it with `cargo test -p journal --release --test rate --
 //! --ignored --nocapture`.
 
-
-
+use crate::support::*;
 use journal::{DEFAULT_SEGMENT_LEN, Journal, Options, Stream};
 use std::time::Instant;
-use crate::support::*;
 
 #[test]
 #[ignore = "a measurement, not a test"]

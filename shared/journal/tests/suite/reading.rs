@@ -1,7 +1,6 @@
 //! Reading beside the writer: ranges of frames, following the journal, and events of single sessions.
 
-
-
+use crate::support::*;
 use journal::{
     History, HistoryError, Journal, JournalError, ReportRange, Stream, Tail, TailError, holds, last_event,
     reports,
@@ -10,7 +9,6 @@ use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
-use crate::support::*;
 use wire::event::{self, EventMetadata, GatewayOpened, PublishingEngine, set_publisher};
 use wire::*;
 

@@ -1,12 +1,10 @@
 //! Seals: which segments get one, its contents, and what happens after a truncation or the loss of the file.
 
-
-
+use crate::support::*;
 use journal::{Digest, Journal, JournalError, Seal, Sealing, Stream, Syncer, read_seals};
 use std::fs;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use crate::support::*;
 
 fn seal_all(syncer: &mut Syncer) -> Vec<Seal> {
     std::iter::from_fn(|| syncer.seal_once().unwrap()).collect()

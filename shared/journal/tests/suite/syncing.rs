@@ -1,10 +1,8 @@
 //! The syncing thread: a synced number was appended before, in this history, and falls only by a truncation.
 
-
-
+use crate::support::*;
 use journal::{Stream, read_watermark};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use crate::support::*;
 
 /// Stops the other thread when this one ends, even by a panic. Otherwise a failed test would hang.
 struct Done<'a>(&'a AtomicBool);

@@ -1,10 +1,8 @@
 //! A sync writes the records appended since the last one, and not the pages around them again and again.
 
-
-
-use testing::own_process;
-use journal::{Options, Stream};
 use crate::support::*;
+use journal::{Options, Stream};
+use testing::own_process;
 
 /// Pages written again by each sync because they were not full: in the segment and in the watermark file.
 const PAGES_PER_SYNC: u64 = 4;

@@ -1,6 +1,5 @@
 //! Candles are found in memory and in files, and repeated events write none twice.
 
-
 use market::{Candle, CandleStore, Candles, Resolution};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};

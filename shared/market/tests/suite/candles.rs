@@ -1,6 +1,5 @@
 //! Candles equal a naive recomputation from all trades, for every resolution.
 
-
 use market::{Candle, Candles, ClosedCandle, Resolution};
 use proptest::prelude::*;
 use wire::calendar::Date;

@@ -1,7 +1,6 @@
 //! Comparing the configuration with the log: contradictions are named with a remedy, and new entries are
 //! defined.
 
-
 use crate::common::with_market;
 use node::configuration::{Comparison, Contradiction, Definitions, Entry};
 use node::{Configuration, FoundingCommand};

@@ -1,9 +1,8 @@
 //! The configuration: which values are accepted, and that errors name the line and the reason.
 
-
+use crate::common::{default_text, parse, with};
 use bus::GroupTransport;
 use cluster::{EngineMode, Role};
-use crate::common::{default_text, parse, with};
 use node::Configuration;
 use node::configuration::{Destination, Divergence, Durability, Retain, SessionLimits};
 use std::fmt::Write as _;

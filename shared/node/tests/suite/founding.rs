@@ -1,7 +1,6 @@
 //! Founding an exchange: the rules for currencies, participants, accounts and instruments, and the commands
 //! that define them.
 
-
 use crate::common::{default_text, parse, with_market};
 use node::FoundingCommand;
 use std::path::Path;

@@ -1,6 +1,5 @@
 //! Processes that host several nodes: which layouts are accepted, and what operators are warned of.
 
-
 use crate::common::with;
 
 /// Three processes with one node of each role where there are three.

@@ -1,8 +1,7 @@
 //! The schedules of the configuration: session hours, resets of sequence numbers, and the trading calendar.
 
-
-use calendar::{ResetPolicy, SessionHours, SessionSchedule, Weekday, Weekdays, Zone, parse_time};
 use crate::common::{default_text, parse, with};
+use calendar::{ResetPolicy, SessionHours, SessionSchedule, Weekday, Weekdays, Zone, parse_time};
 use node::Configuration;
 use wire::terms::Phase;
 

@@ -1,11 +1,9 @@
 //! After any run of the engine, its events alone yield the engine's orders, queues, levels and instruments.
 
-
-
 use crate::consumer::Consumer;
-use test_exchange::pair::{Coverage, Draw, Generator, Pair, WORLD};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
+use test_exchange::pair::{Coverage, Draw, Generator, Pair, WORLD};
 use test_exchange::support::{GATEWAY, INCARNATION};
 
 /// Orders, books and instruments are compared after each command. ClOrdIDs are compared at this interval.

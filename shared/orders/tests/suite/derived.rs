@@ -1,9 +1,8 @@
 //! What the books derive from the rulebook: positions of orders, their prices, and which orders never rest.
 
-
+use crate::views::{LIMITS, Views, buy, sell};
 use orders::Touched;
 use test_exchange::support::{ACME, ALICE, replace, replace_with_terms, with_terms};
-use crate::views::{LIMITS, Views, buy, sell};
 use wire::command::SetPhase;
 use wire::terms::{Bands, OperatorAction, OrderType, Phase, Side, TimeInForce};
 use wire::{Price, Qty};

@@ -1,9 +1,8 @@
 //! An event that contradicts earlier ones is rejected with its fault and changes nothing.
 
-
+use crate::views::{LIMITS, Views, buy, sell};
 use orders::{Fault, Limits, Outcome, Part};
 use test_exchange::support::{ACME, ALICE, BOB, cancel, cl_ord_id, replace};
-use crate::views::{LIMITS, Views, buy, sell};
 use wire::command::{BustTrade, CorrectTrade, SetPhase};
 use wire::event::{
     self, Accepted, EventBody, EventMetadata, Filled, OrderStatus, PhaseChanged, PublishingEngine, Restated,

@@ -1,7 +1,6 @@
 //! The layout of every body, byte by byte: its size, the fields with a limited set of values, and these
 //! values.
 
-
 use proptest::prelude::*;
 use wire::command::*;
 use wire::event::{self, *};

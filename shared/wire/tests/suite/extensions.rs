@@ -1,7 +1,6 @@
 //! Extensions behind a body: they survive a round trip, a reader that knows only the body is not affected,
 //! and nothing else is allowed there.
 
-
 use wire::command::{CancelOrder, NewOrder, ReplaceOrder, Side, StatusRequest, Terms};
 use wire::event::{
     self, CancelRejected, DoneReported, EventBody, EventMetadata, OrderStatus, OrderView, PublishingEngine,

@@ -1,7 +1,6 @@
 //! Requests to the ledger: the legs of a transfer add up to zero, and what the gateway knows of an id follows any
 //! request.
 
-
 use wire::command::{
     AmountRule, HoldAction, MAX_LEGS, OpenAccount, ResolveHold, TransferLeg, TransferLegs, TransferMode,
     TransferMoney,

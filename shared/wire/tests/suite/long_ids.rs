@@ -1,6 +1,5 @@
 //! Texts of more than 20 characters as ids: each comes back as it was.
 
-
 use proptest::prelude::*;
 use std::hash::Hasher;
 use wire::{AccountName, ClOrdId, LongTextError};

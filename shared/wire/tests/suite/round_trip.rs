@@ -1,6 +1,5 @@
 //! Messages survive a round trip, and damaged ones are refused without a panic.
 
-
 use proptest::prelude::*;
 use wire::command::*;
 use wire::event::{self, *};

@@ -1,13 +1,11 @@
 //! Plants each defect that the checker promises to find into a run that is otherwise correct.
 
-
-
 use crate::support;
+use crate::support::{GATEWAY, Log, Message, TestRun, events_of, expected, order, stamp_of, view};
 use checker::Promise::{
     EnginesAgree, EventsSound, GatewayOrder, LogsSound, NothingFalse, NothingLost, NothingTwice, OneHistory,
 };
 use checker::{Sessions, check};
-use crate::support::{GATEWAY, Log, Message, TestRun, events_of, expected, order, stamp_of, view};
 use wire::command::{AdoptedHistory, CommitStart, EpochOpen, Side, Tick};
 use wire::event::{Accepted, EventMetadata, OrderStatus};
 use wire::{

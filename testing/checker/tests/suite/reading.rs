@@ -1,13 +1,11 @@
 //! The checker's own reader against the files of the cluster's writer, and against torn and damaged files.
 
-
-
+use crate::support::{CLUSTER, Log, Message, TestRun, events_of, write_journal};
 use checker::segments::{Fault, JournalReader, SegmentsError, Stream};
 use checker::{CheckError, check};
 use journal::{Journal, Options};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use crate::support::{CLUSTER, Log, Message, TestRun, events_of, write_journal};
 use wire::cluster_id;
 use wire::command::Side;
 

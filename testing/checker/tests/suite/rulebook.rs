@@ -1,10 +1,8 @@
 //! Order events besides acceptance and fills: expiry, stop orders, self-trade prevention, busts, the end of
 //! the day.
 
-
-
-use checker::Promise::{EventsSound, NothingFalse, NothingLost, NothingTwice};
 use crate::support::{Log, QTY, TestRun, expected, order, stamp_of, view};
+use checker::Promise::{EventsSound, NothingFalse, NothingLost, NothingTwice};
 use wire::command::{EndDay, MassCancel, MassScope, OperatorAction, Side};
 use wire::event::{
     Accepted, CancelReason, Cancelled, DayEnded, DoneReported, EventMetadata, Filled, Liquidity,

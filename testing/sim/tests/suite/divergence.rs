@@ -4,7 +4,6 @@
 //!
 //! `RUSTFLAGS="--cfg lockstep_planted" CARGO_TARGET_DIR=target/planted cargo test -p sim --test divergence`
 
-
 use sim::faults::{InjectedFault, PlannedFault};
 use sim::plan::Plan;
 use sim::run_plan;

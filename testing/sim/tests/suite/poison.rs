@@ -3,7 +3,6 @@
 //!
 //! `RUSTFLAGS="--cfg lockstep_planted" CARGO_TARGET_DIR=target/planted cargo test -p sim --test poison`
 
-
 use sim::plan::Plan;
 use sim::run_plan;
 use sim::trace::Counts;

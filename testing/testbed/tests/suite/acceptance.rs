@@ -3,11 +3,10 @@
 //! The definitions are test data outside the project, see their README. Without them or without python3, the test is skipped.
 #![allow(clippy::print_stderr, reason = "why a test was skipped must be seen")]
 
-
+use crate::support::Cluster;
 use launcher::LocalPlan;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use crate::support::Cluster;
 
 /// Definitions that may fail, each with the reason.
 const MAY_FAIL: &[(&str, &str)] = &[(

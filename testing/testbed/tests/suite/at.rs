@@ -1,8 +1,8 @@
 //! `lockstep at` restores the same state from the loggers of the running cluster and from a log directory, with a snapshot and without
 //! one.
 
-
 use crate::support;
+use crate::support::Cluster;
 use cluster::Role;
 use journal::{Expected, Stream, scan_with_archive};
 use launcher::LocalPlan;
@@ -10,7 +10,6 @@ use node::{Configuration, Shutdown};
 use serde_json::Value;
 use std::ops::ControlFlow;
 use std::process::Command;
-use crate::support::Cluster;
 use testbed::load::{self, Pace, Plan, RunLength, plan_for_cluster};
 use wire::calendar::Date;
 use wire::{Frame, Nanos};

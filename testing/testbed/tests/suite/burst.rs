@@ -1,11 +1,10 @@
 //! Clients offer several times what the engines can execute: gateways refuse the excess at once, and nothing else suffers.
 
-
+use crate::support::Cluster;
 use hdrhistogram::Histogram;
 use launcher::LocalPlan;
 use node::Shutdown;
 use std::time::Duration;
-use crate::support::Cluster;
 use testbed::cluster::checker_inputs;
 use testbed::load::burst::{self, Burst, BurstReport, DutyCycle};
 use wire::Nanos;

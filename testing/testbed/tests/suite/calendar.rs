@@ -1,11 +1,10 @@
 //! A cluster that opens and closes by its trading calendar.
 
-
+use crate::support::client::{Client, value};
+use crate::support::{Cluster, binaries};
 use launcher::{LocalCluster, LocalPlan};
 use node::{Clock, Configuration, Shutdown};
 use std::time::Duration;
-use crate::support::client::{Client, value};
-use crate::support::{Cluster, binaries};
 use wire::Nanos;
 
 const MINUTE: u64 = 60;

@@ -1,13 +1,12 @@
 //! A configuration that changes during operation: `lockstep check` names contradictions to the log, and new entries take effect.
 
-
 use crate::support;
+use crate::support::client::{Client, value, wait_until};
+use crate::support::{Cluster, binaries};
 use launcher::{LocalCluster, LocalPlan};
 use node::{Configuration, Shutdown};
 use std::path::Path;
 use std::process::{Command, Output};
-use crate::support::client::{Client, value, wait_until};
-use crate::support::{Cluster, binaries};
 
 /// Long enough that a slow node on a busy test machine does not count as failed.
 const TIMING: &str = "[timing]\nfailover = \"600ms\"\ntakeover = \"400ms\"\nstatus = \"20ms\"\n";

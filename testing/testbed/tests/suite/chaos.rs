@@ -2,12 +2,11 @@
 //!
 //! The clusters run one after the other: otherwise they would compete for cores, and a node without a core looks like a dead one.
 
-
+use crate::support::binaries;
 use cluster::Role;
 use launcher::{LocalCluster, LocalPlan, Shape};
 use node::{Configuration, Shutdown};
 use std::sync::{Mutex, PoisonError};
-use crate::support::binaries;
 use testbed::chaos::fault::{Expectation, Injection, Selector};
 use testbed::chaos::{ChaosReport, Fault, FaultKind, Settings, cluster_plan, run, shaped_plan};
 use wire::Nanos;

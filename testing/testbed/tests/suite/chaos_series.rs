@@ -1,6 +1,5 @@
 //! `scripts/chaos all`: every scenario in turn, and a table at the end.
 
-
 use crate::support;
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;

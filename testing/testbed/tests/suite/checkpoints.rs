@@ -1,16 +1,15 @@
 //! Publishers, web nodes and reporters that start again begin with their checkpoints, and then have the same feeds, answers and files as
 //! those that have read all events.
 
-
+use crate::support::Cluster;
+use crate::support::client::wait_until;
+use crate::support::market::{FeedKind, fetch_state};
+use crate::support::web::HttpClient;
 use cluster::Role;
 use launcher::LocalPlan;
 use node::{Configuration, NodeEntry, Shutdown};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use crate::support::Cluster;
-use crate::support::client::wait_until;
-use crate::support::market::{FeedKind, fetch_state};
-use crate::support::web::HttpClient;
 use testbed::load::{self, Pace, Plan, RunLength, fix_addresses};
 use wire::Nanos;
 

@@ -1,14 +1,13 @@
 //! A client order id is a duplicate for the whole trading day, though the engines remember few of them.
 
-
 use crate::support;
+use crate::support::Cluster;
+use crate::support::client::{Client, value, wait_until};
 use launcher::LocalPlan;
 use node::Shutdown;
 use std::net::TcpStream;
 use std::process::Command;
 use std::time::Duration;
-use crate::support::Cluster;
-use crate::support::client::{Client, value, wait_until};
 
 /// Ids that the engines remember, and a timing for busy test machines.
 const SECTIONS: &str = "

@@ -2,13 +2,12 @@
 
 #![allow(clippy::print_stdout, reason = "why a test was skipped must be seen")]
 
-
-use launcher::{LocalPlan, token_of};
-use std::path::PathBuf;
-use std::process::Command;
 use crate::support::Cluster;
 use crate::support::client::wait_until;
 use crate::support::web::HttpClient;
+use launcher::{LocalPlan, token_of};
+use std::path::PathBuf;
+use std::process::Command;
 
 fn examples() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../examples")

@@ -2,8 +2,6 @@
 //!
 //! The tests run one after the other, since each needs the whole machine.
 
-
-
 use crate::support;
 use checker::{Inputs, Logger};
 use cluster::status::Detail;

@@ -4,16 +4,14 @@
 //! `RUSTFLAGS="--cfg lockstep_planted" CARGO_TARGET_DIR=target/planted cargo build --bins`, then the same with
 //! `cargo test -p testbed --test engine_panic`.
 
-
-
 use crate::support;
+use crate::support::binaries;
+use crate::support::client::{Client, wait_until};
 use cluster::Role;
 use cluster::status::Detail;
 use launcher::LocalCluster;
 use node::{Configuration, NodeEntry, Shutdown};
 use std::process::{Command, Output};
-use crate::support::binaries;
-use crate::support::client::{Client, wait_until};
 use testbed::chaos::cluster_plan;
 use wire::Nanos;
 

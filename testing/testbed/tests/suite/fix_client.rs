@@ -1,6 +1,6 @@
 //! An independent FIX engine (the crate `hotfix`) trades on a cluster, logs out, and receives the missed reports after its next logon.
 
-
+use crate::support::Cluster;
 use hotfix::application::{InboundDecision, OutboundDecision};
 use hotfix::config::SessionConfig;
 use hotfix::initiator::Initiator;
@@ -12,7 +12,6 @@ use launcher::LocalPlan;
 use std::net::SocketAddrV4;
 use std::path::Path;
 use std::time::Duration;
-use crate::support::Cluster;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 /// The limit for each wait, also on a slow machine.

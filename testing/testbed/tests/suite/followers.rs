@@ -1,15 +1,14 @@
 //! Web node, reporter and publisher are ready exactly while they have all events: also under steady order flow, and after the log was
 //! archived while they were down.
 
-
+use crate::support::Cluster;
+use crate::support::client::wait_until;
+use crate::support::web::HttpClient;
 use cluster::Role;
 use launcher::LocalPlan;
 use node::process::StopOnDrop;
 use node::{NodeEntry, Shutdown};
 use rustix::process::Signal;
-use crate::support::Cluster;
-use crate::support::client::wait_until;
-use crate::support::web::HttpClient;
 use testbed::load::{self, Pace, Plan, RunLength, plan_for_cluster};
 use wire::Nanos;
 

@@ -1,7 +1,7 @@
 //! A full disk ends no node, whether it holds the log lines or the journal.
 #![allow(clippy::print_stderr, reason = "a skipped test says why")]
 
-
+use crate::support::binaries;
 use launcher::LocalPlan;
 use node::{Clock, Configuration};
 use rustix::process::{Pid, Signal, kill_process};
@@ -9,7 +9,6 @@ use std::fs::File;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
-use crate::support::binaries;
 use watch::board::StatusBoard;
 use wire::Nanos;
 

@@ -4,7 +4,6 @@
 
 #![allow(clippy::print_stderr, reason = "a skipped test says why")]
 
-
 use crate::support;
 use node::Configuration;
 use std::path::{Path, PathBuf};

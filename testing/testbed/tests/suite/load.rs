@@ -1,10 +1,9 @@
 //! The load generator against a small exchange on a loopback port, from logon to report.
 
-
+use crate::support::exchange::{FakeExchange, Misbehaviour};
 use node::Shutdown;
 use std::fmt::Write as _;
 use std::io::Write as _;
-use crate::support::exchange::{FakeExchange, Misbehaviour};
 use testbed::load::{Instrument, Pace, Phase, Plan, Recording, Report, RunLength, replay, run};
 use wire::Nanos;
 

@@ -4,8 +4,9 @@
 //! The second test needs `bash`, `curl` and `python3`; without them it is skipped.
 #![allow(clippy::print_stderr, reason = "why a test was skipped must be seen")]
 
-
 use crate::support;
+use crate::support::client::wait_until;
+use crate::support::web::HttpClient;
 use node::{Clock, Configuration};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -13,8 +14,6 @@ use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Stdio};
-use crate::support::client::wait_until;
-use crate::support::web::HttpClient;
 
 /// The pages whose shell blocks are run, in this order.
 const TRIED_PAGES: [&str; 5] =

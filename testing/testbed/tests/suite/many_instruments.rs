@@ -1,9 +1,8 @@
 //! A new exchange with thousands of instruments comes up, also in a debug build.
 
-
+use crate::support::Cluster;
 use launcher::{LocalPlan, Shape};
 use std::fmt::Write as _;
-use crate::support::Cluster;
 
 /// More than the default `rings.uncommitted` and `rings.reorder` have room for.
 const INSTRUMENTS: usize = 10_000;

@@ -1,13 +1,12 @@
 //! The feeds of a cluster's publishers, as consumers receive them: with packet loss, from the first message or late, and after one
 //! publisher was killed.
 
-
-
-use crate::support;
-use bus::mold::Packet;
-use bus::{DatagramSocket, SocketOptions};
 use crate::consumer::Consumer;
 use crate::consumer::levels::Levels;
+use crate::support;
+use crate::support::market::{FeedKind, FeedListener, fetch_state};
+use bus::mold::Packet;
+use bus::{DatagramSocket, SocketOptions};
 use follower::{EventPosition, Follower, Received, View};
 use launcher::{LocalCluster, LocalPlan};
 use node::{Configuration, NodeEntry, Shutdown};
@@ -15,7 +14,6 @@ use orders::{Books, Inconsistent};
 use publisher::{DepthFeed, Feed};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use crate::support::market::{FeedKind, FeedListener, fetch_state};
 use testbed::load::{self, Pace, Plan, RunLength, fix_addresses};
 use wire::terms::Side;
 use wire::{Event, Nanos};

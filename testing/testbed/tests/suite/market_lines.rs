@@ -1,7 +1,6 @@
 //! A publisher's channel by itself: retransmission of messages that are no longer in its ring, and the format of its packets.
 
-
-
+use crate::support::market::{FeedKind, FeedListener};
 use bus::{DatagramSocket, SocketOptions, StreamKind};
 use launcher::LocalPlan;
 use node::process::StopOnDrop;
@@ -10,7 +9,6 @@ use publisher::blocks::Blocks;
 use publisher::{ChannelConfig, FeedChannel};
 use std::net::SocketAddrV4;
 use std::process::Command;
-use crate::support::market::{FeedKind, FeedListener};
 
 /// The longest datagram, and the headers of IPv4 and UDP.
 const DATAGRAM: usize = 1_472;

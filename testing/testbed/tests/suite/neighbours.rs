@@ -1,12 +1,11 @@
 //! Clients that read little, send garbage or are idle, all at once: the gateway ends the abusive connections, and serves the client that trades.
 
-
 use crate::support;
+use crate::support::Cluster;
+use crate::support::client::wait_until;
 use launcher::LocalPlan;
 use node::{Clock, Shutdown};
 use std::net::SocketAddr;
-use crate::support::Cluster;
-use crate::support::client::wait_until;
 use testbed::clients::abusive::{self, AbusiveClient, Behaviour};
 use testbed::clients::idle::{self, IdleClients};
 use testbed::load::{self, Pace, Plan, RunLength};

@@ -1,7 +1,7 @@
 //! Mistakes of operators and clients are refused with a clear reason, and disturb no one else.
 
-
 use crate::support;
+use crate::support::{Cluster, binaries};
 use fix::tags::{self, msg_type};
 use fix::{Config, MemoryOutbox, Output, Session};
 use launcher::LocalPlan;
@@ -11,7 +11,6 @@ use std::net::{SocketAddrV4, TcpListener, TcpStream, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
-use crate::support::{Cluster, binaries};
 use wire::Nanos;
 
 /// The limit for each wait, also on a slow machine.

@@ -1,15 +1,14 @@
 //! Commands of operators to a cluster: their permissions, their effect, and their record in the log; and the address for a new client.
 
-
 use crate::support;
+use crate::support::Cluster;
+use crate::support::client::{Client, wait_until};
 use cluster::Role;
 use launcher::LocalPlan;
 use node::Clock;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use crate::support::Cluster;
-use crate::support::client::{Client, wait_until};
 
 /// Long enough that a slow node on a busy test machine does not count as failed.
 const TIMING: &str = "[timing]\nfailover = \"600ms\"\ntakeover = \"400ms\"\nstatus = \"20ms\"\n";

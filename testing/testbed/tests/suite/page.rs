@@ -1,11 +1,9 @@
 //! The web page in a real browser: the tests in `services/web/page/tests`, which start a demo of their own. They need Node.js, the packages of
 //! `services/web/page` and Chromium; without them the test is skipped.
 
-
-
 use crate::support;
-use std::process::Command;
 use crate::support::browser::Browser;
+use std::process::Command;
 
 #[test]
 fn the_page_works_in_a_browser_while_nodes_are_killed() {

@@ -1,14 +1,13 @@
 //! Passwords: made by `lockstep credential`, checked by a gateway, and changed during operation.
 
-
 use crate::support;
+use crate::support::{Cluster, client};
 use launcher::LocalPlan;
 use node::Clock;
 use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
-use crate::support::{Cluster, client};
 
 /// Runs `lockstep` with these arguments and this standard input.
 fn lockstep(arguments: &[&str], input: &str) -> Output {

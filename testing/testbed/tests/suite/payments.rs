@@ -1,8 +1,10 @@
 //! Payments into the wallet of a real cluster.
 
-
-
 use crate::support;
+use crate::support::Cluster;
+use crate::support::browser::Browser;
+use crate::support::client::wait_until;
+use crate::support::web::HttpClient;
 use cluster::Role;
 use launcher::{LocalPlan, token_of};
 use serde_json::{Value, json};
@@ -10,10 +12,6 @@ use std::net::{SocketAddrV4, TcpListener};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use crate::support::Cluster;
-use crate::support::browser::Browser;
-use crate::support::client::wait_until;
-use crate::support::web::HttpClient;
 
 const CALLER: &str = "0123456789abcdef0123456789abcdef";
 

@@ -1,11 +1,9 @@
 //! Buyers pay while the payment service, its database, the provider and nodes of the cluster are killed.
 
-
-
 use crate::support;
+use crate::support::Cluster;
 use launcher::LocalPlan;
 use node::Shutdown;
-use crate::support::Cluster;
 use testbed::payments::{self, PaymentTrial};
 
 #[test]

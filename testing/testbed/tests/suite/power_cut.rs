@@ -1,8 +1,9 @@
 //! All processes are killed at once: the cluster recovers by itself as long as no acknowledged order can be lost, and waits for the
 //! operator otherwise.
 
-
 use crate::support;
+use crate::support::binaries;
+use crate::support::client::{Client, wait_until};
 use cluster::Role;
 use cluster::status::Detail;
 use launcher::LocalCluster;
@@ -11,8 +12,6 @@ use node::{Configuration, Shutdown};
 use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
-use crate::support::binaries;
-use crate::support::client::{Client, wait_until};
 use testbed::chaos::cluster_plan;
 use testbed::chaos::power_cut::PowerCuts;
 use testbed::load::{self, Pace, Plan, RunLength, plan_for_cluster};

@@ -4,15 +4,14 @@
 //! The test needs the Python package `quickfix`; `LOCKSTEP_PYTHON` names an interpreter with it, if `python3` does not have it.
 #![allow(clippy::print_stderr, reason = "why a test was skipped must be seen")]
 
-
 use crate::support;
+use crate::support::Cluster;
 use launcher::LocalPlan;
 use node::Shutdown;
 use serde_json::Value;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
-use crate::support::Cluster;
 
 /// The longest allowed silence of the exchange, in seconds. It is below two heartbeat intervals, the time that a client waits for a
 /// missing message.

@@ -1,7 +1,7 @@
 //! The copy of the log at another site is equal frame by frame, whichever processes are killed on the way; and a cluster can continue with
 //! it.
 
-
+use crate::support::binaries;
 use journal::{Expected, ScannedRecord};
 use launcher::{LocalCluster, LocalPlan};
 use node::{Clock, Configuration, Shutdown};
@@ -9,7 +9,6 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
-use crate::support::binaries;
 use testbed::cluster::other_site::OtherSite;
 use testbed::load::{self, Pace, Plan, RunLength, plan_for_cluster};
 use wire::Nanos;

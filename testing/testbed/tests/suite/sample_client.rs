@@ -2,13 +2,12 @@
 //! Without python3 the test is skipped.
 #![allow(clippy::print_stderr, reason = "why a test was skipped must be seen")]
 
-
+use crate::support::Cluster;
+use crate::support::client::Client;
 use launcher::LocalPlan;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
-use crate::support::Cluster;
-use crate::support::client::Client;
 
 /// The client's process and its output.
 struct Sample {

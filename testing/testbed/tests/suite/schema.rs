@@ -1,13 +1,11 @@
 //! The web node conforms to the schema of its interface: schemathesis (PyPI) sends valid and invalid requests, and checks each response
 //! against the schema. Without `schemathesis` the test is skipped.
 
-
-
-use launcher::{LocalPlan, token_of};
-use std::process::Command;
 use crate::support::Cluster;
 use crate::support::client::wait_until;
 use crate::support::web::HttpClient;
+use launcher::{LocalPlan, token_of};
+use std::process::Command;
 
 /// A valid request can still violate a rule of the exchange, or exceed a rate limit. A batch or bulk is answered though some of its
 /// requests are malformed.

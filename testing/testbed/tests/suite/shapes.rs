@@ -1,6 +1,5 @@
 //! The commands with which a new user begins, in an empty folder with nothing but `lockstep`.
 
-
 use crate::support;
 use rustix::process::{Pid, Signal, kill_process};
 use std::io::{BufRead, BufReader};

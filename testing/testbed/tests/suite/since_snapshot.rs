@@ -2,8 +2,8 @@
 //! Restarted nodes and followers begin with a snapshot or read the archives, which are on another disk; and if the archives were moved away, an empty logger begins after a
 //! snapshot.
 
-
 use crate::support;
+use crate::support::binaries;
 use cluster::Role;
 use cluster::status::Detail;
 use follower::{EventPosition, Follower, View};
@@ -14,7 +14,6 @@ use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use crate::support::binaries;
 use testbed::cluster::checker_inputs;
 use testbed::load::{self, Files, Pace, Plan, RunLength, plan_for_cluster};
 use wire::{Event, Nanos};

@@ -1,14 +1,13 @@
 //! A killed engine recovers from the newest valid snapshot, skips a damaged one, catches up with the others, and takes over when the hot
 //! one is killed.
 
-
+use crate::support::binaries;
 use cluster::Role;
 use cluster::status::Detail;
 use launcher::LocalCluster;
 use node::{Configuration, NodeEntry, Shutdown};
 use std::path::PathBuf;
 use std::time::Duration;
-use crate::support::binaries;
 use testbed::chaos::cluster_plan;
 use testbed::load::{self, Pace, Plan, RunLength, plan_for_cluster};
 use watch::board::StatusBoard;

@@ -1,6 +1,8 @@
 //! A gateway that only accepts TLS, and clients that their certificates identify.
 
-
+use crate::support::binaries;
+use crate::support::client::{Client, value, wait_until};
+use crate::support::web::HttpClient;
 use launcher::{LocalCluster, LocalPlan, token_of};
 use node::{Clock, Configuration, Shutdown};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
@@ -11,9 +13,6 @@ use serde_json::json;
 use std::io::{Read, Write};
 use std::net::SocketAddrV4;
 use std::sync::Arc;
-use crate::support::binaries;
-use crate::support::client::{Client, value, wait_until};
-use crate::support::web::HttpClient;
 
 /// A certificate authority for all nodes and clients, as in a small venue.
 struct Authority {

@@ -1,8 +1,6 @@
 //! Transfers over HTTP through the death of every kind of node on their way, and of coordinators between two clusters, while an account
 //! moves from one to the other.
 
-
-
 use crate::support;
 use cluster::Role;
 use launcher::{LocalPlan, Shape};

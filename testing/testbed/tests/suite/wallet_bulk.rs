@@ -1,14 +1,12 @@
 //! Many requests to the ledger in one HTTP request: their order, their answers and their limits, also while gateways are killed.
 
-
-
+use crate::support::Cluster;
+use crate::support::client::wait_until;
+use crate::support::web::{HttpClient, Response};
 use launcher::{LocalPlan, token_of};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use crate::support::Cluster;
-use crate::support::client::wait_until;
-use crate::support::web::{HttpClient, Response};
 use testbed::wallet::NO_RATE_LIMITS;
 
 /// The trading account of the web node's key, behind that of the only client.

@@ -1,7 +1,8 @@
 //! Web nodes of a cluster: orders over HTTP are executed like all others, exactly once, also during failovers.
 
-
-
+use crate::support::Cluster;
+use crate::support::client::{Client, value, wait_until};
+use crate::support::web::{HttpClient, WebSocketClient};
 use cluster::Role;
 use follower::{EventPosition, Follower, Received, View};
 use launcher::{LocalPlan, token_of};
@@ -15,9 +16,6 @@ use std::fmt::Write as _;
 use std::net::SocketAddrV4;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use crate::support::Cluster;
-use crate::support::client::{Client, value, wait_until};
-use crate::support::web::{HttpClient, WebSocketClient};
 use testbed::load::{self, Pace, Plan, RunLength, fix_addresses};
 use web::ExchangeState;
 use wire::{Event, Nanos, SessionId};

@@ -1,7 +1,8 @@
 //! What traders and their programs do with the interface of a web node, and what happens at the limits of its input.
 
-
-
+use crate::support::Cluster;
+use crate::support::client::wait_until;
+use crate::support::web::{HttpClient, Response, WebSocketClient};
 use cluster::Role;
 use launcher::{LocalPlan, token_of};
 use serde_json::{Value, json};
@@ -9,9 +10,6 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use crate::support::Cluster;
-use crate::support::client::wait_until;
-use crate::support::web::{HttpClient, Response, WebSocketClient};
 use tungstenite::protocol::frame::coding::CloseCode;
 use tungstenite::{Message, client};
 

@@ -4,8 +4,8 @@
 //! `RUSTFLAGS="--cfg lockstep_planted" CARGO_TARGET_DIR=target/planted cargo build --bins`, then the same with
 //! `cargo test -p testbed --test wrong_engine`.
 
-
-
+use crate::support::binaries;
+use crate::support::client::{Client, value, wait_until};
 use cluster::EngineMode::{self, Hot};
 use cluster::status::Detail;
 use cluster::{Disputes, DivergencePoint, Role};
@@ -13,8 +13,6 @@ use launcher::{LocalCluster, LocalPlan};
 use node::{Configuration, Shutdown};
 use rustix::process::Signal;
 use std::path::{Path, PathBuf};
-use crate::support::binaries;
-use crate::support::client::{Client, value, wait_until};
 use testbed::chaos::cluster_plan;
 use testbed::cluster::checker_inputs;
 use testbed::load::{self, Files, Pace, Plan, RunLength, fix_addresses};

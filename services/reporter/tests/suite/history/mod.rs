@@ -1,12 +1,12 @@
 //! A history of some days with all kinds of events, made by the engine itself.
 #![allow(dead_code, unreachable_pub, reason = "each test file uses its part")]
 
-use test_exchange::pair::{Draw, Generator, OwnedCommand, Pair, WORLD};
-use test_exchange::support::{GATEWAY, INCARNATION};
 use engine::{Exchange, Replica};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;
+use test_exchange::pair::{Draw, Generator, OwnedCommand, Pair, WORLD};
+use test_exchange::support::{GATEWAY, INCARNATION};
 use wire::calendar::Date;
 use wire::command::RulesVersion;
 use wire::event::{self, PublishingEngine};

@@ -2,8 +2,8 @@
 
 #![allow(dead_code, unreachable_pub)]
 
-use test_exchange::support::{self, ACME, ALICE, BOB, TestVenue, order};
 use orders::{Books, Fault, Inconsistent, Limits, OrderManager, Outcome, Touched};
+use test_exchange::support::{self, ACME, ALICE, BOB, TestVenue, order};
 use wire::Event;
 use wire::command::{CommandBody, NewOrder};
 use wire::event::{self, PublishingEngine};

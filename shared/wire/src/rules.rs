@@ -1,0 +1,68 @@
+//! What differs between the versions of the rules: one predicate for each behaviour. Old logs replay with their old events and
+//! digests, so a predicate's version never changes once it is released. MATCHING.md, section 16, describes the earlier behaviour.
+
+use crate::Rules;
+
+macro_rules! behaviours {
+    ($($(#[$doc:meta])+ $name:ident since $first:expr;)+) => {
+        impl Rules {
+            $(
+                $(#[$doc])+
+                #[inline]
+                #[must_use]
+                pub const fn $name(self) -> bool {
+                    self.0 >= $first
+                }
+            )+
+        }
+    };
+}
+
+impl Rules {
+    /// The first version with [`Rules::allows_long_ids`], for messages that name it.
+    pub const LONG_IDS_SINCE: Self = Self(3);
+    /// The first version with [`Rules::quantities_have_decimals`], for messages that name it.
+    pub const QUANTITY_DECIMALS_SINCE: Self = Self(3);
+}
+
+behaviours! {
+    /// A command that activates an earlier version is rejected.
+    cannot_be_lowered since 2;
+    /// The engine reads a command's extension: it recognises a possible resend, and reports a rejection on behalf of the gateway.
+    commands_have_extensions since 2;
+    /// A cancel or replace finds an order by any ClOrdID that the order has had, not only by its current one.
+    former_ids_find_the_order since 2;
+    /// The rejection of a duplicate ClOrdID shows the order that has it.
+    duplicates_show_the_order since 2;
+    /// A replace to no more than the filled quantity ends the order instead of being rejected.
+    replace_below_filled_ends_the_order since 2;
+    /// A bust or correction changes the filled quantity of both orders, and refers to the execution that it changes.
+    corrections_change_the_orders since 2;
+    /// A session records when its FIX sequence numbers were last reset.
+    sessions_record_their_reset since 2;
+    /// The start of a trading day is an event.
+    announces_trading_days since 2;
+    /// The definitions in a snapshot include the rules, the participants and the instruments' settings.
+    snapshots_define_settings since 2;
+
+    /// The engine forgets the oldest ids when it runs short of room, and relies on the gateway's index for those.
+    forgets_old_ids since 3;
+    /// An id can have more than 20 characters.
+    allows_long_ids since Self::LONG_IDS_SINCE.0;
+    /// An instrument can be traded in fractions.
+    quantities_have_decimals since Self::QUANTITY_DECIMALS_SINCE.0;
+    /// One participant cannot take all the capacity for open orders.
+    shares_order_capacity since 3;
+    /// Clients open accounts, transfer money and place holds.
+    has_ledger since 3;
+
+    /// The engine's limits are part of the log and can be raised. Before, each engine took them from its configuration.
+    limits_are_in_the_log since 4;
+    /// The engine distrusts a gateway's answer about an id if the session has moved to another participant since.
+    tracks_moved_sessions since 4;
+    /// Money can be transferred to another cluster.
+    has_cross_cluster_transfers since 4;
+
+    /// Ids that begin with `~>` are reserved for money that follows a moved account.
+    reserves_forwarded_ids since 5;
+}

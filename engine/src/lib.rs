@@ -21,7 +21,6 @@
 pub mod node;
 pub mod snapshot;
 
-mod panics;
 mod renamed;
 mod service;
 

@@ -121,7 +121,7 @@ impl TestSetup {
         let ports = exchange::ports(&hub, GATEWAY, 1_024, &log_source);
         let mut setup = Self {
             now: START,
-            core: exchange::Core::new(&hub, START, vec![GATEWAY], engine::Limits::default()),
+            core: exchange::Core::new(&hub, START, vec![GATEWAY], ::exchange::Limits::default()),
             network: Network::default(),
             node: GatewayNode::new(&config(), exchange::settings(GATEWAY, 1, 4_096), ports),
             client: Session::new(

@@ -46,7 +46,6 @@ pub use crate::exchange::beginning::check_snapshot;
 pub use crate::exchange::link::GatewayPorts;
 pub use crate::exchange::shedding::ShedOrders;
 pub use crate::exchange::used_ids::UsedIdIndex;
-pub use crate::fix::reports::reject_reason;
 pub use crate::logon::credentials;
 pub use crate::logon::identity::{LogonCredentials, PasswordCheck, PasswordVerdict, PasswordVerifier};
 pub use crate::logon::pending::PendingLogonLimits;

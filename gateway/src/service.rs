@@ -7,10 +7,10 @@ use crate::io::passwords::{PasswordThread, WakerCell, WatchedCredentials};
 use crate::io::used_ids::{self, IdIndexWriter};
 use crate::{ClientOutput, GatewayNode, GatewayPorts, GatewaySettings, SessionsConfig, check_snapshot};
 use anyhow::Context;
-use archive::{CatchUp, HistoryFetcher, MetadataLoader, ReportFetcher};
+use archive::{MetadataLoader, ReportFetcher};
 use bus::Multicast;
 use node::{
-    Clock, Configuration, Duty, Idle, NodeEntry, Service, Started, StatusPublisher, StreamPosition, process,
+    Clock, Duty, Idle, Service, Started, StatusPublisher, StreamPosition, process,
 };
 use secrets::TlsIdentity;
 use std::os::fd::RawFd;
@@ -87,7 +87,7 @@ impl GatewayService {
         let config = SessionsConfig::of(configuration, node);
         let (used_ids, id_index) = used_ids::start(started, commit_gate)
             .context("cannot start the thread for used client order ids")?;
-        let mut gateway = GatewayNode::new(&config, settings, open_ports(configuration, node)?)
+        let mut gateway = GatewayNode::new(&config, settings, ports(started)?)
             .with_metrics(&started.metrics)
             .with_used_ids(Box::new(used_ids));
         let waker = WakerCell::default();
@@ -131,23 +131,21 @@ fn check_passwords(file: &Path, started: &Started, waker: &WakerCell) -> anyhow:
         tracing::warn!(count, some, "sessions without a credential cannot log on");
     }
     tracing::info!(file = %file.display(), sessions = watched.credentials().count(), "a Logon needs its password");
-    PasswordThread::start(watched, Arc::clone(waker), started.shutdown.clone())
-        .context("cannot start the thread that checks passwords")
+    PasswordThread::start(watched, Arc::clone(waker), &started.shutdown)
 }
 
-fn open_ports(configuration: &Configuration, node: &NodeEntry) -> anyhow::Result<GatewayPorts<Multicast>> {
+fn ports(started: &Started) -> anyhow::Result<GatewayPorts<Multicast>> {
+    let Started { description: configuration, node, .. } = started;
     let loggers = configuration.loggers();
     let beginnings = MetadataLoader { cluster: configuration.cluster_id(), check: check_snapshot };
     let recall = ReportFetcher::start(loggers.clone())
         .context("cannot start the thread that fetches events that clients have missed")?;
-    let past = HistoryFetcher::start(beginnings, loggers)
-        .context("cannot start the thread that fetches earlier frames")?;
     Ok(GatewayPorts {
         control: configuration.control_group(node)?,
         acks: configuration.follow_acks(node)?,
         sequenced: configuration.follow_sequenced(node)?,
         events: configuration.follow_events(node)?,
-        catch_up: CatchUp::new(Box::new(past)),
+        catch_up: beginnings.catch_up(loggers)?,
         missed_reports: Box::new(recall),
         commands: configuration.publish_commands(node)?,
         status_publisher: StatusPublisher::open(configuration, node)?,

@@ -3,7 +3,7 @@
 use crate::{SequencerNode, SequencerPorts, SequencerSettings, check_snapshot};
 use ::node::{Duty, Service, Started, StatusPublisher, StreamPosition};
 use anyhow::Context;
-use archive::{CatchUp, HistoryFetcher, MetadataLoader};
+use archive::{MetadataLoader};
 use bus::{Multicast, Publication};
 use std::os::fd::RawFd;
 use wire::Nanos;
@@ -40,15 +40,13 @@ fn ports(started: &Started) -> anyhow::Result<SequencerPorts<Multicast>> {
     let Started { description: configuration, node, .. } = started;
     let loggers = configuration.loggers();
     let beginnings = MetadataLoader { cluster: configuration.cluster_id(), check: check_snapshot };
-    let past = HistoryFetcher::start(beginnings, loggers)
-        .context("cannot start the thread that fetches the past")?;
     Ok(SequencerPorts {
         control: configuration.control_group(node)?,
         acks: configuration.follow_acks(node)?,
         commands: configuration.receive_commands(node)?,
         publication: configuration.publish_sequenced(node)?,
         subscription: configuration.follow_sequenced(node)?,
-        catch_up: CatchUp::new(Box::new(past)),
+        catch_up: beginnings.catch_up(loggers)?,
         status_publisher: StatusPublisher::open(configuration, node)?,
     })
 }

@@ -2,7 +2,7 @@
 
 use super::digest_history::RememberedDigests;
 use super::{FetchStart, Fetched, HistoryRequest, HistorySource};
-use crate::panics::catch_panic;
+use engine_state::catch_panic;
 use cluster::{DisputedDigest, DivergencePoint, ReplayFinding};
 use exchange::{Divergence, EventSink, Exchange, Limits, LimitsError, Replica};
 use std::fmt::Debug;

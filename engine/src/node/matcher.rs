@@ -5,7 +5,7 @@ use super::digest_history::MAX_UNREPORTED_FRAMES;
 use super::poison::{self, PoisonStore};
 use super::ring::{Disposition, RingConsumer, Slot};
 use super::shared::{Instructions, Progress, Report, Shared};
-use crate::panics::catch_panic;
+use engine_state::catch_panic;
 use crate::snapshot::SnapshotWriter;
 use anyhow::Context;
 use bus::{Publication, StreamKind, Transport};

@@ -26,6 +26,7 @@ mod ring;
 mod shared;
 mod threads;
 
+pub use engine_state::limits_of;
 pub use archive::{FetchStart, HistoryRequest, HistorySource, NoHistorySource};
 pub use digest_comparison::DigestComparison;
 pub use digest_history::RememberedDigests;
@@ -134,25 +135,6 @@ impl EngineSettings {
             #[cfg(lockstep_planted)]
             misreading: exchange::misreading::PlantedMisreading::default(),
         }
-    }
-}
-
-/// The exchange's limits in the cluster's configuration.
-#[must_use]
-pub fn limits_of(configuration: &Configuration) -> Limits {
-    let configured = configuration.engine;
-    Limits {
-        instruments: configured.instruments,
-        sessions: configured.sessions,
-        resting_orders: configured.resting_orders,
-        names: configured.names,
-        accounts: configured.accounts,
-        holdings: configured.holdings,
-        participants: configured.participants,
-        currencies: configured.currencies,
-        trades: configured.trades,
-        levels: configured.levels,
-        ..Limits::default()
     }
 }
 

@@ -93,7 +93,8 @@ pub fn check_snapshot(snapshot: &SnapshotMetadata) -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use engine::{EventSink, Exchange, Limits, Replica, snapshot_file};
+    use ::exchange::{EventSink, Exchange, Limits, Replica};
+    use engine_state::snapshot_file;
     use proptest::prelude::*;
     use std::io::Cursor;
     use wire::command::{

@@ -4,7 +4,7 @@ use crate::credentials::{CredentialStore, CredentialsError};
 use crate::{ConnectionId, PasswordCheck, PasswordVerdict, PasswordVerifier};
 use mio::Waker;
 use node::Shutdown;
-use node::process::StopOnDrop;
+use node::process::spawn_essential;
 use secrets::{CHECK_INTERVAL, WatchedFiles};
 use std::io;
 use std::path::PathBuf;
@@ -30,15 +30,11 @@ impl PasswordThread {
     ///
     /// # Errors
     /// The system cannot start a thread.
-    pub(crate) fn start(file: WatchedCredentials, waker: WakerCell, shutdown: Shutdown) -> io::Result<Self> {
+    pub(crate) fn start(file: WatchedCredentials, waker: WakerCell, shutdown: &Shutdown) -> anyhow::Result<Self> {
         let (checks, receiver) = sync_channel(MAX_SUBMITTED);
         let (sender, verdicts) = channel();
-        let work = move || {
-            // Without this thread no client could log on any more, so the process ends with it.
-            let _stop = StopOnDrop(shutdown);
-            check_passwords(file, &receiver, &sender, &waker);
-        };
-        std::thread::Builder::new().name("passwords".to_owned()).spawn(node::health::inherit(work))?;
+        // Without this thread no client could log on any more.
+        spawn_essential("passwords", shutdown, move |_| check_passwords(file, &receiver, &sender, &waker))?;
         Ok(Self { checks, verdicts, submitted: 0 })
     }
 }

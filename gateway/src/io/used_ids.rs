@@ -235,8 +235,7 @@ impl IdIndexThread {
     fn follower(&self, ids: &OrderIds<Directory>) -> Follower {
         let applied = ids.applied();
         let position = EventPosition { outbound: applied.last, cause: applied.cause };
-        Follower::new(self.started.description.loggers(), position)
-            .beginning_with(usize::from(self.started.node.id.0))
+        Follower::of_node(&self.started, position)
     }
 
     fn follow(&self, mut ids: OrderIds<Directory>, queue: &mut EventReceiver) -> anyhow::Result<()> {

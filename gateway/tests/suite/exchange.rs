@@ -15,7 +15,7 @@ use cluster::{
     Disputes, Electorate, Envelope, GatewayInstance, HotEngine, IssuedIncarnation, LeaderHeartbeat, Message,
     NodeHeartbeat, Role, StreamState, StreamUpdate, Voter, control,
 };
-use engine::{EventSink, Exchange, Limits, Replica};
+use ::exchange::{EventSink, Exchange, Limits, Replica};
 use gateway::{BackpressureLimits, GatewayPorts, GatewaySettings, SequencerAddresses};
 use node::configuration::Divergence;
 use node::{ControlGroup, MulticastSender, SessionNames, StatusPublisher};

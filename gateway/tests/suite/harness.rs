@@ -11,7 +11,7 @@ use crate::network::Network;
 use crate::used_ids::TestIndex;
 use ::calendar::{ResetPolicy, SessionSchedule};
 use cluster::GatewayInstance;
-use engine::Limits;
+use ::exchange::Limits;
 use fix::{Config, MemoryOutbox, Session, Version};
 use gateway::{
     BackpressureLimits, ClientConfig, ClientEvent, ClientOutput, ClientSessions, ConnectionId, GatewayNode,

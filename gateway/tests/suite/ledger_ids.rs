@@ -4,7 +4,7 @@ use crate::disk::{Disk, File};
 use crate::exchange::act;
 use crate::harness::{Harness, HarnessConfig};
 use crate::message::FixMessage;
-use engine::Limits;
+use ::exchange::Limits;
 use identifiers::{IdReader, IndexLimits, OrderIds, PublishedIds};
 use std::fmt;
 use wire::command::{EndDay, Phase, RulesVersion, SetPhase};
@@ -66,7 +66,7 @@ fn a_request_to_the_ledger_is_executed_once_for_good_although_the_engine_forgets
     let config =
         HarnessConfig { followed_ids: Some(index.clone()), engine, gateways: 2, ..HarnessConfig::default() };
     let mut harness = Harness::with(config);
-    for rules in [Rules(2), engine::RULES] {
+    for rules in [Rules(2), ::exchange::RULES] {
         harness.core.submit(harness.now, &RulesVersion { rules, reserved: [0; 4] });
     }
     harness.settle();

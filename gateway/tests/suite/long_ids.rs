@@ -10,7 +10,7 @@ const CANCEL: &str = "web_3f0e6f0a2d574f7b9c540a1b2c3d4e5f";
 
 fn with_rules_3(gateways: usize) -> Harness {
     let mut harness = Harness::with(HarnessConfig { gateways, ..HarnessConfig::default() });
-    harness.core.submit(harness.now, &RulesVersion { rules: engine::RULES, reserved: [0; 4] });
+    harness.core.submit(harness.now, &RulesVersion { rules: ::exchange::RULES, reserved: [0; 4] });
     harness.log_on([0]);
     harness
 }

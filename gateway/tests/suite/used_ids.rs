@@ -2,7 +2,7 @@
 
 use crate::exchange::act;
 use crate::harness::{Harness, HarnessConfig};
-use engine::Limits;
+use ::exchange::Limits;
 use gateway::UsedIdIndex;
 use identifiers::{IdLookup, IdOwner};
 use std::collections::{BTreeMap, BTreeSet};
@@ -198,7 +198,7 @@ fn the_first_order_of_the_day_is_a_duplicate_until_the_day_ends() {
     let limits = Limits { resting_orders: 64, names: 128, ..Limits::default() };
     let config = HarnessConfig { used_ids: Some(index.clone()), engine: limits, ..HarnessConfig::default() };
     let mut harness = Harness::with(config);
-    harness.core.submit(harness.now, &RulesVersion { rules: engine::RULES, reserved: [0; 4] });
+    harness.core.submit(harness.now, &RulesVersion { rules: ::exchange::RULES, reserved: [0; 4] });
     harness.settle();
     harness.log_on([0]);
     let fill = |harness: &mut Harness, name: &str| {

@@ -1,7 +1,7 @@
 //! The state of the exchange as a JSON document, and as text.
 
 use engine::{BookView, Exchange, LevelView, Replica};
-use fix::decimal::write_scaled;
+pub(crate) use fix::amount::format as decimal;
 use serde_json::{Map, Value, json};
 use std::fmt::Write as _;
 use wire::calendar::Date;
@@ -74,12 +74,6 @@ fn quantity(qty: Qty, terms: &InstrumentTerms) -> Value {
         0 => qty.0.into(),
         decimals => decimal(qty.0, decimals).into(),
     }
-}
-
-pub(crate) fn decimal(value: impl Into<i128>, decimals: u8) -> String {
-    let mut text = Vec::new();
-    write_scaled(&mut text, value, decimals);
-    String::from_utf8_lossy(&text).into_owned()
 }
 
 /// In ISO 8601, to the nanosecond.

@@ -11,8 +11,8 @@ use archive::JournalEpoch;
 use journal::Stream;
 use mio::Waker;
 use node::configuration::Durability;
-use node::process::StopOnDrop;
-use node::{Duty, Idle, Service, Shutdown, Started, StreamPosition, health};
+use node::process::spawn_essential;
+use node::{Duty, Idle, Service, Shutdown, Started, StreamPosition};
 use std::net::SocketAddr;
 use std::os::fd::RawFd;
 use std::path::Path;
@@ -114,12 +114,8 @@ impl DiskThreads {
         shutdown: &Shutdown,
         work: impl FnOnce(&Shutdown) -> anyhow::Result<()> + Send + 'static,
     ) -> anyhow::Result<Thread> {
-        let (stop, done) = (StopOnDrop(shutdown.clone()), self.done.clone());
-        let work = health::inherit(move || {
-            let _stop = stop;
-            work(&done)
-        });
-        let handle = std::thread::Builder::new().name(name.to_owned()).spawn(work)?;
+        let done = self.done.clone();
+        let handle = spawn_essential(name, shutdown, move |_| work(&done))?;
         let thread = handle.thread().clone();
         self.threads.push(handle);
         Ok(thread)

@@ -5,7 +5,7 @@ use crate::{
     IncarnationEnd, LoggerDisk, LoggerNode, LoggerPorts, LoggerSettings, PromiseFile, PromiseStore, Unsynced,
 };
 use anyhow::Context;
-use archive::{CatchUp, EventFetcher, HistoryFetcher, MetadataLoader, SnapshotStore};
+use archive::{EventFetcher, MetadataLoader, SnapshotStore};
 use bus::Multicast;
 use cluster::Role;
 use journal::{FileSystem, Journal, Options, Stream, Syncer};
@@ -25,7 +25,7 @@ pub(super) struct Syncers {
 
 /// Opens the node.
 pub(super) fn open(started: &Started) -> anyhow::Result<(LoggerOnDisk, Syncers)> {
-    let Started { description: configuration, node, clock, .. } = started;
+    let Started { description: configuration, node, .. } = started;
     let data = configuration.data_of(node);
     let cache = PageCache::read(&data)?;
     let others = configuration.nodes_of(Role::Logger).count() - 1;
@@ -87,20 +87,17 @@ pub(super) fn open(started: &Started) -> anyhow::Result<(LoggerOnDisk, Syncers)>
     let syncers = Syncers { frames: disk.frames.syncer(), events: disk.events.syncer() };
     // A logger never begins with a snapshot.
     let beginnings = MetadataLoader { cluster: configuration.cluster_id(), check: |_| Ok(()) };
-    let history = HistoryFetcher::start(beginnings, loggers.clone())
-        .context("cannot start the thread that fetches history")?;
     let ports = LoggerPorts {
         control: configuration.control_group(node)?,
         acks: configuration.publish_acks(node)?,
         sequenced: configuration.follow_sequenced(node)?,
-        catch_up: CatchUp::new(Box::new(history)),
+        catch_up: beginnings.catch_up(loggers.clone())?,
         events: configuration.follow_events(node)?,
         archived_events: Box::new(EventFetcher::new(loggers)),
         requests: configuration.receive_repair_requests(node)?,
         status_publisher: StatusPublisher::open(configuration, node)?,
     };
-    let token = clock.now().0 ^ (u64::from(std::process::id()) << 40);
-    let node = LoggerNode::open(LoggerSettings::of(configuration, node, token), ports, disk)?;
+    let node = LoggerNode::open(LoggerSettings::of(configuration, node, started.token()), ports, disk)?;
     // The end of the affected incarnation is on the disk now.
     for syncer in [&syncers.frames, &syncers.events] {
         syncer.forget_failed_sync()?;

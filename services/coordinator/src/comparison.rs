@@ -1,6 +1,7 @@
 //! Compares the books of all clusters, transfer by transfer: what one has posted, the other has credited, and what is credited is
 //! posted or still on its way. It can be done while money moves.
 
+use fix::amount::shortest;
 use crate::configuration::Configuration;
 use crate::core::{Action, Answer, PAGE_LEN};
 use crate::http::HttpClient;
@@ -101,11 +102,6 @@ pub struct Comparison {
 
 fn money((amount, currency): &(String, String)) -> String {
     format!("{amount} {currency}")
-}
-
-/// An amount without needless zeros.
-fn shortest(amount: &str) -> &str {
-    if amount.contains('.') { amount.trim_end_matches('0').trim_end_matches('.') } else { amount }
 }
 
 /// Compares what was posted `before` with the credits that were read after it, and these with what is open or posted since.

@@ -15,6 +15,7 @@
 //!   the id of the credit is used up by a refusal.
 //! - Nothing is kept. Each step can be repeated, by any coordinator and in any order: the clusters execute it once.
 
+use fix::amount::shortest;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use wire::{AccountName, Nanos};
 
@@ -78,11 +79,6 @@ impl Credit {
             == (&other.from_account, &other.to_account, &other.currency)
             && shortest(&self.amount) == shortest(&other.amount)
     }
-}
-
-/// An amount without needless zeros.
-fn shortest(amount: &str) -> &str {
-    if amount.contains('.') { amount.trim_end_matches('0').trim_end_matches('.') } else { amount }
 }
 
 /// What a cluster is asked.

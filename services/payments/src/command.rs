@@ -2,7 +2,7 @@
 
 use crate::configuration::Configuration;
 use crate::database::Database;
-use crate::http::HttpClient;
+use http_common::client::HttpClient;
 use crate::people;
 use crate::people::money_out::{self, Verification};
 use crate::reconciliation::{self, History, Settings, ledger_file, report};

@@ -16,7 +16,7 @@ use crate::charges;
 use crate::database::stories::{self, AttemptKind};
 use crate::database::{Connection, Database, DatabaseError, checkouts, recovery, statements};
 use crate::dispute::{self, Dispute};
-use crate::http::HttpClient;
+use http_common::client::HttpClient;
 use crate::money::Amount;
 use crate::pay_in::{Action, Checkout, Input, Order};
 use crate::pay_out::{self, PayOut};

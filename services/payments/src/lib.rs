@@ -9,8 +9,7 @@
 //!
 //! - `pay_in`, `pay_out`, `dispute`: the states of payments, pay-outs and disputes; cores without I/O
 //! - `policies`, `verification`: who is paid out and when, commissions, identity checks
-//! - `provider`, `wallet`, `http`, `availability`: the protocols of the other side, how requests are sent, and whether
-//!   there are answers
+//! - `provider`, `wallet`, `availability`: the protocols of the other side, and whether it answers
 //! - `executor`: carries out what these say, and stores each step before it is done
 //! - `statement`, `reconciliation`: files against the ledger; without I/O too
 //! - `database`: SQLite or PostgreSQL
@@ -37,7 +36,6 @@ pub mod configuration;
 pub mod database;
 pub mod dispute;
 pub mod executor;
-pub mod http;
 pub mod ids;
 pub mod money;
 pub mod pay_in;

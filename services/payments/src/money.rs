@@ -1,14 +1,14 @@
 //! Money: exact decimal amounts, and currencies with the digits that ISO 4217 gives them.
 
+use fix::decimal::DecimalError;
 use std::fmt;
 use std::iter::Sum;
 use std::ops::{Add, AddAssign, Neg, Sub};
 
 /// Digits behind the point that an amount can have. Fees of card schemes need more than their currency.
-const FRACTION_DIGITS: usize = 6;
-const SCALE: i128 = 1_000_000;
-/// Digits before the point. Sums of 10 trillion such amounts still fit.
-const WHOLE_DIGITS: usize = 18;
+const FRACTION_DIGITS: u8 = 6;
+/// An amount has at most 18 digits before the point. Sums of 10 trillion such amounts still fit.
+const LIMIT: i128 = 10_i128.pow(18 + FRACTION_DIGITS as u32);
 
 /// A currency of ISO 4217.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -54,7 +54,7 @@ impl fmt::Debug for Currency {
 
 /// A unit with so many digits behind the point, in millionths.
 fn unit(digits: usize) -> i128 {
-    (digits..FRACTION_DIGITS).fold(1, |unit, _| unit * 10)
+    (digits..usize::from(FRACTION_DIGITS)).fold(1, |unit, _| unit * 10)
 }
 
 /// An exact decimal amount of some currency, in millionths. It can be negative.
@@ -84,26 +84,13 @@ impl Amount {
     /// # Errors
     /// The text has another form, or too many digits.
     pub fn parse(text: &str) -> Result<Self, AmountError> {
-        let (is_negative, digits) = match text.strip_prefix('-') {
-            Some(digits) => (true, digits),
-            None => (false, text.strip_prefix('+').unwrap_or(text)),
-        };
-        let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
-        let are_digits = |part: &str| part.bytes().all(|b| b.is_ascii_digit());
-        if !are_digits(whole) || !are_digits(fraction) || whole.len() + fraction.len() == 0 {
-            return Err(AmountError::Malformed);
+        let unsigned = text.strip_prefix('+').filter(|rest| !rest.starts_with('-'));
+        match fix::amount::parse(unsigned.unwrap_or(text).as_bytes(), FRACTION_DIGITS) {
+            Ok(millionths) if millionths.abs() < LIMIT => Ok(Self(millionths)),
+            Ok(_) | Err(DecimalError::Overflow) => Err(AmountError::TooLarge),
+            Err(DecimalError::TooManyDecimals) => Err(AmountError::TooFine),
+            Err(DecimalError::Junk) => Err(AmountError::Malformed),
         }
-        let whole = whole.trim_start_matches('0');
-        let fraction = fraction.trim_end_matches('0');
-        if whole.len() > WHOLE_DIGITS {
-            return Err(AmountError::TooLarge);
-        }
-        if fraction.len() > FRACTION_DIGITS {
-            return Err(AmountError::TooFine);
-        }
-        let number: i128 =
-            format!("0{whole}{fraction:0<FRACTION_DIGITS$}").parse().expect("at most 25 digits");
-        Ok(Self(if is_negative { -number } else { number }))
     }
 
     /// Reads an amount that can be paid in this currency: above zero, without surplus digits.
@@ -159,13 +146,10 @@ impl Amount {
     }
 
     fn text_with(self, least_digits: usize) -> String {
-        let magnitude = self.0.unsigned_abs();
-        let scale = SCALE.unsigned_abs();
-        let fraction = format!("{:0FRACTION_DIGITS$}", magnitude % scale);
-        let digits = fraction.trim_end_matches('0').len().max(least_digits);
-        let sign = if self.0 < 0 { "-" } else { "" };
-        let point = if digits > 0 { "." } else { "" };
-        format!("{sign}{}{point}{}", magnitude / scale, &fraction[..digits])
+        let text = fix::amount::format(self.0, FRACTION_DIGITS);
+        let least = text.len() - usize::from(FRACTION_DIGITS) + least_digits;
+        let len = text.trim_end_matches('0').len().max(least);
+        text[..len].trim_end_matches('.').to_owned()
     }
 
     /// The share `part / whole` of this amount, rounded to the currency's smallest unit. Zero if `whole` is not above

@@ -5,7 +5,7 @@ use crate::configuration::{Configuration, Secrets};
 use crate::database::{Connection, Database, DatabaseError, checkouts, statements};
 use crate::executor::known_pages::KnownPages;
 use crate::executor::{self, App};
-use crate::http::HttpClient;
+use http_common::client::HttpClient;
 use crate::provider::stripe::Stripe;
 use crate::shop_webhooks::{delivery, events};
 use crate::staff::access::Staff;

@@ -1,7 +1,7 @@
 //! The wallet: accounts and transfers on the log, over HTTP.
 
 use crate::availability::Availability;
-use crate::http::HttpClient;
+use http_common::client::HttpClient;
 use crate::money::{Amount, Currency};
 use crate::provider::Response;
 use crate::time::Time;

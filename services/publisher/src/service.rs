@@ -6,8 +6,8 @@ use anyhow::Context;
 use bus::StreamKind;
 use follower::{Follower, Progress, StatusThread};
 use market::{CandleStore, archived};
-use node::process::StopOnDrop;
-use node::{Shutdown, Started, health};
+use node::process::{StopOnDrop, spawn_essential};
+use node::Started;
 use std::net::SocketAddrV4;
 use std::path::Path;
 use std::thread::JoinHandle;
@@ -55,12 +55,12 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     let mut publisher = PublisherNode::new(started, channel, depth_channel, candles);
     tracing::info!(%group, "publisher up: it publishes once it has applied all past events");
 
-    let mut helpers = vec![spawn("snapshots", shutdown, move |shutdown| {
+    let mut helpers = vec![spawn_essential("snapshots", shutdown, move |shutdown| {
         snapshots.run(shutdown).context("cannot serve snapshots")
     })?];
     for (place, mut channel) in channels.into_iter().enumerate() {
         let thread = node.thread(1 + place);
-        helpers.push(spawn("retransmit", shutdown, move |shutdown| {
+        helpers.push(spawn_essential("retransmit", shutdown, move |shutdown| {
             node::run(&mut channel, clock, thread, shutdown)
         })?);
     }
@@ -72,7 +72,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
         StatusThread::start(started, &progress).and_then(|status| {
             let position = publisher.begin();
             let mut follower =
-                Follower::new(configuration.loggers(), position).beginning_with(node.id.0.into());
+                Follower::of_node(started, position);
             follower::follow(started, &mut follower, &mut publisher, &progress, status)
         })
     };
@@ -81,21 +81,4 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     }
     let join = |helper: JoinHandle<_>| helper.join().map_err(|_| anyhow::anyhow!("a thread panicked"))?;
     helpers.into_iter().map(join).fold(published, Result::and)
-}
-
-/// Starts a thread. When it ends, the process ends too.
-fn spawn(
-    name: &str,
-    shutdown: &Shutdown,
-    work: impl FnOnce(&Shutdown) -> anyhow::Result<()> + Send + 'static,
-) -> anyhow::Result<JoinHandle<anyhow::Result<()>>> {
-    let shutdown = shutdown.clone();
-    let work = health::inherit(move || {
-        let _stop = StopOnDrop(shutdown.clone());
-        work(&shutdown)
-    });
-    std::thread::Builder::new()
-        .name(name.to_owned())
-        .spawn(work)
-        .with_context(|| format!("cannot start the thread \"{name}\""))
 }

@@ -73,26 +73,20 @@ pub fn send_streams(started: &Started, destination: &Destination) -> anyhow::Res
         clock: *clock,
     };
     let shipping = {
-        let (loggers, monitors, shutdown) = (Arc::clone(&loggers), monitors.clone(), shutdown.clone());
-        let work = node::health::inherit(move || {
-            // The end of this thread ends the node.
-            let _stop = node::process::StopOnDrop(shutdown.clone());
+        let (loggers, monitors) = (Arc::clone(&loggers), monitors.clone());
+        node::process::spawn_essential("ship", shutdown, move |shutdown| {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
             let [frames, events] =
                 monitors.map(|(stream, monitor)| send_stream(&target, stream, &loggers, monitor));
             let ended = runtime.block_on(async {
                 tokio::select! {
                     ended = async { tokio::try_join!(frames, events) } => ended.map(|_| ()),
-                    () = requested(&shutdown) => Ok(()),
+                    () = requested(shutdown) => Ok(()),
                 }
             });
             runtime.shutdown_background();
             ended
-        });
-        std::thread::Builder::new()
-            .name("ship".to_owned())
-            .spawn(work)
-            .context("cannot start the shipping thread")?
+        })?
     };
     let mut relay = RelayNode {
         control: configuration.control_group(node)?,

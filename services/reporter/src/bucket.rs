@@ -10,8 +10,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use futures_util::{TryStreamExt as _, stream};
 use http_body_util::{BodyExt, StreamBody};
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::connect::HttpConnector as Plain;
+use http_common::client::{Connector, connector};
 use hyper_util::client::legacy::{Client, Error};
 use hyper_util::rt::TokioExecutor;
 use node::quantity::parse_duration;
@@ -212,16 +211,9 @@ impl HttpConnector for HyperConnector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
         let failed = |source| object_store::Error::Generic { store: "S3", source };
         let limit = |key, name| time_limit(options, key, name).map_err(|detail| failed(detail.into()));
-        let mut plain = Plain::new();
-        plain.set_connect_timeout(Some(limit(ClientConfigKey::ConnectTimeout, "AWS_CONNECT_TIMEOUT")?));
+        let connect_timeout = limit(ClientConfigKey::ConnectTimeout, "AWS_CONNECT_TIMEOUT")?;
         // `AWS_ALLOW_HTTP` decides elsewhere whether TLS is required.
-        plain.enforce_http(false);
-        let connector = HttpsConnectorBuilder::new()
-            .with_provider_and_native_roots(rustls::crypto::ring::default_provider())
-            .map_err(|error| failed(error.into()))?
-            .https_or_http()
-            .enable_http1()
-            .wrap_connector(plain);
+        let connector = connector(connect_timeout).map_err(|error| failed(error.into()))?;
         let client = Client::builder(TokioExecutor::new()).build(connector);
         Ok(HttpClient::new(HyperClient {
             client,
@@ -270,7 +262,7 @@ impl AccessDenied {
 
 #[derive(Debug)]
 struct HyperClient {
-    client: Client<HttpsConnector<Plain>, HttpRequestBody>,
+    client: Client<Connector, HttpRequestBody>,
     /// The time limit for the beginning of an answer, and for each further part; sending the request comes on
     /// top.
     timeout_limit: Duration,

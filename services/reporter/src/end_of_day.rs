@@ -7,7 +7,7 @@ use crate::parts::File;
 use crate::record_builder::{RecordBuilder, some};
 use crate::records::{Balance, OpenOrder, Position, Queue, StatePosition};
 use crate::table::TableData;
-use engine::{Exchange, Replica};
+use exchange::{Exchange, Replica};
 use follower::EventPosition;
 use wire::event::OrderView;
 use wire::terms::Side;

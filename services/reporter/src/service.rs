@@ -9,7 +9,7 @@ use crate::reporter::{ReportError, Reporter, Settings};
 use crate::retry::Retry;
 use crate::store::{PROBLEM, Store, StoreError};
 use anyhow::Context;
-use engine::{PointInTimeReplay, limits_of};
+use engine_state::{PointInTimeReplay, limits_of};
 use follower::{Checkpoints, EventPosition, Follower, FollowerNode, Progress, Received, StatusThread, View};
 use node::configuration::{Archive, Destination};
 use node::disk::archived_reports;
@@ -84,7 +84,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     // Events that are written already are needed all the same: for open orders, and for trades that may be
     // busted. A checkpoint stands for them.
     let position = node.begin();
-    let mut follower = Follower::new(started.description.loggers(), position);
+    let mut follower = Follower::of_node(started, position);
     follower::follow(started, &mut follower, &mut node, &progress, status)?;
     node.reporter.request_write();
     node.run_tasks(Nanos(u64::MAX))?;

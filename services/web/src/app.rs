@@ -5,7 +5,7 @@ use crate::feed::Channels;
 use crate::idempotency::{ClOrdIdGenerator, HashedKeys};
 use crate::keys::{ApiKey, ApiKeys};
 use crate::router::OrderRouter;
-use crate::serve::RateLimiter;
+use crate::rate_limit::RateLimiter;
 use crate::state::ExchangeState;
 use cluster::Status;
 use follower::Progress;

@@ -13,12 +13,7 @@ use wire::event::{Liquidity, OrderStatus, OrderView};
 use wire::terms::{self, InstrumentTerms, PostOnly, Terms};
 use wire::{ClOrdId, InstrumentId, Nanos, Price, Qty, SessionId};
 
-/// An amount with this number of decimals.
-pub(crate) fn amount(value: impl Into<i128>, decimals: u8) -> String {
-    let mut text = Vec::with_capacity(24);
-    decimal::write_scaled(&mut text, value, decimals);
-    String::from_utf8(text).expect("digits, a point and a minus")
-}
+pub(crate) use fix::amount::format as amount;
 
 /// The digits behind the point of an instrument's prices and quantities.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

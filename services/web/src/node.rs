@@ -12,15 +12,15 @@ use crate::idempotency::{ClOrdIdGenerator, HashedKeys};
 use crate::keys::ApiKeys;
 use crate::pending::{OutcomeTracker, PendingRequests};
 use crate::router::{OrderRouter, SessionConfig, TlsTrust};
-use crate::serve::RateLimiter;
-use crate::serve::serve;
+use crate::rate_limit::RateLimiter;
+use http_common::server::{ServerLimits, serve};
 use crate::state::ExchangeState;
 use anyhow::Context;
 use axum::Router;
 use cluster::Role;
 use follower::{Checkpoints, EventPosition, Follower, FollowerNode, Progress, Received, StatusThread, View};
 use node::configuration::GatewayTls;
-use node::process::StopOnDrop;
+use node::process::spawn_essential;
 use node::process::raise_file_limit;
 use node::{Clock, Configuration, NodeEntry, Shutdown, Started};
 use orders::{Inconsistent, Outcome};
@@ -96,7 +96,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
         let listener = node::listen(address).and_then(tokio::net::TcpListener::from_std);
         let listener =
             listener.with_context(|| format!("cannot answer at {address} (the node's field `{what}`)"))?;
-        runtime.spawn(serve(listener, router, configuration.web.clone(), tls_identity.clone()));
+        runtime.spawn(serve(listener, router, server_limits(&configuration.web), tls_identity.clone()));
         let scheme = if tls_identity.is_some() { "https" } else { "http" };
         tracing::info!("answering at {scheme}://{address} ({what})");
         anyhow::Ok(())
@@ -110,8 +110,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     let answering = [start_server(public, "public", shutdown)?, start_server(private, "private", shutdown)?];
     let (watcher, watcher_state) =
         (started.clone(), (Arc::clone(&channels), Arc::clone(&latency), progress.clone()));
-    let watching = std::thread::Builder::new().name("cluster".to_owned()).spawn(move || {
-        let _all = StopOnDrop(watcher.shutdown.clone());
+    let watching = spawn_essential("cluster", shutdown, move |_| {
         feed::publish_cluster_state(&watcher, &watcher_state.0, &watcher_state.1, &nodes, &watcher_state.2)
     })?;
     let mut handler = EventHandler {
@@ -130,7 +129,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     let followed = StatusThread::start(started, &progress).and_then(|status| {
         let position = handler.begin(&limits(configuration));
         let mut follower =
-            Follower::new(configuration.loggers(), position).beginning_with(usize::from(node.id.0));
+            Follower::of_node(started, position);
         follower::follow(started, &mut follower, &mut handler, &progress, status)
     });
     if followed.is_ok() {
@@ -185,22 +184,30 @@ fn remove_old_history(started: &Started, directory: &Path) -> std::io::Result<()
     })
 }
 
+fn server_limits(web: &node::configuration::Web) -> ServerLimits {
+    ServerLimits {
+        max_connections: web.max_connections,
+        max_per_address: web.max_per_address,
+        blocked: web.blocked.clone(),
+        head_timeout: Duration::from_secs(15),
+        max_head_bytes: 16 << 10,
+        max_headers: 64,
+    }
+}
+
 fn runtime() -> anyhow::Result<Runtime> {
     Builder::new_current_thread().enable_all().build().context("cannot create the runtime of a server")
 }
 
 /// Runs a server in a thread of its own until the process is told to stop.
 fn start_server(runtime: Runtime, name: &str, shutdown: &Shutdown) -> anyhow::Result<JoinHandle<()>> {
-    let shutdown = shutdown.clone();
-    let answer = move || {
-        let _all = StopOnDrop(shutdown.clone());
+    spawn_essential(name, shutdown, move |shutdown| {
         runtime.block_on(async {
             while !shutdown.requested() {
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
         });
-    };
-    std::thread::Builder::new().name(name.to_owned()).spawn(answer).context("cannot start a server's thread")
+    })
 }
 
 /// The FIX sessions of the keys, distributed over the gateways.

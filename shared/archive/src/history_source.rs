@@ -105,6 +105,19 @@ pub struct MetadataLoader {
     pub check: fn(&SnapshotMetadata) -> Result<(), String>,
 }
 
+impl MetadataLoader {
+    /// Starts the thread through which a node catches up with these loggers.
+    ///
+    /// # Errors
+    /// The system starts no thread.
+    pub fn catch_up(self, loggers: Vec<Peer>) -> std::io::Result<crate::CatchUp<SnapshotMetadata>> {
+        let fetcher = HistoryFetcher::start(self, loggers).map_err(|error| {
+            std::io::Error::new(error.kind(), format!("cannot start the thread that fetches history: {error}"))
+        })?;
+        Ok(crate::CatchUp::new(Box::new(fetcher)))
+    }
+}
+
 impl SnapshotLoader for MetadataLoader {
     type Snapshot = SnapshotMetadata;
 

@@ -38,6 +38,20 @@ pub fn parse(text: &[u8], decimals: u8) -> Result<i128, DecimalError> {
     Ok(if is_negative { -value } else { value })
 }
 
+/// `value` / 10^`decimals`, with exactly `decimals` decimals.
+#[must_use]
+pub fn format(value: impl Into<i128>, decimals: u8) -> String {
+    let mut text = Vec::with_capacity(24);
+    decimal::write_scaled(&mut text, value, decimals);
+    String::from_utf8(text).expect("digits, a point and a minus")
+}
+
+/// A decimal string without zeros at the end of its fraction.
+#[must_use]
+pub fn shortest(amount: &str) -> &str {
+    if amount.contains('.') { amount.trim_end_matches('0').trim_end_matches('.') } else { amount }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -29,6 +29,7 @@ pub mod error;
 pub mod frame;
 pub mod message;
 pub mod outbox;
+pub mod reject_texts;
 pub mod secret;
 pub mod session;
 pub mod tags;

@@ -118,6 +118,12 @@ impl Follower {
         }
     }
 
+    /// The follower of a node. Nodes begin with different loggers.
+    #[must_use]
+    pub fn of_node(started: &node::Started, position: EventPosition) -> Self {
+        Self::new(started.description.loggers(), position).beginning_with(started.node.id.0.into())
+    }
+
     /// Begins with another logger, so that several followers do not all use one.
     #[must_use]
     pub fn beginning_with(mut self, logger: usize) -> Self {

@@ -79,6 +79,24 @@ impl Drop for StopOnDrop {
     }
 }
 
+/// Starts a thread that a node cannot do without: when it ends or panics, the node is asked to stop.
+///
+/// # Errors
+/// The system starts no thread.
+pub fn spawn_essential<T: Send + 'static>(
+    name: &str,
+    shutdown: &Shutdown,
+    work: impl FnOnce(&Shutdown) -> T + Send + 'static,
+) -> anyhow::Result<std::thread::JoinHandle<T>> {
+    let shutdown = shutdown.clone();
+    let work = crate::health::inherit(move || {
+        let stop = StopOnDrop(shutdown);
+        work(&stop.0)
+    });
+    let spawned = std::thread::Builder::new().name(name.to_owned()).spawn(work);
+    anyhow::Context::with_context(spawned, || format!("cannot start the thread \"{name}\""))
+}
+
 /// The highest real-time priority of the system.
 pub const MAX_PRIORITY: u8 = 99;
 

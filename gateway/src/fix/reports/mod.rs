@@ -27,7 +27,6 @@ use wire::{
 };
 
 pub(crate) use codes::overload_text;
-pub use codes::reject_reason;
 use dialect::{Dialect, ReportKind};
 pub(crate) use reference_data::{answer, max_answers, report_phase};
 pub(crate) use refusals::{

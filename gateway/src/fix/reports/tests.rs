@@ -3,6 +3,7 @@
 
 use super::*;
 use crate::fix::requests::{RefusalReason, RefusedCancel, RefusedMassCancel, RefusedOrder};
+use fix::reject_texts::reject_reason;
 use fix::{Config, FieldTable, MemoryOutbox, Output, Scan, Version, scan};
 use wire::command::{MassScope, Side, TimeInForce};
 use wire::event::*;

@@ -1,10 +1,9 @@
 //! Errors for programs and people, in the form of the other services.
 
 use crate::database::DatabaseError;
-use axum::http::header::{CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
-use axum::http::{HeaderValue, StatusCode};
+use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use serde_json::json;
+use http_common::problem::ProblemDetails;
 
 /// Why a request was not done.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,22 +38,8 @@ impl From<DatabaseError> for Problem {
 
 impl IntoResponse for Problem {
     fn into_response(self) -> Response {
-        let mut body = json!({"status": self.status.as_u16(), "code": self.code, "detail": self.detail});
-        if let Some(field) = self.field {
-            body["field"] = field.into();
-        }
-        let mut response = (self.status, body.to_string()).into_response();
-        let headers = response.headers_mut();
-        headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/problem+json"));
-        match self.status {
-            StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS => {
-                drop(headers.insert(RETRY_AFTER, HeaderValue::from_static("1")));
-            }
-            StatusCode::UNAUTHORIZED => {
-                drop(headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer")));
-            }
-            _ => {}
-        }
-        response
+        let is_temporary = [StatusCode::SERVICE_UNAVAILABLE, StatusCode::TOO_MANY_REQUESTS].contains(&self.status);
+        let (field, retry_after) = (self.field.as_deref(), is_temporary.then_some(1));
+        ProblemDetails { field, retry_after, ..ProblemDetails::new(self.status, self.code, &self.detail) }.into_response()
     }
 }

@@ -9,7 +9,7 @@ use crate::database::values::name_of;
 use crate::database::{Connection, DatabaseError, account_checks, debtors, disputes, pay_outs};
 use crate::dispute::{Dispute, DisputeStatus};
 use crate::executor::flows::{Flow, House, apply, story_of};
-use crate::http::HttpClient;
+use http_common::client::HttpClient;
 use crate::pay_out::{PayOut, PayOutStatus};
 use crate::time::Time;
 use crate::verification::{Check, Level};

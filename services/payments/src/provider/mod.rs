@@ -4,6 +4,8 @@
 pub mod signature;
 pub mod stripe;
 
+pub use http_common::client::Response;
+
 use crate::dispute::{self, DisputeReport};
 use crate::money::{Amount, Currency};
 use crate::pay_in::{Action, Checkout, Input};
@@ -23,17 +25,6 @@ pub struct Request {
     pub headers: Vec<(&'static str, String)>,
     /// The body of a form; empty without one.
     pub form: String,
-}
-
-/// An HTTP response.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Response {
-    /// The status.
-    pub status: u16,
-    /// The time to wait before another attempt.
-    pub retry_after: Option<Duration>,
-    /// The body.
-    pub body: Vec<u8>,
 }
 
 /// What follows from a response.

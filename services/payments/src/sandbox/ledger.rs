@@ -8,6 +8,7 @@ use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
+use http_common::problem::ProblemDetails;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -161,8 +162,7 @@ impl Ledger {
 }
 
 fn problem(status: StatusCode, code: &str) -> Response {
-    let body = json!({"status": status.as_u16(), "code": code, "detail": "the sandbox's wallet refuses"});
-    (status, [(CONTENT_TYPE, "application/problem+json")], body.to_string()).into_response()
+    ProblemDetails::new(status, code, "the sandbox's wallet refuses").into_response()
 }
 
 fn answer(body: &Value) -> Response {

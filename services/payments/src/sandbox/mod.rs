@@ -10,7 +10,7 @@ mod provider;
 
 pub use faults::Faults;
 
-use crate::http::HttpClient;
+use http_common::client::HttpClient;
 use crate::server;
 use crate::time::Time;
 use anyhow::Context;

@@ -23,7 +23,7 @@ mod words;
 
 use crate::database::DatabaseError;
 use crate::executor::App;
-use crate::server::Peer;
+use http_common::server::Peer;
 use crate::wallet::HttpWallet;
 use access::{LoginThrottle, Member, Role, SESSION, Staff, is_equal};
 use axum::Router;
@@ -260,7 +260,7 @@ async fn log_in(State(pages): State<Pages>, extensions: Extensions, body: Bytes)
     let next = local_path(form.get("next")).to_owned();
     let field = |name: &str| form.get(name).cloned().unwrap_or_default();
     let (name, password) = (field("name").trim().to_owned(), field("password"));
-    let host = extensions.get::<Peer>().map_or_else(String::new, |peer| peer.0.to_string());
+    let host = extensions.get::<Peer>().map_or_else(String::new, |peer| peer.address.to_string());
     let keys = [format!("name {}", name.chars().take(64).collect::<String>()), format!("host {host}")];
     let now = pages.0.app.now();
     {

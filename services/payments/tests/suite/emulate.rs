@@ -10,7 +10,7 @@ use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::{HeaderMap, Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
-use payments::http::HttpClient;
+use http_common::client::HttpClient;
 use payments::money::Amount;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};

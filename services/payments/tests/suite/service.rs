@@ -1,6 +1,6 @@
 //! The service with the sandbox: processes, sockets, a hosted page, and kills.
 
-use payments::http::HttpClient;
+use http_common::client::HttpClient;
 use payments::money::{Amount, Currency};
 use payments::provider::{Response, signature};
 use payments::time::Time;

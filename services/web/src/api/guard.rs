@@ -5,7 +5,8 @@
 use super::problem::{Code, Problem};
 use crate::answered::AnsweredOrders;
 use crate::app::App;
-use crate::serve::{Peer, Quota};
+use crate::rate_limit::Quota;
+use http_common::server::Peer;
 use axum::extract::{FromRequestParts, Request, State};
 use axum::http::header::{self, AUTHORIZATION, HeaderName, HeaderValue};
 use axum::http::request::Parts;
@@ -30,7 +31,7 @@ const QUOTA_HEADERS: [HeaderName; 3] = [
 ];
 
 pub(super) async fn pass(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
-    let peer = request.extensions().get::<Peer>().map(|peer| peer.address);
+    let peer = request.extensions().get::<Peer>().map(|peer| peer.network);
     let session = token(request.headers()).and_then(|token| app.key(token)).map(|key| key.session.id);
     let origin = request.headers().get(header::ORIGIN).cloned();
     let known = origin
@@ -76,7 +77,7 @@ pub(super) async fn require_current(State(app): State<Arc<App>>, request: Reques
 
 fn allow(app: &App, request: &Request) -> Result<(), Problem> {
     let Some(peer) = request.extensions().get::<Peer>() else { return Ok(()) };
-    app.by_address.acquire(app.clock.now(), peer.address, 1).map_err(|wait| {
+    app.by_address.acquire(app.clock.now(), peer.network, 1).map_err(|wait| {
         let most = app.settings().max_rate;
         too_many(format!("an address may ask {most} times a second"), wait)
     })

@@ -24,7 +24,7 @@ pub(crate) use problem::{Code, Problem};
 
 use crate::app::App;
 use crate::feed;
-use crate::serve::Peer;
+use http_common::server::Peer;
 use crate::state::ExchangeState;
 use ::orders::Instrument;
 use axum::extract::State;

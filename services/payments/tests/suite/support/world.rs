@@ -2,7 +2,7 @@
 
 #![allow(dead_code, reason = "each test uses a part of it")]
 
-use payments::http::HttpClient;
+use http_common::client::HttpClient;
 use payments::money::Amount;
 use payments::provider::Response;
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! Accepts connections, with or without TLS, and limits their number, their rate and the time for a request.
+//! Accepts connections, with or without TLS, and limits their number and the head of each request.
 
 use crate::problem_stream::ProblemStream;
 use axum::Router;
@@ -8,8 +8,6 @@ use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
-use node::TokenBucket;
-use node::configuration::Web;
 use node::listener::{client_address, client_network};
 use secrets::TlsIdentity;
 use std::collections::BTreeMap;
@@ -22,17 +20,28 @@ use tokio::net::TcpListener;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_rustls::TlsAcceptor;
-use wire::Nanos;
 
-/// The time limit for the head of a request.
-const HEAD_TIMEOUT: Duration = Duration::from_secs(15);
-/// The limits of a request's head in bytes and in headers.
-const MAX_HEAD_LEN: usize = 16 << 10;
-const MAX_HEADERS: usize = 64;
 /// The pause after a failed accept, for example when file descriptors have run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// The interval between two log lines about that.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
+
+/// What a server accepts.
+#[derive(Clone, Debug)]
+pub struct ServerLimits {
+    /// Connections at the same time. Further ones wait in the kernel.
+    pub max_connections: usize,
+    /// Connections from one [network](Peer::network), among these. Further ones are closed.
+    pub max_per_address: usize,
+    /// Addresses whose connections are closed.
+    pub blocked: Vec<IpAddr>,
+    /// The time for a TLS handshake, and for the head of a request.
+    pub head_timeout: Duration,
+    /// The size of a request's head: its URL and headers.
+    pub max_head_bytes: usize,
+    /// The number of its headers.
+    pub max_headers: usize,
+}
 
 /// The number of connections from each address.
 #[derive(Debug, Default)]
@@ -62,11 +71,14 @@ struct CountedConnection {
     address: IpAddr,
 }
 
-/// The client of a connection. The connection is counted until the last clone is dropped, since a WebSocket
+/// The client, among the extensions of each request. The connection is counted until the last clone is dropped, since a WebSocket
 /// outlives its request.
 #[derive(Clone, Debug)]
-pub(crate) struct Peer {
-    pub(crate) address: IpAddr,
+pub struct Peer {
+    /// Its address.
+    pub address: IpAddr,
+    /// What limits count by: its IPv4 address, or the network of its IPv6 address.
+    pub network: IpAddr,
     _place: Arc<(CountedConnection, OwnedSemaphorePermit)>,
 }
 
@@ -83,14 +95,15 @@ impl Drop for CountedConnection {
 }
 
 /// Accepts connections forever, with TLS if a certificate is given.
-pub(crate) async fn serve(
+pub async fn serve(
     listener: TcpListener,
     router: Router,
-    rules: Web,
+    limits: ServerLimits,
     tls_identity: Option<TlsIdentity>,
 ) {
+    let limits = Arc::new(limits);
     let (counts, places) =
-        (Arc::<ConnectionCounts>::default(), Arc::new(Semaphore::new(rules.max_connections)));
+        (Arc::<ConnectionCounts>::default(), Arc::new(Semaphore::new(limits.max_connections)));
     let mut logged_at: Option<Instant> = None;
     loop {
         // Further connections wait in the kernel.
@@ -108,24 +121,25 @@ pub(crate) async fn serve(
                 continue;
             }
         };
-        if rules.blocked.contains(&client_address(peer.ip())) {
+        if limits.blocked.contains(&client_address(peer.ip())) {
             continue;
         }
-        let address = client_network(peer.ip());
-        let Some(counted) = counts.count(address, rules.max_per_address) else { continue };
-        let peer = Peer { address, _place: Arc::new((counted, place)) };
+        let network = client_network(peer.ip());
+        let Some(counted) = counts.count(network, limits.max_per_address) else { continue };
+        let peer = Peer { address: peer.ip(), network, _place: Arc::new((counted, place)) };
         // Otherwise short responses could be delayed.
         let _ = stream.set_nodelay(true);
         let (router, tls_identity) = (router.clone(), tls_identity.as_ref().map(TlsIdentity::current));
+        let limits = Arc::clone(&limits);
         tokio::spawn(async move {
             match tls_identity {
-                None => serve_connection(stream, peer, router).await,
+                None => serve_connection(stream, peer, router, limits).await,
                 Some(tls_identity) => {
                     // A failed handshake needs no response.
                     if let Ok(Ok(stream)) =
-                        timeout(HEAD_TIMEOUT, TlsAcceptor::from(tls_identity).accept(stream)).await
+                        timeout(limits.head_timeout, TlsAcceptor::from(tls_identity).accept(stream)).await
                     {
-                        serve_connection(stream, peer, router).await;
+                        serve_connection(stream, peer, router, limits).await;
                     }
                 }
             }
@@ -137,6 +151,7 @@ async fn serve_connection(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     peer: Peer,
     router: Router,
+    limits: Arc<ServerLimits>,
 ) {
     let service = TowerToHyperService::new(router);
     let service = service_fn(move |mut request: Request<Incoming>| {
@@ -145,79 +160,17 @@ async fn serve_connection(
     });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
-        .header_read_timeout(HEAD_TIMEOUT)
-        .max_buf_size(MAX_HEAD_LEN)
-        .max_headers(MAX_HEADERS)
-        .serve_connection(TokioIo::new(ProblemStream::new(stream)), service)
+        .header_read_timeout(limits.head_timeout)
+        .max_buf_size(limits.max_head_bytes)
+        .max_headers(limits.max_headers)
+        .serve_connection(TokioIo::new(ProblemStream::new(stream, limits)), service)
         .with_upgrades();
     // An invalid request or a disconnect needs no further response.
     let _ = connection.await;
 }
 
-/// The number of clients that are remembered. Beyond it idle ones are dropped first, then all.
-const MAX_CLIENTS: usize = 1 << 16;
-
-/// The remaining requests of each client.
-#[derive(Debug)]
-pub(crate) struct RateLimiter<K> {
-    rate: u32,
-    clients: Mutex<BTreeMap<K, TokenBucket>>,
-}
-
-impl<K: Ord> RateLimiter<K> {
-    /// Allows `rate` requests a second for each client.
-    #[must_use]
-    pub(crate) fn new(rate: u32) -> Self {
-        Self { rate, clients: Mutex::default() }
-    }
-
-    /// Counts requests.
-    ///
-    /// # Errors
-    /// The limit is exceeded. The error is the time to wait.
-    pub(crate) fn acquire(&self, now: Nanos, who: K, requests: u32) -> Result<(), Nanos> {
-        let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
-        if clients.len() >= MAX_CLIENTS && !clients.contains_key(&who) {
-            clients.retain(|_, bucket| !bucket.is_full(now));
-            if clients.len() >= MAX_CLIENTS {
-                clients.clear();
-            }
-        }
-        let bucket = clients.entry(who).or_insert_with(|| TokenBucket::full(self.rate));
-        // A batch is never larger than the bucket alone.
-        let requests = u64::from(requests.min(self.rate));
-        if bucket.take(now, requests) { Ok(()) } else { Err(bucket.wait(now)) }
-    }
-
-    /// How many requests a client may send at once, and when that is the whole limit again.
-    pub(crate) fn quota(&self, now: Nanos, who: &K) -> Quota {
-        let clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
-        let bucket = clients.get(who).copied().unwrap_or_else(|| TokenBucket::full(self.rate));
-        // The highest number that could be taken.
-        let (mut low, mut high) = (0, self.rate);
-        while low < high {
-            let middle = high - (high - low) / 2;
-            let mut trial = bucket;
-            if trial.take(now, u64::from(middle)) { low = middle } else { high = middle - 1 }
-        }
-        // A bucket fills up within a second.
-        Quota { limit: self.rate, remaining: low, reset: u32::from(low < self.rate) }
-    }
-}
-
-/// The requests of a client.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Quota {
-    /// Requests a second.
-    pub(crate) limit: u32,
-    /// Requests that are allowed now.
-    pub(crate) remaining: u32,
-    /// Seconds until the whole limit is allowed again.
-    pub(crate) reset: u32,
-}
-
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
     use super::*;
     use axum::routing::get;
@@ -228,6 +181,17 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::TcpStream;
     use tokio_rustls::TlsConnector;
+
+    pub(crate) fn limits() -> ServerLimits {
+        ServerLimits {
+            max_connections: 8,
+            max_per_address: 8,
+            blocked: Vec::new(),
+            head_timeout: Duration::from_secs(60),
+            max_head_bytes: 16 << 10,
+            max_headers: 64,
+        }
+    }
 
     async fn request(mut stream: impl AsyncRead + AsyncWrite + Unpin) -> String {
         stream.write_all(b"GET / HTTP/1.1\r\nhost: here\r\nconnection: close\r\n\r\n").await.unwrap();
@@ -246,12 +210,10 @@ mod tests {
         secrets::write(&key, &own.signing_key.serialize_pem()).unwrap();
         let tls_identity =
             TlsIdentity::read(&Tls { certificate, key, client_ca: None, client_required: false }).unwrap();
-        let configuration = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../cluster.toml");
-        let rules = node::Configuration::load(&configuration).unwrap().web;
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
         let address = listener.local_addr().unwrap();
         let router = Router::new().route("/", get(|| async { "welcome" }));
-        tokio::spawn(serve(listener, router, rules, Some(tls_identity)));
+        tokio::spawn(serve(listener, router, limits(), Some(tls_identity)));
 
         let mut roots = RootCertStore::empty();
         roots.add(own.cert.der().clone()).unwrap();
@@ -267,27 +229,5 @@ mod tests {
 
         let bare = request(TcpStream::connect(address).await.unwrap()).await;
         assert!(!bare.contains("HTTP"), "{bare}");
-    }
-
-    #[test]
-    fn only_the_client_beyond_its_rate_must_wait() {
-        let limiter = RateLimiter::new(2);
-        let now = Nanos(9 * Nanos::SECOND.0);
-        assert!(limiter.acquire(now, 1, 1).is_ok() && limiter.acquire(now, 1, 1).is_ok());
-        assert_eq!(limiter.acquire(now, 1, 1), Err(Nanos(Nanos::SECOND.0 / 2)));
-        assert_eq!(limiter.acquire(now, 2, 1), Ok(()));
-        assert_eq!(limiter.quota(now, &1), Quota { limit: 2, remaining: 0, reset: 1 });
-        assert_eq!(limiter.quota(now, &2), Quota { limit: 2, remaining: 1, reset: 1 });
-        assert_eq!(limiter.quota(now, &3), Quota { limit: 2, remaining: 2, reset: 0 });
-        assert_eq!(limiter.acquire(Nanos(now.0 + Nanos::SECOND.0 / 2), 1, 1), Ok(()));
-    }
-
-    #[test]
-    fn the_number_of_remembered_clients_is_bounded() {
-        let limiter = RateLimiter::new(1);
-        for who in 0..=MAX_CLIENTS {
-            assert_eq!(limiter.acquire(Nanos(5), who, 1), Ok(()));
-        }
-        assert!(limiter.clients.lock().expect("no panic").len() <= MAX_CLIENTS);
     }
 }

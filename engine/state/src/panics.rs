@@ -7,7 +7,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 compile_error!("an engine that aborts where it panics cannot record what made it panic");
 
 /// Runs `work`, or returns the message of its panic. After a panic, what it has changed must not be used.
-pub(crate) fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, String> {
+pub fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, String> {
     catch_unwind(AssertUnwindSafe(work)).map_err(|panic| {
         let message = panic.downcast_ref::<String>().map(String::as_str);
         let message =

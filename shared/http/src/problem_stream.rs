@@ -1,7 +1,9 @@
 //! Errors of the HTTP layer itself. It refuses malformed requests and heads that are too long with a status and an
 //! empty body; the client gets the same description as for any other error.
 
-use crate::api::{Code, Problem};
+use crate::problem::{MEDIA_TYPE, ProblemDetails};
+use crate::server::ServerLimits;
+use std::sync::Arc;
 use axum::http::StatusCode;
 use std::io;
 use std::pin::Pin;
@@ -11,34 +13,35 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 /// A connection whose bare error responses get a body.
 pub(crate) struct ProblemStream<S> {
     stream: S,
+    limits: Arc<ServerLimits>,
     /// The response that replaces a bare one, from `sent` on.
     replacement: Vec<u8>,
     sent: usize,
 }
 
 impl<S> ProblemStream<S> {
-    pub(crate) fn new(stream: S) -> Self {
-        Self { stream, replacement: Vec::new(), sent: 0 }
+    pub(crate) fn new(stream: S, limits: Arc<ServerLimits>) -> Self {
+        Self { stream, limits, replacement: Vec::new(), sent: 0 }
     }
 }
 
 /// The described response for a bare one; `None` for any other bytes. Responses of handlers have a body.
-fn describe(response: &[u8]) -> Option<Vec<u8>> {
+fn describe(response: &[u8], limits: &ServerLimits) -> Option<Vec<u8>> {
     let rest = response.strip_prefix(b"HTTP/1.1 4").filter(|rest| rest.ends_with(b"\r\n\r\n"))?;
     let is_bare = rest.windows(19).any(|part| part.eq_ignore_ascii_case(b"content-length: 0\r\n"));
     let (status, code, detail) = match rest.first_chunk::<2>().filter(|_| is_bare)? {
-        b"00" => (StatusCode::BAD_REQUEST, Code::MalformedRequest, "this is no HTTP request"),
-        b"14" => (StatusCode::URI_TOO_LONG, Code::HeadTooLarge, "the address is too long"),
+        b"00" => (StatusCode::BAD_REQUEST, "malformedRequest", "this is no HTTP request".to_owned()),
+        b"14" => (StatusCode::URI_TOO_LONG, "headTooLarge", "the address is too long".to_owned()),
         b"31" => (
             StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
-            Code::HeadTooLarge,
-            "address and headers must have 16384 bytes and 64 lines at the most",
+            "headTooLarge",
+            format!("address and headers must have {} bytes and {} lines at the most", limits.max_head_bytes, limits.max_headers),
         ),
         _ => return None,
     };
-    let body = Problem::new(status, code, detail).body();
+    let body = ProblemDetails::new(status, code, &detail).body();
     let head = format!(
-        "HTTP/1.1 {status}\r\ncontent-type: application/problem+json\r\nconnection: close\r\ncontent-length: {}\r\n\r\n",
+        "HTTP/1.1 {status}\r\ncontent-type: {MEDIA_TYPE}\r\nconnection: close\r\ncontent-length: {}\r\n\r\n",
         body.len()
     );
     Some([head.into_bytes(), body].concat())
@@ -74,7 +77,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for ProblemStream<S> {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         ready!(self.send_replacement(context))?;
-        match describe(bytes) {
+        match describe(bytes, &self.limits) {
             None => Pin::new(&mut self.stream).poll_write(context, bytes),
             Some(replacement) => {
                 (self.replacement, self.sent) = (replacement, 0);
@@ -97,11 +100,12 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for ProblemStream<S> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::server::tests::limits;
 
     #[test]
     fn only_bare_errors_are_described() {
         let bare = b"HTTP/1.1 431 Request Header Fields Too Large\r\ncontent-length: 0\r\ndate: now\r\n\r\n";
-        let text = String::from_utf8(describe(bare).expect("it is one")).expect("text");
+        let text = String::from_utf8(describe(bare, &limits()).expect("it is one")).expect("text");
         assert!(text.starts_with("HTTP/1.1 431 ") && text.contains("application/problem+json"), "{text}");
         assert!(text.ends_with('}') && text.contains("\"code\":\"headTooLarge\""), "{text}");
         for other in [
@@ -109,7 +113,7 @@ mod tests {
             b"HTTP/1.1 404 Not Found\r\ncontent-length: 20\r\n\r\n",
             b"HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n",
         ] {
-            assert_eq!(describe(other), None);
+            assert_eq!(describe(other, &limits()), None);
         }
     }
 }

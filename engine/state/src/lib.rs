@@ -1,0 +1,13 @@
+//! The state of the exchange outside a running engine: in snapshot files, and rebuilt for a past moment. The engine and the programs that
+//! only read its history share this crate.
+
+#![forbid(unsafe_code)]
+
+mod limits;
+mod panics;
+mod point_in_time;
+pub mod snapshot_file;
+
+pub use limits::limits_of;
+pub use panics::catch_panic;
+pub use point_in_time::{PointInTimeError, PointInTimeReplay};

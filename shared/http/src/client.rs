@@ -1,0 +1,128 @@
+//! Sends HTTP requests, with or without TLS.
+
+use http_body_util::{BodyExt, Full, Limited};
+use hyper::Request;
+use hyper::body::Bytes;
+use hyper::header::RETRY_AFTER;
+use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
+use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::TokioExecutor;
+use std::time::Duration;
+
+/// The limits of each request.
+#[derive(Clone, Copy, Debug)]
+pub struct ClientLimits {
+    /// The time for a connection.
+    pub connect_timeout: Duration,
+    /// The time for the whole response. After it, the outcome of the request is unknown.
+    pub timeout: Duration,
+    /// The longest body of a response.
+    pub max_response_bytes: usize,
+}
+
+impl Default for ClientLimits {
+    /// Enough for a payment provider, whose list of a hundred checkout sessions has less than a megabyte.
+    fn default() -> Self {
+        Self {
+            connect_timeout: Duration::from_secs(5),
+            timeout: Duration::from_secs(20),
+            max_response_bytes: 8 << 20,
+        }
+    }
+}
+
+/// An HTTP response.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Response {
+    /// The status.
+    pub status: u16,
+    /// The time to wait before another attempt.
+    pub retry_after: Option<Duration>,
+    /// The body.
+    pub body: Vec<u8>,
+}
+
+/// Connects to `http` and `https` URLs.
+pub type Connector = HttpsConnector<HttpConnector>;
+
+/// A connector that trusts the certificates of this host.
+///
+/// # Errors
+/// They cannot be read.
+pub fn connector(connect_timeout: Duration) -> std::io::Result<Connector> {
+    let mut plain = HttpConnector::new();
+    plain.set_connect_timeout(Some(connect_timeout));
+    plain.enforce_http(false);
+    plain.set_nodelay(true);
+    Ok(HttpsConnectorBuilder::new()
+        .with_provider_and_native_roots(rustls::crypto::ring::default_provider())?
+        .https_or_http()
+        .enable_http1()
+        .wrap_connector(plain))
+}
+
+/// A client. Clones share its connections.
+#[derive(Clone, Debug)]
+pub struct HttpClient {
+    client: Client<Connector, Full<Bytes>>,
+    limits: ClientLimits,
+}
+
+impl HttpClient {
+    /// A client with the default limits.
+    ///
+    /// # Errors
+    /// The certificates of this host cannot be read.
+    pub fn new() -> std::io::Result<Self> {
+        Self::with_limits(ClientLimits::default())
+    }
+
+    /// A client with these limits.
+    ///
+    /// # Errors
+    /// The certificates of this host cannot be read.
+    pub fn with_limits(limits: ClientLimits) -> std::io::Result<Self> {
+        let client = Client::builder(TokioExecutor::new()).build(connector(limits.connect_timeout)?);
+        Ok(Self { client, limits })
+    }
+
+    /// Sends a request.
+    ///
+    /// # Errors
+    /// There is no answer in time. The other side may have received the request all the same.
+    pub async fn send(
+        &self,
+        method: &str,
+        url: &str,
+        headers: &[(&str, &str)],
+        body: String,
+    ) -> Result<Response, String> {
+        let ClientLimits { timeout, max_response_bytes, .. } = self.limits;
+        let mut request = Request::builder().method(method).uri(url);
+        for (name, value) in headers {
+            request = request.header(*name, *value);
+        }
+        let request = request.body(Full::new(Bytes::from(body))).map_err(|error| error.to_string())?;
+        let exchange = async {
+            let response = self.client.request(request).await.map_err(|error| describe(&error))?;
+            let (head, body) = response.into_parts();
+            let body = Limited::new(body, max_response_bytes).collect().await.map_err(|error| error.to_string())?;
+            let wait = head.headers.get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
+            Ok(Response {
+                status: head.status.as_u16(),
+                retry_after: wait.map(Duration::from_secs),
+                body: body.to_bytes().to_vec(),
+            })
+        };
+        tokio::time::timeout(timeout, exchange)
+            .await
+            .unwrap_or_else(|_| Err(format!("no answer in {timeout:?}")))
+    }
+}
+
+/// The whole chain: the outer error says only that something failed.
+fn describe(error: &(dyn std::error::Error + 'static)) -> String {
+    let causes = std::iter::successors(Some(error), |error| error.source());
+    causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")
+}

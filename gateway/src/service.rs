@@ -9,9 +9,7 @@ use crate::{ClientOutput, GatewayNode, GatewayPorts, GatewaySettings, SessionsCo
 use anyhow::Context;
 use archive::{MetadataLoader, ReportFetcher};
 use bus::Multicast;
-use node::{
-    Clock, Duty, Idle, Service, Started, StatusPublisher, StreamPosition, process,
-};
+use node::{Clock, Duty, Idle, Service, Started, StatusPublisher, StreamPosition, process};
 use secrets::TlsIdentity;
 use std::os::fd::RawFd;
 use std::path::Path;

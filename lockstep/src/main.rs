@@ -1,11 +1,12 @@
-//! `lockstep`: the operators' console, and the programs of the testbed.
+//! `lockstep`: every role, the operators' console, the services' tools, and the programs of the testbed.
 
 #![forbid(unsafe_code)]
 
 mod console;
+mod help;
 mod host;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use console::status::OutputFormat;
 use console::{
     configuration, copy_ids, credential, disk, gateway, init, loggers, operator, quarantine, recover, status,
@@ -17,9 +18,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use testbed::{bench, demo, load};
 
-/// Starts and operates clusters, drives load through them, and measures them.
 #[derive(Parser)]
-#[command(version)]
 struct Arguments {
     #[command(subcommand)]
     command: Command,
@@ -46,16 +45,16 @@ enum Command {
     },
     /// One process of a baseline (started by `bench`).
     #[command(hide = true)]
-    Relay {
+    Baseline {
         #[command(subcommand)]
-        relay: testbed::bench::baseline::BaselineProcess,
+        process: testbed::bench::baseline::BaselineProcess,
     },
     /// One process of idle clients (started by `bench`).
     #[command(hide = true)]
     Crowd(testbed::clients::idle::IdleClientsArgs),
-    /// Writes a commented configuration: a cluster for development, of three hosts, or with a process for each node.
+    /// Writes a commented configuration: an exchange or a wallet, for development or for several hosts.
     Init(init::InitArgs),
-    /// Starts all nodes of a cluster on this machine and shows their status until Ctrl-C.
+    /// Runs a cluster on this machine until Ctrl-C. Without a configuration, it writes one for development.
     Up(up::UpArgs),
     /// Runs one node of a cluster, or all nodes of a process, until it is stopped. For service managers.
     Node(host::HostArgs),
@@ -111,7 +110,20 @@ enum Command {
     /// Copies a gateway's index of used ids for another gateway, also while the first one runs.
     CopyIds(copy_ids::CopyIdsArgs),
     /// Carries money between clusters, or compares their books.
+    #[cfg(feature = "coordinator")]
     Coordinate(coordinator::command::CoordinateArgs),
+    /// Runs and operates the payment service: money in and out through providers, and reconciliation.
+    #[cfg(feature = "payments")]
+    Payments(payments::command::Arguments),
+    /// Keeps a copy of the log at a second site, or starts that site from it.
+    #[cfg(feature = "relay")]
+    #[command(subcommand)]
+    Relay(relay::SiteCommand),
+    /// Verifies or prints the log or the events in a logger's directory.
+    #[command(subcommand)]
+    Log(logger::JournalTool),
+    /// Compares what clients received with the loggers' files, after a run.
+    Checker(checker::command::CheckerArgs),
     /// Makes a client's line for the file of passwords that `fix.credentials` names.
     Credential(credential::CredentialArgs),
     /// Prints the configuration and the hosts of a lab (called by `scripts/lab`).
@@ -124,23 +136,45 @@ const OUTPUT_CLOSED: u8 = 141;
 
 fn main() -> ExitCode {
     node::logs::to_stderr();
-    match run(Arguments::parse().command) {
-        Err(error) if is_output_closed(&error) => ExitCode::from(OUTPUT_CLOSED),
-        result => node::exit(result),
-    }
+    let mut matches = help::describe(Arguments::command()).get_matches();
+    let arguments = Arguments::from_arg_matches_mut(&mut matches).unwrap_or_else(|error| error.exit());
+    run(arguments.command)
 }
 
-fn run(command: Command) -> anyhow::Result<()> {
-    match command {
+/// The demo starts this program again for its services, so a missing one is reported before anything runs.
+fn run_demo(args: &demo::DemoArgs) -> anyhow::Result<()> {
+    let built = [
+        ("web", cfg!(feature = "web")),
+        ("coordinator", cfg!(feature = "coordinator")),
+        ("payments", cfg!(feature = "payments")),
+    ];
+    for (service, is_built) in built {
+        anyhow::ensure!(
+            is_built || !args.services().contains(&service),
+            "this program was built without {service}: use scripts/demo, or build it with its default features"
+        );
+    }
+    demo::run(args)
+}
+
+fn run(command: Command) -> ExitCode {
+    let result = match command {
+        // These two have exit statuses of their own.
+        #[cfg(feature = "payments")]
+        Command::Payments(args) => return payments::command::run(args),
+        Command::Checker(args) => return checker::command::run(&args),
+        #[cfg(feature = "relay")]
+        Command::Relay(command) => command.run(),
+        Command::Log(tool) => tool.run(),
         Command::Bench { bench } => bench::run(&bench),
-        Command::Relay { relay } => relay.run(),
+        Command::Baseline { process } => process.run(),
         Command::Crowd(args) => args.run(),
         Command::Load(args) => load::command::load(&args),
         Command::Chaos(args) => args.run(),
         Command::Replay(args) => args.run(&mut stdout()),
         Command::At(args) => args.run(&mut stdout()),
         Command::Statement(args) => args.run(&mut stdout()),
-        Command::Demo(args) => demo::run(&args),
+        Command::Demo(args) => run_demo(&args),
         Command::Init(args) => init::init(&args),
         Command::Up(args) => args.run(),
         Command::Node(args) => host::run(&args),
@@ -165,9 +199,14 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::Wal(args) => loggers::wal(&args),
         Command::Disk(args) => disk::disk(&args),
         Command::CopyIds(args) => copy_ids::copy_ids(&args),
+        #[cfg(feature = "coordinator")]
         Command::Coordinate(args) => args.run(&mut stdout()),
         Command::Credential(args) => credential::credential(&args),
         Command::LabPlan(args) => testbed::cluster::lab::run(&args),
+    };
+    match result {
+        Err(error) if is_output_closed(&error) => ExitCode::from(OUTPUT_CLOSED),
+        result => node::exit(result),
     }
 }
 

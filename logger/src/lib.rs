@@ -36,6 +36,7 @@ mod promise_store;
 mod repair;
 mod seals;
 mod service;
+mod tools;
 mod verify;
 
 pub use crate::node::{LoggerDisk, LoggerNode, LoggerPorts, LoggerSettings};
@@ -48,4 +49,5 @@ pub use log_transfer::{catch_up, fetch_first_event, fetch_log_base};
 pub use promise_store::{DurableState, IncarnationEnd, PromiseFile, PromiseStore, Unsynced, end_incarnation};
 pub use seals::{ExpectedSeal, InvalidExpectedSeal, SealMismatch};
 pub use service::{open, run};
+pub use tools::JournalTool;
 pub use verify::{VerifiedJournal, verify};

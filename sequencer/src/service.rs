@@ -3,7 +3,7 @@
 use crate::{SequencerNode, SequencerPorts, SequencerSettings, check_snapshot};
 use ::node::{Duty, Service, Started, StatusPublisher, StreamPosition};
 use anyhow::Context;
-use archive::{MetadataLoader};
+use archive::MetadataLoader;
 use bus::{Multicast, Publication};
 use std::os::fd::RawFd;
 use wire::Nanos;

@@ -18,7 +18,7 @@ use wire::event::{
 };
 use wire::{
     AccountId, CommandKind, CompId, EventBody, InstrumentId, Money, Nanos, ParticipantId, ParticipantName,
-    Price, Qty, Rules, SessionId,
+    Price, Qty, SessionId,
 };
 
 /// Announces what was done, or why the command is refused.

@@ -2,8 +2,8 @@
 
 use super::digest_history::RememberedDigests;
 use super::{FetchStart, Fetched, HistoryRequest, HistorySource};
-use engine_state::catch_panic;
 use cluster::{DisputedDigest, DivergencePoint, ReplayFinding};
+use engine_state::catch_panic;
 use exchange::{Divergence, EventSink, Exchange, Limits, LimitsError, Replica};
 use std::fmt::Debug;
 use wire::{Digest, Frame, FrameError, Nanos, Position, Seq};

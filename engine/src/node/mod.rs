@@ -26,13 +26,13 @@ mod ring;
 mod shared;
 mod threads;
 
-pub use engine_state::limits_of;
 pub use archive::{FetchStart, HistoryRequest, HistorySource, NoHistorySource};
 pub use digest_comparison::DigestComparison;
 pub use digest_history::RememberedDigests;
 pub use dispute_replay::{DisputeReplay, DisputeReplayError, DisputeReplayer, ReplayRequest};
 pub use dispute_replayer::{DisputeReplayThread, InlineDisputeReplay};
 pub use divergence::FencedTwice;
+pub use engine_state::limits_of;
 pub use failover::{FailoverState, FailoverTimeouts};
 pub use fetching::{FetchPurpose, Fetched, StateFetcher};
 pub use frame_gate::{FrameGate, GateDecision};

@@ -6,7 +6,6 @@ use mio::Waker;
 use node::Shutdown;
 use node::process::spawn_essential;
 use secrets::{CHECK_INTERVAL, WatchedFiles};
-use std::io;
 use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, SyncSender, channel, sync_channel};
 use std::sync::{Arc, OnceLock};
@@ -30,7 +29,11 @@ impl PasswordThread {
     ///
     /// # Errors
     /// The system cannot start a thread.
-    pub(crate) fn start(file: WatchedCredentials, waker: WakerCell, shutdown: &Shutdown) -> anyhow::Result<Self> {
+    pub(crate) fn start(
+        file: WatchedCredentials,
+        waker: WakerCell,
+        shutdown: &Shutdown,
+    ) -> anyhow::Result<Self> {
         let (checks, receiver) = sync_channel(MAX_SUBMITTED);
         let (sender, verdicts) = channel();
         // Without this thread no client could log on any more.
@@ -162,7 +165,7 @@ mod tests {
         write(&path, "the first one", 0o600);
         let sessions = vec!["CLIENT1".to_owned()];
         let file = WatchedCredentials::open(path.clone(), sessions).unwrap();
-        let mut thread = PasswordThread::start(file, Arc::default(), Shutdown::default()).unwrap();
+        let mut thread = PasswordThread::start(file, Arc::default(), &Shutdown::default()).unwrap();
         let mut next = 0;
         let mut judge = |password: &str| {
             next += 1;

@@ -14,10 +14,10 @@ use crate::session::poss_dup::{IdRetention, PossDupRequest, is_of_former_day, re
 use crate::session::quotas::QuotaExceeded;
 use crate::session::{ClientSessions, Out, SessionOutput};
 use fix::{Message, tags};
+use wire::Nanos;
 use wire::command::NewOrder;
 use wire::event::RejectReason;
 use wire::extension::Extended;
-use wire::{Nanos, Rules};
 
 /// Text (58) for a new order or a replace while engines differ.
 pub const HALTED_TEXT: &str = "trading is halted: the engines disagree, and it is being decided which one is right; cancels still pass, \

@@ -5,6 +5,7 @@
 use crate::log_source::LogSource;
 use crate::memory::{Hub, Memory, Port, at};
 use crate::network::Network;
+use ::exchange::{EventSink, Exchange, Limits, Replica};
 use archive::CatchUp;
 use bus::mold::{Packet, RequestPacket};
 use bus::{
@@ -15,7 +16,6 @@ use cluster::{
     Disputes, Electorate, Envelope, GatewayInstance, HotEngine, IssuedIncarnation, LeaderHeartbeat, Message,
     NodeHeartbeat, Role, StreamState, StreamUpdate, Voter, control,
 };
-use ::exchange::{EventSink, Exchange, Limits, Replica};
 use gateway::{BackpressureLimits, GatewayPorts, GatewaySettings, SequencerAddresses};
 use node::configuration::Divergence;
 use node::{ControlGroup, MulticastSender, SessionNames, StatusPublisher};

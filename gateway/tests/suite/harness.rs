@@ -10,8 +10,8 @@ use crate::message::FixMessage;
 use crate::network::Network;
 use crate::used_ids::TestIndex;
 use ::calendar::{ResetPolicy, SessionSchedule};
-use cluster::GatewayInstance;
 use ::exchange::Limits;
+use cluster::GatewayInstance;
 use fix::{Config, MemoryOutbox, Session, Version};
 use gateway::{
     BackpressureLimits, ClientConfig, ClientEvent, ClientOutput, ClientSessions, ConnectionId, GatewayNode,

@@ -12,3 +12,4 @@ pub(crate) mod quarantine;
 pub(crate) mod recover;
 pub(crate) mod status;
 pub(crate) mod up;
+pub(crate) mod welcome;

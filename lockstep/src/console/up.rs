@@ -1,8 +1,9 @@
 //! `lockstep up` starts all processes of a cluster on this machine and shows the status of its nodes.
 
-use super::init::{self, count};
+use super::init::{self, DATA_DIRECTORY, NewCluster, count};
+use super::welcome::Welcome;
 use anyhow::Context;
-use launcher::{EndedNode, LocalCluster, Shape, binaries_beside_this_one, stdout};
+use launcher::{EndedNode, LocalCluster, binaries_beside_this_one, stdout};
 use node::{Configuration, EXIT_MISCONFIGURED, NodeEntry, Shutdown};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io::{IsTerminal, Write};
@@ -24,6 +25,8 @@ const MAX_MESSAGES: usize = 5;
 
 /// The file that is read if none is named.
 const DEFAULT_FILE: &str = "cluster.toml";
+/// The directory of the nodes' files in a folder whose `data` is something else.
+const OTHER_DATA_DIRECTORY: &str = "lockstep-data";
 
 /// What to do when a node ends by itself.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
@@ -40,7 +43,7 @@ pub(crate) enum OnExit {
 /// The options of `lockstep up`.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct UpArgs {
-    /// The cluster's configuration. In an empty folder, one for development is written.
+    /// The cluster's configuration. If there is no cluster.toml, one for development is written.
     #[arg(long, value_name = "FILE", default_value = DEFAULT_FILE)]
     config: PathBuf,
     /// Seconds without progress of any node after which the start fails.
@@ -69,9 +72,11 @@ impl UpArgs {
         for warning in configuration.process_warnings() {
             writeln!(stdout(), "warning: {warning}")?;
         }
+        let welcome = Welcome::of(&configuration, &self.config);
         let cluster = LocalCluster::start(configuration, &binaries_beside_this_one()?)?;
         let mut run = LocalRun {
             cluster,
+            welcome,
             on_exit: self.on_exit,
             restarts: Restarts::default(),
             not_restarted: BTreeSet::new(),
@@ -88,27 +93,39 @@ impl UpArgs {
 }
 
 impl UpArgs {
-    /// Reads the configuration, and writes it before if this folder is empty.
+    /// Reads the configuration, and writes it before if this folder has none.
     fn configuration(&self) -> anyhow::Result<Configuration> {
         if self.config != Path::new(DEFAULT_FILE) || self.config.exists() {
             return Ok(Configuration::load(&self.config)?);
         }
-        let is_empty = std::fs::read_dir(".").context("cannot read this folder")?.next().is_none();
-        anyhow::ensure!(
-            is_empty,
-            "there is no {DEFAULT_FILE} here: `lockstep init` writes one, and --config names one elsewhere"
-        );
-        let configuration = init::write(&self.config, Shape::Development, &[])?;
+        let data = new_data_directory(Path::new("."))?;
+        let configuration = init::write(&self.config, NewCluster { data, ..NewCluster::DEVELOPMENT })?;
         writeln!(
             stdout(),
-            "this folder was empty: wrote {DEFAULT_FILE}, a cluster for development (`lockstep init --help` shows other shapes)"
+            "wrote {DEFAULT_FILE}: a cluster for development, with its files in {data}/ (`lockstep init --help` shows other kinds)"
         )?;
         Ok(configuration)
     }
 }
 
+/// A directory for a new cluster in this folder, which holds nobody else's files.
+fn new_data_directory(folder: &Path) -> anyhow::Result<&'static str> {
+    let names = [DATA_DIRECTORY, OTHER_DATA_DIRECTORY];
+    for name in names {
+        let mut entries = std::fs::read_dir(folder.join(name)).into_iter().flatten().flatten();
+        anyhow::ensure!(
+            !entries.any(|node| node.path().join("promise").exists()),
+            "there is no {DEFAULT_FILE} here, but {name}/ holds the log of a cluster: name its configuration with --config, or move {name}/ away"
+        );
+    }
+    names.into_iter().find(|name| folder.join(name).symlink_metadata().is_err()).with_context(|| {
+        format!("{DATA_DIRECTORY} and {OTHER_DATA_DIRECTORY} exist here already: run `lockstep up` in another folder")
+    })
+}
+
 struct LocalRun {
     cluster: LocalCluster,
+    welcome: Option<Welcome>,
     on_exit: OnExit,
     restarts: Restarts,
     /// Nodes that have ended and are not started again.
@@ -125,6 +142,12 @@ impl LocalRun {
         loop {
             self.handle_ended_nodes()?;
             let mut missing = self.cluster.board().not_ready();
+            // The commands that are printed next must work at once.
+            if let Some(Welcome { web, .. }) = &self.welcome
+                && self.cluster.board().status(web.id).is_some_and(|status| status.unready().is_some())
+            {
+                missing.push(web.name.clone());
+            }
             missing.retain(|name| !self.not_restarted.contains(name));
             if missing.is_empty() && !self.cluster.is_empty() {
                 break;
@@ -158,6 +181,10 @@ impl LocalRun {
     /// Shows the table until Ctrl-C.
     fn show(&mut self, shutdown: &Shutdown) -> anyhow::Result<()> {
         let terminal = std::io::stdout().is_terminal();
+        let welcome = self.welcome.take().map(|welcome| welcome.text).unwrap_or_default();
+        if !terminal && !welcome.is_empty() {
+            writeln!(stdout(), "{welcome}")?;
+        }
         let mut draw_at = Nanos(0);
         while !shutdown.requested() {
             self.handle_ended_nodes()?;
@@ -169,7 +196,7 @@ impl LocalRun {
                     // Cursor to the top left, and clear the screen.
                     let messages: String =
                         self.messages.iter().map(|message| format!("{message}\n")).collect();
-                    writeln!(stdout(), "\x1b[H\x1b[2J{table}{messages}Ctrl-C stops")?;
+                    writeln!(stdout(), "\x1b[H\x1b[2J{table}{messages}{welcome}Ctrl-C stops")?;
                 } else {
                     writeln!(stdout(), "{table}")?;
                 }

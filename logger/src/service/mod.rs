@@ -12,7 +12,7 @@ use journal::Stream;
 use mio::Waker;
 use node::configuration::Durability;
 use node::process::spawn_essential;
-use node::{Duty, Idle, Service, Shutdown, Started, StreamPosition};
+use node::{Duty, Idle, Service, Shutdown, Started, StreamPosition, health};
 use std::net::SocketAddr;
 use std::os::fd::RawFd;
 use std::path::Path;

@@ -1,13 +1,13 @@
 //! Compares the books of all clusters, transfer by transfer: what one has posted, the other has credited, and what is credited is
 //! posted or still on its way. It can be done while money moves.
 
-use fix::amount::shortest;
 use crate::configuration::Configuration;
 use crate::core::{Action, Answer, PAGE_LEN};
 use crate::http::HttpClient;
 use crate::service::WebNodes;
 use crate::web_node::{HttpRequest, read_list};
 use anyhow::{Context, bail};
+use fix::amount::shortest;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

@@ -2,7 +2,6 @@
 
 use crate::configuration::Configuration;
 use crate::database::Database;
-use http_common::client::HttpClient;
 use crate::people;
 use crate::people::money_out::{self, Verification};
 use crate::reconciliation::{self, History, Settings, ledger_file, report};
@@ -14,6 +13,7 @@ use crate::verification::Level;
 use crate::wallet::HttpWallet;
 use anyhow::Context;
 use clap::{Args, Parser, Subcommand, ValueEnum};
+use http_common::client::HttpClient;
 use std::io::{ErrorKind, Write};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};

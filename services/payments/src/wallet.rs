@@ -1,11 +1,11 @@
 //! The wallet: accounts and transfers on the log, over HTTP.
 
 use crate::availability::Availability;
-use http_common::client::HttpClient;
 use crate::money::{Amount, Currency};
 use crate::provider::Response;
 use crate::time::Time;
 use futures_util::future::BoxFuture;
+use http_common::client::HttpClient;
 use serde_json::{Value, json};
 use std::fmt::Debug;
 use std::sync::Arc;

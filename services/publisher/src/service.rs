@@ -6,8 +6,8 @@ use anyhow::Context;
 use bus::StreamKind;
 use follower::{Follower, Progress, StatusThread};
 use market::{CandleStore, archived};
-use node::process::{StopOnDrop, spawn_essential};
 use node::Started;
+use node::process::{StopOnDrop, spawn_essential};
 use std::net::SocketAddrV4;
 use std::path::Path;
 use std::thread::JoinHandle;
@@ -71,8 +71,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
         let progress = Progress::default();
         StatusThread::start(started, &progress).and_then(|status| {
             let position = publisher.begin();
-            let mut follower =
-                Follower::of_node(started, position);
+            let mut follower = Follower::of_node(started, position);
             follower::follow(started, &mut follower, &mut publisher, &progress, status)
         })
     };

@@ -18,6 +18,7 @@
 
 #![forbid(unsafe_code)]
 
+mod command;
 mod lag;
 mod loggers;
 mod protocol;
@@ -26,4 +27,5 @@ pub mod sender;
 pub mod takeover;
 pub mod tls;
 
+pub use command::SiteCommand;
 pub use sender::run;

@@ -11,17 +11,17 @@ use crate::history;
 use crate::idempotency::{ClOrdIdGenerator, HashedKeys};
 use crate::keys::ApiKeys;
 use crate::pending::{OutcomeTracker, PendingRequests};
-use crate::router::{OrderRouter, SessionConfig, TlsTrust};
 use crate::rate_limit::RateLimiter;
-use http_common::server::{ServerLimits, serve};
+use crate::router::{OrderRouter, SessionConfig, TlsTrust};
 use crate::state::ExchangeState;
 use anyhow::Context;
 use axum::Router;
 use cluster::Role;
 use follower::{Checkpoints, EventPosition, Follower, FollowerNode, Progress, Received, StatusThread, View};
+use http_common::server::{ServerLimits, serve};
 use node::configuration::GatewayTls;
-use node::process::spawn_essential;
 use node::process::raise_file_limit;
+use node::process::spawn_essential;
 use node::{Clock, Configuration, NodeEntry, Shutdown, Started};
 use orders::{Inconsistent, Outcome};
 use secrets::TlsIdentity;
@@ -128,8 +128,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     };
     let followed = StatusThread::start(started, &progress).and_then(|status| {
         let position = handler.begin(&limits(configuration));
-        let mut follower =
-            Follower::of_node(started, position);
+        let mut follower = Follower::of_node(started, position);
         follower::follow(started, &mut follower, &mut handler, &progress, status)
     });
     if followed.is_ok() {

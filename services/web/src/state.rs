@@ -15,8 +15,8 @@ use std::sync::Arc;
 use wire::event::{EventData, EventHeader, OrderView, TradeSide};
 use wire::terms::{EngineLimit, Side, Terms};
 use wire::{
-    AccountId, ClOrdId, Event, InstrumentId, Money, OrderId, ParticipantId, Price, Qty, Rules, SessionId,
-    Symbol, TradeId,
+    AccountId, ClOrdId, Event, InstrumentId, Money, OrderId, ParticipantId, Price, Qty, SessionId, Symbol,
+    TradeId,
 };
 
 /// The state up to one event.

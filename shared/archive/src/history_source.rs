@@ -112,7 +112,10 @@ impl MetadataLoader {
     /// The system starts no thread.
     pub fn catch_up(self, loggers: Vec<Peer>) -> std::io::Result<crate::CatchUp<SnapshotMetadata>> {
         let fetcher = HistoryFetcher::start(self, loggers).map_err(|error| {
-            std::io::Error::new(error.kind(), format!("cannot start the thread that fetches history: {error}"))
+            std::io::Error::new(
+                error.kind(),
+                format!("cannot start the thread that fetches history: {error}"),
+            )
         })?;
         Ok(crate::CatchUp::new(Box::new(fetcher)))
     }

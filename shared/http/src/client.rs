@@ -107,7 +107,8 @@ impl HttpClient {
         let exchange = async {
             let response = self.client.request(request).await.map_err(|error| describe(&error))?;
             let (head, body) = response.into_parts();
-            let body = Limited::new(body, max_response_bytes).collect().await.map_err(|error| error.to_string())?;
+            let body =
+                Limited::new(body, max_response_bytes).collect().await.map_err(|error| error.to_string())?;
             let wait = head.headers.get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
             Ok(Response {
                 status: head.status.as_u16(),

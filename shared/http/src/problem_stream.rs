@@ -3,10 +3,10 @@
 
 use crate::problem::{MEDIA_TYPE, ProblemDetails};
 use crate::server::ServerLimits;
-use std::sync::Arc;
 use axum::http::StatusCode;
 use std::io;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
@@ -35,7 +35,10 @@ fn describe(response: &[u8], limits: &ServerLimits) -> Option<Vec<u8>> {
         b"31" => (
             StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
             "headTooLarge",
-            format!("address and headers must have {} bytes and {} lines at the most", limits.max_head_bytes, limits.max_headers),
+            format!(
+                "address and headers must have {} bytes and {} lines at the most",
+                limits.max_head_bytes, limits.max_headers
+            ),
         ),
         _ => return None,
     };

@@ -6,6 +6,7 @@
 //! | [`NodeProcess`] | one process |
 //! | [`log_of`] | what a node has logged |
 //! | [`LocalPlan`] | writes a `cluster.toml` for this machine alone |
+//! | [`ApiKey`] | writes and reads the API keys of its web nodes |
 //! | [`Shape`] | how many nodes there are, and which of them share a process |
 //! | [`Ports`] | finds ports that stay free until the nodes bind them |
 //! | [`Transport`] | runs the media driver that Aeron needs |
@@ -18,6 +19,7 @@
 
 #![forbid(unsafe_code)]
 
+mod api_keys;
 mod local_cluster;
 pub mod metrics;
 mod node_log;
@@ -30,6 +32,7 @@ mod shape;
 mod stdout;
 mod transport;
 
+pub use api_keys::ApiKey;
 pub use local_cluster::{EndedNode, LocalCluster, binaries_beside_this_one};
 pub use node_log::log_of;
 pub use node_process::NodeProcess;

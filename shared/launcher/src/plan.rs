@@ -1,7 +1,7 @@
 //! The configuration of a cluster for this machine alone: a `cluster.toml` with free ports, and with multicast groups of its own.
 
-use crate::Ports;
 use crate::shape::{CORE_ROLES, DEVELOPMENT_SECTIONS, Shape, host_name};
+use crate::{ApiKey, Ports};
 use anyhow::Context;
 use std::fmt::Write as _;
 use std::net::Ipv4Addr;
@@ -164,9 +164,8 @@ impl LocalPlan {
         let path = directory.join("cluster.toml");
         std::fs::write(&path, self.text()?).with_context(|| format!("cannot write {}", path.display()))?;
         for n in 1..=self.webs {
-            let keys = directory.join(keys_of(n));
-            let text = format!("[web-{n}]\ncomp_id = \"WEB{n}\"\ntoken = \"{}\"\n", token_of(n));
-            secrets::write(&keys, &text).with_context(|| format!("cannot write {}", keys.display()))?;
+            let key = ApiKey { comp_id: format!("WEB{n}"), token: token_of(n) };
+            key.write(&format!("web-{n}"), &directory.join(keys_of(n)))?;
         }
         Ok(path)
     }

@@ -26,8 +26,7 @@ struct TakenBlocks {
 
 /// Chooses free ports, each once.
 #[derive(Debug, Default)]
-#[non_exhaustive]
-pub struct Ports;
+pub struct Ports(());
 
 impl Ports {
     /// A free UDP port.

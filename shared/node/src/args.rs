@@ -12,7 +12,7 @@ use std::sync::OnceLock;
 
 /// `--config cluster.toml --node NAME`.
 #[derive(Clone, Debug, clap::Parser)]
-#[command(version, name = program_name())]
+#[command(version = version(), name = program_name())]
 pub struct NodeArgs {
     /// The file that describes the cluster.
     #[arg(long, value_name = "FILE")]
@@ -23,6 +23,13 @@ pub struct NodeArgs {
     /// Stop when the process that started this one ends, however it ends.
     #[arg(long)]
     pub with_parent: bool,
+}
+
+/// The answer of a role's binary to `--version`, after its name.
+#[must_use]
+pub fn version() -> &'static str {
+    static VERSION: OnceLock<String> = OnceLock::new();
+    VERSION.get_or_init(|| format!("{} (rules {})", env!("CARGO_PKG_VERSION"), cluster::KNOWN_RULES))
 }
 
 /// The name of the running program, for its answer to `--version`.

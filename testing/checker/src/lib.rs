@@ -22,6 +22,7 @@
 mod bits;
 pub mod check;
 mod clients;
+pub mod command;
 pub mod engines;
 mod events;
 mod gateways;

@@ -8,6 +8,7 @@
 
 #![forbid(unsafe_code)]
 #![allow(missing_docs, reason = "fixtures whose names say what they are")]
+#![allow(unreachable_pub, clippy::new_without_default, reason = "fixtures, not a library's interface")]
 #![allow(clippy::unwrap_used, reason = "a test that panics has failed")]
 
 pub mod naive;

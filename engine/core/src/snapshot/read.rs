@@ -24,7 +24,7 @@ use rustc_hash::FxBuildHasher;
 use std::io::Read;
 use wire::command::Verification;
 use wire::event::OrderStatus;
-use wire::{Nanos, OrderId, Qty, Rules, Seq};
+use wire::{Nanos, OrderId, Qty, Seq};
 
 impl Exchange {
     /// See [`crate::StateMachine::restore`].

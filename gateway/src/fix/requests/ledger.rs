@@ -9,7 +9,7 @@ use wire::command::{
     AmountRule, HoldAction, MAX_LEGS, OpenAccount, ResolveHold, ResolveSent, SendMoney, TransferLeg,
     TransferLegs, TransferMode, TransferMoney,
 };
-use wire::{AccountName, ClOrdId, CurrencyId, LongTextError, Money, ParticipantId, Rules, SessionId};
+use wire::{AccountName, ClOrdId, CurrencyId, LongTextError, Money, ParticipantId, SessionId};
 
 /// BusinessRejectReason (380): other.
 const OTHER: u64 = 0;

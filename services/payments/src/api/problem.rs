@@ -38,8 +38,10 @@ impl From<DatabaseError> for Problem {
 
 impl IntoResponse for Problem {
     fn into_response(self) -> Response {
-        let is_temporary = [StatusCode::SERVICE_UNAVAILABLE, StatusCode::TOO_MANY_REQUESTS].contains(&self.status);
+        let is_temporary =
+            [StatusCode::SERVICE_UNAVAILABLE, StatusCode::TOO_MANY_REQUESTS].contains(&self.status);
         let (field, retry_after) = (self.field.as_deref(), is_temporary.then_some(1));
-        ProblemDetails { field, retry_after, ..ProblemDetails::new(self.status, self.code, &self.detail) }.into_response()
+        ProblemDetails { field, retry_after, ..ProblemDetails::new(self.status, self.code, &self.detail) }
+            .into_response()
     }
 }

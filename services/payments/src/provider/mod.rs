@@ -12,7 +12,6 @@ use crate::pay_in::{Action, Checkout, Input};
 use crate::pay_out::{self, PayOut, PayOutReport};
 use crate::time::Time;
 use std::fmt::Debug;
-use std::time::Duration;
 
 /// An HTTP request to a provider. The key is added when it is sent.
 #[derive(Clone, Debug, PartialEq, Eq)]

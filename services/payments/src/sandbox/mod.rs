@@ -10,12 +10,12 @@ mod provider;
 
 pub use faults::Faults;
 
-use http_common::client::HttpClient;
 use crate::server;
 use crate::time::Time;
 use anyhow::Context;
 use axum::Router;
 use faults::Dice;
+use http_common::client::HttpClient;
 use node::Clock;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

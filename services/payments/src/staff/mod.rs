@@ -23,7 +23,6 @@ mod words;
 
 use crate::database::DatabaseError;
 use crate::executor::App;
-use http_common::server::Peer;
 use crate::wallet::HttpWallet;
 use access::{LoginThrottle, Member, Role, SESSION, Staff, is_equal};
 use axum::Router;
@@ -35,6 +34,7 @@ use axum::http::{Extensions, HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use html::{page, page_with, text};
+use http_common::server::Peer;
 use reader::Reader;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -6,13 +6,13 @@ use super::problem::{Code, Problem};
 use crate::answered::AnsweredOrders;
 use crate::app::App;
 use crate::rate_limit::Quota;
-use http_common::server::Peer;
 use axum::extract::{FromRequestParts, Request, State};
 use axum::http::header::{self, AUTHORIZATION, HeaderName, HeaderValue};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use http_common::server::Peer;
 use std::sync::Arc;
 use wire::{Nanos, SessionId};
 

@@ -24,7 +24,6 @@ pub(crate) use problem::{Code, Problem};
 
 use crate::app::App;
 use crate::feed;
-use http_common::server::Peer;
 use crate::state::ExchangeState;
 use ::orders::Instrument;
 use axum::extract::State;
@@ -36,6 +35,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
 use fields::Fields;
+use http_common::server::Peer;
 use serde::Serialize;
 use std::io;
 use std::sync::Arc;

@@ -1,9 +1,9 @@
 //! Errors for programs and people.
 
 use axum::http::StatusCode;
-use http_common::problem::ProblemDetails;
 use axum::response::{IntoResponse, Response};
 use follower::Progress;
+use http_common::problem::ProblemDetails;
 use serde::Serialize;
 use utoipa::ToSchema;
 use wire::Nanos;
@@ -37,6 +37,7 @@ pub(crate) enum Code {
     /// The body is too long.
     BodyTooLarge,
     /// The address or the headers are too long.
+    #[expect(dead_code, reason = "the HTTP server sends it; it is listed for the description of the API")]
     HeadTooLarge,
     // -- the key
     /// No valid token came with the request.
@@ -217,11 +218,6 @@ impl Problem {
     /// Adds the time after which a retry may succeed.
     pub(crate) fn later(self, after: Nanos) -> Self {
         Self { retry_after: Some(after.0.div_ceil(Nanos::SECOND.0).max(1)), ..self }
-    }
-
-    /// The body of the response.
-    pub(crate) fn body(&self) -> Vec<u8> {
-        serde_json::to_vec(self).expect("numbers and texts")
     }
 }
 

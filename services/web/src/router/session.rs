@@ -398,7 +398,8 @@ impl FixClient {
     /// Handles a reject by the engine, which its text shows. Returns false for any other text.
     fn handle_engine_reject(&self, message: &Message<'_>) -> bool {
         let text = message.get(tags::TEXT).and_then(|text| std::str::from_utf8(text).ok());
-        let Some((name, reason)) = cl_ord_id(message).zip(text.and_then(fix::reject_texts::reject_reason)) else {
+        let Some((name, reason)) = cl_ord_id(message).zip(text.and_then(fix::reject_texts::reject_reason))
+        else {
             return false;
         };
         let order = OrderId(message.u64(tags::ORDER_ID).unwrap_or(0));

@@ -356,7 +356,7 @@ impl Baseline {
         let mut baseline = Self { processes: Vec::new(), front };
         for role in roles {
             let child = Command::new(this_program)
-                .arg("relay")
+                .arg("baseline")
                 .args(role.arguments())
                 .stdin(Stdio::null())
                 .spawn()

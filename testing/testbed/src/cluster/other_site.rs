@@ -73,8 +73,11 @@ impl OtherSite {
         ];
         let arguments = arguments.into_iter().flat_map(|(name, value)| [name.into(), value]);
         Ok(Self {
-            binary: binaries.join(Role::Relay.name()),
-            arguments: ["keep".into(), "--with-parent".into()].into_iter().chain(arguments).collect(),
+            binary: binaries.join("lockstep"),
+            arguments: ["relay".into(), "keep".into(), "--with-parent".into()]
+                .into_iter()
+                .chain(arguments)
+                .collect(),
             log: directory.join("copy.log"),
             copy,
             process: None,

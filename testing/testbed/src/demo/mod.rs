@@ -10,7 +10,6 @@ use crate::goals::{Goals, Weight};
 use crate::load::command::FlowArgs;
 use crate::load::{Files, Plan};
 use anyhow::Context;
-use checker::Promise;
 use cluster::Role;
 use launcher::{LocalCluster, LocalPlan, Shape, Transport, binaries_beside_this_one};
 use node::{Configuration, Shutdown, quantity};
@@ -21,8 +20,6 @@ use wire::Nanos;
 
 /// How long the nodes may take to receive everything after the load has stopped.
 const SETTLE_TIMEOUT: Nanos = Nanos(60_000_000_000);
-/// The goal for answers per second through FIX on two cores. A missed one fails nothing.
-const THROUGHPUT_GOAL: f64 = 100_000.0;
 
 /// The options of the demo.
 #[derive(Clone, Debug, clap::Args)]
@@ -64,6 +61,19 @@ pub struct DemoArgs {
     /// Keep configuration, logs and records in this directory instead of removing them.
     #[arg(long, value_name = "DIRECTORY")]
     directory: Option<PathBuf>,
+}
+
+impl DemoArgs {
+    /// The services that the program needs for this demo, beside the core.
+    #[must_use]
+    pub fn services(&self) -> &'static [&'static str] {
+        match (self.payments, self.wallet, self.keep) {
+            (Some(_), ..) => &["web", "payments"],
+            (_, true, _) => &["web", "coordinator"],
+            (.., true) => &["web"],
+            _ => &[],
+        }
+    }
 }
 
 /// Runs the demo.
@@ -164,20 +174,16 @@ pub fn run(args: &DemoArgs) -> anyhow::Result<()> {
         }
     }
     let verdict = checker::check(&checker_inputs(&configuration, vec![directory.to_owned()]), &mut |_| {})?;
-    writeln!(out, "{verdict}\n")?;
+    if !verdict.is_clean() {
+        writeln!(out, "{verdict}\n")?;
+    }
     let sessions_lost = match &outage {
         None => report.lost_sessions.len() as u64,
         Some(outage) => outage.dropped_sessions(&report),
     };
     let unanswered = match &outage {
         None => report.unanswered,
-        Some(outage) => {
-            writeln!(out, "{}", outage.words(directory, &report)?)?;
-            if verdict.count(Promise::NothingLost) == 0 {
-                writeln!(out, "no order was lost that had been acknowledged\n")?;
-            }
-            Outage::unexplained(directory, &report)?
-        }
+        Some(_) => Outage::unexplained(directory, &report)?,
     };
 
     let mut goals = Goals::default();
@@ -203,14 +209,36 @@ pub fn run(args: &DemoArgs) -> anyhow::Result<()> {
         sent - report.unanswered.saturating_sub(unanswered),
         sent > 0 && unanswered == 0,
     );
-    let throughput = report.throughput();
-    let target = format!(">={THROUGHPUT_GOAL}");
-    goals.add(Weight::Speed, "answers_per_second", throughput.round(), target, throughput >= THROUGHPUT_GOAL);
     goals.write(&mut out)?;
     if let Some(directory) = &args.directory {
         writeln!(out, "kept in {}", directory.display())?;
     }
-    goals.check()
+    goals.check()?;
+
+    let (sent, fills) = (grouped(sent), grouped(report.fills));
+    writeln!(
+        out,
+        "\n{} clients sent {sent} orders, cancels and replaces, and received {fills} fills.",
+        args.sessions
+    )?;
+    if let Some(outage) = &outage {
+        writeln!(out, "{}", outage.words(directory, &report)?)?;
+    }
+    let acknowledged = grouped(verdict.counts.acknowledged);
+    writeln!(
+        out,
+        "All {acknowledged} acknowledged orders are in the log, none was executed twice, and every report matches the log."
+    )?;
+    writeln!(out, "Every guarantee held.")?;
+    Ok(())
+}
+
+/// A number with a comma before each group of three digits.
+fn grouped(number: u64) -> String {
+    match number {
+        0..1_000 => number.to_string(),
+        _ => format!("{},{:03}", grouped(number / 1_000), number % 1_000),
+    }
 }
 
 /// The processes and nodes of a cluster.

@@ -111,17 +111,20 @@ impl Outage {
         let ms = |nanos: Nanos| nanos.0 / Nanos::MILLI.0;
         let gap = Records::read(directory)?.gap(self.began, self.killed);
         let waited = match gap {
-            Some(gap) => format!("clients waited {} ms for their next report", ms(gap)),
-            None => "no client had a report afterwards".to_owned(),
+            Some(gap) => format!("Trading continued after {} ms", ms(gap)),
+            None => "No client received a report afterwards".to_owned(),
         };
         let back = report.interruptions.iter().map(|lost| Some(lost.reconnected_at?.since(lost.lost_at)));
         let moved = match back.collect::<Option<Vec<_>>>() {
             Some(times) => times.into_iter().max().map_or_else(String::new, |longest| {
-                format!("; those of its gateway were logged on at another one after {} ms", ms(longest))
+                format!(
+                    "; the clients of that process logged on at another gateway within {} ms",
+                    ms(longest)
+                )
             }),
-            None => "; not all clients of its gateway could log on at another one".to_owned(),
+            None => "; some clients of that process could not log on at another gateway".to_owned(),
         };
-        Ok(format!("{} was killed: {waited}{moved}", self.process))
+        Ok(format!("The leading process, {}, was killed meanwhile. {waited}{moved}.", self.process))
     }
 
     /// Connections that were lost though their gateway had not been killed.

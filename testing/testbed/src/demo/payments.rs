@@ -47,7 +47,17 @@ pub(super) fn run(
     let killed = report.killed.len();
     goals.add(Weight::Safety, "kinds_of_processes_killed", killed, ">=3", killed >= 3);
     goals.write(&mut out)?;
-    goals.check()
+    goals.check()?;
+    let (buyers, paid) = (report.charged.count, dollars(report.charged.cents));
+    writeln!(
+        out,
+        "\n{buyers} buyers paid {paid} USD while the payment service and the processes around it were killed at random."
+    )?;
+    writeln!(
+        out,
+        "No buyer was charged twice, no payment was lost, and every cent is explained.\nEvery guarantee held."
+    )?;
+    Ok(())
 }
 
 /// The cents that one side has and the other one lacks.
@@ -58,15 +68,8 @@ fn unexplained(report: &PaymentReport) -> i64 {
 
 /// An amount with a comma before each group of three digits.
 fn dollars(cents: i64) -> String {
-    let digits = (cents.abs() / 100).to_string();
-    let mut text = String::new();
-    for (at, digit) in digits.chars().enumerate() {
-        if at > 0 && (digits.len() - at).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    format!("{}{text}.{:02}", if cents < 0 { "-" } else { "" }, cents.abs() % 100)
+    let (sign, cents) = (if cents < 0 { "-" } else { "" }, cents.unsigned_abs());
+    format!("{sign}{}.{:02}", super::grouped(cents / 100), cents % 100)
 }
 
 fn write_table(out: &mut dyn Write, report: &PaymentReport) -> anyhow::Result<()> {

@@ -32,5 +32,16 @@ pub(super) fn run(
     let program = binaries.join("lockstep");
     let report = wallet::run(&mut clusters, (&program, directory), &trial, shutdown, &mut out)?;
     clusters.into_iter().try_for_each(LocalCluster::stop)?;
-    report.write(&trial, &mut out)?.check()
+    report.write(&trial, &mut out)?.check()?;
+    let (executed, accounts) = (super::grouped(report.executed), super::grouped(accounts as u64));
+    writeln!(
+        out,
+        "\n{executed} requests were executed on {accounts} accounts while {} processes were killed.",
+        report.killed.len()
+    )?;
+    writeln!(
+        out,
+        "Every balance is what the clients counted: no money was lost or created.\nEvery guarantee held."
+    )?;
+    Ok(())
 }

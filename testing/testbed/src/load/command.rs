@@ -1,11 +1,13 @@
 //! The command `lockstep load`, and the load options that the demo shares with it.
 
+use crate::load::flow::MIN_MID_TICKS;
 use crate::load::{
     self, Files, Instrument, Pace, Plan, Progress, Recording, Report, RunLength, fix_addresses, lobster,
 };
 use anyhow::Context;
 use fix::Secret;
 use gateway::credentials;
+use launcher::ApiKey;
 use node::{Configuration, Shutdown};
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -38,7 +40,7 @@ pub struct LoadArgs {
     /// The configuration of the running cluster.
     #[arg(long, value_name = "FILE", default_value = "cluster.toml")]
     config: PathBuf,
-    /// The CompIDs to log on with, as in CLIENT1,CLIENT2; by default all sessions of the configuration.
+    /// The CompIDs to log on with, as in CLIENT1,CLIENT2; by default all sessions of the configuration but those of API keys.
     #[arg(long, value_delimiter = ',')]
     clients: Vec<String>,
     /// A file of lines COMPID = "PASSWORD" to log on with. No other user of this host may be able to read it.
@@ -57,7 +59,7 @@ pub fn load(args: &LoadArgs) -> anyhow::Result<()> {
     args.drive.check(&configuration)?;
     let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
     let clients = match args.clients.as_slice() {
-        [] => configuration.sessions.iter().map(|session| session.comp_id.clone()).collect(),
+        [] => fix_clients(&configuration),
         named => named.to_vec(),
     };
     let files = match &args.records {
@@ -74,6 +76,14 @@ pub fn load(args: &LoadArgs) -> anyhow::Result<()> {
     writeln!(launcher::stdout(), "\n{report}")?;
     anyhow::ensure!(report.is_clean(), "the run did not end well: see the report");
     Ok(())
+}
+
+/// The sessions that no web node has logged on for an API key.
+fn fix_clients(configuration: &Configuration) -> Vec<String> {
+    let keys = configuration.nodes.iter().flat_map(|node| ApiKey::of_node(node).into_values());
+    let of_keys: Vec<_> = keys.map(|key| key.comp_id).collect();
+    let all = configuration.sessions.iter().map(|session| session.comp_id.clone());
+    all.filter(|comp_id| !of_keys.contains(comp_id)).collect()
 }
 
 /// The clients' passwords, by CompID.
@@ -145,7 +155,9 @@ impl FlowArgs {
                 tick: { listed.tick }.0,
                 qty_decimals: listed.quantity_decimals(),
                 lot: { listed.lot }.0,
-                start_price: None,
+                // Flow far from the reference price would be outside the collar.
+                start_price: Some({ listed.bands.reference }.0)
+                    .filter(|price| price / { listed.tick }.0 >= MIN_MID_TICKS),
             })
             .collect();
         let amount = match &self.input {

@@ -61,12 +61,7 @@ pub(crate) struct Services {
 impl Services {
     /// Writes the configuration of the service, and starts the database.
     pub(crate) fn prepare(binaries: &Path, directory: &Path, setup: Setup) -> anyhow::Result<Self> {
-        let program = binaries.join("payments");
-        ensure!(
-            program.exists(),
-            "{} is missing: scripts/demo --payments builds it, or `cargo build --release --bin payments`",
-            program.display()
-        );
+        let program = binaries.join("lockstep");
         std::fs::create_dir_all(directory)
             .with_context(|| format!("cannot create {}", directory.display()))?;
         let mut ports = Ports::default();
@@ -111,7 +106,7 @@ impl Services {
 
     fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(&self.program);
-        command.args(arguments).current_dir(&self.directory).stdin(Stdio::null());
+        command.arg("payments").args(arguments).current_dir(&self.directory).stdin(Stdio::null());
         command
     }
 

@@ -66,7 +66,7 @@ fn steps_of_the_calendar_that_were_due_during_an_outage_follow_after_it() {
 
     // The exchange closes while no node runs.
     let close = seconds(clock.now()) + 2;
-    let text = std::fs::read_to_string(&path).unwrap() + &calendar(close - 8 * HOUR, close, close + HOUR);
+    let text = std::fs::read_to_string(&path).unwrap() + &*calendar(close - 8 * HOUR, close, close + HOUR);
     std::fs::write(&path, text).unwrap();
     while seconds(clock.now()) <= close {
         std::thread::park_timeout(Duration::from_millis(50));

@@ -55,7 +55,7 @@ fn inject(
     let mut out = Vec::new();
     let report = run::run(Box::new(cluster), &settings, RATE, directory.path(), &shutdown, &mut out);
     let report = report.unwrap_or_else(|error| panic!("{error:#}"));
-    let output = String::from_utf8(out).unwrap() + &report.words();
+    let output = String::from_utf8(out).unwrap() + &*report.words();
     (report, output)
 }
 

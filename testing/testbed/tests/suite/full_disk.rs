@@ -52,7 +52,7 @@ fn a_logger_with_a_full_disk_stores_nothing_and_continues_when_there_is_space_ag
         .output()
         .unwrap();
     let output =
-        String::from_utf8_lossy(&chaos.stdout).into_owned() + &String::from_utf8_lossy(&chaos.stderr);
+        String::from_utf8_lossy(&chaos.stdout).into_owned() + &*String::from_utf8_lossy(&chaos.stderr);
     if chaos.status.code() == Some(SKIPPED) {
         eprint!("{output}");
         return;

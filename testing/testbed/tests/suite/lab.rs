@@ -97,7 +97,7 @@ impl Drop for Lab {
 }
 
 fn text_of(output: &Output) -> String {
-    String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr)
+    String::from_utf8_lossy(&output.stdout).into_owned() + &*String::from_utf8_lossy(&output.stderr)
 }
 
 /// The line of a table that begins with this name. The table of hosts comes before that of the nodes.

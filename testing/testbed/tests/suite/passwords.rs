@@ -40,7 +40,7 @@ fn clients_log_on_with_their_passwords_and_a_changed_password_is_valid_without_a
     let secrets = directory.path().join("credentials.toml");
     let passwords = directory.path().join("passwords.toml");
     let other = credential("CLIENT2", "the other's secret");
-    place(&secrets, &(credential("CLIENT1", "correct horse") + &other));
+    place(&secrets, &(credential("CLIENT1", "correct horse") + &*other));
     place(&passwords, "CLIENT1 = \"correct horse\"\nCLIENT2 = \"the other's secret\"\n");
     let plan = LocalPlan {
         sequencers: 1,
@@ -67,7 +67,7 @@ fn clients_log_on_with_their_passwords_and_a_changed_password_is_valid_without_a
     let errors = load(&[]).unwrap_err();
     assert!(errors.contains("CLIENT1") && errors.contains("password"), "{errors}");
 
-    place(&secrets, &(credential("CLIENT1", "battery staple") + &other));
+    place(&secrets, &(credential("CLIENT1", "battery staple") + &*other));
     assert!(load(&with_passwords).is_err(), "the former password does not count any more");
     place(&passwords, "CLIENT1 = \"battery staple\"\nCLIENT2 = \"the other's secret\"\n");
     assert_eq!(load(&with_passwords), Ok(()));

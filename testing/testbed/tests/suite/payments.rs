@@ -200,7 +200,7 @@ fn money_leaves_the_cluster_only_with_its_permission() {
     write_configuration(directory.path(), [service, provider, web]);
     let path = directory.path().join("payments.toml");
     let settings = std::fs::read_to_string(&path).unwrap()
-        + &format!(
+        + &*format!(
             "[pay_out]\nafter = \"0d\"\n[commission]\naccount = \"market\"\nshare = \"10%\"\n\
              [verification]\nunverified = \"20\"\nbasic = \"20\"\n[operator]\ncommand = {:?}\nconfig = {:?}\n",
             support::lockstep(),

@@ -96,7 +96,7 @@ fn a_power_cut_loses_nothing_with_synced_and_only_what_the_operator_accepts_with
     };
     let mut out = Vec::new();
     let report = cuts.run(directory.path(), &Shutdown::default(), &mut out).unwrap();
-    let output = String::from_utf8(out).unwrap() + &report.words();
+    let output = String::from_utf8(out).unwrap() + &*report.words();
     assert!(report.goals().check().is_ok(), "{output}");
     let [synced, written] = &report.cuts[..] else { panic!("{output}") };
     assert_eq!((synced.lost(), synced.verdict.losses.len()), (0, 0), "{output}");
@@ -115,7 +115,7 @@ fn recover(configuration: &Configuration, more: &[&str]) -> (bool, String) {
         .args(more)
         .output()
         .unwrap();
-    let text = String::from_utf8(output.stdout).unwrap() + &String::from_utf8(output.stderr).unwrap();
+    let text = String::from_utf8(output.stdout).unwrap() + &*String::from_utf8(output.stderr).unwrap();
     (output.status.success(), text)
 }
 

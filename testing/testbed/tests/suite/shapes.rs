@@ -1,5 +1,7 @@
 //! The commands with which a new user begins, in an empty folder with nothing but `lockstep`.
 
+#![allow(clippy::print_stderr, reason = "why a test was skipped must be seen")]
+
 use crate::support;
 use rustix::process::{Pid, Signal, kill_process};
 use std::io::{BufRead, BufReader};
@@ -65,7 +67,7 @@ impl Drop for Up {
 
 #[test]
 fn every_shape_is_written_once_and_comes_up_with_one_installed_program() {
-    for (shape, nodes) in [("development", 5), ("three-hosts", 15)] {
+    for (shape, nodes) in [("development", 6), ("three-hosts", 15)] {
         let installed = Installation::new();
         let init = || installed.command(&["init", "--shape", shape]).output().unwrap();
         assert!(init().status.success());
@@ -87,14 +89,129 @@ fn every_shape_is_written_once_and_comes_up_with_one_installed_program() {
     }
 }
 
+impl Installation {
+    /// Starts `lockstep up`, and returns what it has printed before its first table.
+    fn up(&self) -> (Up, String) {
+        let mut up = Up(self.command(&["up"]).stdout(Stdio::piped()).spawn().unwrap());
+        let mut output = BufReader::new(up.0.stdout.take().unwrap());
+        let mut printed = String::new();
+        while !printed.contains("wallet/balance_transfer") {
+            assert!(output.read_line(&mut printed).unwrap() > 0, "it has ended: {printed}");
+        }
+        std::thread::spawn(move || std::io::copy(&mut output, &mut std::io::sink()));
+        (up, printed)
+    }
+
+    /// Pastes the commands that `lockstep up` has printed into a shell, then some more, and returns the output.
+    fn paste(&self, printed: &str, more: &str) -> String {
+        let (_, commands) = printed.split_once("in this folder:\n").expect("there is a next step");
+        let script = format!("curl() {{ command curl --fail-with-body --silent \"$@\"; }}\n{commands}{more}");
+        let path =
+            format!("{}:{}", self.directory.path().join("bin").display(), std::env::var("PATH").unwrap());
+        let mut shell = Command::new("bash");
+        let done =
+            shell.args(["-e", "-c", &script]).env("PATH", path).current_dir(self.folder()).output().unwrap();
+        let output =
+            String::from_utf8_lossy(&done.stdout).into_owned() + &*String::from_utf8_lossy(&done.stderr);
+        assert!(done.status.success(), "{script}\n{output}");
+        output
+    }
+}
+
+/// Whether the programs that the printed commands need are installed.
+fn has_tools() -> bool {
+    let missing = ["bash", "curl", "python3"]
+        .into_iter()
+        .find(|tool| Command::new(tool).arg("--version").output().is_err());
+    missing.inspect(|tool| eprintln!("skipped: the first steps need {tool}")).is_none()
+}
+
 #[test]
-fn a_folder_with_other_files_gets_no_configuration_by_itself() {
+fn the_commands_that_a_first_run_prints_give_a_fill_and_a_transfer_among_unrelated_files() {
+    if !has_tools() {
+        return;
+    }
     let installed = Installation::new();
-    std::fs::write(installed.folder().join("notes.txt"), "").unwrap();
-    let up = installed.command(&["up"]).output().unwrap();
-    let error = String::from_utf8_lossy(&up.stderr).into_owned();
-    assert!(!up.status.success() && error.contains("`lockstep init` writes one"), "{error}");
-    assert!(!installed.folder().join("cluster.toml").exists());
+    let data = installed.folder().join("data");
+    std::fs::create_dir(&data).unwrap();
+    std::fs::write(data.join("notes.txt"), "mine").unwrap();
+    let (up, printed) = installed.up();
+    assert!(printed.contains("/#token=") && printed.contains("SenderCompID CLIENT1"), "{printed}");
+    let client = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/broker-kit/client.py");
+    let more = format!(
+        r#"curl "$API/" | grep -i '<title>'
+        curl "$API/v1/wallet/accounts/alice" -H "Authorization: Bearer $TOKEN"
+        order() {{ curl "$API/v1/order" -H "Authorization: Bearer $TOKEN" -d "$1"; }}
+        order '{{"symbol": "AMZN", "side": "buy", "orderType": "limit", "price": "400", "quantity": "1"}}' || true
+        order '{{"symbol": "AMZN", "side": "buy", "orderType": "limit", "price": "200", "quantity": "1000"}}' || true
+        order '{{"symbol": "AMZN", "side": "sell", "orderType": "limit", "price": "230", "quantity": "1"}}'
+        python3 '{}' --port "$FIX_PORT" --sender CLIENT1 --reset --seconds 5 buy 1 AMZN 230"#,
+        client.display()
+    );
+    let output = installed.paste(&printed, &more);
+    for expected in [
+        r#""status":"filled""#,
+        r#""Status":"success""#,
+        r#""available":"100.000000""#,
+        "outsideCollar",
+        "insufficientFunds",
+        "1 done, 0 open",
+    ] {
+        assert!(output.contains(expected), "no {expected} in {output}");
+    }
+    assert!(
+        !output.contains("rejects by text"),
+        "the generated flow fits the balances and collars: {output}"
+    );
+    assert_eq!(std::fs::read_dir(&data).unwrap().count(), 1, "the user's own folder is left alone");
+
+    // Without its configuration, the cluster's log is not taken for unrelated files.
+    drop(up);
+    std::fs::remove_file(installed.folder().join("cluster.toml")).unwrap();
+    let again = installed.command(&["up"]).output().unwrap();
+    let error = String::from_utf8_lossy(&again.stderr);
+    assert!(
+        !again.status.success() && error.contains("lockstep-data/ holds the log of a cluster"),
+        "{error}"
+    );
+}
+
+#[test]
+fn a_new_wallet_transfers_money_without_an_instrument() {
+    if !has_tools() {
+        return;
+    }
+    let installed = Installation::new();
+    assert!(installed.command(&["init", "--wallet"]).output().unwrap().status.success());
+    change_ports(&installed.folder().join("cluster.toml"));
+    let (_up, printed) = installed.up();
+    let output =
+        installed.paste(&printed, r#"curl "$API/v1/wallet/accounts/1" -H "Authorization: Bearer $TOKEN""#);
+    assert!(output.contains(r#""available":"999900.00""#), "{output}");
+}
+
+#[test]
+fn the_one_program_and_the_separate_binaries_give_the_same_answers() {
+    let installed = Installation::new();
+    let journal = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/journal/tests/data/wire-2/frames");
+    let statement =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../services/payments/tests/statements/bank.sta");
+    let (journal, statement) = (journal.to_str().unwrap(), statement.to_str().unwrap());
+    for (command, binary, arguments, status) in [
+        ("log", "logger", &["verify", journal][..], 0),
+        ("log", "logger", &["dump", journal, "--to", "3"], 0),
+        ("payments", "payments", &["reconcile", statement], 0),
+        ("payments", "payments", &["reconcile", "absent.csv"], 2),
+        ("relay", "relay", &["takeover", "--data", "copy", "--config", "absent.toml"], 78),
+        ("checker", "checker", &["--logger", "absent"], 2),
+    ] {
+        let one = installed.command(&[&[command], arguments].concat()).output().unwrap();
+        let mut separate = Command::new(support::binaries().join(binary));
+        let separate = separate.args(arguments).current_dir(installed.folder()).output().unwrap();
+        assert_eq!((one.status.code(), separate.status.code()), (Some(status), Some(status)), "{one:?}");
+        assert_eq!(one.stdout, separate.stdout, "{command} {arguments:?}");
+        assert!(status != 0 || !one.stdout.is_empty(), "{one:?}");
+    }
 }
 
 #[test]
@@ -117,6 +234,10 @@ fn every_program_says_its_version() {
         let output = Command::new(support::binaries().join(name)).arg("--version").output().unwrap();
         let text = String::from_utf8(output.stdout).unwrap();
         assert!(output.status.success(), "{name}: {}", String::from_utf8_lossy(&output.stderr));
-        assert_eq!(text.trim(), format!("{name} {}", env!("CARGO_PKG_VERSION")));
+        assert_eq!(text.split_whitespace().take(2).collect::<Vec<_>>(), [name, env!("CARGO_PKG_VERSION")]);
+        if !["checker", "model", "sim"].contains(&name) {
+            assert!(text.trim().ends_with(&format!("rules {})", cluster::KNOWN_RULES)), "{text}");
+        }
+        assert_eq!(text.contains("(commit "), name == "lockstep", "{text}");
     }
 }

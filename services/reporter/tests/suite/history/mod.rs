@@ -1,7 +1,7 @@
 //! A history of some days with all kinds of events, made by the engine itself.
 #![allow(dead_code, unreachable_pub, reason = "each test file uses its part")]
 
-use engine::{Exchange, Replica};
+use exchange::{Exchange, Replica};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;

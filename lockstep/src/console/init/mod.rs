@@ -1,8 +1,11 @@
 //! `lockstep init` writes a commented `cluster.toml` of one of the three shapes, for this machine or for hosts of its own.
 
+mod ports;
+
 use anyhow::{Context, ensure};
-use launcher::{CORE_ROLES, DEVELOPMENT_SECTIONS, Shape, host_name, stdout};
+use launcher::{ApiKey, CORE_ROLES, DEVELOPMENT_SECTIONS, Shape, host_name, stdout};
 use node::Configuration;
+use ports::PortChooser;
 use rand::Rng as _;
 use std::fmt::Write as _;
 use std::fs::File;
@@ -10,21 +13,25 @@ use std::io::{ErrorKind, Write as _};
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 
-/// The default cluster. Its market is that of every new configuration.
-const EXAMPLE: &str = include_str!("../../../cluster.toml");
-/// Where its market begins.
-const MARKET: &str = "[[currency]]";
+/// The name of the API key that is made here. `lockstep up` prints the token of no other key.
+pub(crate) const KEY_NAME: &str = "first-steps";
+/// The session of that key, in `web_customer.toml` and `wallet.toml`.
+const KEY_COMP_ID: &str = "WEB1";
+/// Where the nodes keep their files, beside the configuration.
+pub(crate) const DATA_DIRECTORY: &str = "data";
 
 /// How many nodes of each role have hosts of their own.
 const SINGLE_NODES: [(&str, usize); 5] =
     [("sequencer", 2), ("engine", 2), ("logger", 3), ("gateway", 2), ("supervisor", 3)];
 
 /// The first ports of a node's addresses, to which its id is added: nodes of one machine have different ones.
-const ADDRESS_PORT: usize = 31_100;
-const COMMANDS_PORT: usize = 31_200;
-const METRICS_PORT: usize = 31_300;
+const ADDRESS_PORT: u16 = 31_100;
+const COMMANDS_PORT: u16 = 31_200;
+const METRICS_PORT: u16 = 31_300;
 /// Where the first gateway of a host listens for FIX.
-const FIX_PORT: usize = 9_878;
+const FIX_PORT: u16 = 9_878;
+/// Where the web node serves the page and HTTP.
+const HTTP_PORT: u16 = 8_080;
 
 /// The options of `lockstep init`.
 #[derive(Clone, Debug, clap::Args)]
@@ -35,25 +42,58 @@ pub(crate) struct InitArgs {
     /// The addresses of the hosts, as in 10.0.0.1,10.0.0.2,10.0.0.3: one for each process. By default all run on this machine.
     #[arg(long, value_name = "ADDRESSES", value_delimiter = ',')]
     hosts: Vec<Ipv4Addr>,
+    /// Write a ledger without instruments: accounts and transfers over HTTP and FIX.
+    #[arg(long)]
+    wallet: bool,
     /// The file to write. An existing one is not changed.
     #[arg(long, value_name = "FILE", default_value = "cluster.toml")]
     config: PathBuf,
 }
 
+/// What a new configuration describes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct NewCluster<'a> {
+    pub(crate) shape: Shape,
+    /// One for each process; none for this machine.
+    pub(crate) hosts: &'a [Ipv4Addr],
+    /// A ledger without instruments.
+    pub(crate) is_wallet: bool,
+    /// The directory of the nodes' files.
+    pub(crate) data: &'a str,
+}
+
+impl NewCluster<'_> {
+    /// An exchange for development on this machine.
+    pub(crate) const DEVELOPMENT: Self =
+        Self { shape: Shape::Development, hosts: &[], is_wallet: false, data: DATA_DIRECTORY };
+
+    fn has_web_node(&self) -> bool {
+        self.shape == Shape::Development || self.is_wallet
+    }
+}
+
 /// Writes the configuration, and says how it is started.
 pub(crate) fn init(args: &InitArgs) -> anyhow::Result<()> {
-    let configuration = write(&args.config, args.shape, &args.hosts)?;
+    let cluster =
+        NewCluster { shape: args.shape, hosts: &args.hosts, is_wallet: args.wallet, data: DATA_DIRECTORY };
+    let configuration = write(&args.config, cluster)?;
     let (mut out, file) = (stdout(), args.config.display());
     let nodes = configuration.nodes.len();
     let processes = configuration.process_names();
     writeln!(out, "wrote {file}: {nodes} nodes in {}", count(processes.len(), "process"))?;
+    for node in &configuration.nodes {
+        if let Some(keys) = &node.keys {
+            writeln!(out, "wrote {}: an API key, for the host of {} only", keys.display(), node.name)?;
+        }
+    }
     let option =
         if args.config == Path::new("cluster.toml") { String::new() } else { format!(" --config {file}") };
     if args.hosts.is_empty() {
         writeln!(out, "start them with: lockstep up{option}")?;
     } else {
-        writeln!(out, "copy it to every host, and start there:")?;
-        for (process, host) in processes.iter().zip(&args.hosts) {
+        writeln!(out, "copy {file} to every host, and start there:")?;
+        // A web node with a process of its own is the last one, on the first host.
+        for (process, host) in processes.iter().zip(args.hosts.iter().chain(args.hosts.first())) {
             writeln!(out, "{host}: lockstep node{option} --node {process}")?;
         }
     }
@@ -66,11 +106,20 @@ pub(crate) fn count(number: usize, one: &str) -> String {
     format!("{number} {one}{}", if number == 1 { "" } else { plural })
 }
 
-/// Writes a configuration, unless the file exists.
-pub(crate) fn write(path: &Path, shape: Shape, hosts: &[Ipv4Addr]) -> anyhow::Result<Configuration> {
-    let text = text(shape, hosts)?;
+/// Writes a configuration and the API key of its web node, unless one of the files exists.
+pub(crate) fn write(path: &Path, cluster: NewCluster<'_>) -> anyhow::Result<Configuration> {
+    let keys = path.with_extension("api-keys");
+    let keys_name = keys.file_name().and_then(|name| name.to_str());
+    let keys_name = keys_name.with_context(|| format!("{} is no name of a file in UTF-8", path.display()))?;
+    let ports = if cluster.hosts.is_empty() { PortChooser::free_here() } else { PortChooser::usual() };
+    let text = text(cluster, keys_name, ports)?;
     let configuration = Configuration::parse(path, &text)?;
     let shown = path.display();
+    ensure!(
+        !cluster.has_web_node() || path.exists() || keys.symlink_metadata().is_err(),
+        "{} exists already, and would be overwritten with a new API key: move it away",
+        keys.display()
+    );
     let mut file = match File::create_new(path) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => {
             anyhow::bail!("{shown} exists already: move it away, or name another file with --config")
@@ -78,6 +127,10 @@ pub(crate) fn write(path: &Path, shape: Shape, hosts: &[Ipv4Addr]) -> anyhow::Re
         created => created.with_context(|| format!("cannot create {shown}"))?,
     };
     file.write_all(text.as_bytes()).with_context(|| format!("cannot write {shown}"))?;
+    if cluster.has_web_node() {
+        let token = format!("{:032x}", rand::rng().random::<u128>());
+        ApiKey { comp_id: KEY_COMP_ID.to_owned(), token }.write(KEY_NAME, &keys)?;
+    }
     Ok(configuration)
 }
 
@@ -88,8 +141,6 @@ struct PlannedNode {
     number: usize,
     id: usize,
     address: Ipv4Addr,
-    /// The number of the gateways of the same address before this one.
-    earlier_gateways: usize,
 }
 
 impl PlannedNode {
@@ -98,10 +149,11 @@ impl PlannedNode {
     }
 }
 
-/// The nodes of a shape, and the number of its processes.
-fn nodes(shape: Shape, hosts: &[Ipv4Addr]) -> anyhow::Result<Vec<PlannedNode>> {
+/// The nodes of a cluster.
+fn nodes(cluster: NewCluster<'_>) -> anyhow::Result<Vec<PlannedNode>> {
+    let NewCluster { shape, hosts, .. } = cluster;
     // Role, number, id and process of each.
-    let plan: Vec<(&'static str, usize, usize, usize)> = match shape.hosts() {
+    let mut plan: Vec<(&'static str, usize, usize, usize)> = match shape.hosts() {
         0 => {
             let of_role =
                 |(role, count): (&'static str, usize)| (1..=count).map(move |number| (role, number));
@@ -125,17 +177,18 @@ fn nodes(shape: Shape, hosts: &[Ipv4Addr]) -> anyhow::Result<Vec<PlannedNode>> {
         count(processes, "process")
     );
     let address = |process: usize| hosts.get(process).copied().unwrap_or(Ipv4Addr::LOCALHOST);
-    let with_address = |&(role, number, id, process): &(&'static str, usize, usize, usize)| {
-        let gateways = plan.iter().filter(|(other, ..)| *other == "gateway");
-        let earlier =
-            gateways.filter(|(_, other, _, at)| *other < number && address(*at) == address(process));
-        PlannedNode { role, number, id, address: address(process), earlier_gateways: earlier.count() }
-    };
-    Ok(plan.iter().map(with_address).collect())
+    if cluster.has_web_node() {
+        let last_id = plan.iter().map(|(_, _, id, _)| *id).max().unwrap_or(0);
+        plan.push(("web", 1, last_id + 1, 0));
+    }
+    let with_address =
+        |(role, number, id, process)| PlannedNode { role, number, id, address: address(process) };
+    Ok(plan.into_iter().map(with_address).collect())
 }
 
-fn text(shape: Shape, hosts: &[Ipv4Addr]) -> anyhow::Result<String> {
-    let nodes = nodes(shape, hosts)?;
+fn text(cluster: NewCluster<'_>, keys_file: &str, mut ports: PortChooser) -> anyhow::Result<String> {
+    let NewCluster { shape, hosts, data, .. } = cluster;
+    let nodes = nodes(cluster)?;
     let guarantee = match shape {
         Shape::Development => {
             "# A cluster for development: one process, in which each role has one node. When the process ends, the exchange stops;\n\
@@ -158,7 +211,7 @@ fn text(shape: Shape, hosts: &[Ipv4Addr]) -> anyhow::Result<String> {
         text,
         "[cluster]\nname = \"exchange\"    # logs of a cluster with another name are refused; fixed once there is a log\n\
          tag = \"EXC\"          # three upper-case letters or digits: begins every MoldUDP64 session\n\
-         data = \"data\"        # each node keeps its files in data/NAME, beside this file"
+         data = \"{data}\"        # each node keeps its files in {data}/NAME, beside this file"
     )?;
     if !hosts.is_empty() {
         writeln!(
@@ -180,20 +233,22 @@ fn text(shape: Shape, hosts: &[Ipv4Addr]) -> anyhow::Result<String> {
     for node in &nodes {
         let PlannedNode { role, id, address, .. } = node;
         writeln!(text, "\n[[node]]\nname = \"{}\"\nid = {id}\nrole = \"{role}\"", node.name())?;
-        writeln!(text, "address = \"{address}:{}\"", ADDRESS_PORT + id)?;
+        let (offset, mut port) = (u16::try_from(*id)?, |usual| ports.choose(*address, usual));
+        writeln!(text, "address = \"{address}:{}\"", port(ADDRESS_PORT + offset))?;
         match *role {
-            "sequencer" => writeln!(text, "commands = \"{address}:{}\"", COMMANDS_PORT + id)?,
+            "sequencer" => writeln!(text, "commands = \"{address}:{}\"", port(COMMANDS_PORT + offset))?,
             "engine" if node.number == 1 => {
                 writeln!(text, "mode = \"hot\"         # exactly one engine; the others are warm")?;
             }
             "engine" => writeln!(text, "mode = \"warm\"")?,
-            "gateway" => {
-                let port = FIX_PORT + node.earlier_gateways;
-                writeln!(text, "fix = \"{address}:{port}\" # where clients connect")?;
+            "gateway" => writeln!(text, "fix = \"{address}:{}\" # where clients connect", port(FIX_PORT))?,
+            "web" => {
+                writeln!(text, "api = \"{address}:{}\" # the page, HTTP and WebSocket", port(HTTP_PORT))?;
+                writeln!(text, "keys = {}", toml::Value::from(keys_file))?;
             }
             _ => {}
         }
-        writeln!(text, "metrics = \"{address}:{}\"", METRICS_PORT + id)?;
+        writeln!(text, "metrics = \"{address}:{}\"", port(METRICS_PORT + offset))?;
     }
     for host in 1..=shape.hosts() {
         let names: Vec<_> = nodes.iter().filter(|node| node.number == host).map(PlannedNode::name).collect();
@@ -207,8 +262,12 @@ fn text(shape: Shape, hosts: &[Ipv4Addr]) -> anyhow::Result<String> {
         }
         writeln!(text, "[[process]]\nname = \"{}\"\nnodes = {names:?}", host_name(host))?;
     }
-    let market = EXAMPLE.find(MARKET).context("the example has a market")?;
-    writeln!(text, "\n{}", EXAMPLE[market..].trim_end())?;
+    let market: &[&str] = match (cluster.is_wallet, cluster.has_web_node()) {
+        (true, _) => &[include_str!("wallet.toml")],
+        (false, true) => &[include_str!("exchange.toml"), include_str!("web_customer.toml")],
+        (false, false) => &[include_str!("exchange.toml")],
+    };
+    write!(text, "\n{}", market.join("\n"))?;
     Ok(text)
 }
 
@@ -216,14 +275,38 @@ fn text(shape: Shape, hosts: &[Ipv4Addr]) -> anyhow::Result<String> {
 mod tests {
     use super::*;
 
+    fn parse_cluster(cluster: NewCluster<'_>) -> anyhow::Result<Configuration> {
+        Ok(Configuration::parse(Path::new("cluster.toml"), &text(cluster, "keys", PortChooser::usual())?)?)
+    }
+
     fn parse(shape: Shape, hosts: &[Ipv4Addr]) -> Configuration {
-        Configuration::parse(Path::new("cluster.toml"), &text(shape, hosts).unwrap()).unwrap()
+        parse_cluster(NewCluster { shape, hosts, ..NewCluster::DEVELOPMENT }).unwrap()
+    }
+
+    #[test]
+    fn a_wallet_of_every_shape_has_a_web_node_and_no_instrument() {
+        for shape in [Shape::Development, Shape::ThreeHosts, Shape::OneRoleAHost] {
+            let wallet =
+                parse_cluster(NewCluster { shape, is_wallet: true, ..NewCluster::DEVELOPMENT }).unwrap();
+            assert!(
+                wallet.instruments.is_empty() && wallet.node("web-1").unwrap().api.is_some(),
+                "{shape:?}"
+            );
+            assert_eq!(wallet.process_warnings(), [""; 0], "{shape:?}");
+        }
+    }
+
+    #[test]
+    fn a_port_that_another_program_has_is_skipped() {
+        let port = launcher::Ports::default().both().unwrap();
+        let _other = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, port)).unwrap();
+        assert!(PortChooser::free_here().choose(Ipv4Addr::LOCALHOST, port) > port);
     }
 
     #[test]
     fn every_shape_is_a_valid_configuration_without_warnings() {
         for (shape, processes, nodes) in
-            [(Shape::Development, 1, 5), (Shape::ThreeHosts, 3, 15), (Shape::OneRoleAHost, 12, 12)]
+            [(Shape::Development, 1, 6), (Shape::ThreeHosts, 3, 15), (Shape::OneRoleAHost, 12, 12)]
         {
             let configuration = parse(shape, &[]);
             assert_eq!(
@@ -248,17 +331,23 @@ mod tests {
         }
         assert_eq!(configuration.network.ttl, 1);
         assert!(configuration.nodes.iter().filter_map(|node| node.fix).all(|fix| fix.port() == 9_878));
-        let refusal = text(Shape::ThreeHosts, &hosts[..2]).unwrap_err().to_string();
+        let too_few = NewCluster { shape: Shape::ThreeHosts, hosts: &hosts[..2], ..NewCluster::DEVELOPMENT };
+        let refusal = parse_cluster(too_few).unwrap_err().to_string();
         assert!(refusal.contains("2 addresses: the shape three-hosts has 3 processes"), "{refusal}");
     }
 
     #[test]
     fn an_existing_file_is_not_overwritten() {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("cluster.toml");
-        std::fs::write(&path, "mine").unwrap();
-        let refusal = write(&path, Shape::Development, &[]).unwrap_err().to_string();
-        assert!(refusal.contains("exists already"), "{refusal}");
-        assert_eq!(std::fs::read_to_string(&path).unwrap(), "mine");
+        for name in ["cluster.toml", "cluster.api-keys"] {
+            let directory = tempfile::tempdir().unwrap();
+            let path = directory.path().join(name);
+            std::fs::write(&path, "mine").unwrap();
+            let refusal = write(&directory.path().join("cluster.toml"), NewCluster::DEVELOPMENT)
+                .unwrap_err()
+                .to_string();
+            assert!(refusal.contains(&format!("{name} exists already")), "{refusal}");
+            assert_eq!(std::fs::read_to_string(&path).unwrap(), "mine");
+            assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 1, "nothing else is written");
+        }
     }
 }

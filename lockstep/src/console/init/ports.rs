@@ -1,0 +1,33 @@
+//! The ports of a new configuration.
+
+use std::collections::BTreeSet;
+use std::net::{Ipv4Addr, TcpListener, UdpSocket};
+
+/// Gives out the usual ports, each once for an address.
+pub(super) struct PortChooser {
+    is_free: fn(u16) -> bool,
+    chosen: BTreeSet<(Ipv4Addr, u16)>,
+}
+
+impl PortChooser {
+    /// For other hosts, whose programs are not known here.
+    pub(super) fn usual() -> Self {
+        Self { is_free: |_| true, chosen: BTreeSet::new() }
+    }
+
+    /// For this machine: it skips ports that another program, or another cluster, has.
+    pub(super) fn free_here() -> Self {
+        let is_free = |port| {
+            TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok()
+                && UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).is_ok()
+        };
+        Self { is_free, chosen: BTreeSet::new() }
+    }
+
+    /// The first port from `usual` on that can be used. If there is none, the node reports why when it starts.
+    pub(super) fn choose(&mut self, address: Ipv4Addr, usual: u16) -> u16 {
+        (usual..=u16::MAX)
+            .find(|port| (self.is_free)(*port) && self.chosen.insert((address, *port)))
+            .unwrap_or(usual)
+    }
+}

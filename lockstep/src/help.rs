@@ -1,0 +1,97 @@
+//! `lockstep --help` and `--version`. Clap lists commands in one group only, so the list is written here.
+
+use clap::Command;
+use std::fmt::Write as _;
+use std::sync::LazyLock;
+
+const INTRODUCTION: &str = "\
+Lockstep is a fault-tolerant exchange, ledger and payment service on one replicated log.
+
+Start with `lockstep up` in an empty folder: it runs an exchange on this machine and shows what to try next.
+`lockstep COMMAND --help` explains a command.";
+
+/// The commands in the order of the help. Those that a build leaves out are not shown.
+const GROUPS: [(&str, &[&str]); 6] = [
+    ("Get started", &["up", "init", "demo"]),
+    (
+        "Run",
+        &["node", "payments", "coordinate", "relay", "promote", "drain", "return", "credential", "operator"],
+    ),
+    (
+        "Operate the market",
+        &[
+            "halt",
+            "phase",
+            "end-day",
+            "cancel",
+            "bust",
+            "correct",
+            "deposit",
+            "withdraw",
+            "participant",
+            "account",
+            "move-account",
+            "reset-session",
+            "define",
+            "bands",
+            "limits",
+            "raise-limit",
+            "rules",
+            "approve",
+        ],
+    ),
+    ("Recover", &["recover", "quarantine", "snapshot", "copy-ids"]),
+    (
+        "Inspect",
+        &[
+            "status",
+            "events",
+            "check",
+            "calendar",
+            "gateway",
+            "hops",
+            "disk",
+            "wal",
+            "log",
+            "at",
+            "statement",
+        ],
+    ),
+    ("Test and measure", &["load", "chaos", "bench", "replay", "checker"]),
+];
+
+static VERSION: LazyLock<String> = LazyLock::new(|| {
+    let (version, commit) = (env!("CARGO_PKG_VERSION"), env!("LOCKSTEP_COMMIT"));
+    format!("{version} (commit {commit}, rules {})", cluster::KNOWN_RULES)
+});
+
+/// Adds the introduction, the grouped commands and the version to the program's arguments.
+pub(crate) fn describe(program: Command) -> Command {
+    let mut template = format!("{INTRODUCTION}\n\n{{usage-heading}} {{usage}}\n");
+    for (heading, names) in GROUPS {
+        let _ = writeln!(template, "\n{heading}:");
+        for command in names.iter().filter_map(|name| program.find_subcommand(name)) {
+            let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+            let first_sentence = about.split(". ").next().unwrap_or_default();
+            let _ = writeln!(template, "  {:<15}{first_sentence}", command.get_name());
+        }
+    }
+    program.version(VERSION.as_str()).help_template(template + "\nOptions:\n{options}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::CommandFactory as _;
+
+    #[test]
+    fn the_help_lists_each_command_once() {
+        let mut program = describe(crate::Arguments::command());
+        let help = program.render_long_help().to_string();
+        assert!(help.starts_with("Lockstep is "), "{help}");
+        for command in program.get_subcommands().filter(|command| command.get_name() != "help") {
+            let listed = help.matches(&format!("\n  {} ", command.get_name())).count();
+            assert_eq!(listed, usize::from(!command.is_hide_set()), "{}", command.get_name());
+        }
+    }
+}

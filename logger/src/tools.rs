@@ -1,0 +1,76 @@
+//! The commands that read a journal: `lockstep log ...`, and the same in the logger's binary.
+
+use crate::ExpectedSeal;
+use anyhow::Context;
+use clap::Subcommand;
+use std::io::{BufWriter, Write};
+use std::path::{Path, PathBuf};
+
+/// A command that reads a journal.
+#[derive(Debug, Subcommand)]
+pub enum JournalTool {
+    /// Checks every record of a journal: checksums, numbers, chain, seals. Changes nothing.
+    Verify {
+        /// The journal's directory (`data/NAME/log` or `data/NAME/events`).
+        directory: PathBuf,
+        /// What an earlier verification, or the logger itself, said, and you have written down: "sealed up to NUMBER: chain
+        /// HEX".
+        #[arg(long, value_name = "HEX@NUMBER")]
+        expect: Option<ExpectedSeal>,
+    },
+    /// Prints a line for each record of a journal.
+    Dump {
+        /// The journal's directory.
+        directory: PathBuf,
+        /// The first number to print.
+        #[arg(long, default_value_t = 1)]
+        from: u64,
+        /// The last number to print.
+        #[arg(long, default_value_t = u64::MAX)]
+        to: u64,
+    },
+}
+
+impl JournalTool {
+    /// Runs the command.
+    ///
+    /// # Errors
+    /// The journal is damaged or cannot be read.
+    pub fn run(&self) -> anyhow::Result<()> {
+        match self {
+            Self::Verify { directory, expect } => verify(directory, expect.as_ref()),
+            Self::Dump { directory, from, to } => dump(directory, *from, *to),
+        }
+    }
+}
+
+/// Checks every record. An error names the damage, its place and what to do.
+fn verify(directory: &Path, expect: Option<&ExpectedSeal>) -> anyhow::Result<()> {
+    let mut out = std::io::stdout().lock();
+    let verified = crate::verify(directory, &mut |progress| {
+        tracing::info!(
+            segment = progress.segment + 1,
+            of = progress.segments,
+            records = progress.records,
+            "verifying"
+        );
+    })?;
+    writeln!(out, "{}: {verified}", directory.display())?;
+    if let Some(expected) = expect {
+        verified.compare(expected).with_context(|| directory.display().to_string())?;
+        writeln!(
+            out,
+            "{}: up to {} this is the history that was written down",
+            directory.display(),
+            expected.upto
+        )?;
+    }
+    Ok(())
+}
+
+/// Prints a line for each record.
+fn dump(directory: &Path, from: u64, to: u64) -> anyhow::Result<()> {
+    let mut out = BufWriter::new(std::io::stdout().lock());
+    crate::dump(directory, from, to, &mut out)?;
+    out.flush().context("cannot write to standard output")
+}

@@ -48,5 +48,5 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }}: payments and wallet were not compared for {{ $value | humanizeDuration }}"
-          description: "The log says why. `payments compare` does it at once."
+          description: "The log says why. `lockstep payments compare` does it at once."
           runbook: "docs/PAYMENTS.md#the-wallet-every-night"

@@ -44,7 +44,7 @@ pub fn open_journal(
 
 /// What the operator of a single logger can do about damage.
 const RESTORE_FROM_BACKUP: &str = "this is the cluster's only logger, so no other one holds what is damaged here: restore the directory from a \
-                     backup that `logger verify` finds whole. (To begin anew without its history, set the node's whole \
+                     backup that `lockstep log verify` finds whole. (To begin anew without its history, set the node's whole \
                      directory aside.) Nothing was changed";
 
 fn report(stream: Stream, error: &JournalError, aside: &SetAside) {

@@ -287,7 +287,7 @@ fn the_committed_samples_are_read_as_they_were_written() {
 }
 
 #[test]
-#[ignore = "writes the sample for a new version: cargo test -p engine --test snapshot_file -- --ignored"]
+#[ignore = "writes the sample for a new version: cargo test -p engine --test suite snapshot_file:: -- --ignored"]
 fn write_the_sample() {
     let sample = sample((archive::VERSION, SNAPSHOT_VERSION));
     assert!(!sample.exists(), "the sample of this version exists and must not change");

@@ -183,9 +183,9 @@ fn a_child_dies_with_the_thread_that_began_it() {
     assert_eq!(files(dir.path()), 0);
 }
 
-/// `cargo test --release -p engine --test snapshot_writer -- --ignored --nocapture`
+/// `cargo test --release -p engine --test suite snapshot_writer:: -- --ignored --nocapture`
 #[test]
-#[ignore = "a measurement: cargo test --release -p engine --test snapshot_writer -- --ignored --nocapture"]
+#[ignore = "a measurement: cargo test --release -p engine --test suite snapshot_writer:: -- --ignored --nocapture"]
 fn the_pause_of_a_million_resting_orders() {
     const ORDERS: u32 = 1_000_000;
     let limits = Limits { resting_orders: 1 << 20, names: 1 << 21, levels: 1 << 17, ..LIMITS };

@@ -38,7 +38,7 @@ impl fmt::Display for Superseded {
             f,
             "this is incarnation {own} of the gateway, but another process has begun incarnation {later}: if another process is \
              this gateway now, leave it to that; if not, the supervisors have lost what they had decided, and issue incarnations \
-             again that were used before (see `logger dump`)"
+             again that were used before (see `lockstep log dump`)"
         )
     }
 }

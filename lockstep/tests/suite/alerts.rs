@@ -18,13 +18,13 @@ fn each_alert_fires_as_specified_also_without_its_series() {
     let directory = in_repository("deploy/prometheus");
     let promtool =
         |arguments: &[&str]| Command::new("promtool").args(arguments).current_dir(&directory).output();
-    for name in ["lockstep", "payments"] {
+    for (name, tests) in [("lockstep", "rules"), ("lockstep", "forecast"), ("payments", "rules")] {
         let Ok(checked) = promtool(&["check", "rules", &format!("{name}.rules.yml")]) else {
             eprintln!("SKIPPED: there is no `promtool` here; install the package prometheus");
             return;
         };
         assert!(checked.status.success(), "{checked:?}");
-        let tested = promtool(&["test", "rules", &format!("{name}.rules.test.yml")]).unwrap();
+        let tested = promtool(&["test", "rules", &format!("{name}.{tests}.test.yml")]).unwrap();
         let output =
             String::from_utf8_lossy(&tested.stdout).into_owned() + &String::from_utf8_lossy(&tested.stderr);
         assert!(tested.status.success(), "{output}");

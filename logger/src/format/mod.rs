@@ -1,4 +1,4 @@
-//! Frames, commands and events as text, one line each, for `logger dump` and the console.
+//! Frames, commands and events as text, one line each, for `lockstep log dump` and the console.
 //!
 //! Prices and quantities are shown in stored units, since the number of decimals is only known from the instrument's
 //! definition.

@@ -146,7 +146,7 @@ fn open_journal(
             journal = name,
             segments = opened.unsealed,
             "the file of seals is missing or damaged (a log of an older release has none): these segments are sealed again, as \
-             they are now; compare with a chain that was written down (`logger verify --expect`)"
+             they are now; compare with a chain that was written down (`lockstep log verify --expect`)"
         );
     }
     if opened.cut_records > 0 {

@@ -80,7 +80,7 @@ pub enum ClientError {
     },
     /// A received frame does not follow the one before.
     #[error(
-        "{peer} sent behind {last} what is not its next frame ({fault}): compare the loggers with `logger verify`"
+        "{peer} sent behind {last} what is not its next frame ({fault}): compare the loggers with `lockstep log verify`"
     )]
     BrokenChain {
         /// The logger.

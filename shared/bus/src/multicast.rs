@@ -360,7 +360,7 @@ impl<S: Socket> MulticastSubscription<S> {
                     behind = self.receiver.lag(),
                     sources = ?self.repair_sources,
                     "a message is missing and no source has answered with it; nothing goes on here until one does. Is a \
-                     logger that has it down? Compare `logger verify` of all loggers"
+                     logger that has it down? Compare `lockstep log verify` of all loggers"
                 );
             }
             if let Some(to) = self.repair_source(attempt)

@@ -11,7 +11,7 @@ use wire::{Ack, Chain, Epoch, Frame, Position, Seq};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "frame {frame} does not follow {last}, which was {how}: this node holds another history than the cluster; set its data \
-     aside, start it again, and compare the loggers with `logger verify`",
+     aside, start it again, and compare the loggers with `lockstep log verify`",
     how = if *committed { "committed" } else { "received in the same epoch" }
 )]
 pub struct HistoryMismatch {

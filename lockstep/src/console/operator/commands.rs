@@ -330,7 +330,7 @@ impl TransferArgs {
 /// The arguments of `lockstep bust`.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct BustArgs {
-    /// The number of the trade, as `logger dump` shows it in the events.
+    /// The number of the trade, as `lockstep log dump` shows it in the events.
     trade: u64,
 }
 

@@ -153,7 +153,7 @@ pub(crate) fn disputes(config: &Path, all: bool, most: u32) -> anyhow::Result<Ex
     Ok(ExitCode::SUCCESS)
 }
 
-/// What `payments verify` is asked for.
+/// What `lockstep payments verify` is asked for.
 #[derive(Clone, Debug)]
 pub(crate) struct Verification<'a> {
     pub(crate) account: &'a str,

@@ -118,14 +118,14 @@ impl Staff {
             }
             let hash = hash_of(&entry.password).ok_or_else(|| {
                 format!(
-                    "{name} in [staff] needs an argon2id hash: `payments credential {name}` makes the line"
+                    "{name} in [staff] needs an argon2id hash: `lockstep payments credential {name}` makes the line"
                 )
             })?;
             let (name, sellers) = (name.clone(), entry.sellers.clone());
             members.insert(name.clone(), Member { name, role: entry.role, sellers, hash });
         }
         if members.is_empty() {
-            return Err("there is no member of staff for the address `staff`: `payments credential NAME` makes a line for [staff]".to_owned());
+            return Err("there is no member of staff for the address `staff`: `lockstep payments credential NAME` makes a line for [staff]".to_owned());
         }
         Ok(Self(members))
     }

@@ -1,4 +1,4 @@
-//! The bodies of the fuzz targets. `shared/fix/tests/fuzz.rs` includes the same files and runs them on the
+//! The bodies of the fuzz targets. `shared/fix/tests/suite/fuzz.rs` includes the same files and runs them on the
 //! stable compiler.
 
 pub mod parser;

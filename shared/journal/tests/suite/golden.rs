@@ -2,7 +2,7 @@
 //! journal written today equals the newest sample byte for byte, and that one stays readable.
 //!
 //! If a format changes on purpose, raise its version, keep the old samples, and add one of the new version
-//! (`cargo test -p journal --test golden -- --ignored` writes it).
+//! (`cargo test -p journal --test suite golden:: -- --ignored` writes it).
 
 use crate::support::*;
 use journal::Stream;

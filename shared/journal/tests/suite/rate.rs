@@ -1,4 +1,4 @@
-//! Measures appends per second of one thread. Run it with `cargo test -p journal --release --test rate --
+//! Measures appends per second of one thread. Run it with `cargo test -p journal --release --test suite rate:: --
 //! --ignored --nocapture`.
 
 use crate::support::*;

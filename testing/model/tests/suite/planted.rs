@@ -3,7 +3,7 @@
 //! Planted faults need a build of their own, with its own target folder:
 //!
 //! ```text
-//! RUSTFLAGS="--cfg lockstep_planted" CARGO_TARGET_DIR=target/planted cargo test -p model --test planted -- --nocapture
+//! RUSTFLAGS="--cfg lockstep_planted" CARGO_TARGET_DIR=target/planted cargo test -p model --test suite planted:: -- --nocapture
 //! ```
 //!
 //! `FAULT=SinglePromiseQuorum` before the command plants only that fault.

@@ -2,7 +2,7 @@
 //! replaces it, and it comes back equal. Every guarantee holds, but for the events that a hot engine has
 //! published by then.
 //!
-//! `RUSTFLAGS="--cfg lockstep_planted" CARGO_TARGET_DIR=target/planted cargo test -p sim --test divergence`
+//! `RUSTFLAGS="--cfg lockstep_planted" CARGO_TARGET_DIR=target/planted cargo test -p sim --test suite divergence::`
 
 use sim::faults::{InjectedFault, PlannedFault};
 use sim::plan::Plan;

@@ -1,7 +1,7 @@
 //! Orders that make every engine panic, among all other faults. The operator quarantines them, and every
 //! guarantee holds.
 //!
-//! `RUSTFLAGS="--cfg lockstep_planted" CARGO_TARGET_DIR=target/planted cargo test -p sim --test poison`
+//! `RUSTFLAGS="--cfg lockstep_planted" CARGO_TARGET_DIR=target/planted cargo test -p sim --test suite poison::`
 
 use sim::plan::Plan;
 use sim::run_plan;

@@ -1,4 +1,4 @@
-//! The other site of a cluster's relay (`relay keep`) as a process of this machine, and the comparison of its copy with the log.
+//! The other site of a cluster's relay (`lockstep relay keep`) as a process of this machine, and the comparison of its copy with the log.
 
 use anyhow::Context;
 use cluster::Role;

@@ -2,7 +2,7 @@
 //! operator has quarantined it.
 //!
 //! `RUSTFLAGS="--cfg lockstep_planted" CARGO_TARGET_DIR=target/planted cargo build --bins`, then the same with
-//! `cargo test -p testbed --test engine_panic`.
+//! `cargo test -p testbed --test suite engine_panic::`.
 
 use crate::support;
 use crate::support::binaries;

@@ -211,7 +211,7 @@ fn a_recording_is_replayed_to_its_end_and_each_message_is_sent_or_counted_as_ski
     assert!(error.contains("line 2"), "{error}");
 }
 
-/// Measures the generator itself, and with LOCKSTEP_RECORDING a replay of that LOBSTER file: `cargo test --release -p testbed --test load
+/// Measures the generator itself, and with LOCKSTEP_RECORDING a replay of that LOBSTER file: `cargo test --release -p testbed --test suite load::
 /// -- --ignored --nocapture`.
 #[test]
 #[ignore = "a measurement: for a release build, on a quiet machine"]

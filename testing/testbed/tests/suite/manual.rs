@@ -168,6 +168,8 @@ fn resolve(words: &[String]) -> Option<(Program, Vec<String>)> {
             let end = arguments.iter().position(|word| word == "--").map_or(arguments.len(), |at| at + 1);
             Some((Program::Binary(arguments.get(package)?.clone()), arguments[end..].to_vec()))
         }
+        // The name of a crate, which the script looks up.
+        "scripts/test" if second.is_some_and(|word| !["cores", "planted"].contains(&word)) => None,
         "scripts/demo" => lockstep("demo", arguments),
         "scripts/chaos" => {
             let arguments: Vec<_> = arguments.iter().filter(|word| *word != "--lab").cloned().collect();

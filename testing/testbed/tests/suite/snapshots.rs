@@ -17,6 +17,8 @@ use wire::Nanos;
 const FAILOVER: &str = "600ms";
 /// The limit for each wait.
 const PATIENCE: Nanos = Nanos(40 * Nanos::SECOND.0);
+/// Rounds of orders after which a snapshot is overdue.
+const MAX_ROUNDS: u64 = 50;
 
 /// Sends some orders. Each is answered.
 fn trade(configuration: &Configuration, seed: u64) {
@@ -84,19 +86,16 @@ fn a_killed_engine_recovers_from_the_newest_valid_snapshot_and_can_take_over() {
         );
         std::thread::park_timeout(Duration::from_millis(10));
     };
-    trade(&configuration, 1);
-    cluster.wait_until_settled(PATIENCE, &shutdown).unwrap();
 
-    // Each logger receives the snapshots of the warm engine.
-    let until = cluster.clock().now().saturating_add(PATIENCE);
-    while loggers.iter().any(|logger| snapshots(&configuration, logger).len() < 2) {
-        cluster.poll().unwrap();
-        assert!(
-            cluster.clock().now() < until,
-            "the loggers have no snapshots: {}",
-            log_text(&configuration, warm)
-        );
-        std::thread::park_timeout(Duration::from_millis(10));
+    // Each logger receives the snapshots of the warm engine. On a busy machine the engine skips those that are due while it still
+    // writes one, so trading continues until there are two.
+    for round in 0.. {
+        assert!(round < MAX_ROUNDS, "the loggers have no snapshots: {}", log_text(&configuration, warm));
+        trade(&configuration, 100 + round);
+        cluster.wait_until_settled(PATIENCE, &shutdown).unwrap();
+        if loggers.iter().all(|logger| snapshots(&configuration, logger).len() >= 2) {
+            break;
+        }
     }
     assert!(snapshots(&configuration, hot).is_empty(), "the hot one is not paused for that");
 
@@ -105,7 +104,8 @@ fn a_killed_engine_recovers_from_the_newest_valid_snapshot_and_can_take_over() {
     let newest = snapshots(&configuration, warm).pop().unwrap();
     for node in loggers.iter().copied().chain([warm]) {
         let path = configuration.data_of(node).join("snapshots").join(newest.file_name().unwrap());
-        let mut bytes = std::fs::read(&path).unwrap();
+        // The engine may have been killed before it had uploaded it.
+        let Ok(mut bytes) = std::fs::read(&path) else { continue };
         let middle = bytes.len() / 2;
         bytes[middle] ^= 1;
         std::fs::write(&path, bytes).unwrap();

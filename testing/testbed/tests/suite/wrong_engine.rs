@@ -2,7 +2,7 @@
 //! That engine is rebuilt, and trading continues.
 //!
 //! `RUSTFLAGS="--cfg lockstep_planted" CARGO_TARGET_DIR=target/planted cargo build --bins`, then the same with
-//! `cargo test -p testbed --test wrong_engine`.
+//! `cargo test -p testbed --test suite wrong_engine::`.
 
 use crate::support::binaries;
 use crate::support::client::{Client, value, wait_until};

@@ -15,7 +15,7 @@ use hyper_util::client::legacy::{Client, Error};
 use hyper_util::rt::TokioExecutor;
 use node::quantity::parse_duration;
 use node::{Shutdown, health};
-use object_store::aws::AmazonS3Builder;
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody, HttpResponse,
     HttpResponseBody, HttpService,
@@ -84,6 +84,18 @@ impl Bucket {
             place.ok_or_else(|| wrong(format!("write a directory, or \"{SCHEME}bucket/folder\"").into()))?;
         let (name, folder) = place.split_once('/').unwrap_or((place, ""));
         let builder = AmazonS3Builder::from_env().with_bucket_name(name).with_http_connector(HyperConnector);
+        let endpoints = [AmazonS3ConfigKey::Endpoint, AmazonS3ConfigKey::S3Endpoint];
+        let mut endpoints = endpoints.iter().filter_map(|key| builder.get_config_value(key));
+        let allow_http = builder.get_config_value(&AmazonS3ConfigKey::Client(ClientConfigKey::AllowHttp));
+        // The words that object_store takes for true.
+        let is_allowed = allow_http
+            .is_some_and(|word| ["1", "true", "on", "yes", "y"].contains(&&*word.to_ascii_lowercase()));
+        if !is_allowed
+            && let Some(plain) = endpoints.find(|url| !url.to_ascii_lowercase().starts_with("https://"))
+        {
+            let remedy = "write https://, or set AWS_ALLOW_HTTP=true to send the reports unencrypted";
+            return Err(wrong(format!("the endpoint {plain} has no TLS: {remedy}").into()));
+        }
         let builder = builder.with_retry(retries());
         let files = builder.build().map_err(|error| wrong(error.into()))?;
         let folder = Path::parse(folder).map_err(|error| wrong(error.into()))?;
@@ -212,7 +224,7 @@ impl HttpConnector for HyperConnector {
         let failed = |source| object_store::Error::Generic { store: "S3", source };
         let limit = |key, name| time_limit(options, key, name).map_err(|detail| failed(detail.into()));
         let connect_timeout = limit(ClientConfigKey::ConnectTimeout, "AWS_CONNECT_TIMEOUT")?;
-        // `AWS_ALLOW_HTTP` decides elsewhere whether TLS is required.
+        // `Bucket::open` has checked `AWS_ALLOW_HTTP`. The source of temporary keys may have no TLS in any case.
         let connector = connector(connect_timeout).map_err(|error| failed(error.into()))?;
         let client = Client::builder(TokioExecutor::new()).build(connector);
         Ok(HttpClient::new(HyperClient {

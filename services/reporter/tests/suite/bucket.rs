@@ -174,12 +174,16 @@ fn serve_at(address: &str, behaviour: Behaviour) -> std::io::Result<(SocketAddr,
 /// Runs another test of this file in a child process, since the environment selects the bucket and each
 /// process has one environment. Prints its output.
 fn run_client(test: &str, address: impl Display, patience: &str) {
+    run_client_with(test, address, patience, "true");
+}
+
+fn run_client_with(test: &str, address: impl Display, patience: &str, allow_http: &str) {
     let client = Command::new(std::env::current_exe().unwrap())
         .args([&testing::own_process::test_name(module_path!(), test), "--exact", "--ignored", "--nocapture"])
         .envs([
             (BUCKET_VARIABLE, "s3://venue/archive"),
             ("AWS_ENDPOINT", &format!("http://{address}")),
-            ("AWS_ALLOW_HTTP", "true"),
+            ("AWS_ALLOW_HTTP", allow_http),
             ("AWS_TIMEOUT", patience),
         ])
         .envs([
@@ -272,6 +276,18 @@ fn client_of_a_working_store() {
     let written = open().progress(7).unwrap();
     assert_eq!((written.from, written.upto.outbound), (Outbound(5), Outbound(12)));
     assert!(matches!(store.progress(8), Err(StoreError::OtherCluster { found: 7, .. })));
+}
+
+#[test]
+fn a_store_without_tls_needs_permission() {
+    run_client_with("client_of_a_store_without_tls", serve(Behaviour::Correct).0, "30s", "false");
+}
+
+#[test]
+#[ignore = "started by the test above"]
+fn client_of_a_store_without_tls() {
+    let error = Store::open(&Destination::Url(std::env::var(BUCKET_VARIABLE).unwrap())).unwrap_err();
+    assert!(!error.may_pass() && error.to_string().contains("AWS_ALLOW_HTTP=true"), "{error}");
 }
 
 #[test]

@@ -4,7 +4,7 @@
 use anyhow::{Context, bail, ensure};
 use archive::{ClientError, HistoryClient};
 use launcher::stdout;
-use node::configuration::{Comparison, Contradiction, Definitions};
+use node::configuration::{Comparison, Contradiction, Definitions, Durability};
 use node::{Clock, Configuration};
 use seal::Peer;
 use std::io::Write;
@@ -33,6 +33,13 @@ pub(crate) fn check(args: &CheckArgs) -> anyhow::Result<()> {
     let (file, mut out) = (args.config.display(), stdout());
     for warning in configuration.process_warnings() {
         writeln!(out, "warning: {warning}")?;
+    }
+    if configuration.log.durability == Durability::Written && configuration.loggers().len() > 1 {
+        writeln!(
+            out,
+            "warning: log.durability is \"written\": unclean reboots of a majority of the loggers stop trading, and can lose acknowledged \
+             orders. \"synced\" prevents that"
+        )?;
     }
     let (log, upto) = definitions(&configuration)?;
     let Comparison { contradictions, differences, additions, .. } = configuration.compare(&log);

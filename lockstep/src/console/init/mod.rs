@@ -230,6 +230,14 @@ fn text(cluster: NewCluster<'_>, keys_file: &str, mut ports: PortChooser) -> any
     for (section, keys) in DEVELOPMENT_SECTIONS.iter().filter(|_| shape == Shape::Development) {
         write!(text, "\n{section}\n{keys}")?;
     }
+    if shape != Shape::Development {
+        writeln!(
+            text,
+            "\n[log]\n# \"synced\": each order waits for a disk sync on a majority of the loggers, and survives a power cut of all hosts.\n\
+             # \"written\" is faster by that sync, but unclean reboots of a majority stop trading until an operator accepts a possible loss.\n\
+             durability = \"synced\""
+        )?;
+    }
     for node in &nodes {
         let PlannedNode { role, id, address, .. } = node;
         writeln!(text, "\n[[node]]\nname = \"{}\"\nid = {id}\nrole = \"{role}\"", node.name())?;
@@ -315,6 +323,10 @@ mod tests {
                 "{shape:?}"
             );
             assert_eq!(configuration.process_warnings(), [""; 0], "{shape:?}");
+            assert_eq!(
+                configuration.log.durability == node::configuration::Durability::Synced,
+                processes > 1
+            );
             let first = configuration.nodes.iter().find_map(|node| node.fix).unwrap();
             assert_eq!(first.to_string(), "127.0.0.1:9878", "`lockstep load` and the manual use this port");
         }

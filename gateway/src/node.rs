@@ -192,6 +192,19 @@ impl<T: Transport> GatewayNode<T> {
         &self.sessions
     }
 
+    /// Why nothing that clients send can be committed, if that is so.
+    pub(crate) fn cut_off(&self) -> Option<&'static str> {
+        if self.link.lacks_quorum() {
+            Some(
+                "this gateway hears no majority of the loggers, so it rejects new orders: start them, or repair the network",
+            )
+        } else if self.sessions.admission().overload() == Some(cluster::status::Overload::Leaderless) {
+            Some("this gateway hears no leading sequencer, so it rejects new orders: see `lockstep status`")
+        } else {
+            None
+        }
+    }
+
     /// The followed epoch.
     #[must_use]
     pub fn epoch(&self) -> Epoch {

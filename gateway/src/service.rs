@@ -49,6 +49,8 @@ struct GatewayService {
     waker: WakerCell,
     /// A gateway that was asked to stop answers its clients' requests until then.
     answer_until: Option<Nanos>,
+    /// What `/readyz` was last told about the connection to the exchange.
+    cut_off: Option<&'static str>,
 }
 
 /// Time for the answers to clients' requests during a shutdown.
@@ -101,7 +103,15 @@ impl GatewayService {
             sessions = configuration.sessions.len(),
             "taking the sessions' clients"
         );
-        Ok(Self { node: gateway, clients, clock: started.clock, id_index, waker, answer_until: None })
+        Ok(Self {
+            node: gateway,
+            clients,
+            clock: started.clock,
+            id_index,
+            waker,
+            answer_until: None,
+            cut_off: None,
+        })
     }
 }
 
@@ -166,6 +176,10 @@ impl Duty for GatewayService {
         })?;
         node.set_connections(u32::try_from(clients.len()).unwrap_or(u32::MAX));
         work += node.do_work(now, &mut |output| carry_out(output, clients))?;
+        if node.cut_off() != self.cut_off {
+            self.cut_off = node.cut_off();
+            node::health::current().set_problem("commit", self.cut_off.map(str::to_owned));
+        }
         Ok(work)
     }
 

@@ -7,6 +7,7 @@ use crate::exchange::backpressure::Backpressure;
 use crate::exchange::beginning::RestoredState;
 use crate::exchange::commit::{CommitGate, Release};
 use crate::exchange::latency::{LatencyHistograms, LatencyTracker};
+use crate::exchange::quorum::LoggerQuorum;
 use crate::exchange::shedding::TradingHalt;
 use crate::session::CommandId;
 use crate::settings::GatewaySettings;
@@ -101,6 +102,9 @@ pub(crate) struct GatewayLink<T: Transport> {
     pending_reports: usize,
     report_poll_at: Nanos,
     backpressure: Backpressure,
+    quorum: LoggerQuorum,
+    /// Whether a majority of the loggers was silent at the last check.
+    lacks_quorum: bool,
     /// Committed commands of this incarnation without an answer: frame number and command number.
     unanswered: VecDeque<(Seq, u64)>,
     /// The last answered command.
@@ -121,6 +125,9 @@ impl<T: Transport> GatewayLink<T> {
             drained: false,
             known_moves: 0,
             backpressure: Backpressure::new(settings.backpressure),
+            // Longer than a leader may be silent: a logger can be held up by its disk.
+            quorum: LoggerQuorum::new(Nanos(4 * settings.backpressure.leader_timeout.0)),
+            lacks_quorum: false,
             unanswered: VecDeque::new(),
             answered: 0,
             is_event_waiting: false,
@@ -171,6 +178,9 @@ impl<T: Transport> GatewayLink<T> {
                 }
                 Message::HotEngine(hot) => self.backpressure.handle_hot(hot),
                 Message::Heartbeat(present) if present.role == Role::Gateway => self.gateways.push(from),
+                Message::Heartbeat(present) if present.role == Role::Logger => {
+                    self.quorum.handle_heartbeat(now, from);
+                }
                 Message::Heartbeat(present) if present.role == Role::Engine => {
                     let committed = self.following.committed().seq;
                     self.backpressure.handle_engine_heartbeat(now, from, &present, committed);
@@ -550,7 +560,14 @@ impl<T: Transport> GatewayLink<T> {
 
     /// Why the exchange accepts no new orders; `None` if it does.
     pub(crate) fn overload(&mut self, now: Nanos) -> Option<Overload> {
-        self.backpressure.overload(now, self.following.committed().seq)
+        let committed = self.following.committed().seq;
+        self.lacks_quorum = self.quorum.is_lost(now, self.following.commit_tracker().electorate(), committed);
+        self.backpressure.overload(now, committed).or(self.lacks_quorum.then_some(Overload::Loggers))
+    }
+
+    /// Whether a majority of the loggers was silent at the last call of [`GatewayLink::overload`].
+    pub(crate) fn lacks_quorum(&self) -> bool {
+        self.lacks_quorum
     }
 
     /// The last answered command of this incarnation.

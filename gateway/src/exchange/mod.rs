@@ -6,6 +6,7 @@ pub(crate) mod beginning;
 pub(crate) mod commit;
 pub(crate) mod latency;
 pub(crate) mod link;
+pub(crate) mod quorum;
 pub(crate) mod reference_data;
 pub(crate) mod shedding;
 pub(crate) mod used_ids;

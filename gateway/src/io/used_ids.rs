@@ -20,6 +20,8 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 use wire::{ClOrdId, Event, EventData, FrameError, Nanos, Seq};
 
+/// The subject under which a missing index makes the gateway not ready.
+const PROBLEM: &str = "ids";
 /// Ids that are merged between two polls for events, and while there are none.
 const MERGED_IDS: usize = 1 << 15;
 const MERGED_IDS_IF_IDLE: usize = 1 << 18;
@@ -195,6 +197,9 @@ impl IdIndexThread {
             let directory = self.directory.display();
             tracing::error!(%directory, "the index of used client order ids does not work: {error:#}. It is tried again; {EFFECT}");
             self.published.withdraw();
+            let problem =
+                format!("the index of used client order ids in {directory} does not work: {error:#}");
+            node::health::current().set_problem(PROBLEM, Some(problem));
             self.metrics.set(&IndexSize::default(), Seq(0));
             if !self.wait(OPEN_RETRY) {
                 return;
@@ -240,6 +245,7 @@ impl IdIndexThread {
 
     fn follow(&self, mut ids: OrderIds<Directory>, queue: &mut EventReceiver) -> anyhow::Result<()> {
         let Started { clock, shutdown, .. } = &self.started;
+        node::health::current().set_problem(PROBLEM, None);
         let mut follower = None;
         let (mut write_at, mut received_at) = (Nanos(0), clock.now());
         let (mut saved, mut save_at) = (ids.applied(), received_at.saturating_add(SAVE_INTERVAL));

@@ -1,0 +1,47 @@
+//! Notices that a majority of the loggers is gone, also while no order waits for them. No I/O: heartbeats and time come in.
+
+use cluster::Electorate;
+use std::collections::BTreeMap;
+use wire::{Nanos, NodeId, Seq};
+
+/// When each logger was last heard.
+#[derive(Clone, Debug)]
+pub(crate) struct LoggerQuorum {
+    timeout: Nanos,
+    heard_at: BTreeMap<NodeId, Nanos>,
+    committed: Seq,
+    /// Silence counts from here: the last commit, or the end of a time in which the gateway itself stood still.
+    counts_from: Nanos,
+    checked_at: Nanos,
+}
+
+impl LoggerQuorum {
+    /// A logger that is silent for `timeout` is gone.
+    pub(crate) fn new(timeout: Nanos) -> Self {
+        Self {
+            timeout,
+            heard_at: BTreeMap::new(),
+            committed: Seq(0),
+            counts_from: Nanos(0),
+            checked_at: Nanos(0),
+        }
+    }
+
+    pub(crate) fn handle_heartbeat(&mut self, now: Nanos, logger: NodeId) {
+        self.heard_at.insert(logger, now);
+    }
+
+    /// Whether too few of the epoch's voters are left to commit anything.
+    pub(crate) fn is_lost(&mut self, now: Nanos, voters: &Electorate, committed: Seq) -> bool {
+        if committed > self.committed || now.since(self.checked_at) >= self.timeout {
+            (self.committed, self.counts_from) = (committed, now);
+        }
+        self.checked_at = now;
+        if now.since(self.counts_from) < self.timeout || self.heard_at.is_empty() || voters.is_empty() {
+            return false;
+        }
+        let is_heard =
+            |node: NodeId| self.heard_at.get(&node).is_some_and(|at| now.since(*at) < self.timeout);
+        voters.iter().filter(|voter| is_heard(voter.node)).count() < voters.majority()
+    }
+}

@@ -219,8 +219,7 @@ struct HostProcess {
 impl HostProcess {
     fn start(configuration: Configuration, process: &ProcessEntry, commands: bool) -> anyhow::Result<Self> {
         local_transport::enable(&configuration, |node| process.hosts(&node.name));
-        let (clock, shutdown) =
-            (Clock::start(), Shutdown::on_signals().context("cannot listen for signals")?);
+        let (clock, shutdown) = (Clock::start(), node::args::become_service()?);
         let (sender, events) = channel();
         let mut host = Self {
             clock,

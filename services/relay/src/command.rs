@@ -3,9 +3,8 @@
 use crate::receiver;
 use crate::takeover::{CopyExtent, install_log, receiving_loggers};
 use crate::tls::TlsFiles;
-use anyhow::Context;
 use clap::Subcommand;
-use node::{Configuration, Shutdown};
+use node::Configuration;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
@@ -61,7 +60,7 @@ impl SiteCommand {
                 if with_parent {
                     node::args::end_with_parent()?;
                 }
-                let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
+                let shutdown = node::args::become_service()?;
                 receiver::run(&receiver::Settings { listen, data, cluster, segment, tls }, &shutdown)
             }
             Self::Takeover { data, config, logger, accept_loss } => {

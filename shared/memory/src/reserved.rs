@@ -2,6 +2,7 @@
 
 use super::{HUGE_PAGE_LEN, PAGE_LEN};
 use rustix::mm::{Advice, MapFlags, MprotectFlags, ProtFlags, madvise, mmap_anonymous, mprotect, munmap};
+use rustix::process::{Resource, getrlimit};
 use std::alloc::{Layout, handle_alloc_error};
 use std::ffi::c_void;
 use std::fmt;
@@ -11,6 +12,8 @@ use std::ptr::{self, NonNull};
 
 /// The first elements for which there is room if a vector was made without.
 const MIN_CAPACITY: usize = 64;
+/// A vector reserves one of so many shares of a limited address space. A process has some dozens of vectors.
+const SHARES_OF_LIMIT: usize = 1024;
 
 /// A vector that reserves address space for the most elements that it may have. So it grows without copying them, and the kernel
 /// provides memory where it is first used. Beyond the reserved space it moves like a [`Vec`].
@@ -67,7 +70,7 @@ impl Drop for AddressSpace {
 impl<T> ReservedVec<T> {
     /// An empty vector with room for `capacity` elements, and address space for `most`.
     ///
-    /// A process whose address space is limited may get no more than it needs now.
+    /// In a process whose address space is limited (`ulimit -v`), it gets only a small share of that in advance.
     #[must_use]
     pub fn new(capacity: usize, most: usize) -> Self {
         const { assert!(align_of::<T>() <= PAGE_LEN) };
@@ -88,6 +91,8 @@ impl<T> ReservedVec<T> {
             let bytes = elements.max(1).checked_mul(size_of::<T>())?.checked_add(HUGE_PAGE_LEN + PAGE_LEN)?;
             Some((AddressSpace::reserve(bytes)?, elements.max(1)))
         };
+        let limit = getrlimit(Resource::As).current.and_then(|bytes| usize::try_from(bytes).ok());
+        let most = limit.map_or(most, |bytes| most.min(bytes / SHARES_OF_LIMIT / size_of::<T>()));
         let Some((space, most)) = reserve(most.max(capacity)).or_else(|| reserve(capacity)) else {
             handle_alloc_error(Layout::new::<T>())
         };

@@ -74,6 +74,18 @@ pub fn end_with_parent() -> anyhow::Result<()> {
         .context("cannot ask the kernel for a signal at the parent's end")
 }
 
+/// Sets up a process that runs until it is stopped, and returns the request to stop it. Logging never blocks it, and SIGHUP does not
+/// end it: operators and log rotation send that to make a process read its files again.
+///
+/// # Errors
+/// The system installs no signal handler, or starts no thread.
+pub fn become_service() -> anyhow::Result<Shutdown> {
+    logs::stop_blocking().context("cannot start the thread that writes the log")?;
+    signal_hook::flag::register(signal_hook::consts::SIGHUP, std::sync::Arc::default())
+        .and_then(|_| Shutdown::on_signals())
+        .context("cannot listen for signals")
+}
+
 /// Reads the configuration, finds this node in it, and sets up logs, signals, the data directory and metrics.
 pub fn start(args: &NodeArgs, role: Role) -> anyhow::Result<Started> {
     logs::to_stderr();
@@ -90,7 +102,7 @@ pub fn start(args: &NodeArgs, role: Role) -> anyhow::Result<Started> {
         );
     }
     local_transport::enable(&configuration, |other| other.name == node.name);
-    let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
+    let shutdown = become_service()?;
     prepare(configuration, node, Clock::start(), shutdown)
 }
 
@@ -141,20 +153,23 @@ pub struct ConfigurationConflict(pub String);
 #[must_use]
 pub fn exit(result: anyhow::Result<()>) -> ExitCode {
     bus::shared_memory::close();
-    match result {
+    let code = match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             tracing::error!("{error:#}");
             ExitCode::from(exit_code(&error))
         }
-    }
+    };
+    crate::log_queue::flush();
+    code
 }
 
 /// The exit status of a process that ends with this error.
 #[must_use]
 pub fn exit_code(error: &anyhow::Error) -> u8 {
     let is_refusal = |cause: &(dyn std::error::Error + 'static)| {
-        cause.is::<ConfigurationError>() || cause.is::<ConfigurationConflict>()
+        cause.downcast_ref::<ConfigurationError>().is_some_and(|error| !error.is_unresolved_name())
+            || cause.is::<ConfigurationConflict>()
     };
     if error.chain().any(is_refusal) { EXIT_MISCONFIGURED } else { 1 }
 }

@@ -33,6 +33,7 @@ pub mod founding;
 pub mod health;
 pub mod listener;
 pub mod local_transport;
+mod log_queue;
 pub mod logs;
 pub mod memory;
 pub mod metrics;

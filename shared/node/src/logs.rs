@@ -7,6 +7,7 @@
 //! ```
 
 use crate::health::{self, StreamPosition};
+use crate::log_queue::{self, LineWriter};
 use serde::ser::{SerializeMap, Serializer};
 use std::fmt;
 use tracing::field::{Field, Visit};
@@ -47,7 +48,7 @@ pub fn to_stderr() {
         // for the same reason.
         .log_internal_errors(false)
         .event_format(format)
-        .with_writer(std::io::stderr);
+        .with_writer(|| LineWriter);
     let default = || DEFAULT_FILTER.parse().expect("a test parses it");
     let lines = lines.with_filter(filter.as_ref().map_or_else(|_| default(), Targets::clone));
     // A second call (tests that start several nodes in one process) changes nothing.
@@ -67,6 +68,24 @@ pub fn to_stderr() {
             );
         }
     }
+}
+
+/// From now on no thread waits for standard error: lines are queued, and dropped if the queue is full. [`crate::exit`] writes the last
+/// ones. Panics are logged the same way.
+pub(crate) fn stop_blocking() -> std::io::Result<()> {
+    log_queue::start()?;
+    std::panic::set_hook(Box::new(|panic| {
+        let backtrace = std::backtrace::Backtrace::capture();
+        let is_captured = backtrace.status() == std::backtrace::BacktraceStatus::Captured;
+        let backtrace = if is_captured { format!("\n{backtrace}") } else { String::new() };
+        tracing::error!(
+            "thread '{}' {panic}{backtrace}",
+            std::thread::current().name().unwrap_or("<unnamed>")
+        );
+        // The process may end with this thread.
+        log_queue::flush();
+    }));
+    Ok(())
 }
 
 impl<S, N> FormatEvent<S, N> for LineFormat

@@ -1,5 +1,6 @@
-//! The memory that a node could still use: what its host has available, or its control group if that allows less.
+//! The memory that a node could still use: what its host has available, or less if its control group or `ulimit -v` allows less.
 
+use rustix::process::{Resource, getrlimit};
 use std::path::Path;
 
 /// The memory that this process could still use, in bytes; `None` if the system does not tell.
@@ -13,12 +14,26 @@ pub fn free_memory() -> Option<u64> {
         // Without a limit the file has a word.
         Some(number("memory.max")?.saturating_sub(number("memory.current")?))
     });
-    Some(group.map_or(host, |group| group.min(host)))
+    let address_space = getrlimit(Resource::As)
+        .current
+        .and_then(|limit| free_address_space(limit, &read(Path::new("/proc/self/status"))?));
+    [Some(host), group, address_space].into_iter().flatten().min()
 }
 
 /// What a process could allocate without swapping, in the text of `/proc/meminfo`.
 fn available(meminfo: &str) -> Option<u64> {
-    let line = meminfo.lines().find_map(|line| line.strip_prefix("MemAvailable:"))?;
+    bytes_of("MemAvailable:", meminfo)
+}
+
+/// What is left of a limited address space, by the text of `/proc/self/status`. A list that grows under such a limit is copied, so room
+/// for a second copy of the data is kept.
+fn free_address_space(limit: u64, status: &str) -> Option<u64> {
+    // To the status, 0 means that it is not known.
+    Some(limit.saturating_sub(bytes_of("VmSize:", status)? + bytes_of("VmData:", status)?).max(1))
+}
+
+fn bytes_of(key: &str, text: &str) -> Option<u64> {
+    let line = text.lines().find_map(|line| line.strip_prefix(key))?;
     let kibibytes: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
     kibibytes.checked_mul(1024)
 }
@@ -37,6 +52,11 @@ mod tests {
         let meminfo = "MemTotal:       24331396 kB\nMemFree:          512 kB\nMemAvailable:       2048 kB\n";
         assert_eq!(available(meminfo), Some(2 << 20));
         assert_eq!(available("MemTotal: 5 kB\n"), None);
+        let status = "VmPeak:\t 9999 kB\nVmSize:\t 2048 kB\nVmData:\t 1024 kB\n";
+        assert_eq!(
+            [8 << 20, 2 << 20].map(|limit| free_address_space(limit, status)),
+            [Some(5 << 20), Some(1)]
+        );
         assert_eq!(group_path("0::/system.slice/lockstep"), Some("system.slice/lockstep"));
         assert_eq!(group_path("4:memory:/old"), None);
         assert!(free_memory().is_none_or(|bytes| bytes > 0));

@@ -34,6 +34,17 @@ impl fmt::Display for HostPort {
     }
 }
 
+/// The words of an error that a name server causes, not the file.
+const UNRESOLVED: &str = "cannot be resolved";
+
+impl super::ConfigurationError {
+    /// Whether a name could not be looked up. The same file may work a moment later.
+    #[must_use]
+    pub fn is_unresolved_name(&self) -> bool {
+        matches!(self, Self::Refused { reason, .. } if reason.contains(UNRESOLVED))
+    }
+}
+
 /// Finds the addresses of a name.
 pub(super) type Lookup<'a> = &'a dyn Fn(&str) -> io::Result<Vec<IpAddr>>;
 
@@ -112,13 +123,13 @@ impl HostPort {
             Host::Name(name) => name,
         };
         let remedy = "correct the name, /etc/hosts or the name server, or write the number";
-        let found = look_up(name)
-            .map_err(|error| format!("the name \"{name}\" cannot be resolved ({error}): {remedy}"))?;
+        let found =
+            look_up(name).map_err(|error| format!("the name \"{name}\" {UNRESOLVED} ({error}): {remedy}"))?;
         let (ipv4, ipv6): (BTreeSet<_>, BTreeSet<_>) = found.into_iter().partition(IpAddr::is_ipv4);
         let all = if ipv4.is_empty() { ipv6 } else { ipv4 };
         match Vec::from_iter(&all)[..] {
             [only] => Ok(SocketAddr::new(*only, self.port)),
-            [] => Err(format!("the name \"{name}\" has no address: {remedy}")),
+            [] => Err(format!("the name \"{name}\" {UNRESOLVED} (it has no address): {remedy}")),
             _ => {
                 let all: Vec<_> = all.iter().map(IpAddr::to_string).collect();
                 Err(format!(
@@ -222,6 +233,15 @@ mod tests {
         ] {
             let refused = resolve(text).unwrap_err();
             assert!(refused.contains(reason), "{text}: {refused}");
+        }
+    }
+
+    #[test]
+    fn only_a_wrong_file_gives_the_exit_status_after_which_a_node_is_not_restarted() {
+        for (text, status) in [("unknown:80", 1), ("none:80", 1), ("several:80", 78), ("10.0.0.256:80", 78)] {
+            let reason = resolve(text).unwrap_err();
+            let error = crate::ConfigurationError::Refused { path: "cluster.toml".into(), line: 1, reason };
+            assert_eq!(crate::exit_code(&error.into()), status, "{text}");
         }
     }
 

@@ -63,6 +63,15 @@ impl Collector for ProcessCollector {
                 metric.metric_type(),
             )?)?;
         }
+        let dropped = ConstCounter::new(crate::log_queue::dropped_lines());
+        let help =
+            "Log lines of the process that were dropped, because standard error did not accept them in time.";
+        dropped.encode(encoder.encode_descriptor(
+            "lockstep_log_lines_dropped",
+            help,
+            None,
+            dropped.metric_type(),
+        )?)?;
         let started = self.started.0 as f64 / 1e9;
         encode_gauges(
             &mut encoder,

@@ -20,6 +20,7 @@ mod engine_panic;
 mod fix_client;
 mod followers;
 mod full_disk;
+mod host_faults;
 mod lab;
 mod load;
 mod manual;

@@ -22,13 +22,14 @@ use crate::metrics::{ByLabel, Gauge, Metrics};
 use crate::process::lower_priority;
 use crate::{Clock, Configuration, NodeEntry, Shutdown};
 use cluster::Role;
+use rustix::time::{ClockId, clock_gettime};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use wire::Nanos;
 
 /// The shortest time between two scans.
 const SCAN_INTERVAL: Nanos = Nanos(10 * Nanos::SECOND.0);
-/// A scan takes at most this part of the time.
+/// A scan takes at most this part of a core.
 const SCAN_SHARE: u64 = 500;
 /// The `nice` value of the scanning thread.
 const NICE: i32 = 15;
@@ -149,13 +150,16 @@ pub(crate) fn watch(
 
 /// Returns the pause until the next scan.
 fn scan_once(files: &NodeFiles, health: &Health, metrics: &FileMetrics, clock: Clock) -> Nanos {
-    let began = clock.now();
-    match files.measure(began) {
+    // Not by the wall clock: on a busy host this thread waits long for a core, which must not stop the scans for minutes.
+    let processor_time = || Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap_or_default();
+    let began = processor_time();
+    match files.measure(clock.now()) {
         Ok(usage) => {
             metrics.set(&usage);
             health.set_disk_usage(usage);
         }
         Err(error) => tracing::debug!(%error, "the sizes of the node's files are not known"),
     }
-    SCAN_INTERVAL.max(Nanos(clock.now().since(began).0.saturating_mul(SCAN_SHARE)))
+    let took = u64::try_from(processor_time().saturating_sub(began).as_nanos()).unwrap_or(u64::MAX);
+    SCAN_INTERVAL.max(Nanos(took.saturating_mul(SCAN_SHARE)))
 }

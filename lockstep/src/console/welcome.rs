@@ -42,7 +42,7 @@ impl Welcome {
         if let Some(instrument) = instrument {
             let named = config.to_string_lossy().replace('\'', "'\\''");
             let option = if named == "cluster.toml" { String::new() } else { format!(" --config '{named}'") };
-            let _ = writeln!(text, "  lockstep load{option} --rate 200 --seconds 2");
+            let _ = writeln!(text, "  lockstep load{option} --deep --rate 200 --seconds 2");
             let symbol = { instrument.symbol };
             text += &post(
                 "order",

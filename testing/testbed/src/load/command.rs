@@ -2,7 +2,8 @@
 
 use crate::load::flow::MIN_MID_TICKS;
 use crate::load::{
-    self, Files, Instrument, Pace, Plan, Progress, Recording, Report, RunLength, fix_addresses, lobster,
+    self, Files, FlowShape, Instrument, Pace, Plan, Progress, Recording, Report, RunLength, fix_addresses,
+    lobster,
 };
 use anyhow::Context;
 use fix::Secret;
@@ -46,6 +47,9 @@ pub struct LoadArgs {
     /// A file of lines COMPID = "PASSWORD" to log on with. No other user of this host may be able to read it.
     #[arg(long, value_name = "FILE")]
     passwords: Option<PathBuf>,
+    /// Fill the books: each session keeps dozens of orders at many prices, for people who trade against them by hand.
+    #[arg(long, conflicts_with = "input")]
+    deep: bool,
     /// Write requests.csv and executions.csv into this directory.
     #[arg(long, value_name = "DIRECTORY")]
     records: Option<PathBuf>,
@@ -72,7 +76,9 @@ pub fn load(args: &LoadArgs) -> anyhow::Result<()> {
     };
     let passwords = args.passwords.as_deref().map_or_else(|| Ok(BTreeMap::new()), passwords)?;
     writeln!(launcher::stdout(), "driving {}, {} sessions", args.drive.words(), clients.len())?;
-    let report = args.drive.run(&configuration, clients, passwords, files, &shutdown)?;
+    let shape = if args.deep { FlowShape::Deep } else { FlowShape::Market };
+    let plan = Plan { passwords, files, shape, ..args.drive.plan(&configuration, clients) };
+    let report = args.drive.run_plan(&plan, &shutdown)?;
     writeln!(launcher::stdout(), "\n{report}")?;
     anyhow::ensure!(report.is_clean(), "the run did not end well: see the report");
     Ok(())
@@ -112,18 +118,6 @@ impl FlowArgs {
         let messages = lobster::check(path, decimals)?;
         tracing::debug!(messages, "the recording can be replayed");
         Ok(())
-    }
-
-    /// Runs the load. Progress is written to standard error.
-    pub fn run(
-        &self,
-        configuration: &Configuration,
-        clients: Vec<String>,
-        passwords: BTreeMap<String, Secret>,
-        files: Files,
-        shutdown: &Shutdown,
-    ) -> anyhow::Result<Report> {
-        self.run_plan(&Plan { passwords, files, ..self.plan(configuration, clients) }, shutdown)
     }
 
     /// Runs a plan that was made from [`FlowArgs::plan`]. Progress is written to standard error.

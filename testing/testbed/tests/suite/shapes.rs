@@ -160,7 +160,7 @@ fn the_commands_that_a_first_run_prints_give_a_fill_and_a_transfer_among_unrelat
         assert!(output.contains(expected), "no {expected} in {output}");
     }
     assert!(
-        !output.contains("rejects by text"),
+        output.lines().any(|line| line.split_whitespace().eq(["rejected", "0"])),
         "the generated flow fits the balances and collars: {output}"
     );
     assert_eq!(std::fs::read_dir(&data).unwrap().count(), 1, "the user's own folder is left alone");

@@ -1,4 +1,4 @@
-//! The throughput of the history protocol. Run it by hand: `cargo test -p archive --release --test suite rate:: -- --ignored
+//! The throughput of the history protocol. Run it by hand: `cargo test --profile dist -p archive --test suite rate:: -- --ignored
 //! --nocapture`.
 
 use crate::serving_support;
@@ -8,7 +8,7 @@ use std::time::Instant;
 use wire::Position;
 
 #[test]
-#[ignore = "a measurement: cargo test --release -p archive --test suite rate:: -- --ignored --nocapture"]
+#[ignore = "a measurement: cargo test --profile dist -p archive --test suite rate:: -- --ignored --nocapture"]
 #[expect(clippy::disallowed_methods, reason = "it measures")]
 fn frames_per_second() {
     let frames = frames(4_000_000);

@@ -1,4 +1,4 @@
-//! Measures appends per second of one thread. Run it with `cargo test -p journal --release --test suite rate:: --
+//! Measures appends per second of one thread. Run it with `cargo test --profile dist -p journal --test suite rate:: --
 //! --ignored --nocapture`.
 
 use crate::support::*;

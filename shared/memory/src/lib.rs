@@ -26,6 +26,18 @@ const PAGE_LEN: usize = 4 << 10;
 /// Size of a cache line, in bytes.
 const CACHE_LINE_LEN: usize = 64;
 
+/// Keeps the allocator from using up a limited address space (`ulimit -v`): glibc reserves 64 MiB for each thread, up to eight times the
+/// number of cores. Call it before the process starts threads.
+pub fn fit_allocator_to_address_space() {
+    #[cfg(target_env = "gnu")]
+    if let Some(limit) = rustix::process::getrlimit(rustix::process::Resource::As).current {
+        // One arena for each GiB leaves fifteen sixteenths to everything else.
+        let arenas = i32::try_from(limit >> 30).unwrap_or(i32::MAX).max(1);
+        // SAFETY: the call sets a number in the allocator, under the allocator's own lock.
+        unsafe { libc::mallopt(libc::M_ARENA_MAX, arenas) };
+    }
+}
+
 /// Returns the same vector after advising the kernel to back its allocation with huge pages. The kernel
 /// decides that when a page is first touched, so call this on a vector that was just allocated.
 #[must_use]

@@ -80,6 +80,7 @@ pub fn end_with_parent() -> anyhow::Result<()> {
 /// # Errors
 /// The system installs no signal handler, or starts no thread.
 pub fn become_service() -> anyhow::Result<Shutdown> {
+    ::memory::fit_allocator_to_address_space();
     logs::stop_blocking().context("cannot start the thread that writes the log")?;
     signal_hook::flag::register(signal_hook::consts::SIGHUP, std::sync::Arc::default())
         .and_then(|_| Shutdown::on_signals())

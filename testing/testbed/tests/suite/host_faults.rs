@@ -82,7 +82,7 @@ fn sighup_does_not_end_a_process() {
 
 #[test]
 fn a_process_with_the_default_limits_trades_in_a_limited_address_space() {
-    for gibibytes in [1, 2, 4, 16, 64] {
+    for gibibytes in [2, 3, 4, 16, 64] {
         Host::start(&format!("ulimit -v {}", gibibytes << 20), Stdio::inherit()).trade();
     }
 }

@@ -16,6 +16,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::time::Duration;
 use testbed::load::{self, Pace, Plan, RunLength, plan_for_cluster};
+use testing::own_process;
 use wire::{Event, Nanos};
 
 /// The time limit for every step.
@@ -86,6 +87,10 @@ fn end_the_day(configuration: &Configuration, reporter: &NodeEntry) {
 
 #[test]
 fn a_reporter_killed_while_clients_trade_writes_every_record_once() {
+    if !own_process::is_this() {
+        let test = "a_reporter_killed_while_clients_trade_writes_every_record_once";
+        return own_process::run(&[], module_path!(), test);
+    }
     let directory = tempfile::tempdir().unwrap();
     let plan = LocalPlan {
         reporters: 2,

@@ -7,6 +7,7 @@ use std::os::fd::AsRawFd;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
+use testing::own_process;
 
 const ANY_PORT: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0);
 /// Groups of this test, on ports that the kernel has just given to it.
@@ -40,6 +41,10 @@ fn receive_all(socket: &mut DatagramSocket) -> Vec<(SocketAddr, Vec<u8>)> {
 
 #[test]
 fn each_datagram_arrives_once_and_other_processes_receive_groups_that_are_not_internal() {
+    if !own_process::is_this() {
+        let test = "each_datagram_arrives_once_and_other_processes_receive_groups_that_are_not_internal";
+        return own_process::run(&[], module_path!(), test);
+    }
     let group = SocketAddrV4::new(GROUP, free_port());
     let internal = SocketAddrV4::new(INTERNAL_GROUP, free_port());
     in_process::enable(&[internal]);

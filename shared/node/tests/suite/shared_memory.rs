@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::os::fd::AsRawFd;
 use std::process::{Child, Command, Stdio};
+use testing::own_process;
 use wire::Nanos;
 
 const ANY_PORT: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0);
@@ -101,7 +102,7 @@ impl Test {
     fn start(&mut self, name: &'static str) {
         let argument = format!("{name} {} {} {}", self.memory, self.port, self.member.own.local_addr());
         let mut command = Command::new(std::env::current_exe().unwrap());
-        let test = testing::own_process::test_name(module_path!(), "a_child_answers");
+        let test = own_process::test_name(module_path!(), "a_child_answers");
         command.args(["--exact", &test, "--nocapture"]).env(CHILD, argument);
         let process = command.stdout(Stdio::null()).spawn().unwrap();
         let mut address = None;
@@ -170,6 +171,10 @@ impl Test {
 
 #[test]
 fn processes_share_memory_and_reach_others_through_the_network() {
+    if !own_process::is_this() {
+        let test = "processes_share_memory_and_reach_others_through_the_network";
+        return own_process::run(&[], module_path!(), test);
+    }
     let port = UdpSocket::bind(ANY_PORT).unwrap().local_addr().unwrap().port();
     let memory = format!("test-{}", std::process::id());
     share_memory(&memory, port);

@@ -108,7 +108,7 @@ impl UpArgs {
     }
 }
 
-/// A directory for a new cluster in this folder, which holds nobody else's files.
+/// A directory for a new cluster in this folder, one that does not exist yet.
 fn new_data_directory(folder: &Path) -> anyhow::Result<&'static str> {
     let names = [DATA_DIRECTORY, OTHER_DATA_DIRECTORY];
     for name in names {

@@ -1,8 +1,11 @@
 # What an operator is woken for (severity: page), and what can wait until the morning (severity: ticket). Each alert names its section of
-# docs/OPERATIONS.md. lockstep.rules.test.yml tests them: promtool test rules lockstep.rules.test.yml
+# docs/OPERATIONS.md. To test them: promtool test rules *.test.yml
 #
 # A node that is gone takes its series along, so a sum over them does not become 0: it vanishes. Each rule about an active node therefore asks
 # which clusters have no such series, and `absent` covers the case that nothing of a cluster is left.
+#
+# A burst must not page. One sample can be seen by two evaluations, so a page waits for at least two scrape intervals, unless a single
+# occurrence needs an operator (engines that differ, a stopped engine).
 groups:
   - name: lockstep-trading
     rules:
@@ -11,7 +14,7 @@ groups:
           max by (cluster) (delta(lockstep_sequencer_committed_position[30s])) <= 0
           or (group by (cluster) (lockstep_ready) unless on (cluster) lockstep_sequencer_committed_position)
           or absent(lockstep_sequencer_committed_position)
-        for: 5s
+        for: 10s
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.cluster }}: nothing is committed, so clients get no reports"
@@ -59,7 +62,7 @@ groups:
           runbook: "docs/OPERATIONS.md#supervisors-fail"
       - alert: LockstepVotesMissing
         expr: max by (cluster) (lockstep_supervisor_votes_missing) > 0
-        for: 5s
+        for: 10s
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.cluster }}: too few voting loggers are left"
@@ -79,9 +82,13 @@ groups:
           summary: "{{ $labels.node }} stops before a command that made it panic"
           description: "No data is at risk. Start all engines, then `lockstep quarantine` shows the command and skips it."
           runbook: "docs/OPERATIONS.md#a-poison-command"
+      # A burst keeps a rate above 0 for its whole window, so the second condition has a window much shorter than `for`. It ignores the
+      # reason, which may change during one overload. `irate` covers scrape intervals that put only one sample into that window.
       - alert: LockstepOrdersShed
-        expr: sum by (cluster, reason) (rate(lockstep_gateway_orders_shed_total[1m])) > 0
-        for: 30s
+        expr: >
+          sum by (cluster, reason) (rate(lockstep_gateway_orders_shed_total[1m])) > 0
+          and on (cluster) (rate(lockstep_gateway_orders_shed_total[15s]) > 0 or irate(lockstep_gateway_orders_shed_total[1m]) > 0)
+        for: 45s
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.cluster }}: gateways refuse new orders ({{ $labels.reason }})"
@@ -91,6 +98,7 @@ groups:
         expr: >
           lockstep_engine_client_order_ids / lockstep_engine_client_order_ids_limit > 0.95
           or lockstep_engine_resting_orders / lockstep_engine_resting_orders_limit > 0.95
+        for: 30s
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.node }}: {{ $value | humanizePercentage }} of the room for client order ids or resting orders is used"
@@ -98,6 +106,7 @@ groups:
           runbook: "docs/OPERATIONS.md#the-exchange-runs-out-of-identifiers"
       - alert: LockstepDiskFull
         expr: lockstep_disk_free_bytes{role="logger"} / lockstep_disk_size_bytes < 0.03
+        for: 30s
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.node }}: {{ $value | humanizePercentage }} of the disk is free"
@@ -106,6 +115,25 @@ groups:
 
   - name: lockstep-redundancy
     rules:
+      # The targets that are loggers. `up` has no cluster or role, so this rule repeats its own last result for as long as a target is down.
+      - record: lockstep:logger_targets
+        expr: >
+          group by (cluster, job, instance) (lockstep_ready{role="logger"})
+          or (last_over_time(lockstep:logger_targets[1h]) and on (job, instance) up == 0)
+      - record: lockstep:loggers_running
+        expr: count by (cluster) (lockstep_ready{role="logger"})
+      # A logger is down and the others are at most a bare majority, as when one host of three is dead. The second line needs no history, so
+      # it also holds if Prometheus has never seen the dead logger: two loggers tolerate no failure. `for` allows a restart of two minutes.
+      - alert: LockstepRedundancyLost
+        expr: >
+          (lockstep:loggers_running < count by (cluster) (lockstep:logger_targets)) <= count by (cluster) (lockstep:logger_targets) / 2 + 1
+          or (lockstep:loggers_running == 2 and on () up{job="lockstep"} == 0)
+        for: 2m30s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.cluster }}: a logger or its host is down ({{ $value }} still running), and the next failure stops trading"
+          description: "No data is at risk while a majority of the loggers runs. `lockstep status` shows which nodes are silent: start them, or replace their host. Stop no other node."
+          runbook: "docs/OPERATIONS.md#a-logger-fails"
       - alert: LockstepNodeDown
         expr: up{job="lockstep"} == 0
         for: 15s
@@ -202,6 +230,32 @@ groups:
           summary: "{{ $labels.node }}: the disk will be full within 14 days"
           description: "That is the rate of the last day. `lockstep disk` shows which files grow and how long they are kept: give them an archive on another disk, or this node a larger one."
           runbook: "docs/OPERATIONS.md#disk-space"
+      - alert: LockstepArchiveFails
+        expr: lockstep_archive_failing > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.node }} cannot write to its archive"
+          description: "Files stay on the node's own disk, which fills. Its log has the reason: check that the archive directory is mounted, writable and not full."
+          runbook: "docs/OPERATIONS.md#disk-space"
+      - alert: LockstepDamageNotRepaired
+        expr: lockstep_logger_damaged_files > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.node }} has {{ $value }} damaged files that it could not repair"
+          description: "Data is at risk if no other copy is intact. Its log names the files. Start all loggers, make the archive available, and delete nothing."
+          runbook: "docs/OPERATIONS.md#a-loggers-log-is-damaged"
+      # A repair at the start is counted before the first scrape, where `increase` does not see it.
+      - alert: LockstepDamageRepaired
+        expr: >
+          increase(lockstep_logger_repairs_total[1d]) > 0
+          or (lockstep_logger_repairs_total > 0 and on (cluster, node) time() - process_start_time_seconds < 86400)
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.node }} has repaired damaged files within the last day"
+          description: "No data was lost. Check that disk (`dmesg`, SMART), and replace it if the damage recurs."
+          runbook: "docs/OPERATIONS.md#a-loggers-log-is-damaged"
       - alert: LockstepIdentifiersRunOut
         expr: >
           lockstep_engine_client_order_ids / lockstep_engine_client_order_ids_limit > 0.7
@@ -247,3 +301,34 @@ groups:
           summary: "{{ $labels.node }} has nearly as many files and connections open as it may"
           description: "Raise LimitNOFILE= of its unit and restart it."
           runbook: "docs/OPERATIONS.md#alerts"
+
+  - name: lockstep-clocks
+    rules:
+      - alert: LockstepClockOffset
+        expr: abs(lockstep_clock_offset_seconds) > 0.25 or abs(lockstep_clock_step_seconds) > 0.25
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.node }}: the system clock is off by {{ $value | humanizeDuration }}"
+          description: "The cluster tolerates 0.5 s. Check the time service of that host (`chronyc tracking`)."
+          runbook: "docs/OPERATIONS.md#a-clock-is-wrong"
+      # Nodes of older releases have neither clock metric. The rule is silent while a logger is one of them, as in a rolling upgrade.
+      - alert: LockstepClocksDisagree
+        expr: >
+          group by (cluster) (lockstep_clock_step_seconds)
+          unless on (cluster) lockstep_clock_offset_seconds
+          unless on (cluster) (lockstep_ready{role="logger"} unless on (cluster, node) lockstep_clock_step_seconds)
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.cluster }}: no majority of the loggers' hosts agrees on the time"
+          description: "Check that a majority of the loggers runs, then correct the clocks of their hosts (`chronyc tracking`)."
+          runbook: "docs/OPERATIONS.md#a-clock-is-wrong"
+      - alert: LockstepLogTimeAhead
+        expr: max by (cluster) (lockstep_sequencer_log_ahead_seconds) > 5
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.cluster }}: the log's time is {{ $value | humanizeDuration }} ahead of the present"
+          description: "Correct the clocks first, then run `lockstep reset-time`."
+          runbook: "docs/OPERATIONS.md#a-clock-is-wrong"

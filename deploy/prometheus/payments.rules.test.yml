@@ -37,3 +37,29 @@ tests:
           - {labels: '{alertname="PaymentsWebhooksStopped"}', value: 1}
           - {labels: '{alertname="PaymentsMismatches"}', value: 1}
           - {labels: '{alertname="PaymentsNotCompared"}', value: 1}
+
+  - name: the database is down, and a webhook is overdue
+    interval: 1m
+    input_series:
+      - {series: 'payments_database_up{instance="pay-1"}', values: '0x10'}
+      - {series: 'payments_oldest_due_webhook_seconds{instance="pay-2"}', values: '901x10'}
+    promql_expr_test:
+      - expr: 'group by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="PaymentsDown"}', value: 1}
+          - {labels: '{alertname="PaymentsWebhooksStopped"}', value: 1}
+
+  - name: brief faults and values at a threshold fire at no time
+    interval: 1m
+    input_series:
+      - {series: 'up{job="payments", instance="pay-1"}', values: '1 0 1x10'}
+      - {series: 'payments_database_up{instance="pay-1"}', values: '1x3 0 1x7'}
+      - {series: 'payments_stopped{instance="pay-1"}', values: '0 1 0x10'}
+      - {series: 'payments_mismatches{instance="pay-1"}', values: '0 1 0x10'}
+      - {series: 'payments_webhooks_stopped{instance="pay-1"}', values: '1x3 0x8'}
+      - {series: 'payments_oldest_due_seconds{instance="pay-1"}', values: '900x12'}
+      - {series: 'payments_oldest_due_webhook_seconds{instance="pay-1"}', values: '900x12'}
+      - {series: 'payments_comparison_age_seconds{instance="pay-1"}', values: '90000x12'}
+    promql_expr_test:
+      - {expr: 'group by (alertname) (last_over_time(ALERTS{alertstate="firing"}[1h]))', eval_time: 12m, exp_samples: []}

@@ -132,12 +132,18 @@ test('when the web node is killed, no order can be sent until the data is live a
 test('when the hot engine is killed, another one takes over and orders are answered', async ({ page }) => {
   const hot = page.locator('#nodes .node', { has: page.locator('.part', { hasText: /^hot$/ }) });
   await expect(hot).toHaveCount(1);
+  // The demo starts the engine again within seconds, which a slow browser can miss: the page records what it has shown.
+  await page.locator('#health').evaluate((health) => {
+    const shown: string[] = [];
+    Object.assign(window, { shown });
+    new MutationObserver(() => shown.push(health.textContent ?? '')).observe(health, { childList: true, characterData: true, subtree: true });
+  });
   await page.getByRole('button', { name: 'Kill the hot engine' }).click();
   await expect(page.locator('#killed')).toHaveText(/^engine-\d was killed/);
   const killed = (await page.locator('#killed').textContent())!.split(' ')[0]!;
   await buy(page, { type: 'Market', quantity: '2' });
   await expect(answer(page)).toHaveText(/^2 filled/);
-  await expect(page.locator('#health')).toContainText(`${killed} is missing`);
+  await expect.poll(() => page.evaluate(() => (window as { shown?: string[] }).shown?.join('\n'))).toContain(`${killed} is missing`);
   await expect(hot).toHaveCount(1);
   await expect(hot).not.toContainText(killed);
   await expect(page.locator('#happenings')).toContainText('is the hot engine');

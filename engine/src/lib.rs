@@ -46,6 +46,6 @@ pub use ::exchange::{
 pub use renamed::*;
 pub use service::{open, run};
 pub use snapshot::{
-    ForkSnapshotWriter, NoSnapshotWriter, PointInTimeError, PointInTimeReplay, SnapshotOutcome,
+    ForkSnapshotWriter, Moment, NoSnapshotWriter, PointInTimeError, PointInTimeReplay, SnapshotOutcome,
     SnapshotUploader, SnapshotWriter, snapshot_file,
 };

@@ -5,7 +5,7 @@ use crate::{
     MatchingThread, PoisonFile, ReceivingThread, SharedMatcher, SnapshotUploader, StateFetcher, limits_of,
 };
 use ::node::process::StopOnDrop;
-use ::node::{Duty, Idle, Service, Started, StatusPublisher, StreamPosition, health};
+use ::node::{Duty, Idle, Service, Shutdown, Started, StatusPublisher, StreamPosition, health};
 use anyhow::Context;
 use archive::SnapshotStore;
 use bus::Multicast;
@@ -59,6 +59,10 @@ impl Duty for EngineService {
 }
 
 impl Service for EngineService {
+    fn finish(&mut self, now: Nanos) -> anyhow::Result<bool> {
+        Ok(self.0.receiver.hand_over(now))
+    }
+
     fn close(self: Box<Self>) -> anyhow::Result<()> {
         log_end(&self.0);
         Ok(())
@@ -80,15 +84,45 @@ fn open_node(started: &Started) -> anyhow::Result<EngineNode<Multicast>> {
     Ok(engine)
 }
 
+/// The receiving thread's duty, which ends both threads once the process was asked to stop and the engine has handed over.
+struct UntilHandedOver<'a> {
+    duty: ReceivingThread<'a, Multicast>,
+    asked: &'a Shutdown,
+    done: &'a Shutdown,
+}
+
+impl Duty for UntilHandedOver<'_> {
+    fn do_work(&mut self, now: Nanos) -> anyhow::Result<usize> {
+        if self.asked.requested() && self.duty.receiver.hand_over(now) {
+            self.done.request();
+        }
+        self.duty.do_work(now)
+    }
+
+    fn next_deadline(&self) -> Option<Nanos> {
+        self.duty.next_deadline()
+    }
+
+    fn descriptors(&self, out: &mut Vec<RawFd>) {
+        self.duty.descriptors(out);
+    }
+}
+
 /// Receives and matches in a thread each: the matching one has the first core, the receiving one the second.
 fn run_threads(engine: &mut EngineNode<Multicast>, started: &Started) -> anyhow::Result<()> {
-    let Started { node, clock, shutdown, .. } = started;
+    let Started { node, clock, .. } = started;
+    let shutdown = &Shutdown::default();
     let EngineNode { receiver, matcher } = engine;
     let matching = &SharedMatcher::new(matcher);
     std::thread::scope(|scope| {
         let receive = health::inherit(|| {
             let _stop = StopOnDrop(shutdown.clone());
-            ::node::run(&mut ReceivingThread { receiver, matching }, *clock, node.thread(1), shutdown)
+            let mut duty = UntilHandedOver {
+                duty: ReceivingThread { receiver, matching },
+                asked: &started.shutdown,
+                done: shutdown,
+            };
+            ::node::run(&mut duty, *clock, node.thread(1), shutdown)
         });
         let receiving = std::thread::Builder::new()
             .name("receive".to_owned())
@@ -99,6 +133,7 @@ fn run_threads(engine: &mut EngineNode<Multicast>, started: &Started) -> anyhow:
             ::node::run(&mut MatchingThread(matching), *clock, node.thread(0), shutdown)
         };
         let received = receiving.join().map_err(|_| anyhow::anyhow!("the receiving thread panicked"))?;
+        started.shutdown.request();
         matched.and(received)
     })
 }
@@ -133,7 +168,7 @@ fn ports(started: &Started) -> anyhow::Result<EnginePorts<Multicast>> {
         SnapshotUploader::start(ForkSnapshotWriter::new(store.clone(), cluster), store, loggers, keep)
             .context("cannot start the thread that uploads snapshots")?;
     Ok(EnginePorts {
-        control: configuration.control_group(node)?,
+        control: started.control_group()?,
         sequenced: configuration.follow_sequenced(node)?,
         heartbeats_in: configuration.follow_heartbeats(node)?,
         heartbeats_out: configuration.publish_heartbeats(node)?,

@@ -149,7 +149,7 @@ fn ports(started: &Started) -> anyhow::Result<GatewayPorts<Multicast>> {
     let recall = ReportFetcher::start(loggers.clone())
         .context("cannot start the thread that fetches events that clients have missed")?;
     Ok(GatewayPorts {
-        control: configuration.control_group(node)?,
+        control: started.control_group()?,
         acks: configuration.follow_acks(node)?,
         sequenced: configuration.follow_sequenced(node)?,
         events: configuration.follow_events(node)?,

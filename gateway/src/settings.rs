@@ -55,7 +55,11 @@ impl GatewaySettings {
     pub fn of(configuration: &Configuration, node: &NodeEntry, token: u64) -> Self {
         let sequencer = |entry: &NodeEntry| {
             let commands = entry.commands.expect("validated: every sequencer has an address for commands");
-            (entry.id, SequencerAddresses { commands, repair: SocketAddr::V4(entry.address) })
+            let commands = match configuration.route(entry, commands) {
+                SocketAddr::V4(route) => route,
+                SocketAddr::V6(_) => commands,
+            };
+            (entry.id, SequencerAddresses { commands, repair: configuration.route(entry, entry.address) })
         };
         let rings = &configuration.rings;
         Self {
@@ -66,7 +70,7 @@ impl GatewaySettings {
             sequencers: configuration.nodes_of(Role::Sequencer).map(sequencer).collect(),
             loggers: configuration
                 .nodes_of(Role::Logger)
-                .map(|entry| SocketAddr::V4(entry.address))
+                .map(|entry| configuration.route(entry, entry.address))
                 .collect(),
             // Events lag behind committed frames by the engine's ring at most, and these behind the last
             // frame by the uncommitted ones.

@@ -40,7 +40,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
             "approve",
         ],
     ),
-    ("Recover", &["recover", "quarantine", "snapshot", "copy-ids"]),
+    ("Recover", &["recover", "reset-time", "backup", "restore", "quarantine", "snapshot", "copy-ids"]),
     (
         "Inspect",
         &[

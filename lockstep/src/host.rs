@@ -7,7 +7,7 @@ use anyhow::Context;
 use cluster::Role;
 use node::configuration::ProcessEntry;
 use node::health::Health;
-use node::service::{EndedService, ServiceFailure, SharedService, SharedThread};
+use node::shared_thread::{EndedService, ServiceFailure, SharedService, SharedThread};
 use node::{Clock, Configuration, Metrics, NodeEntry, Service, Shutdown, Started, health, local_transport};
 use std::collections::BTreeMap;
 use std::io::{BufRead, Write};
@@ -27,17 +27,17 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Nodes that have not ended so long after the request are left behind.
 const STOP_TIMEOUT: Nanos = Nanos(10 * Nanos::SECOND.0);
 
-/// Gateways end first, so that clients are logged out. Supervisors end before the sequencer, so that they appoint no other
-/// one, and loggers last, so that they keep everything that was sequenced.
+/// Gateways end first, so that clients are logged out. Sequencer and engine hand over while supervisor and logger
+/// still run. Loggers end last, so that they keep everything that was sequenced.
 const STOP_ORDER: [Role; 9] = [
     Role::Web,
     Role::Publisher,
     Role::Reporter,
     Role::Relay,
     Role::Gateway,
-    Role::Supervisor,
     Role::Sequencer,
     Role::Engine,
+    Role::Supervisor,
     Role::Logger,
 ];
 
@@ -219,7 +219,9 @@ struct HostProcess {
 impl HostProcess {
     fn start(configuration: Configuration, process: &ProcessEntry, commands: bool) -> anyhow::Result<Self> {
         local_transport::enable(&configuration, |node| process.hosts(&node.name));
-        let (clock, shutdown) = (Clock::start(), node::args::become_service()?);
+        let shutdown = node::args::become_service()?;
+        let hosted: Vec<_> = configuration.nodes.iter().filter(|node| process.hosts(&node.name)).collect();
+        let clock = node::args::start_process(&configuration, &hosted)?;
         let (sender, events) = channel();
         let mut host = Self {
             clock,
@@ -492,7 +494,15 @@ impl Opening {
         let Some(service) = open_service(&started) else {
             return run_role(&started).map(Some);
         };
-        thread.add(SharedService { node, order, service: service?, shutdown, abort, health });
+        thread.add(SharedService {
+            node,
+            order,
+            may_block: started.node.role == Role::Logger,
+            service: service?,
+            shutdown,
+            abort,
+            health,
+        });
         Ok(None)
     }
 }

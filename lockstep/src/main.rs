@@ -91,6 +91,10 @@ enum Command {
     Check(configuration::CheckArgs),
     /// After a total outage with lost votes: shows the remaining logs and what may be lost, and continues with them if told to.
     Recover(recover::RecoverArgs),
+    /// Copies the log, the events and a snapshot of a running cluster into a directory or a bucket, or continues that copy.
+    Backup(lockstep::backup::BackupArgs),
+    /// Replaces the data of a stopped cluster by a backup or the archive, up to a chosen frame or time.
+    Restore(lockstep::backup::RestoreArgs),
     /// Shows a command that makes engines panic, and makes all engines skip it.
     Quarantine(quarantine::QuarantineArgs),
     #[command(flatten)]
@@ -190,6 +194,8 @@ fn run(command: Command) -> ExitCode {
         Command::Events(args) => status::events(&args),
         Command::Gateway(args) => gateway::gateway(&args),
         Command::Recover(args) => recover::recover(&args),
+        Command::Backup(args) => args.run(&mut stdout()),
+        Command::Restore(args) => args.run(&mut stdout()),
         Command::Quarantine(args) => quarantine::quarantine(&args),
         Command::Exchange(command) => command.run(),
         Command::NodeWork(command) => command.run(),

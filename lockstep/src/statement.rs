@@ -132,18 +132,20 @@ impl StatementArgs {
         };
         let mut last = (begun_at, balance_in(replica.machine(), found));
         let (mut opening, mut postings) = (None, Vec::new());
+        let [before, until] =
+            [Nanos(from.0.saturating_sub(1)), to].map(|time| crate::at::moment_in(&self.log, time));
         // A snapshot may be followed by no frame of this time.
         let mut closed_at = replica.stream_state().timestamp();
         execute(replica, Span { log: &self.log, until: Seq(u64::MAX) }, |replica| {
             let (exchange, at) = (replica.machine(), replica.position());
             let time = replica.stream_state().timestamp();
-            if time > to {
+            if !until.includes(at.seq, time) {
                 return Ok(ControlFlow::Break(()));
             }
             if found.is_none() {
                 found = self.find(exchange);
             }
-            if time >= from && opening.is_none() {
+            if (from == Nanos(0) || !before.includes(at.seq, time)) && opening.is_none() {
                 opening = Some(last);
             }
             let after = balance_in(exchange, found);

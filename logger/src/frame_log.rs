@@ -242,6 +242,8 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
         match self.log.position_of(cause.seq.0) {
             // Archived frames are committed, and an engine that sends in this session has their history.
             None if cause.seq.0 < self.log.first() => CauseStatus::Committed,
+            // Every frame that is still to come has this epoch.
+            None if cause.epoch < self.last().epoch => CauseStatus::Void,
             None => CauseStatus::Pending,
             Some(own) if own != cause => CauseStatus::Void,
             Some(_) if cause.seq <= self.committed.seq => CauseStatus::Committed,
@@ -351,6 +353,13 @@ fn append_frame<L: Log>(
 
 /// Truncates the frames that the new history does not hold.
 fn truncate<L: Log>(log: &mut L, last_common: Seq, by: Position) -> anyhow::Result<()> {
+    // A damaged frame only seems to differ. The next start repairs it.
+    let is_intact = |bytes| Frame::read(bytes).is_ok_and(|own| own.position().seq == by.seq);
+    anyhow::ensure!(
+        log.get(by.seq.0).is_none_or(is_intact),
+        "frame {} of this log is damaged: start this logger again",
+        by.seq
+    );
     let own = log.position_of(by.seq.0).map_or_else(String::new, |own| own.to_string());
     let (from, to) = (last_common.next().0, log.next() - 1);
     log.truncate_after(last_common.0)

@@ -16,7 +16,7 @@
 //! - Nothing is acknowledged before the log holds the start of its epoch.
 //! - The writing thread waits for no sync of the log. A failed sync ends the process.
 //! - The journal of events holds no uncommitted event.
-//! - A damaged log is repaired from the other loggers, in another incarnation.
+//! - Damage is repaired from other copies. Only if it may include the log's end, or no copy is intact, does the incarnation end.
 //! - History is served over TCP by a thread of its own, which only reads files.
 //!
 //! [`verify`] and [`dump`] read a journal while its logger runs. They take no lock and change nothing.
@@ -40,9 +40,9 @@ mod tools;
 mod verify;
 
 pub use crate::node::{LoggerDisk, LoggerNode, LoggerPorts, LoggerSettings};
-pub use damage::open_journal;
+pub use damage::{Resolution, open_journal, resolve_damage};
 pub use dump::{DumpError, DumpSummary, dump};
-pub use format::{Utc, format_command, format_event, format_frame};
+pub use format::{Utc, format_any_command, format_command, format_event, format_frame};
 pub use log::{Extent, Log};
 pub use log_rate_limit::LogRateLimit;
 pub use log_transfer::{catch_up, fetch_first_event, fetch_log_base};

@@ -124,7 +124,8 @@ fn fetch_base_from(other: Peer, store: &SnapshotStore) -> Result<Option<Position
 fn fetch(log: &mut Journal, other: Peer, stop: &dyn Fn() -> bool) -> Result<(), TransferError> {
     let mut client = HistoryClient::connect(other, CONNECT_TIMEOUT)?;
     let Some(upto) = client.list_snapshots()?.last().map(|newest| newest.position) else { return Ok(()) };
-    if log.position_of(upto.seq.0) == Some(upto) {
+    // A log of a later epoch may be a restored one, and the other logger one of the old cluster.
+    if log.position_of(upto.seq.0) == Some(upto) || log.last_position().epoch > upto.epoch {
         return Ok(());
     }
     let mut back = FIRST_STEP;

@@ -67,7 +67,7 @@ impl LoggerSettings {
     /// The settings of a node of this cluster.
     #[must_use]
     pub fn of(configuration: &Configuration, node: &NodeEntry, token: u64) -> Self {
-        let address = |node: &NodeEntry| SocketAddr::V4(node.address);
+        let address = |node: &NodeEntry| configuration.route(node, node.address);
         let sequencers = configuration.nodes_of(Role::Sequencer).map(|other| (other.id, address(other)));
         let others = configuration.nodes_of(Role::Logger).filter(|other| other.id != node.id);
         Self {
@@ -271,6 +271,11 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
     /// The number of frames and events that exist and were not received.
     pub fn lag(&self) -> u64 {
         self.frames.stream().lag() + self.events.stream().lag()
+    }
+
+    /// A record that was found damaged since the last call.
+    pub fn take_damaged(&mut self) -> Option<(journal::Stream, u64)> {
+        self.repair.damaged.take()
     }
 
     /// Requests that were not answered.
@@ -486,7 +491,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         }
         self.last_heartbeat = Some(present);
         self.next_heartbeat_at = now.saturating_add(self.settings.heartbeat_interval);
-        self.control.send(Message::Heartbeat(present));
+        self.control.send_with_clock(now, present);
         1
     }
 

@@ -6,7 +6,9 @@ use crate::log::Log;
 use anyhow::Context;
 use bus::mold::RequestPacket;
 use bus::{RepairResponder, SendOutcome, Session, Socket, StreamKind, Subscription};
+use journal::Stream;
 use node::SessionNames;
+use std::cell::Cell;
 use std::net::SocketAddr;
 use std::os::fd::RawFd;
 use wire::Epoch;
@@ -21,12 +23,22 @@ pub(crate) struct RepairServer<S> {
     events: RepairResponder,
     /// Requests that were not answered: malformed, for another session, or for archived frames or events.
     refused: u64,
+    /// A record that failed its checksum when it was to be sent.
+    pub(crate) damaged: Option<(Stream, u64)>,
 }
 
 impl<S: Socket> RepairServer<S> {
     pub(crate) fn new(socket: S, names: SessionNames, max_datagram: usize) -> Self {
         let responder = || RepairResponder::new(max_datagram);
-        Self { socket, names, max_datagram, frames: responder(), events: responder(), refused: 0 }
+        Self {
+            socket,
+            names,
+            max_datagram,
+            frames: responder(),
+            events: responder(),
+            refused: 0,
+            damaged: None,
+        }
     }
 
     /// Drops pending requests: the log now belongs to another session than the one in which they were sent.
@@ -42,10 +54,16 @@ impl<S: Socket> RepairServer<S> {
         events: &EventJournal<R, L>,
     ) -> anyhow::Result<usize> {
         let work = self.receive_requests(frames, events)?;
-        let Self { socket, .. } = self;
+        let Self { socket, damaged, .. } = self;
+        let damaged = Cell::from_mut(damaged);
+        let work = work
+            + answer(socket, &mut self.frames, frames.log(), |number| {
+                damaged.set(Some((Stream::Frames, number)));
+            })?;
         Ok(work
-            + answer(socket, &mut self.frames, frames.log())?
-            + answer(socket, &mut self.events, events.journal())?)
+            + answer(socket, &mut self.events, events.journal(), |number| {
+                damaged.set(Some((Stream::Events, number)));
+            })?)
     }
 
     fn receive_requests<R: Subscription, L: Log>(
@@ -99,10 +117,19 @@ fn answer(
     socket: &mut impl Socket,
     responder: &mut RepairResponder,
     log: &impl Log,
+    on_damage: impl Fn(u64),
 ) -> anyhow::Result<usize> {
     responder.begin_cycle();
     let mut work = 0;
-    while let Some(transmit) = responder.poll_transmit(|number| log.get(number)) {
+    let intact = |number| {
+        let message = log.get(number)?;
+        let is_intact = wire::prelude::check(message).is_ok_and(|prelude| { prelude.number } == number);
+        if !is_intact {
+            on_damage(number);
+        }
+        is_intact.then_some(message)
+    };
+    while let Some(transmit) = responder.poll_transmit(intact) {
         work += 1;
         // Answers are sent to one peer, so the group's address is not used.
         let no_group = SocketAddr::from(([0, 0, 0, 0], 0));

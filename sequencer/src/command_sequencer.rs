@@ -10,7 +10,8 @@ use node::FoundingCommand;
 use std::collections::BTreeMap;
 use std::fmt;
 use wire::{
-    CommandBody, CommandKind, Frame, FrameError, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, Position, prelude,
+    AnyCommand, CommandBody, CommandKind, ExtraCommand, Frame, FrameError, Incarnation, MAX_FRAME_LEN, Nanos,
+    NodeId, Position, prelude,
 };
 
 /// The number of an instance's first command, which must be its `GatewayOpen`.
@@ -190,9 +191,17 @@ impl CommandSequencer {
         command: &OperatorCommand,
         out: &mut dyn FnMut(&[u8]),
     ) -> Option<Position> {
-        let kind = command.command.command().ok()?.kind();
-        let body = (kind, &command.command.body[..]);
-        kind.from_operator().then(|| self.stamper.stamp_operator_command(now, command.number, body, out))
+        let known = command.command.any_command().ok().filter(AnyCommand::from_operator)?;
+        if matches!(known, AnyCommand::Extra(ExtraCommand::ResetTime(_))) {
+            self.stamper.reset_time(now);
+        }
+        let body = (command.command.kind, &command.command.body[..]);
+        Some(self.stamper.stamp_operator_command(now, command.number, body, out))
+    }
+
+    /// See [`Stamper::set_clock_step`].
+    pub fn set_clock_step(&mut self, step: cluster::ClockOffset) {
+        self.stamper.set_clock_step(step);
     }
 
     /// See [`Stamper::set_time_limit`].

@@ -14,7 +14,8 @@
 //! # Invariants
 //!
 //! - The commands of a gateway instance are stamped once and in the order in which it sent them, over epochs too.
-//! - A stamp never goes back in time.
+//! - A stamp never goes back in time, except that of an operator's `ResetTime`.
+//! - An epoch begins, and lasts, only while a majority of the loggers' hosts has confirmed the clock and none contradicts it.
 //! - A gateway instance that breaks the protocol is closed, and no other.
 //! - At most `rings.uncommitted` frames are stamped and not committed.
 //! - Quarantined commands and the places of snapshots are named in the stream, so that the log is complete in itself.

@@ -3,6 +3,7 @@
 
 mod administration;
 mod candidate;
+mod fitness;
 mod standby;
 mod waking;
 
@@ -121,6 +122,16 @@ pub struct SequencerNode<T: Transport> {
     /// When there is work besides stamping, though nothing is received.
     due: Nanos,
     traffic: Traffic,
+    /// What is added to the process's clock for a stamp.
+    clock_step: cluster::ClockOffset,
+    /// Whether its last heartbeat said that it is ready.
+    was_ready: bool,
+    /// Since when its process is about to end.
+    leaving_since: Option<Nanos>,
+    /// When another sequencer was last ready.
+    successor_heard_at: Option<Nanos>,
+    /// A gateway waits for an incarnation.
+    are_incarnations_wanted: bool,
 }
 
 impl<T: Transport> SequencerNode<T> {
@@ -144,6 +155,11 @@ impl<T: Transport> SequencerNode<T> {
             next_heartbeat_at: Nanos(0),
             due: Nanos(0),
             traffic: Traffic::default(),
+            clock_step: cluster::ClockOffset(0),
+            was_ready: false,
+            leaving_since: None,
+            successor_heard_at: None,
+            are_incarnations_wanted: false,
         }
     }
 
@@ -208,7 +224,11 @@ impl<T: Transport> SequencerNode<T> {
                         leader.snapshots.request();
                     }
                 }
+                Message::Heartbeat(present) if present.role == Role::Sequencer => {
+                    self.handle_sequencer_heartbeat(now, &present);
+                }
                 Message::Heartbeat(present) if present.role == Role::Gateway => {
+                    self.are_incarnations_wanted |= present.incarnation == Incarnation(0);
                     if let SequencerState::Leader(leader) = &mut self.state {
                         leader.gateway_monitor.handle_heartbeat(now, from, present.incarnation);
                     }
@@ -216,6 +236,7 @@ impl<T: Transport> SequencerNode<T> {
                 _ => {}
             }
         }
+        self.check_clock();
         Ok(work)
     }
 
@@ -355,6 +376,7 @@ impl<T: Transport> SequencerNode<T> {
         let CandidateState { candidacy, adopted_log, .. } = *candidate;
         self.ports.catch_up.stop();
         let grant = candidacy.grant().clone();
+        let (time, clock_step) = (self.time(now), self.clock_step);
         let Self { following, ports, settings, committed_state, .. } = self;
         // All frames behind the committed position come from the adopted log.
         following.handle_epoch(grant.epoch, Position::GENESIS);
@@ -374,12 +396,13 @@ impl<T: Transport> SequencerNode<T> {
             ports.publication.publish(frame);
         }
         let ledger = &present.ledger;
-        let stamper = Stamper::new(settings.node, grant.epoch, parent, ledger.timestamp());
+        let mut stamper = Stamper::new(settings.node, grant.epoch, parent, ledger.timestamp());
+        stamper.set_clock_step(clock_step);
         let gateways = settings.gateways.keys().copied();
         let mut sequencer = CommandSequencer::new(stamper, gateways, ledger, settings.gap);
         // A new exchange has missed no step.
-        let since = if parent == Position::GENESIS { now } else { ledger.timestamp() };
-        let calendar_steps = CalendarSteps::new(settings.configuration.calendar.clone(), since, now);
+        let since = if parent == Position::GENESIS { time } else { ledger.timestamp() };
+        let calendar_steps = CalendarSteps::new(settings.configuration.calendar.clone(), since, time);
         sequencer.set_time_limit(calendar_steps.next());
         let is_open_stamped = grant.opening == CommitStart::AtStart;
         tracing::info!(epoch = %grant.epoch, %parent, adopted = adopted_log.len(), "epoch begun");
@@ -467,6 +490,7 @@ impl<T: Transport> SequencerNode<T> {
     }
 
     fn receive_commands(&mut self, now: Nanos) -> anyhow::Result<usize> {
+        let time = self.time(now);
         let Self { state, following, ports, settings, traffic, .. } = self;
         let mut work = 0;
         let mut mismatch = None;
@@ -480,7 +504,7 @@ impl<T: Transport> SequencerNode<T> {
                         return;
                     };
                     let SequencerState::Leader(leader) = state else { return };
-                    let room = match leader.calendar_steps.is_due(now) {
+                    let room = match leader.calendar_steps.is_due(time) {
                         // An order that is received after the close must not trade before it.
                         true => 0,
                         false => settings.max_uncommitted.saturating_sub(following.uncommitted()),
@@ -511,13 +535,14 @@ impl<T: Transport> SequencerNode<T> {
 
     /// Stamps everything besides newly received commands, and requests missing ones.
     fn lead(&mut self, now: Nanos) -> anyhow::Result<usize> {
+        let time = self.time(now);
         let SequencerState::Leader(leader) = &mut self.state else { return Ok(0) };
         let room = self.settings.max_uncommitted.saturating_sub(self.following.uncommitted());
         let opens_now = !leader.is_open_stamped && leader.grant.started;
         leader.is_open_stamped |= opens_now;
-        let waits = leader.calendar_steps.is_due(now);
+        let waits = leader.calendar_steps.is_due(time);
         let idle =
-            now.since(leader.sequencer.last_time()) >= self.settings.tick_interval && room > 0 && !waits;
+            time.since(leader.sequencer.last_time()) >= self.settings.tick_interval && room > 0 && !waits;
         let for_gateways = if waits { 0 } else { room };
         let mut work = match self.stamp_own(|sequencer, out| sequencer.drain(now, for_gateways, out))? {
             Ok(stamped) => stamped,
@@ -577,7 +602,16 @@ impl<T: Transport> SequencerNode<T> {
             if !self.is_supported_by_engines(command) {
                 continue;
             }
-            match self.stamp_own(|sequencer, out| sequencer.stamp_operator_command(now, command, out))? {
+            let stamped = self.stamp_own(|sequencer, out| {
+                let before = sequencer.last_time();
+                sequencer
+                    .stamp_operator_command(now, command, out)
+                    .map(|position| (position, sequencer.last_time() < before))
+            })?;
+            if stamped.is_some_and(|(_, went_back)| went_back) {
+                self.handle_time_reset(now);
+            }
+            match stamped.map(|(position, _)| position) {
                 Some(position) => tracing::info!(%position, number, "an operator's order is stamped"),
                 None => {
                     tracing::error!(
@@ -673,9 +707,24 @@ impl<T: Transport> SequencerNode<T> {
                 },
             };
             self.ports.control.send(Message::Leader(leading));
+            if leading.open && !self.is_unproven && std::mem::take(&mut self.are_incarnations_wanted) {
+                let used = self
+                    .committed_state
+                    .ledger
+                    .gateways()
+                    .map(|(gateway, progress)| (gateway, progress.incarnation));
+                self.ports.control.send(Message::UsedIncarnations(used.collect()));
+            }
             work += 1;
         }
-        if now >= self.next_heartbeat_at {
+        let ready = self.is_ready();
+        if now >= self.next_heartbeat_at || ready != self.was_ready {
+            if self.was_ready && self.leads() && self.ports.control.stands_still() {
+                tracing::warn!(
+                    "this process has stood still for most of the last seconds: it asks to be replaced"
+                );
+            }
+            self.was_ready = ready;
             self.next_heartbeat_at = now.saturating_add(self.settings.heartbeat_interval);
             self.ports.control.send(Message::Heartbeat(NodeHeartbeat {
                 role: Role::Sequencer,
@@ -683,7 +732,7 @@ impl<T: Transport> SequencerNode<T> {
                 incarnation: Incarnation(0),
                 epoch: self.following.epoch(),
                 position: self.committed(),
-                ready: true,
+                ready,
                 term: Term(0),
                 digest: None,
             }));
@@ -691,6 +740,10 @@ impl<T: Transport> SequencerNode<T> {
         }
         if self.ports.status_publisher.is_due(now) {
             let report = self.status(now);
+            self.ports.status_publisher.set_log_ahead(match &self.state {
+                SequencerState::Leader(leader) => leader.sequencer.last_time().since(self.time(now)),
+                _ => Nanos(0),
+            });
             self.ports.status_publisher.publish(now, report);
             work += 1;
         }

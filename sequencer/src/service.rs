@@ -41,7 +41,7 @@ fn ports(started: &Started) -> anyhow::Result<SequencerPorts<Multicast>> {
     let loggers = configuration.loggers();
     let beginnings = MetadataLoader { cluster: configuration.cluster_id(), check: check_snapshot };
     Ok(SequencerPorts {
-        control: configuration.control_group(node)?,
+        control: started.control_group()?,
         acks: configuration.follow_acks(node)?,
         commands: configuration.receive_commands(node)?,
         publication: configuration.publish_sequenced(node)?,
@@ -98,6 +98,9 @@ impl Duty for SequencerService {
 
 impl Service for SequencerService {
     fn finish(&mut self, now: Nanos) -> anyhow::Result<bool> {
+        if self.farewell.is_none() && !self.node.hand_over(now) {
+            return Ok(false);
+        }
         if !self.node.leads() {
             return Ok(true);
         }

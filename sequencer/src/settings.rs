@@ -43,6 +43,8 @@ pub struct SequencerSettings {
     pub leader_heartbeat_interval: Nanos,
     /// Interval of the node's heartbeats.
     pub heartbeat_interval: Nanos,
+    /// Supervisors replace a leader that is silent for so long.
+    pub failover: Nanos,
     /// A gateway counts as gone after so long without a heartbeat, and a leader as not received.
     pub silence_timeout: Nanos,
     /// The most frames that may be stamped and not committed.
@@ -58,7 +60,10 @@ impl SequencerSettings {
     #[must_use]
     pub fn of(configuration: &Configuration, node: &NodeEntry, token: u64) -> Self {
         let addresses = |role| -> BTreeMap<NodeId, SocketAddr> {
-            configuration.nodes_of(role).map(|node| (node.id, SocketAddr::V4(node.address))).collect()
+            configuration
+                .nodes_of(role)
+                .map(|node| (node.id, configuration.route(node, node.address)))
+                .collect()
         };
         let timing = configuration.timing;
         Self {
@@ -75,6 +80,7 @@ impl SequencerSettings {
             tick_interval: timing.tick,
             leader_heartbeat_interval: timing.lead,
             heartbeat_interval: timing.present(),
+            failover: timing.failover,
             silence_timeout: Nanos(SILENT_FAILOVERS * timing.failover.0),
             max_uncommitted: configuration.rings.uncommitted,
             snapshots: SnapshotInterval {

@@ -1,11 +1,9 @@
 //! The stamp of a frame: number, epoch, time and chain. A command gets its position here, and nowhere else.
 
+use cluster::ClockOffset;
 use node::FoundingCommand;
 use wire::frame::{self, Origin};
-use wire::{
-    CommandBody, CommandKind, Epoch, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, OPERATORS, Position,
-    SourceSeq,
-};
+use wire::{CommandBody, Epoch, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, OPERATORS, Position, SourceSeq};
 
 /// Stamps frames in their order.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -17,6 +15,8 @@ pub struct Stamper {
     last_time: Nanos,
     /// See [`Stamper::set_time_limit`].
     before: Nanos,
+    /// See [`Stamper::set_clock_step`].
+    step: ClockOffset,
 }
 
 impl Stamper {
@@ -28,7 +28,14 @@ impl Stamper {
             "epoch {epoch} does not come after its parent's {}",
             parent.epoch
         );
-        Self { node, epoch, last: parent, last_time: parent_time, before: Nanos(u64::MAX) }
+        Self {
+            node,
+            epoch,
+            last: parent,
+            last_time: parent_time,
+            before: Nanos(u64::MAX),
+            step: ClockOffset(0),
+        }
     }
 
     /// The position of the last stamped frame; before the first, the epoch's parent.
@@ -54,9 +61,20 @@ impl Stamper {
         self.before = before;
     }
 
+    /// Sets what is added to the process's clock for a stamp.
+    pub fn set_clock_step(&mut self, step: ClockOffset) {
+        self.step = step;
+    }
+
+    /// Lets the next stamp have the present time, even if the last one is later.
+    pub fn reset_time(&mut self, now: Nanos) {
+        self.last_time = self.last_time.min(self.step.add_to(now));
+    }
+
     /// Stamps a frame whose bytes were checked.
     pub fn stamp(&mut self, now: Nanos, bytes: &mut [u8]) -> Position {
-        self.last_time = self.last_time.max(now.min(Nanos(self.before.0.saturating_sub(1))));
+        self.last_time =
+            self.last_time.max(self.step.add_to(now).min(Nanos(self.before.0.saturating_sub(1))));
         self.last = frame::stamp(bytes, self.last, self.epoch, self.last_time);
         self.last
     }
@@ -86,12 +104,12 @@ impl Stamper {
         &mut self,
         now: Nanos,
         number: u64,
-        (kind, body): (CommandKind, &[u8]),
+        (kind, body): (u8, &[u8]),
         out: &mut dyn FnMut(&[u8]),
     ) -> Position {
         let write = |to: &mut _, origin| {
             let origin = Origin { source: OPERATORS, source_seq: SourceSeq(number), ..origin };
-            frame::write_body(to, origin, kind, body)
+            frame::write_any(to, origin, kind, body)
         };
         self.write(now, write, out)
     }

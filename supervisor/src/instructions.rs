@@ -56,7 +56,7 @@ impl InstructionVerifier {
             return Some(InstructionRefusal::NotAnOperatorCommand(kind));
         };
         if let OperatorRequest::Command(order) = &instruction.request {
-            match order.command() {
+            match order.any_command() {
                 Ok(command) if command.act().is_some_and(|act| act.by != instruction.by) => {
                     return Some(InstructionRefusal::OperatorMismatch);
                 }

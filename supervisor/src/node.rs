@@ -32,11 +32,7 @@ pub fn roster(configuration: &Configuration) -> Roster {
 
 /// The sequencers on the host of this supervisor, unless every supervisor is there too.
 fn local_sequencers(configuration: &Configuration, supervisor: &NodeEntry) -> Vec<NodeId> {
-    // Nodes on one machine for trying stand for hosts of their own.
-    let share_host = |one: &NodeEntry, other: &NodeEntry| {
-        configuration.process_name(one) == configuration.process_name(other)
-            || one.address.ip() == other.address.ip() && !one.address.ip().is_loopback()
-    };
+    let share_host = |one: &NodeEntry, other: &NodeEntry| configuration.share_host(one, other);
     let is_local = |sequencer: &&NodeEntry| {
         share_host(supervisor, sequencer)
             && configuration.nodes_of(Role::Supervisor).any(|other| !share_host(other, sequencer))
@@ -207,15 +203,19 @@ impl<T: Transport, L: ControlLog> Duty for SupervisorNode<T, L> {
     fn do_work(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let Self { ports, core, verifier, received, .. } = self;
         let mut refused = Vec::new();
+        let cluster_time = ports.control.cluster_time();
+        core.set_clock_offset(cluster_time);
         let mut work = ports
             .control
             .poll(now, &mut |from, message: Message| {
                 *received += 1;
                 match message {
-                    Message::Instruction(signed) => match verifier.verify(now, &signed) {
-                        Ok(instruction) => core.handle_instruction(now, instruction),
-                        Err((id, why)) => refused.push(Message::InstructionRefused { id, why }),
-                    },
+                    Message::Instruction(signed) => {
+                        match verifier.verify(cluster_time.add_to(now), &signed) {
+                            Ok(instruction) => core.handle_instruction(now, instruction),
+                            Err((id, why)) => refused.push(Message::InstructionRefused { id, why }),
+                        }
+                    }
                     message => core.handle_message(now, from, &message),
                 }
             })
@@ -310,10 +310,7 @@ fn log_instruction(instruction: &AcceptedInstruction, core: &Supervisor) {
     let AcceptedInstruction { by, why, effect, .. } = instruction;
     match effect {
         InstructionEffect::Command { command, .. } => {
-            let kind = command
-                .command
-                .command()
-                .map_or("unknown".to_owned(), |command| format!("{:?}", command.kind()));
+            let kind = command.command.any_command().map_or("unknown".to_owned(), |command| command.name());
             tracing::warn!(%by, %why, kind, number = command.number, "an operator has ordered this: it goes into the stream");
         }
         InstructionEffect::Node(operation) => {

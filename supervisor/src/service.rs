@@ -7,7 +7,6 @@ use anyhow::Context;
 use bus::Multicast;
 use cluster::{ControlRecord, Role};
 use mio::Waker;
-use std::net::SocketAddr;
 use std::os::fd::RawFd;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -68,7 +67,17 @@ impl SupervisorService {
             node: node.id,
             peers: configuration
                 .nodes_of(Role::Supervisor)
-                .map(|peer| (peer.id, SocketAddr::V4(peer.address)))
+                // It listens at its own address.
+                .map(|peer| {
+                    (
+                        peer.id,
+                        if peer.id == node.id {
+                            peer.address.into()
+                        } else {
+                            configuration.route(peer, peer.address)
+                        },
+                    )
+                })
                 .collect(),
             directory: configuration.data_of(node).join("control"),
             timing: Timing {
@@ -80,7 +89,7 @@ impl SupervisorService {
         };
         let log = RaftLog::start(config, wake).context("cannot take part in the supervisors' log")?;
         let ports = SupervisorPorts {
-            control: configuration.control_group(node)?,
+            control: started.control_group()?,
             log,
             status_publisher: StatusPublisher::open(configuration, node)?,
         };

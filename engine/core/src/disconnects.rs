@@ -78,6 +78,14 @@ impl Disconnects {
         self.schedule(due);
     }
 
+    /// The time goes back to `now`. No cancel waits longer than its delay from here on.
+    pub(crate) fn reset_time(&mut self, now: Nanos) {
+        for (_, state) in self.states.iter_mut() {
+            state.due = state.due.map(|due| due.min(now.saturating_add(state.rule.after())));
+        }
+        self.next = self.next.map(|next| next.min(now));
+    }
+
     /// The clients of these gateway instances have lost their connection.
     fn lose_connections(&mut self, sessions: &Sessions, now: Nanos, lost: impl Fn(&Owner) -> bool) {
         let mut next = None;

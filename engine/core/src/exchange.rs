@@ -402,6 +402,18 @@ impl StateMachine for Exchange {
         crate::audit::after_command(self, input);
     }
 
+    fn apply_extra(
+        &mut self,
+        input: &Sequenced<'_>,
+        command: wire::ExtraCommand<'_>,
+        events: &mut EventSink,
+    ) {
+        if let wire::ExtraCommand::ResetTime(_) = command {
+            self.reset_time(input.timestamp);
+        }
+        self.apply(input, events);
+    }
+
     fn announce(&mut self, seq: Seq, command: &Command<'_>) {
         self.announce_command(seq, command);
     }

@@ -18,7 +18,7 @@ const BLOCK: usize = 1 << 14;
 pub struct Sequenced<'a> {
     /// Its log position.
     pub at: Position,
-    /// The sequencer's timestamp, ns: the only clock there is. It never goes back.
+    /// The sequencer's timestamp, ns: the only clock there is. Only a `ResetTime` takes it back.
     pub timestamp: Nanos,
     /// The gateway that sent it, or the sequencer.
     pub source: NodeId,
@@ -79,6 +79,18 @@ pub trait StateMachine: Sized {
         events: &mut EventSink,
     ) {
         let _ = extension;
+        self.apply(input, events);
+    }
+
+    /// Applies a command of rules 6 or later. `input` has its position and time, and a `Tick` in its place, which is all that a
+    /// machine applies that does not know the command.
+    fn apply_extra(
+        &mut self,
+        input: &Sequenced<'_>,
+        command: wire::ExtraCommand<'_>,
+        events: &mut EventSink,
+    ) {
+        let _ = command;
         self.apply(input, events);
     }
 

@@ -5,7 +5,7 @@ use crate::machine::{Sequenced, StateMachine, UnknownRules};
 use crate::sink::EventSink;
 use cluster::{StreamState, StreamUpdate};
 use twox_hash::XxHash3_64;
-use wire::{CommandKind, Digest, Frame, FrameError, Outbound, Position, event};
+use wire::{AnyCommand, Command, CommandKind, Digest, Frame, FrameError, Outbound, Position, event};
 
 /// A mark is set at every multiple of this sequence number, and wherever a snapshot is taken.
 pub const MARK_EVERY: u64 = 1024;
@@ -135,7 +135,13 @@ impl<S: StateMachine> Replica<S> {
         let at = frame.position();
         self.machine.knows(input).map_err(|reason| Divergence::UnknownRules { at, reason })?;
         self.events.begin(at, input.timestamp);
-        self.machine.apply_extended(input, frame.extension(), &mut self.events);
+        if frame.header().kind != input.command.kind() as u8
+            && let Ok(AnyCommand::Extra(command)) = frame.any_command()
+        {
+            self.machine.apply_extra(input, command, &mut self.events);
+        } else {
+            self.machine.apply_extended(input, frame.extension(), &mut self.events);
+        }
         self.record_applied(frame, input.command.kind());
         Ok(())
     }
@@ -165,7 +171,9 @@ impl<S: StateMachine> Replica<S> {
         if !follows {
             return Err(Divergence::DoesNotFollow { last: self.position, frame: at });
         }
-        Sequenced::of(frame).map_err(|reason| Divergence::Unreadable { at, reason })
+        Sequenced::of(frame)
+            .or_else(|_| in_place_of_extra(frame))
+            .map_err(|reason| Divergence::Unreadable { at, reason })
     }
 
     fn record_applied(&mut self, frame: &Frame<'_>, kind: CommandKind) {
@@ -249,6 +257,20 @@ impl Replica<Exchange> {
     pub fn misread_orders(&mut self, misreading: crate::misreading::Misreading) {
         self.machine.misread_orders(misreading);
     }
+}
+
+/// The input for a frame with a command of rules 6 or later; see [`StateMachine::apply_extra`].
+#[cold]
+fn in_place_of_extra<'a>(frame: &Frame<'a>) -> Result<Sequenced<'a>, FrameError> {
+    frame.any_command()?;
+    let wire::FrameHeader { timestamp, source, incarnation, .. } = *frame.header();
+    Ok(Sequenced {
+        at: frame.position(),
+        timestamp,
+        source,
+        incarnation,
+        command: Command::Tick(&wire::command::Tick {}),
+    })
 }
 
 /// XXH3-64 over the position, then over each event's content, each seeded with the hash before.

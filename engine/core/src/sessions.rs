@@ -282,6 +282,14 @@ impl Sessions {
         Some(())
     }
 
+    /// See [`crate::Exchange::reset_time`].
+    pub(crate) fn reset_time(&mut self, now: Nanos) {
+        self.sessions
+            .iter_mut()
+            .for_each(|(_, session)| session.numbers_began = session.numbers_began.min(now));
+        self.moved.values_mut().for_each(|moved| moved.at = moved.at.min(now));
+    }
+
     /// Sets or clears the CompID; refused if another session has it.
     pub(crate) fn name(&mut self, session: SessionId, comp_id: CompId) -> Result<(), RejectReason> {
         let taken = !comp_id.is_empty()

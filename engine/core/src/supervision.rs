@@ -95,6 +95,14 @@ impl Exchange {
         });
     }
 
+    /// The time goes back to `now`: what has happened "later" has happened now. Orders and holds keep the expiry that was reported to
+    /// their owners.
+    pub(crate) fn reset_time(&mut self, now: wire::Nanos) {
+        self.day_began = self.day_began.min(now);
+        self.sessions.reset_time(now);
+        self.disconnects.reset_time(now);
+    }
+
     /// Ends the trading day: ClOrdIDs, trades and day volumes are cleared.
     pub(crate) fn end_day(&mut self, command: &EndDay, context: &mut CommandContext<'_>) {
         if self.instruments.iter().any(|instrument| instrument.market.phase != Phase::Closed) {

@@ -89,6 +89,8 @@ pub struct EngineSettings {
     pub hot_heartbeat_interval: Nanos,
     /// The silence that it takes for a failure.
     pub failover_timeouts: FailoverTimeouts,
+    /// A hot engine that stops waits so long to be replaced.
+    pub hand_over_timeout: Nanos,
     /// After needless takeovers it waits up to this many times as long.
     pub takeover_backoff: u32,
     /// What it does while another engine is hot.
@@ -110,7 +112,7 @@ impl EngineSettings {
     /// The settings of a node in the cluster's configuration.
     #[must_use]
     pub fn of(configuration: &Configuration, node: &NodeEntry, token: u64) -> Self {
-        let address = |node: &NodeEntry| SocketAddr::V4(node.address);
+        let address = |node: &NodeEntry| configuration.route(node, node.address);
         let sequencers = configuration.nodes_of(Role::Sequencer).map(|other| (other.id, address(other)));
         Self {
             node: node.id,
@@ -125,6 +127,7 @@ impl EngineSettings {
                 takeover: configuration.timing.takeover,
                 leader: Nanos(MAX_MISSED_LEADER_HEARTBEATS * configuration.timing.lead.0),
             },
+            hand_over_timeout: configuration.timing.failover,
             takeover_backoff: configuration.timing.takeover_backoff,
             standby: configuration.standby,
             max_uncommitted: configuration.rings.uncommitted,

@@ -86,6 +86,8 @@ pub struct ReceiverAgent<T: Transport> {
     is_woken_by_frames: bool,
     /// When other work than taking frames is due.
     due: Nanos,
+    /// Since when its process is about to end.
+    leaving_since: Option<Nanos>,
 }
 
 impl<T: Transport> ReceiverAgent<T> {
@@ -122,6 +124,7 @@ impl<T: Transport> ReceiverAgent<T> {
             retry_at: None,
             next_heartbeat_at: Nanos(0),
             last_heartbeat: None,
+            leaving_since: None,
             attested: DigestAgreement::Disputed,
             progress_at: Nanos(0),
             applied_before: Seq(0),
@@ -152,6 +155,18 @@ impl<T: Transport> ReceiverAgent<T> {
     #[must_use]
     pub fn stopped(&self) -> Option<Position> {
         self.quarantine.stopped()
+    }
+
+    /// The process is about to end. A hot engine asks to be replaced, and publishes until it is. Returns true once the process need
+    /// not wait any more: it is replaced, it has no successor, or waiting has taken as long as a failover would.
+    pub fn hand_over(&mut self, now: Nanos) -> bool {
+        if self.leaving_since.is_none() {
+            (self.leaving_since, self.due) = (Some(now), now);
+        }
+        let has_successor = self.failover.hot_engine().is_some_and(|hot| hot.successor.is_some());
+        let has_waited =
+            self.leaving_since.is_some_and(|since| now.since(since) >= self.settings.hand_over_timeout);
+        !self.failover.is_hot() || !has_successor || has_waited
     }
 
     /// Receives messages of the control group.

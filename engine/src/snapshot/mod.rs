@@ -4,7 +4,7 @@
 mod fork;
 mod writer;
 
-pub use engine_state::{PointInTimeError, PointInTimeReplay, snapshot_file};
+pub use engine_state::{Moment, PointInTimeError, PointInTimeReplay, snapshot_file};
 pub use exchange::snapshot::*;
 pub use fork::ForkSnapshotWriter;
 pub use writer::{NoSnapshotWriter, SnapshotOutcome, SnapshotUploader, SnapshotWriter};

@@ -10,4 +10,4 @@ pub mod snapshot_file;
 
 pub use limits::limits_of;
 pub use panics::catch_panic;
-pub use point_in_time::{PointInTimeError, PointInTimeReplay};
+pub use point_in_time::{Moment, PointInTimeError, PointInTimeReplay};

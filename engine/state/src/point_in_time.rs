@@ -103,12 +103,14 @@ impl PointInTimeReplay {
     }
 
     fn execute(&mut self, logger: Peer, at: Nanos, upto: Position) -> Result<(), PointInTimeError> {
+        let moment = Moment::new(at, &time_resets(logger, upto)?);
         let before = |replica: &Replica<Exchange>| {
-            replica.stream_state().timestamp() <= at && replica.position().seq <= upto.seq
+            let seq = replica.position().seq;
+            moment.includes(seq, replica.stream_state().timestamp()) && seq <= upto.seq
         };
         let here = self.replica.take().filter(|replica| before(replica));
         let known = here.as_ref().map_or(Seq(0), |replica| replica.position().seq);
-        let mut replica = match (self.newest_snapshot(logger, known, at, upto)?, here) {
+        let mut replica = match (self.newest_snapshot(logger, known, moment, upto)?, here) {
             (Some(snapshot), _) => snapshot,
             (None, Some(here)) => here,
             (None, None) => {
@@ -120,7 +122,7 @@ impl PointInTimeReplay {
         let mut frames = client.fetch_log(replica.position(), upto)?;
         while let Some(bytes) = frames.next_frame()? {
             let frame = Frame::read(bytes).expect("the logger has checked it");
-            if { frame.header().timestamp } > at {
+            if !moment.includes(frame.position().seq, frame.header().timestamp) {
                 break;
             }
             let position = frame.position();
@@ -143,7 +145,7 @@ impl PointInTimeReplay {
         &self,
         logger: Peer,
         known: Seq,
-        at: Nanos,
+        at: Moment,
         upto: Position,
     ) -> Result<Option<Box<Replica<Exchange>>>, ClientError> {
         let listed = HistoryClient::connect(logger, CONNECT_TIMEOUT)?.list_snapshots()?;
@@ -164,11 +166,11 @@ impl PointInTimeReplay {
         &self,
         logger: Peer,
         seq: Seq,
-        at: Nanos,
+        at: Moment,
         upto: Position,
     ) -> Result<Option<Box<Replica<Exchange>>>, SkippedSnapshot> {
         let mut client = HistoryClient::connect(logger, CONNECT_TIMEOUT)?;
-        if client.fetch_metadata(seq, upto)?.info().timestamp > at {
+        if !at.includes(seq, client.fetch_metadata(seq, upto)?.info().timestamp) {
             return Ok(None);
         }
         client.fetch_snapshot(seq, &self.store)?;
@@ -178,6 +180,40 @@ impl PointInTimeReplay {
         let _ = std::fs::remove_file(self.store.path(seq));
         Ok(Some(Box::new(replica?)))
     }
+}
+
+/// A moment of the log. Frames whose time was taken back later count as stamped at the time of that reset.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Moment {
+    at: Nanos,
+    /// The last reset of the time at or before this moment.
+    reset: Seq,
+}
+
+impl Moment {
+    /// `resets` are those of [`cluster::StreamState::time_resets`].
+    #[must_use]
+    pub fn new(at: Nanos, resets: &[(Seq, Nanos)]) -> Self {
+        Self { at, reset: resets.iter().rfind(|(_, time)| *time <= at).map_or(Seq(0), |(seq, _)| *seq) }
+    }
+
+    /// Whether the frame with this number and time stamp is at or before the moment.
+    #[must_use]
+    pub fn includes(self, seq: Seq, timestamp: Nanos) -> bool {
+        seq <= self.reset || timestamp <= self.at
+    }
+}
+
+/// The resets of the time, from a logger's newest snapshot: one is taken after each.
+fn time_resets(logger: Peer, upto: Position) -> Result<Vec<(Seq, Nanos)>, ClientError> {
+    let connect = || HistoryClient::connect(logger, CONNECT_TIMEOUT);
+    let listed = connect()?.list_snapshots()?;
+    let state = listed.iter().rev().find_map(|listed| {
+        let upto = if listed.seq > upto.seq { listed.position } else { upto };
+        let metadata = connect().ok()?.fetch_metadata(listed.seq, upto).ok()?;
+        cluster::StreamState::read(metadata.ledger()).ok()
+    });
+    Ok(state.map(|state| state.time_resets().to_vec()).unwrap_or_default())
 }
 
 /// The command that caused the last event of a logger.

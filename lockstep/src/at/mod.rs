@@ -106,10 +106,10 @@ fn state_in_log(log: &Path, at: Nanos, limits: Limits) -> anyhow::Result<Replica
         Some(replica) => replica,
         None => fresh(limits)?,
     };
-    let mut until = replica.position().seq;
+    let (mut until, moment) = (replica.position().seq, moment_in(log, at));
     let expected = Expected { stream: Some(Stream::Frames), ..Expected::default() };
     scan_with_archive(log, expected, until.next().0, &mut |seen| match Frame::read(seen.message) {
-        Ok(frame) if { frame.header().timestamp } <= at => {
+        Ok(frame) if moment.includes(seen.position.seq, frame.header().timestamp) => {
             until = until.max(seen.position.seq);
             ControlFlow::Continue(())
         }
@@ -120,6 +120,18 @@ fn state_in_log(log: &Path, at: Nanos, limits: Limits) -> anyhow::Result<Replica
         execute(&mut replica, Span { log, until }, |_| Ok(ControlFlow::Continue(())))?;
     }
     Ok(replica)
+}
+
+/// A time in this log. The newest snapshot beside it knows where its time was taken back.
+pub(crate) fn moment_in(log: &Path, at: Nanos) -> engine::Moment {
+    moment_by(&SnapshotStore::open_read_only(&log.with_file_name("snapshots")), at)
+}
+
+/// The same by the newest snapshot of a store.
+pub(crate) fn moment_by(store: &SnapshotStore, at: Nanos) -> engine::Moment {
+    let state = store
+        .newest(&mut |_, _| {}, |seq| anyhow::Ok(cluster::StreamState::read(store.read(seq)?.ledger())?));
+    engine::Moment::new(at, state.ok().flatten().unwrap_or_default().time_resets())
 }
 
 /// Reads the newest valid snapshot beside the log that is not later than this time.

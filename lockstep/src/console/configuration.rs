@@ -31,7 +31,8 @@ pub(crate) struct CheckArgs {
 pub(crate) fn check(args: &CheckArgs) -> anyhow::Result<()> {
     let configuration = Configuration::load(&args.config)?;
     let (file, mut out) = (args.config.display(), stdout());
-    for warning in configuration.process_warnings() {
+    let unresolved = configuration.unresolved_names(&configuration.nodes.iter().collect::<Vec<_>>());
+    for warning in configuration.process_warnings().into_iter().chain(unresolved) {
         writeln!(out, "warning: {warning}")?;
     }
     if configuration.log.durability == Durability::Written && configuration.loggers().len() > 1 {

@@ -8,7 +8,10 @@ use super::tables::{
 use std::fmt;
 use wire::command::{AmountRule, CancelWhen, CommitStart, MassScope, Presence, ResetSeqNums, SnapshotReason};
 use wire::extension::{ChangeIdCheck, IdCheck};
-use wire::{AccountId, Command, CommandExtension, InstrumentId, Money, Nanos, OrderId, Position, SessionId};
+use wire::{
+    AccountId, AnyCommand, Command, CommandExtension, ExtraCommand, InstrumentId, Money, Nanos, OrderId,
+    Position, SessionId,
+};
 
 /// A command.
 pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt::Result {
@@ -27,6 +30,9 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt:
             for (nth, logger) in loggers.iter().take(count).enumerate() {
                 let comma = if nth > 0 { "," } else { "" };
                 write!(f, "{comma} {} life {}", { logger.node }, { logger.incarnation })?;
+            }
+            if body.adopted == wire::command::AdoptedHistory::MayLack {
+                f.write_str("; a loss was accepted: the history may lack committed frames after the parent")?;
             }
             match body.opening {
                 CommitStart::AtStart => Ok(()),
@@ -392,5 +398,16 @@ fn subject(scope: MassScope, session: SessionId, instrument: InstrumentId, accou
         MassScope::Instrument => instrument.0,
         MassScope::Account => account.0,
         MassScope::Session | MassScope::Participant | MassScope::Everything => session.0,
+    }
+}
+
+/// A command of any rules.
+pub(super) fn any_command(f: &mut fmt::Formatter<'_>, any: &AnyCommand<'_>) -> fmt::Result {
+    match any {
+        AnyCommand::Base(base) => command(f, base),
+        AnyCommand::Extra(ExtraCommand::ResetTime(body)) => {
+            write!(f, "reset time{}", shared::operator(body.act))
+        }
+        AnyCommand::Extra(other) => write!(f, "{other:?}"),
     }
 }

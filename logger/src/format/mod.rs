@@ -54,6 +54,12 @@ pub fn format_command(command: &Command<'_>) -> String {
     FormatWith(|f| commands::command(f, command)).to_string()
 }
 
+/// The same for a command of any rules.
+#[must_use]
+pub fn format_any_command(command: &wire::AnyCommand<'_>) -> String {
+    FormatWith(|f| commands::any_command(f, command)).to_string()
+}
+
 /// An event's line, without the line's end.
 #[must_use]
 pub fn format_event(event: &[u8]) -> String {
@@ -77,8 +83,8 @@ fn frame(f: &mut fmt::Formatter<'_>, frame: &Frame<'_>) -> fmt::Result {
         write!(f, "{source} life {incarnation} ")?;
     }
     write!(f, "number {number}: ")?;
-    match frame.command() {
-        Ok(command) => commands::command(f, &command)?,
+    match frame.any_command() {
+        Ok(command) => commands::any_command(f, &command)?,
         Err(error) => return write!(f, "unreadable: {error}"),
     }
     frame.extension().map_or(Ok(()), |extension| commands::extension(f, extension))

@@ -1,16 +1,14 @@
 //! The threads that wait for the disk, so that the writing thread never does.
 //!
-//! One thread syncs at an interval, prepares segments, and seals and archives full ones. Another one moves archived segments to
-//! another disk. With the durability `synced`, one more thread syncs the log after each group of appends, and wakes the writing thread to acknowledge them.
+//! One thread syncs at an interval, prepares segments, and seals and archives full ones.
+//! With the durability `synced`, one more thread syncs the log after each group of appends, and wakes the writing thread to acknowledge them.
 
 use super::history_server::ArchiveLimit;
 use crate::LogRateLimit;
 use journal::{HistoryError, JournalError, Seal, Sealing, Stream, Syncer};
 use mio::Waker;
 use node::metrics::{ByLabel, Histogram};
-use node::process::lower_priority;
 use node::{Clock, Metrics, Shutdown};
-use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use wire::Nanos;
@@ -19,10 +17,6 @@ use wire::Nanos;
 /// and other threads on this core do not wait longer, and still sealing is faster than any writer.
 const SEALED_BYTES_PER_PAUSE: u64 = 128 << 10;
 const SEALING_PAUSE: Duration = Duration::from_millis(1);
-/// How often the archive is searched for segments that belong on another disk.
-const MOVE_INTERVAL: Duration = Duration::from_secs(1);
-/// The `nice` value of the thread that moves them.
-const MOVER_NICE: i32 = 15;
 /// The longest sleep of the thread that is woken by appends. It checks for a shutdown in between.
 const MAX_SLEEP: Duration = Duration::from_millis(50);
 
@@ -210,48 +204,6 @@ fn seal_and_archive(
         }
     }
     Ok(())
-}
-
-/// The archives that move to another disk.
-#[derive(Debug)]
-pub(super) struct ArchiveMover {
-    /// The directory on the other disk.
-    pub(super) root: PathBuf,
-    /// The directory of each journal, and that of its segments in `root`.
-    pub(super) journals: Vec<(PathBuf, PathBuf)>,
-}
-
-impl ArchiveMover {
-    /// Moves archived segments until the shutdown. An error is no failure of the logger: the segments stay where they are, and this
-    /// is tried again.
-    pub(super) fn run(&self, shutdown: &Shutdown) {
-        lower_priority(MOVER_NICE);
-        let mut last_error = None;
-        while !shutdown.requested() {
-            let moved: Result<Vec<bool>, JournalError> =
-                self.journals.iter().map(|(journal, name)| self.move_one(journal, name)).collect();
-            match moved {
-                Ok(moved) if moved.contains(&true) => continue,
-                Ok(_) => last_error = None,
-                Err(error) => {
-                    let text = Some(error.to_string());
-                    if text != last_error {
-                        tracing::warn!("archived segments stay on this disk: {error}");
-                        last_error = text;
-                    }
-                }
-            }
-            std::thread::park_timeout(MOVE_INTERVAL);
-        }
-    }
-
-    fn move_one(&self, journal: &Path, name: &Path) -> Result<bool, JournalError> {
-        let moved = journal::move_archived(journal, &self.root, name)?;
-        if let Some(path) = &moved {
-            tracing::info!(path = %path.display(), "archived segment moved");
-        }
-        Ok(moved.is_some())
-    }
 }
 
 /// Syncs after appends, which unpark this thread; those that happen during a sync share the next one. Wakes the writing

@@ -34,6 +34,7 @@ pub(super) fn open(
     configuration: &Configuration,
     node: &NodeEntry,
     event_epoch: JournalEpoch,
+    damage: archive::DamageReports,
 ) -> anyhow::Result<(HistoryServer, ArchiveLimits)> {
     let data = configuration.data_of(node);
     let (log, snapshots) = (data.join("log"), data.join("snapshots"));
@@ -59,6 +60,7 @@ pub(super) fn open(
         events_epoch: event_epoch,
         store,
         keep,
+        damage,
         on_stored: Box::new(move |head| {
             update_limits();
             tracing::info!("snapshot {} kept; {}", head.info.position.seq, seal_summary(&log));

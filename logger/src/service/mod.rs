@@ -1,13 +1,19 @@
 //! The logger as a service of its process: one thread writes the logs and answers requests, others wait for the disk.
 
+mod archive_mover;
+mod copies;
 mod disk_threads;
 mod history_server;
 mod open;
 mod page_cache;
+mod scrubber;
 
-use self::disk_threads::{ArchiveMover, DiskTasks, MaintainedJournal, SyncMetrics, SyncSchedule};
+use self::archive_mover::ArchiveMover;
+use self::copies::Copies;
+use self::disk_threads::{DiskTasks, MaintainedJournal, SyncMetrics, SyncSchedule};
 use self::open::{LoggerOnDisk, Syncers};
-use archive::JournalEpoch;
+use self::scrubber::{ScrubbedJournal, Scrubber};
+use archive::{DamageReports, JournalEpoch};
 use journal::Stream;
 use mio::Waker;
 use node::configuration::Durability;
@@ -15,7 +21,6 @@ use node::process::spawn_essential;
 use node::{Duty, Idle, Service, Shutdown, Started, StreamPosition, health};
 use std::net::SocketAddr;
 use std::os::fd::RawFd;
-use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::thread::{JoinHandle, Thread};
 use wire::{Nanos, Position};
@@ -39,10 +44,24 @@ pub fn open(started: &Started) -> anyhow::Result<Box<dyn Service>> {
     let Started { description: configuration, node: entry, clock, shutdown, .. } = started;
     let mut threads = DiskThreads::default();
     // This comes first, so that loggers that start together reach each other.
-    let event_epoch = JournalEpoch::default();
-    let (service, limits) = history_server::open(configuration, entry, event_epoch.clone())?;
+    let (event_epoch, damage) = (JournalEpoch::default(), DamageReports::default());
+    let (service, limits) = history_server::open(configuration, entry, event_epoch.clone(), damage.clone())?;
     threads.start("service", shutdown, move |done| history_server::serve(service, done))?;
-    let (node, Syncers { frames, events }) = open::open(started)?;
+    let copies = Copies::of(started);
+    let (node, Syncers { frames, events }) = open::open(started, &copies)?;
+    let scrubbed =
+        [(node.log(), Stream::Frames), (node.event_journal(), Stream::Events)].map(|(journal, stream)| {
+            ScrubbedJournal {
+                dir: journal.dir().to_owned(),
+                options: open::options(started, stream),
+                syncer: journal.syncer(),
+            }
+        });
+    let scrubber = Scrubber::new(started, scrubbed, copies, damage.clone());
+    threads.start("scrub", shutdown, move |done| {
+        scrubber.run(done);
+        Ok(())
+    })?;
     let waker = Arc::new(OnceLock::new());
     let maintained = vec![
         MaintainedJournal {
@@ -59,10 +78,7 @@ pub fn open(started: &Started) -> anyhow::Result<Box<dyn Service>> {
         },
     ];
     if let Some(root) = configuration.archive.directory.clone() {
-        let of = |journal: &str| {
-            (configuration.data_of(entry).join(journal), Path::new(&entry.name).join(journal))
-        };
-        let mover = ArchiveMover { root, journals: vec![of("log"), of("events")] };
+        let mover = ArchiveMover { root, data: configuration.data_of(entry), node: entry.name.clone() };
         threads.start("archive", shutdown, move |done| {
             mover.run(done);
             Ok(())
@@ -94,6 +110,7 @@ pub fn open(started: &Started) -> anyhow::Result<Box<dyn Service>> {
         woken_at: Position::GENESIS,
         duplicate: None,
         event_epoch,
+        damage,
         last_work: 0,
         drain_until: None,
     }))
@@ -157,6 +174,8 @@ struct LoggerService {
     duplicate: Option<SocketAddr>,
     /// The epoch to which the stored events belong, for the history server.
     event_epoch: JournalEpoch,
+    /// Takes the damage that the node meets to the scrubber.
+    damage: DamageReports,
     /// The work of the last cycle.
     last_work: usize,
     /// A logger that was asked to stop receives outstanding frames until then.
@@ -168,6 +187,9 @@ impl Duty for LoggerService {
         let work = self.node.do_work(now)?;
         self.last_work = work;
         self.event_epoch.set(self.node.event_epoch());
+        if let Some((stream, number)) = self.node.take_damaged() {
+            self.damage.report(stream, number);
+        }
         let duplicate = self.node.duplicate();
         if duplicate != self.duplicate {
             self.duplicate = duplicate;

@@ -1,5 +1,6 @@
 //! Opens the logger's journals, promise store and ports.
 
+use super::copies::Copies;
 use super::page_cache::PageCache;
 use crate::{
     IncarnationEnd, LoggerDisk, LoggerNode, LoggerPorts, LoggerSettings, PromiseFile, PromiseStore, Unsynced,
@@ -7,10 +8,8 @@ use crate::{
 use anyhow::Context;
 use archive::{EventFetcher, MetadataLoader, SnapshotStore};
 use bus::Multicast;
-use cluster::Role;
 use journal::{FileSystem, Journal, Options, Stream, Syncer};
 use node::{Started, StatusPublisher};
-use seal::Peer;
 use std::path::Path;
 use wire::{Incarnation, Position, Seq};
 
@@ -23,24 +22,30 @@ pub(super) struct Syncers {
     pub(super) events: Syncer,
 }
 
+/// The options of a journal of this cluster.
+pub(super) fn options(started: &Started, stream: Stream) -> Options {
+    let configuration = &started.description;
+    Options {
+        cluster: configuration.cluster_id(),
+        stream,
+        segment_len: configuration.log.segment,
+        create: true,
+        power_cut: false,
+    }
+}
+
 /// Opens the node.
-pub(super) fn open(started: &Started) -> anyhow::Result<(LoggerOnDisk, Syncers)> {
+pub(super) fn open(started: &Started, copies: &Copies) -> anyhow::Result<(LoggerOnDisk, Syncers)> {
     let Started { description: configuration, node, .. } = started;
     let data = configuration.data_of(node);
     let cache = PageCache::read(&data)?;
-    let others = configuration.nodes_of(Role::Logger).count() - 1;
+    let others = (copies, &started.shutdown);
     let mut promise_store = PromiseFile::new(&data);
     if !promise_store.holds_own_log().context("cannot tell which logger wrote this log")? {
         crate::end_incarnation(&mut promise_store, IncarnationEnd::OtherLog)
             .context("cannot store the end of this logger's incarnation")?;
     }
-    let options = |stream| Options {
-        cluster: configuration.cluster_id(),
-        stream,
-        segment_len: configuration.log.segment,
-        create: true,
-        power_cut: cache.was_dropped(),
-    };
+    let options = |stream| Options { power_cut: cache.was_dropped(), ..options(started, stream) };
     let mut journal = |name: &str, stream| {
         open_journal(&data.join(name), name, &options(stream), others, &mut promise_store)
     };
@@ -55,8 +60,10 @@ pub(super) fn open(started: &Started) -> anyhow::Result<(LoggerOnDisk, Syncers)>
     } else {
         Unsynced::Intact
     };
-    let loggers = configuration.nodes_of(Role::Logger).filter(|other| other.id != node.id);
-    let loggers: Vec<Peer> = loggers.map(|other| configuration.peer(other)).collect();
+    let loggers = copies.peers.clone();
+    if frames.next() == 1 {
+        copies.await_history(&started.shutdown)?;
+    }
     if promise_store.load().context("cannot read the promise")?.incarnation == Incarnation(0) {
         let stop = || started.shutdown.requested();
         crate::catch_up(&mut frames, &loggers, &stop)?;
@@ -88,7 +95,7 @@ pub(super) fn open(started: &Started) -> anyhow::Result<(LoggerOnDisk, Syncers)>
     // A logger never begins with a snapshot.
     let beginnings = MetadataLoader { cluster: configuration.cluster_id(), check: |_| Ok(()) };
     let ports = LoggerPorts {
-        control: configuration.control_group(node)?,
+        control: started.control_group()?,
         acks: configuration.publish_acks(node)?,
         sequenced: configuration.follow_sequenced(node)?,
         catch_up: beginnings.catch_up(loggers.clone())?,
@@ -120,11 +127,17 @@ fn open_journal(
     directory: &Path,
     name: &str,
     options: &Options,
-    others: usize,
+    (copies, shutdown): (&Copies, &node::Shutdown),
     promise_store: &mut PromiseFile,
 ) -> anyhow::Result<Journal> {
-    let (journal, opened) =
-        crate::open_journal(directory, options, others, promise_store, &mut |progress| {
+    let repair = &mut |damage, found: &_| copies.repair(directory, options, damage, found, shutdown);
+    let (journal, opened) = crate::open_journal(
+        directory,
+        options,
+        copies.peers.len(),
+        repair,
+        promise_store,
+        &mut |progress| {
             tracing::info!(
                 journal = name,
                 segment = progress.segment + 1,
@@ -132,10 +145,11 @@ fn open_journal(
                 records = progress.records,
                 "verifying"
             );
-        })?;
+        },
+    )?;
     tracing::info!(
         journal = name,
-        next = opened.next,
+        next = journal.next(),
         records = opened.records,
         segments = opened.segments,
         cut_bytes = opened.cut_bytes,

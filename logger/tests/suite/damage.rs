@@ -7,7 +7,7 @@ use logger::{PromiseFile, PromiseStore};
 use std::fs;
 use std::path::{Path, PathBuf};
 use tempfile::{TempDir, tempdir};
-use wire::{Incarnation, Nanos, Position};
+use wire::{Incarnation, Nanos};
 
 const TICKS: usize = 299; // over several segments
 
@@ -104,7 +104,7 @@ const DAMAGES: &[Damage] = &[
 ];
 
 #[test]
-fn each_damage_to_the_log_is_set_aside_and_repaired_in_another_incarnation() {
+fn each_damage_without_a_repair_is_set_aside_and_fetched_in_another_incarnation() {
     let history = History::first(TICKS);
     for (name, damage, survive) in DAMAGES {
         let dir = stopped_logger(&history);
@@ -126,12 +126,13 @@ fn each_damage_to_the_log_is_set_aside_and_repaired_in_another_incarnation() {
         let held = process.frames();
         assert_eq!(held, history.frames[..held.len()], "{name}");
         let expected = if survive == 0 { 1 } else { survive };
-        assert_eq!(segments(&log).len(), expected, "{name}");
-        // Every file is in the journal or was moved aside.
+        // One more may hold the frames before the damage.
+        assert!((expected..=expected + 1).contains(&segments(&log).len()), "{name}");
+        // Every file was moved aside, or is in the journal.
         for (path, bytes) in &left {
             let aside = log.join("damaged/1").join(path.file_name().unwrap());
             let there = if aside.exists() { aside } else { path.clone() };
-            assert_eq!(&fs::read(there).unwrap(), bytes, "{name}: {}", path.display());
+            assert!(&fs::read(there).unwrap() == bytes, "{name}: {}", path.display());
         }
 
         // It neither promises nor acknowledges, and fetches the history again.
@@ -201,7 +202,7 @@ fn events_wait_while_the_frames_that_caused_them_are_fetched_again() {
     let dir = stopped_logger(&history);
     edit(&segments(&dir.path().join("log"))[0], |bytes| bytes[700] ^= 8);
     let mut process = Process::start_among(dir.path(), Start::default(), 2).unwrap();
-    assert_eq!((process.last(), process.events().len()), (Position::GENESIS, 200));
+    assert_eq!((process.frames(), process.events().len()), (history.frames[..9].to_vec(), 200));
     process.publish_in(1, &history.frames[..100]);
     process.receive(cluster::Message::Leader(history.leading(300)));
     assert_eq!((process.frames().len(), process.events().len()), (100, 200), "none is dropped");

@@ -214,6 +214,21 @@ fn an_event_of_a_void_frame_is_dropped_and_its_number_requested_again() {
 }
 
 #[test]
+fn events_of_lost_frames_are_dropped_before_the_log_is_as_long_again() {
+    let dir = tempdir().unwrap();
+    let mut process = Process::with_incarnation(dir.path(), Start::default());
+    let old = History::first(30);
+    process.publish_events(1, &[old.event(1, 1), old.event(2, 25)]);
+    process.follow(&old, 30);
+    assert_eq!(process.events().len(), 2);
+    process.kill();
+    // An operator has accepted the loss of all after frame 5.
+    let mut process = Process::start(dir.path(), Start { token: 2, ..Start::default() });
+    process.follow(&old.next(2, 5, 2), 6);
+    assert_eq!(process.events(), [old.event(1, 1)]);
+}
+
+#[test]
 fn a_log_without_its_epochs_start_accepts_no_event() {
     let dir = tempdir().unwrap();
     let mut process = Process::with_incarnation(dir.path(), Start::default());

@@ -64,6 +64,7 @@ impl Other {
         }
         let events = log.with_file_name("events");
         let settings = HistoryServerSettings {
+            damage: Default::default(),
             cluster: cluster(),
             key: None,
             log,

@@ -2,13 +2,14 @@
 //! define yet.
 
 use super::{SequencerNode, SequencerState};
+use crate::calendar_steps::CalendarSteps;
 use crate::committed_state::CommittedState;
 use bus::Transport;
 use calendar::{CalendarStep, ScheduledStep};
 use cluster::OperatorCommand;
 use node::FoundingCommand;
 use wire::command::{EndDay, OperatorAction, Phase, SetPhase};
-use wire::{Command, CommandKind, InstrumentId, Nanos, OperatorName, ReasonText, Rules};
+use wire::{AnyCommand, Command, CommandKind, InstrumentId, Nanos, OperatorName, ReasonText, Rules};
 
 /// The first rules under which the log has the CompIDs of sessions.
 const NAMING: Rules = CommandKind::NameSession.since();
@@ -28,16 +29,17 @@ const MOST_NAMED: usize = 20;
 impl<T: Transport> SequencerNode<T> {
     /// Stamps the steps of the calendar that are due.
     pub(super) fn stamp_calendar_steps(&mut self, now: Nanos) -> anyhow::Result<usize> {
+        let (time, clock_step) = (self.time(now), self.clock_step);
         let mut work = 0;
         loop {
             let SequencerState::Leader(leader) = &mut self.state else { return Ok(work) };
-            if !leader.calendar_steps.is_due(now) || !leader.is_open_stamped {
+            if !leader.calendar_steps.is_due(time) || !leader.is_open_stamped {
                 return Ok(work);
             }
             if self.settings.max_uncommitted <= self.following.uncommitted() {
                 return Ok(work);
             }
-            let Some(ScheduledStep { at, step }) = leader.calendar_steps.poll(now) else { return Ok(work) };
+            let Some(ScheduledStep { at, step }) = leader.calendar_steps.poll(time) else { return Ok(work) };
             let next = leader.calendar_steps.next();
             leader.sequencer.set_time_limit(next);
             let act = OperatorAction {
@@ -46,6 +48,7 @@ impl<T: Transport> SequencerNode<T> {
             };
             let zone = self.settings.configuration.zone();
             let (scheduled, next) = (zone.show(at), zone.show(next));
+            let at = clock_step.subtract_from(at);
             match step {
                 CalendarStep::Phase(phase) => {
                     let body = SetPhase { instrument: InstrumentId::ALL, phase, reserved: [0; 3], act };
@@ -66,13 +69,24 @@ impl<T: Transport> SequencerNode<T> {
         }
     }
 
+    /// An operator has taken the time back. The calendar continues with its first step after the present, and a snapshot records the
+    /// reset for readers that search by time.
+    pub(super) fn handle_time_reset(&mut self, now: Nanos) {
+        let time = self.time(now);
+        let SequencerState::Leader(leader) = &mut self.state else { return };
+        leader.calendar_steps = CalendarSteps::new(self.settings.configuration.calendar.clone(), time, time);
+        leader.sequencer.set_time_limit(leader.calendar_steps.next());
+        leader.snapshots.request();
+        tracing::warn!("an operator has taken the time of the log back to the present");
+    }
+
     /// With a calendar, a new instrument begins in the present phase.
     pub(super) fn with_current_phase(&self, now: Nanos, founding: FoundingCommand) -> FoundingCommand {
         match (founding, &self.settings.configuration.calendar) {
             (FoundingCommand::Instrument(mut body), Some(calendar))
                 if matches!(body.terms.phase, Phase::Closed | Phase::Continuous) =>
             {
-                body.terms.phase = calendar.phase(now);
+                body.terms.phase = calendar.phase(self.time(now));
                 FoundingCommand::Instrument(body)
             }
             _ => founding,
@@ -157,17 +171,20 @@ impl<T: Transport> SequencerNode<T> {
     /// Notes a change of the rules.
     pub(super) fn is_supported_by_engines(&mut self, order: &OperatorCommand) -> bool {
         let SequencerState::Leader(leader) = &mut self.state else { return false };
-        let Ok(command) = order.command.command() else { return true };
-        let since = required_rules(&command);
+        let Ok(command) = order.command.any_command() else { return true };
+        let since = match &command {
+            AnyCommand::Base(command) => required_rules(command),
+            AnyCommand::Extra(_) => command.since(),
+        };
         if since > leader.rules {
             tracing::error!(
                 number = order.number,
-                kind = ?command.kind(),
+                kind = command.name(),
                 "an operator has ordered what needs rules version {since}: it is left out. Activate them first: lockstep rules {since}"
             );
             return false;
         }
-        if let Command::RulesVersion(body) = command
+        if let AnyCommand::Base(Command::RulesVersion(body)) = command
             && { body.rules } > leader.rules
         {
             leader.rules = body.rules;

@@ -179,6 +179,7 @@ impl<T: Transport> SequencerNode<T> {
     pub(super) fn advance_candidacy(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let mut work = 0;
         while let SequencerState::Candidate(candidate) = &mut self.state
+            && self.ports.control.is_clock_confirmed()
             && let Some(action) = candidate.candidacy.poll(now)
         {
             work += 1;

@@ -41,14 +41,19 @@ impl<T: Transport> SequencerNode<T> {
     pub(super) fn deadline(&self) -> Option<Nanos> {
         let role = match &self.state {
             SequencerState::Standby => None,
-            SequencerState::Candidate(candidate) => candidate.candidacy.next_deadline(),
+            SequencerState::Candidate(candidate) => {
+                candidate.candidacy.next_deadline().filter(|_| self.ports.control.is_clock_confirmed())
+            }
             SequencerState::Leader(leader) => {
-                let tick = leader.sequencer.last_time().saturating_add(self.settings.tick_interval);
+                let tick = self
+                    .clock_step
+                    .subtract_from(leader.sequencer.last_time().saturating_add(self.settings.tick_interval));
                 let asks = leader.sequencer.next_deadline();
                 let silence = leader.gateway_monitor.next_deadline().filter(|_| leader.is_open_stamped);
                 // A step that waits for the epoch's opening or for room is stamped after an acknowledgement.
                 let has_room = self.following.uncommitted() < self.settings.max_uncommitted;
-                let calendar = (leader.is_open_stamped && has_room).then(|| leader.calendar_steps.next());
+                let calendar = (leader.is_open_stamped && has_room)
+                    .then(|| self.clock_step.subtract_from(leader.calendar_steps.next()));
                 let due = asks
                     .into_iter()
                     .chain(silence)

@@ -1,8 +1,7 @@
 //! `lockstep coordinate`.
 
 use crate::{Configuration, comparison, service};
-use anyhow::{Context, ensure};
-use node::Shutdown;
+use anyhow::ensure;
 use std::io::Write;
 use std::path::PathBuf;
 
@@ -31,7 +30,7 @@ impl CoordinateArgs {
         }
         let configuration = Configuration::read(&self.config)?;
         if !self.compare {
-            let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
+            let shutdown = node::args::become_service()?;
             return service::run(configuration, &shutdown);
         }
         let found = comparison::run(&configuration)?;

@@ -330,8 +330,11 @@ fn credential(args: &CredentialArgs) -> anyhow::Result<ExitCode> {
 fn serve(config: &Path) -> anyhow::Result<ExitCode> {
     node::logs::to_stderr();
     let (settings, secrets) = Configuration::load(config)?;
-    crate::service::run(&settings, secrets)?;
-    Ok(ExitCode::SUCCESS)
+    node::Clock::start().restart_after_step().context("cannot start the thread that watches the clock")?;
+    let ended = crate::service::run(&settings, secrets);
+    // This writes the log's last lines too.
+    let status = node::exit(Ok(()));
+    ended.map(|()| status)
 }
 
 fn run_sandbox(args: SandboxArgs) -> anyhow::Result<ExitCode> {

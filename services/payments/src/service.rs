@@ -41,7 +41,7 @@ const COMPARISON_INTERVAL: Duration = Duration::from_secs(60);
 /// # Errors
 /// Something that it needs cannot be opened.
 pub fn run(settings: &Configuration, secrets: Secrets) -> anyhow::Result<()> {
-    let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
+    let shutdown = node::args::become_service()?;
     let tls = settings.tls().map(|files| TlsIdentity::watch(&files)).transpose()?;
     let webhooks = settings.signed_webhooks(&secrets)?;
     let members = match settings.staff {

@@ -1,30 +1,12 @@
 //! Reports in a bucket of S3 or of a compatible store.
-//!
-//! Endpoint, region and keys come from the usual environment variables: `AWS_ENDPOINT`, `AWS_REGION`,
-//! `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`; `AWS_ALLOW_HTTP=true` permits a store without TLS;
-//! `AWS_TIMEOUT` and `AWS_CONNECT_TIMEOUT` change the time limits.
 
 use crate::parts::File;
 use crate::store::{PROBLEM, Storage, StoreError};
-use async_trait::async_trait;
 use bytes::Bytes;
-use futures_util::{TryStreamExt as _, stream};
-use http_body_util::{BodyExt, StreamBody};
-use http_common::client::{Connector, connector};
-use hyper_util::client::legacy::{Client, Error};
-use hyper_util::rt::TokioExecutor;
-use node::quantity::parse_duration;
+use futures_util::TryStreamExt as _;
 use node::{Shutdown, health};
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
-use object_store::client::{
-    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody, HttpResponse,
-    HttpResponseBody, HttpService,
-};
 use object_store::path::Path;
-use object_store::{
-    BackoffConfig, ClientConfigKey, ClientOptions, ObjectStore, ObjectStoreExt as _, PutPayload, RetryConfig,
-};
-use std::error::Error as StdError;
+use object_store::{ObjectStore, ObjectStoreExt as _, PutPayload};
 use std::fmt;
 use std::io;
 use std::sync::Arc;
@@ -33,8 +15,6 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::timeout;
 
-/// The scheme of a bucket's URL.
-const SCHEME: &str = "s3://";
 /// Files that are written concurrently. With a distant store this takes about as long as one file.
 const CONCURRENT_WRITES: usize = 16;
 /// The interval at which a pending request is checked.
@@ -43,16 +23,6 @@ const POLLS_PER_SECOND: u32 = 10;
 /// Checks until the operator is told of a pending request, and until a process that is to stop abandons it.
 const REPORT_AFTER_POLLS: u32 = 10 * POLLS_PER_SECOND;
 const ABANDON_AFTER_POLLS: u32 = 3 * POLLS_PER_SECOND;
-
-/// Retries of a single request. They are few, since the reporter itself retries and logs it.
-fn retries() -> RetryConfig {
-    let backoff = BackoffConfig {
-        init_backoff: Duration::from_millis(200),
-        max_backoff: Duration::from_secs(5),
-        base: 2.0,
-    };
-    RetryConfig { backoff, max_retries: 3, retry_timeout: Duration::from_secs(20) }
-}
 
 /// A folder of a bucket.
 #[derive(Debug)]
@@ -79,27 +49,8 @@ impl Bucket {
     /// Opens the bucket of a URL.
     pub(crate) fn open(url: &str) -> Result<Self, StoreError> {
         let wrong = |source| StoreError::Place { place: url.to_owned(), source };
-        let place = url.strip_prefix(SCHEME).filter(|place| !place.is_empty());
-        let place =
-            place.ok_or_else(|| wrong(format!("write a directory, or \"{SCHEME}bucket/folder\"").into()))?;
-        let (name, folder) = place.split_once('/').unwrap_or((place, ""));
-        let builder = AmazonS3Builder::from_env().with_bucket_name(name).with_http_connector(HyperConnector);
-        let endpoints = [AmazonS3ConfigKey::Endpoint, AmazonS3ConfigKey::S3Endpoint];
-        let mut endpoints = endpoints.iter().filter_map(|key| builder.get_config_value(key));
-        let allow_http = builder.get_config_value(&AmazonS3ConfigKey::Client(ClientConfigKey::AllowHttp));
-        // The words that object_store takes for true.
-        let is_allowed = allow_http
-            .is_some_and(|word| ["1", "true", "on", "yes", "y"].contains(&&*word.to_ascii_lowercase()));
-        if !is_allowed
-            && let Some(plain) = endpoints.find(|url| !url.to_ascii_lowercase().starts_with("https://"))
-        {
-            let remedy = "write https://, or set AWS_ALLOW_HTTP=true to send the reports unencrypted";
-            return Err(wrong(format!("the endpoint {plain} has no TLS: {remedy}").into()));
-        }
-        let builder = builder.with_retry(retries());
-        let files = builder.build().map_err(|error| wrong(error.into()))?;
-        let folder = Path::parse(folder).map_err(|error| wrong(error.into()))?;
-        Ok(Self { folder, ..Self::of(Arc::new(files))? })
+        let (files, folder) = ::bucket::open(url).map_err(wrong)?;
+        Ok(Self { folder, ..Self::of(files)? })
     }
 
     /// Uses a whole object store.
@@ -210,111 +161,4 @@ impl Storage for Bucket {
         })?;
         Ok(files.iter().map(|file| self.within(&file.location)).collect())
     }
-}
-
-/// The lowest transfer rate in bytes per second that is accepted. Long files get more time than short ones.
-const MIN_BYTES_PER_SECOND: u64 = 64 << 10;
-
-/// Makes `object_store` use hyper.
-#[derive(Debug)]
-pub(crate) struct HyperConnector;
-
-impl HttpConnector for HyperConnector {
-    fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
-        let failed = |source| object_store::Error::Generic { store: "S3", source };
-        let limit = |key, name| time_limit(options, key, name).map_err(|detail| failed(detail.into()));
-        let connect_timeout = limit(ClientConfigKey::ConnectTimeout, "AWS_CONNECT_TIMEOUT")?;
-        // `Bucket::open` has checked `AWS_ALLOW_HTTP`. The source of temporary keys may have no TLS in any case.
-        let connector = connector(connect_timeout).map_err(|error| failed(error.into()))?;
-        let client = Client::builder(TokioExecutor::new()).build(connector);
-        Ok(HttpClient::new(HyperClient {
-            client,
-            timeout_limit: limit(ClientConfigKey::Timeout, "AWS_TIMEOUT")?,
-        }))
-    }
-}
-
-/// A time limit of the environment, or its default.
-fn time_limit(options: &ClientOptions, key: ClientConfigKey, name: &str) -> Result<Duration, String> {
-    let text = options.get_config_value(&key).unwrap_or_else(|| "30s".to_owned());
-    let limit = parse_duration(&text).map_err(|error| format!("{name}: {error}"))?;
-    Ok(Duration::from_nanos(limit.0))
-}
-
-/// The store did not answer in time.
-#[derive(Debug, thiserror::Error)]
-#[error("it has not answered for {0:?}")]
-struct NoAnswer(Duration);
-
-impl NoAnswer {
-    fn after(limit: Duration) -> HttpError {
-        HttpError::new(HttpErrorKind::Timeout, Self(limit))
-    }
-}
-
-/// The bucket does not exist, or the keys are not valid for it. Retrying does not help.
-#[derive(Debug, thiserror::Error)]
-#[error(
-    "it refuses the request with status {status}{detail}. Do the bucket's name, AWS_REGION, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY fit?"
-)]
-pub(crate) struct AccessDenied {
-    status: u16,
-    /// The store's own message, behind a colon.
-    detail: String,
-}
-
-impl AccessDenied {
-    /// Takes the text for people from the answer's `<Message>`.
-    fn with(status: u16, body: &[u8]) -> Self {
-        let text = String::from_utf8_lossy(body);
-        let message = text.split_once("<Message>").and_then(|(_, rest)| rest.split_once("</Message>"));
-        Self { status, detail: message.map(|(message, _)| format!(": {message}")).unwrap_or_default() }
-    }
-}
-
-#[derive(Debug)]
-struct HyperClient {
-    client: Client<Connector, HttpRequestBody>,
-    /// The time limit for the beginning of an answer, and for each further part; sending the request comes on
-    /// top.
-    timeout_limit: Duration,
-}
-
-/// The time that a request of this size may take to send.
-fn send_time(body: &impl BodyExt) -> Duration {
-    Duration::from_secs(body.size_hint().exact().unwrap_or_default() / MIN_BYTES_PER_SECOND)
-}
-
-#[async_trait]
-impl HttpService for HyperClient {
-    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let (timeout_limit, limit) = (self.timeout_limit, self.timeout_limit + send_time(request.body()));
-        let kind =
-            |error: &Error| if error.is_connect() { HttpErrorKind::Connect } else { HttpErrorKind::Request };
-        let answer =
-            timeout(limit, self.client.request(request)).await.map_err(|_| NoAnswer::after(limit))?;
-        let answer = answer.map_err(|error| HttpError::new(kind(&error), error))?;
-        let answer = answer.map(|body| read_within(body, timeout_limit));
-        let status = answer.status().as_u16();
-        if matches!(status, 401 | 403 | 404) {
-            let body = answer.into_body().bytes().await?;
-            return Err(HttpError::new(HttpErrorKind::Unknown, AccessDenied::with(status, &body)));
-        }
-        Ok(answer)
-    }
-}
-
-/// Limits the time for each part of an answer's body.
-fn read_within<B>(body: B, timeout_limit: Duration) -> HttpResponseBody
-where
-    B: BodyExt<Data = Bytes, Error: StdError + Send + Sync> + Send + Sync + Unpin + 'static,
-{
-    let parts = stream::unfold(body, move |mut body| async move {
-        let part = match timeout(timeout_limit, body.frame()).await {
-            Ok(part) => part?.map_err(|error| HttpError::new(HttpErrorKind::Interrupted, error)),
-            Err(_) => Err(NoAnswer::after(timeout_limit)),
-        };
-        Some((part, body))
-    });
-    HttpResponseBody::new(StreamBody::new(parts))
 }

@@ -116,6 +116,7 @@ impl PartWriter {
         (self.day, self.ended_at).save(to);
         write_map(to, self.files.iter());
         self.rows.save(to);
+        self.time.save(to);
     }
 
     /// Reads the state into a writer that knows the files of the store and has applied no event.
@@ -125,6 +126,10 @@ impl PartWriter {
         (self.day, self.ended_at) = from.read()?;
         self.files = from.read()?;
         self.rows = from.read()?;
+        // Earlier releases end here.
+        if !from.is_empty() {
+            self.time = from.read()?;
+        }
         if store.from > self.place.outbound {
             // A later part was begun, and this one is complete.
             self.files.clear();

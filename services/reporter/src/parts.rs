@@ -250,6 +250,8 @@ pub struct PartWriter {
     pub(crate) from: Outbound,
     /// The last event that was applied.
     pub(crate) place: EventPosition,
+    /// Its time.
+    pub(crate) time: Nanos,
     days: TradingDays,
     pub(crate) day: Option<TradingDay>,
     /// The last event at the time when the clock showed that the day was over.
@@ -275,6 +277,7 @@ impl PartWriter {
             next: None,
             from: written.from,
             place: EventPosition::default(),
+            time: Nanos(0),
             days: TradingDays::default(),
             day: None,
             ended_at: None,
@@ -292,13 +295,14 @@ impl PartWriter {
         Self { days, ..self }
     }
 
-    /// The trading day of an event. Days never go back: a calendar that an exchange receives later applies
+    /// The trading day of an event. Days go back only with the time of the log: a calendar that an exchange receives later applies
     /// behind what is written.
     fn day_of(&mut self, place: EventPosition, at: Nanos) -> TradingDay {
         let (StoreProgress { day: written, from, upto }, day) = (self.written, self.days.of(at));
+        let is_reset = at < std::mem::replace(&mut self.time, at);
         match (written, self.day) {
             (Some(date), _) if (from..=upto.outbound).contains(&place.outbound) => TradingDay { date, ..day },
-            (_, Some(before)) if before.date > day.date && place.outbound > from => before,
+            (_, Some(before)) if before.date > day.date && place.outbound > from && !is_reset => before,
             _ => day,
         }
     }
@@ -314,11 +318,11 @@ impl PartWriter {
         }
         let day = self.day_of(place, event.header().timestamp);
         if let Some(before) = self.day.replace(day)
-            && before.date < day.date
+            && before.date != day.date
             && place.outbound > from
         {
             self.complete_part();
-            if self.ended_at != Some(self.place.outbound) {
+            if before.date < day.date && self.ended_at != Some(self.place.outbound) {
                 self.push_work(Work::EndOfDay { day: before, upto: self.place.cause });
             }
         }

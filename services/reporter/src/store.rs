@@ -1,10 +1,10 @@
 //! The store of the report files, and how far they are written.
 
-use crate::bucket::AccessDenied;
 use crate::bucket::Bucket;
 use crate::directory::Directory;
 use crate::file::{EventRange, MetadataError};
 use crate::parts::{File, StoreProgress, Table};
+use ::bucket::AccessDenied;
 use bytes::Bytes;
 use node::Shutdown;
 use node::configuration::Destination;
@@ -175,18 +175,21 @@ impl Store {
         Ok(StoreProgress::of(day, &ranges).unwrap_or_default())
     }
 
-    /// The files of the newest part. It belongs to the last day that has files, since a part does not span
-    /// days.
+    /// The files of the newest part. A part does not span days, so it belongs to the last day that has files; or, after a reset of
+    /// the log's time, to one of the days before those that lie in the future.
     fn newest_files(&self) -> Result<Vec<String>, StoreError> {
         // The names sort by date.
         let mut days = BTreeSet::new();
         for table in Table::ALL {
             days.extend(self.0.folders(table.name())?.into_iter().filter(|name| name.starts_with("day=")));
         }
+        let today = format!("day={}", Date::of(node::Clock::start().now()));
+        let (mut newest, mut past_days) = ((0, Vec::new()), 0);
         for day in days.iter().rev() {
-            let mut newest = (0, Vec::new());
+            let mut has_files = false;
             for table in Table::ALL {
                 for path in self.0.files(&format!("{}/{day}", table.name()))? {
+                    has_files |= part_number(&path).is_some();
                     match part_number(&path) {
                         Some(number) if number > newest.0 => newest = (number, vec![path]),
                         Some(number) if number == newest.0 => newest.1.push(path),
@@ -195,11 +198,12 @@ impl Store {
                 }
             }
             // An operator may have removed the files of a day but not its folders.
-            if !newest.1.is_empty() {
-                return Ok(newest.1);
+            past_days += usize::from(has_files && *day <= today);
+            if past_days == 2 {
+                break;
             }
         }
-        Ok(Vec::new())
+        Ok(newest.1)
     }
 }
 

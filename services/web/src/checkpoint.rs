@@ -150,10 +150,9 @@ impl ExchangeState {
         self.history.logs.save(to);
         self.corrections.save(to);
         (self.knows_long_ids, self.has_long_ids).save(to);
-        // Earlier releases do not know it, and have written none.
-        if !self.wallet.accounts.moved.is_empty() {
-            self.wallet.accounts.moved.save(to);
-        }
+        self.wallet.accounts.moved.save(to);
+        self.history.time.save(to);
+        self.history.resets.save(to);
     }
 
     /// Reads the state into one that has applied no event.
@@ -176,8 +175,12 @@ impl ExchangeState {
         self.history.restore(from)?;
         self.corrections = from.read()?;
         (self.knows_long_ids, self.has_long_ids) = from.read()?;
+        // Earlier releases end before one of these.
         if !from.is_empty() {
             self.wallet.accounts.moved = from.read()?;
+        }
+        if !from.is_empty() {
+            (self.history.time, self.history.resets) = from.read()?;
         }
         from.finish()?;
         for order in self.orders.open() {

@@ -214,7 +214,7 @@ fn session_configs(configuration: &Configuration, keys: &ApiKeys) -> anyhow::Res
     let trust = configuration.web.gateways.as_ref().map(trust).transpose()?;
     let listens = |node: &NodeEntry| {
         let listener = if trust.is_some() { node.listeners.fix_tls } else { node.listeners.fix };
-        listener.map(|listener| node.reachable(listener))
+        listener.map(|listener| configuration.route(node, node.reachable(listener)))
     };
     let gateways: Vec<_> = configuration.nodes_of(Role::Gateway).filter_map(listens).collect();
     let session_config = |(at, key): (usize, &crate::keys::ApiKey)| {

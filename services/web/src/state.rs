@@ -140,6 +140,7 @@ impl ExchangeState {
     /// # Errors
     /// The event contradicts earlier ones.
     pub fn apply(&mut self, event: &Event<'_>) -> Result<(Change, Outcome), Inconsistent> {
+        self.history.handle_time(event.header().timestamp);
         self.ledger.apply(event, &self.orders);
         if !self.traders.is_empty() {
             self.wallet.apply(event, &self.ledger, &mut self.history);

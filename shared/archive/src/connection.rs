@@ -42,7 +42,8 @@ pub(crate) struct Sealed {
 impl Connection {
     /// Connects to a peer within this time.
     pub(crate) fn connect(peer: &Peer, timeout: Duration) -> io::Result<Self> {
-        let mut stream = TcpStream::connect_timeout(&peer.address, timeout)?;
+        let mut stream =
+            TcpStream::connect_timeout(&seal::names::resolve_to_connect(peer.address)?, timeout)?;
         stream.set_nodelay(true)?;
         let Some(key) = &peer.key else { return Self::with_timeouts(Self::Clear(stream)) };
         set_timeouts(&stream, HANDSHAKE_TIMEOUT)?;

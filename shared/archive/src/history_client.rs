@@ -2,6 +2,7 @@
 
 use crate::connection::{Connection, IDLE_TIMEOUT};
 use crate::error::{SnapshotError, SnapshotFault};
+use crate::history_server::MAX_SALVAGED;
 use crate::message::{
     MessageError, PackedReportRange, Reply, Request, SnapshotEntry, UPLOAD_CHECK_TIMEOUT, read_message,
     write_message,
@@ -10,16 +11,21 @@ use crate::snapshot_head::{HEAD_LEN, MAX_DEFINITIONS_LEN, MAX_LEDGER_LEN, Snapsh
 use crate::snapshot_reader::SnapshotMetadata;
 use crate::snapshot_store::SnapshotStore;
 use cluster::Role;
-use journal::ReportRange;
+use journal::repair::{RecordSource, Records};
+use journal::{ReportRange, Stream};
 use seal::Peer;
+use seal::names::display;
 use std::fmt::Debug;
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, SocketAddr};
+use std::ops::RangeInclusive;
 use std::time::Duration;
 use wire::{Frame, FrameError, MAX_FRAME_LEN, Outbound, Position, Seq, prelude};
 use zerocopy::IntoBytes;
 
+/// The time for a connection that this module opens by itself.
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 /// Bytes that are read at once.
 const BLOCK_LEN: usize = 1 << 20;
 /// The longest metadata of a snapshot. Compression makes nothing longer than this.
@@ -33,7 +39,7 @@ const FRAME_ALIGNMENT: usize = 8;
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
     /// The connection failed.
-    #[error("cannot {doing} {peer}: {source}")]
+    #[error("cannot {doing} {}: {source}", display(*.peer))]
     Io {
         /// The failed operation.
         doing: &'static str,
@@ -43,7 +49,7 @@ pub enum ClientError {
         source: io::Error,
     },
     /// The logger refused the request.
-    #[error("{peer} refused: {reason}")]
+    #[error("{} refused: {reason}", display(*.peer))]
     Refused {
         /// The logger.
         peer: SocketAddr,
@@ -51,7 +57,7 @@ pub enum ClientError {
         reason: String,
     },
     /// Its log does not hold a position.
-    #[error("the log of {peer} does not hold {position}: {reason}")]
+    #[error("the log of {} does not hold {position}: {reason}", display(*.peer))]
     NotHeld {
         /// The logger.
         peer: SocketAddr,
@@ -61,7 +67,7 @@ pub enum ClientError {
         reason: String,
     },
     /// The received metadata is damaged, or that of another snapshot.
-    #[error("what {peer} sent of snapshot {seq} does not count: {fault}")]
+    #[error("what {} sent of snapshot {seq} does not count: {fault}", display(*.peer))]
     Metadata {
         /// The logger.
         peer: SocketAddr,
@@ -71,7 +77,7 @@ pub enum ClientError {
         fault: SnapshotFault,
     },
     /// The reply does not fit the request.
-    #[error("{peer} sent an unexpected reply ({what}): is it a logger of the same release?")]
+    #[error("{} sent an unexpected reply ({what}): is it a logger of the same release?", display(*.peer))]
     Unexpected {
         /// The logger.
         peer: SocketAddr,
@@ -80,7 +86,7 @@ pub enum ClientError {
     },
     /// A received frame does not follow the one before.
     #[error(
-        "{peer} sent behind {last} what is not its next frame ({fault}): compare the loggers with `lockstep log verify`"
+        "{} sent behind {last} what is not its next frame ({fault}): compare the loggers with `lockstep log verify`", display(*.peer)
     )]
     BrokenChain {
         /// The logger.
@@ -91,7 +97,7 @@ pub enum ClientError {
         fault: String,
     },
     /// Its journal of events begins later.
-    #[error("the journal of events of {peer} begins with event {first}")]
+    #[error("the journal of events of {} begins with event {first}", display(*.peer))]
     EventsBegin {
         /// The logger.
         peer: SocketAddr,
@@ -99,7 +105,7 @@ pub enum ClientError {
         first: Outbound,
     },
     /// Its journal of events ends earlier.
-    #[error("the journal of events of {peer} ends with event {last}")]
+    #[error("the journal of events of {} ends with event {last}", display(*.peer))]
     EventsEnd {
         /// The logger.
         peer: SocketAddr,
@@ -116,6 +122,7 @@ pub enum ClientError {
 pub struct HistoryClient {
     connection: Connection,
     peer: SocketAddr,
+    key: Option<seal::Key>,
 }
 
 impl HistoryClient {
@@ -127,7 +134,7 @@ impl HistoryClient {
         let Peer { address, .. } = peer;
         let io = |source| ClientError::Io { doing: "connect to", peer: address, source };
         let connection = Connection::connect(&peer, timeout).map_err(io)?;
-        Ok(Self { connection, peer: address })
+        Ok(Self { connection, peer: address, key: peer.key })
     }
 
     /// Its snapshots, the newest last.
@@ -307,6 +314,50 @@ impl HistoryClient {
         if found == seq { Ok(metadata) } else { Err(fault(SnapshotFault::Name { found })) }
     }
 
+    /// The intact records among these numbers, of whatever history.
+    ///
+    /// # Errors
+    /// The request failed. A logger of an earlier release closes the connection.
+    pub fn fetch_intact(
+        &mut self,
+        stream: Stream,
+        numbers: RangeInclusive<u64>,
+    ) -> Result<Records, ClientError> {
+        let mut records = Records::new();
+        for first in numbers.clone().step_by(MAX_SALVAGED as usize) {
+            let last = first.saturating_add(MAX_SALVAGED - 1).min(*numbers.end());
+            let length = match self.request(&Request::Salvage {
+                are_events: stream == Stream::Events,
+                first,
+                last,
+            })? {
+                Reply::Bytes(length) => length,
+                other => return Err(self.unexpected(&other)),
+            };
+            let mut bytes = Vec::new();
+            if Read::take(&mut self.connection, length)
+                .read_to_end(&mut bytes)
+                .map_err(self.io("read from"))? as u64
+                != length
+            {
+                return Err(self.disconnected());
+            }
+            records.extend(
+                journal::repair::intact_records(&bytes).map(|(number, record)| (number, record.into())),
+            );
+        }
+        Ok(records)
+    }
+
+    /// Tells the logger that it has sent this record damaged, so that it checks its file at once.
+    fn report_damage(&self, stream: Stream, number: u64) {
+        let request = Request::Damaged { is_event: stream == Stream::Events, number };
+        if let Ok(mut other) = Self::connect(Peer { address: self.peer, key: self.key }, CONNECT_TIMEOUT) {
+            // Otherwise its scrubber finds the damage in its next pass.
+            let _ = write_message(&mut other.connection, &request);
+        }
+    }
+
     fn request(&mut self, request: &Request) -> Result<Reply, ClientError> {
         write_message(&mut self.connection, request).map_err(|error| self.talk("write to", error))?;
         self.reply()
@@ -344,6 +395,28 @@ impl HistoryClient {
     }
 }
 
+/// Another logger, as a source for the repair of a journal.
+#[derive(Clone, Copy, Debug)]
+pub struct PeerSource(pub Peer);
+
+impl RecordSource for PeerSource {
+    fn fetch(&mut self, stream: Stream, numbers: RangeInclusive<u64>) -> Option<Records> {
+        let connect = || HistoryClient::connect(self.0, CONNECT_TIMEOUT).ok();
+        let attempt = || Some(connect()?.fetch_intact(stream, numbers.clone()));
+        match attempt()? {
+            Ok(records) => Some(records),
+            // A logger of an earlier release closes the connection each time, and answers other requests.
+            Err(_) => match attempt()? {
+                Ok(records) => Some(records),
+                Err(ClientError::Io { source, .. }) if source.kind() == io::ErrorKind::UnexpectedEof => {
+                    connect()?.list_snapshots().ok().map(|_| Records::new())
+                }
+                Err(_) => None,
+            },
+        }
+    }
+}
+
 /// A stream of events.
 #[derive(Debug)]
 pub struct EventStream {
@@ -368,6 +441,11 @@ impl EventStream {
         buffer.resize(length as usize, 0);
         client.connection.read_exact(buffer).map_err(client.io("read from"))?;
         Ok(buffer)
+    }
+
+    /// Tells the logger that it has sent this event damaged, so that it checks its file at once.
+    pub fn report_damage(&self, event: Outbound) {
+        self.client.report_damage(Stream::Events, event.0);
     }
 
     /// The address of the logger.
@@ -446,6 +524,7 @@ impl FrameStream<'_> {
     }
 
     fn frame(&self, fault: FrameError) -> ClientError {
+        self.client.report_damage(Stream::Frames, self.last.seq.0 + 1);
         self.broken_chain(fault.to_string())
     }
 

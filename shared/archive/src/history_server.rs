@@ -24,10 +24,14 @@ use std::time::Duration;
 use wire::{Epoch, Outbound, Position, Seq};
 use zerocopy::FromBytes;
 
+/// After an accepted loss a journal may end with events that are void.
+const UNVERIFIED: &str = "it is not known yet whether all events held here are of the present history";
 /// The highest number of connections.
 pub const MAX_CONNECTIONS: usize = 64;
 /// The highest number of sessions in one request for reports.
 pub(crate) const MAX_SESSIONS: usize = 1 << 16;
+/// The most records of one request for intact ones.
+pub(crate) const MAX_SALVAGED: u64 = 1 << 20;
 /// The interval in which the listener checks whether it is to stop.
 const ACCEPT_TIMEOUT: Duration = Duration::from_millis(100);
 /// Bytes of an upload that are read at once.
@@ -56,6 +60,8 @@ pub struct HistoryServerSettings {
     pub store: SnapshotStore,
     /// The number of retained snapshots.
     pub keep: usize,
+    /// Takes the damage that the server or its clients meet.
+    pub damage: crate::DamageReports,
     /// Called with each stored snapshot, after older ones were removed.
     pub on_stored: Box<dyn Fn(&SnapshotHead) + Send + Sync>,
 }
@@ -212,6 +218,10 @@ impl HistoryServerSettings {
                     }
                     Err(refused) => write_message(connection, &refused)?,
                 },
+                Request::Salvage { are_events, first, last } => {
+                    self.salvage(connection, are_events, first..=last)?;
+                }
+                Request::Damaged { is_event, number } => self.damage.report(self.journal(is_event).1, number),
                 Request::KeepCheckpoint { role, length } => {
                     let reply = self.keep_checkpoint(connection, peer, role, length)?;
                     write_message(connection, &reply)?;
@@ -233,6 +243,37 @@ impl HistoryServerSettings {
             }
         }
         Ok(())
+    }
+
+    fn journal(&self, of_events: bool) -> (&std::path::Path, Stream) {
+        if of_events { (&self.events, Stream::Events) } else { (&self.log, Stream::Frames) }
+    }
+
+    /// Sends intact records, each padded to a multiple of eight bytes.
+    fn salvage(
+        &self,
+        connection: &mut Connection,
+        are_events: bool,
+        numbers: std::ops::RangeInclusive<u64>,
+    ) -> Result<(), MessageError> {
+        let (dir, stream) = self.journal(are_events);
+        if numbers.end().saturating_sub(*numbers.start()) > MAX_SALVAGED {
+            return write_message(
+                connection,
+                &Reply::Refused(format!("more than {MAX_SALVAGED} records are asked for at once")),
+            );
+        }
+        let records = match journal::repair::salvage(dir, self.cluster, stream, numbers) {
+            Ok(records) => records,
+            Err(error) => return write_message(connection, &Reply::Refused(error.to_string())),
+        };
+        let mut bytes = Vec::new();
+        for record in records.into_values() {
+            bytes.extend_from_slice(&record);
+            bytes.resize(bytes.len().next_multiple_of(8), 0);
+        }
+        write_message(connection, &Reply::Bytes(bytes.len() as u64))?;
+        Ok(connection.write_all(&bytes)?)
     }
 
     /// Stores the checkpoint of a follower, in place of the former one of its role. Only its readers check it.
@@ -302,6 +343,9 @@ impl HistoryServerSettings {
         let ranges =
             <[PackedReportRange]>::ref_from_bytes(&ranges).expect("a whole number of them, of no alignment");
         let wanted: Vec<ReportRange> = ranges.iter().map(|range| (*range).into()).collect();
+        if self.events_epoch.epoch().is_none() {
+            return write_message(connection, &Reply::Refused(UNVERIFIED.to_owned()));
+        }
         let found = journal::last_event(&self.events).and_then(|last| {
             if last < upto { Ok(Err(last)) } else { journal::reports(&self.events, &wanted).map(Ok) }
         });
@@ -314,6 +358,7 @@ impl HistoryServerSettings {
             Ok(Err(last)) => write_message(connection, &Reply::Events(last)),
             Err(error) => {
                 tracing::error!(%error, "the journal of events cannot be read for others");
+                self.damage.report_error(Stream::Events, &error, upto.0);
                 write_message(connection, &Reply::Refused(error.to_string()))
             }
         }
@@ -322,9 +367,7 @@ impl HistoryServerSettings {
     /// Sends events as they are written, until the connection ends.
     fn follow(&self, connection: &mut Connection, from: Outbound) -> Result<(), MessageError> {
         let Some(epoch) = self.events_epoch.epoch() else {
-            let text =
-                "it is not known yet whether all events held here are of the present history".to_owned();
-            return write_message(connection, &Reply::Refused(text));
+            return write_message(connection, &Reply::Refused(UNVERIFIED.to_owned()));
         };
         let mut tail = match Tail::open(&self.events, Stream::Events, from.0) {
             Ok(tail) => tail,
@@ -336,13 +379,17 @@ impl HistoryServerSettings {
             }
             Err(TailError::Journal(error)) => {
                 tracing::error!(%error, "the journal of events cannot be read for others");
+                self.damage.report_error(Stream::Events, &error, from.0);
                 return write_message(connection, &Reply::Refused(error.to_string()));
             }
         };
         write_message(connection, &Reply::Following)?;
         let (mut idle_polls, mut reported_polls) = (0, 0);
         loop {
-            let piece = tail.next_piece().map_err(io::Error::other)?;
+            let piece = tail
+                .next_piece()
+                .inspect_err(|error| self.damage.report_error(Stream::Events, error, from.0))
+                .map_err(io::Error::other)?;
             // This is checked after the reading, so the piece was in the journal in that epoch.
             if self.events_epoch.epoch() != Some(epoch) {
                 // Events may have been removed. The client connects again, and finds out whether it has received some of
@@ -431,7 +478,12 @@ impl HistoryServerSettings {
     fn log(&self, connection: &mut Connection, after: Position, upto: Position) -> Result<(), MessageError> {
         let mut history = match History::open(&self.log, after, upto) {
             Ok(history) => history,
-            Err(error) => return write_message(connection, &refusal(error)),
+            Err(error) => {
+                if let HistoryError::Journal(error) = &error {
+                    self.damage.report_error(Stream::Frames, error, after.seq.0 + 1);
+                }
+                return write_message(connection, &refusal(error));
+            }
         };
         write_message(connection, &Reply::Frames(history.left()))?;
         loop {
@@ -441,6 +493,7 @@ impl HistoryServerSettings {
                 Err(error) => {
                     // The frames are announced already, so the connection must end.
                     tracing::error!(%error, "the log cannot be read for others");
+                    self.damage.report_error(Stream::Frames, &error, upto.seq.0 + 1 - history.left());
                     return Err(io::Error::other(error).into());
                 }
             }

@@ -23,6 +23,7 @@
 mod catch_up;
 mod checkpoint;
 mod connection;
+mod damage_reports;
 mod error;
 mod event_source;
 mod history_client;
@@ -38,9 +39,10 @@ mod throttled_writer;
 
 pub use catch_up::{Action, CatchUp, Held, MAX_ACTIONS_PER_CYCLE, Progress};
 pub use checkpoint::{CheckpointError, CheckpointInfo, decode_checkpoint, encode_checkpoint, write_whole};
+pub use damage_reports::DamageReports;
 pub use error::{SnapshotError, SnapshotFault};
 pub use event_source::{EventFetcher, EventSource, FetchedEvent, NoEventSource};
-pub use history_client::{ClientError, EventStream, FrameStream, HistoryClient};
+pub use history_client::{ClientError, EventStream, FrameStream, HistoryClient, PeerSource};
 pub use history_server::{HistoryServer, HistoryServerSettings, JournalEpoch, MAX_CONNECTIONS};
 pub use history_source::{
     FetchStart, Fetched, HistoryFetcher, HistoryRequest, HistorySource, MetadataLoader, NoHistorySource,

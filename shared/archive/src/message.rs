@@ -39,6 +39,10 @@ pub(crate) enum Request {
     KeepCheckpoint { role: Role, length: u64 },
     /// Fetches the last checkpoint that a node of this role has uploaded.
     Checkpoint(Role),
+    /// Fetches the intact frames, or events, among these numbers, whatever their history and whatever damage lies between them.
+    Salvage { are_events: bool, first: u64, last: u64 },
+    /// The logger has sent this frame, or event, damaged. There is no reply.
+    Damaged { is_event: bool, number: u64 },
 }
 
 /// A reply.

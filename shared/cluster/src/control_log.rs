@@ -124,7 +124,7 @@ pub enum ChangeReason {
     TookOver,
     /// The previous one had a wrong state.
     Diverged,
-    /// An operator requested another one.
+    /// An operator requested another one, or the previous one did: it stops, stands still, or has a wrong clock.
     Requested,
 }
 
@@ -139,7 +139,7 @@ impl fmt::Display for ChangeReason {
             Self::ColdStart => "too few votes were left, and an operator said to go on with these loggers",
             Self::TookOver => "the one before fell silent, and its successor has taken over",
             Self::Diverged => "the one before has computed something else than the log says",
-            Self::Requested => "an operator has asked for another one than the one before",
+            Self::Requested => "an operator has asked for another one, or the one before has",
         })
     }
 }

@@ -62,6 +62,20 @@ impl AdminCommand {
     pub fn command(&self) -> Result<Command<'_>, FrameError> {
         Command::read(self.kind, &self.body)
     }
+
+    /// Encodes a command of rules 6 or later.
+    #[must_use]
+    pub fn of_extra<B: wire::ExtraCommandBody>(body: &B) -> Self {
+        Self { kind: B::KIND as u8, body: body.as_bytes().to_vec() }
+    }
+
+    /// Decodes the command, also if it is of rules 6 or later.
+    ///
+    /// # Errors
+    /// As [`AdminCommand::command`].
+    pub fn any_command(&self) -> Result<wire::AnyCommand<'_>, FrameError> {
+        wire::AnyCommand::read(self.kind, &self.body)
+    }
 }
 
 /// A change of the work of a node.
@@ -97,7 +111,7 @@ pub enum OperatorPermission {
     Members,
     /// The work of nodes, and the version of the exchange's rules.
     Nodes,
-    /// Instructions that give up data: accepting a loss, skipping a command.
+    /// Instructions that give up data: accepting a loss, skipping a command, taking the time back.
     Recovery,
 }
 
@@ -118,6 +132,9 @@ impl OperatorRequest {
     #[must_use]
     pub fn required_permission(&self) -> Option<OperatorPermission> {
         match self {
+            Self::Command(order) if order.kind == wire::ExtraCommandKind::ResetTime as u8 => {
+                Some(OperatorPermission::Recovery)
+            }
             Self::Command(order) => permission_for(CommandKind::of(order.kind)?),
             Self::Node(_) => Some(OperatorPermission::Nodes),
             Self::Recover(_) | Self::Quarantine(_) => Some(OperatorPermission::Recovery),

@@ -8,6 +8,7 @@
 //! | [`candidacy`] | how a sequencer begins a granted epoch |
 //! | [`acceptor`] | a logger's promises, and where it must truncate its log |
 //! | [`commit`], [`committed_stream`] | the commit rule, and a follower that only acts on committed frames |
+//! | [`clocks`] | whether a node's clock agrees with those of a majority of the loggers' hosts |
 //! | [`stream_state`] | the state of the stream that a sequencer needs to continue it |
 //! | [`message`], [`status`], [`control`] | the control group's messages, the status, their encoding |
 //!
@@ -30,6 +31,7 @@
 pub mod acceptor;
 pub mod agreement;
 pub mod candidacy;
+pub mod clocks;
 pub mod commit;
 pub mod committed_stream;
 pub mod control;
@@ -52,6 +54,7 @@ pub mod suspicion;
 
 pub use acceptor::{Acceptor, Promise};
 pub use candidacy::{Candidacy, CandidateAction, Grant, PrepareResponse, Quorum};
+pub use clocks::{ClockOffset, HostClocks};
 pub use commit::{CommitTracker, EpochInfo};
 pub use committed_stream::{CommittedStream, HistoryMismatch};
 pub use control_log::{ChangeReason, ControlLog, ControlRecord, ControlState};
@@ -78,4 +81,4 @@ pub use suspicion::SuspicionTimeout;
 
 /// The latest version of the exchange's rules that this release knows. Its engines can execute them, and all
 /// its nodes can decode their commands and events.
-pub const KNOWN_RULES: wire::Rules = wire::Rules(5);
+pub const KNOWN_RULES: wire::Rules = wire::Rules(6);

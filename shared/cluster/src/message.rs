@@ -8,7 +8,7 @@ use crate::quarantine::{Quarantine, QuarantineRefusal, StoppedEngine};
 use crate::quorum_loss::QuorumLoss;
 use crate::role::Role;
 use serde::{Deserialize, Serialize};
-use wire::{Digest, Epoch, Incarnation, NodeId, Position, Term};
+use wire::{Digest, Epoch, Incarnation, Nanos, NodeId, Position, Term};
 
 /// A message with its cluster and sender.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -96,6 +96,9 @@ pub enum Message {
     // that it does not know; new ones are added at the end.
     /// From an engine, with its heartbeat: its limits.
     EngineLimits(EngineLimits),
+    /// From the leading sequencer, while a gateway waits for an incarnation: the highest one of each gateway in the log. Supervisors
+    /// that began with an empty control log do not know them.
+    UsedIncarnations(Vec<(NodeId, Incarnation)>),
 }
 
 /// The state of a node in its heartbeat.
@@ -112,12 +115,28 @@ pub struct NodeHeartbeat {
     /// The end of a logger's log, or the last committed position that another node has applied.
     pub position: Position,
     /// Whether the node can do its work. A logger is ready if it holds the start of its epoch, an engine if
-    /// it has executed all frames that it knows to be committed.
+    /// it has executed all frames that it knows to be committed. A sequencer or hot engine that is not ready asks to be
+    /// replaced.
     pub ready: bool,
     /// The highest term that an engine knows.
     pub term: Term,
-    /// The running digest of an engine at its position; `None` before the first frame.
+    /// The running digest of an engine at its position; `None` before the first frame. See also [`NodeHeartbeat::clock`].
     pub digest: Option<Digest>,
+}
+
+impl NodeHeartbeat {
+    /// The system clock of a logger's host; `None` from an earlier release. It travels in the place of the digest, which a logger does
+    /// not have, since all releases must read the same heartbeat.
+    #[must_use]
+    pub fn clock(&self) -> Option<Nanos> {
+        self.digest.filter(|_| self.role == Role::Logger).map(|digest| Nanos(digest.0))
+    }
+
+    /// A logger's heartbeat with this clock.
+    #[must_use]
+    pub fn with_clock(self, clock: Nanos) -> Self {
+        Self { digest: Some(Digest(clock.0)), ..self }
+    }
 }
 
 /// The state of an epoch in its sequencer's heartbeat.

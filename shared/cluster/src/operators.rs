@@ -87,7 +87,7 @@ impl OperatorState {
         }
         let number = match effect {
             InstructionEffect::Command { command, done } => {
-                if command.number != self.last_command + 1 || !self.has_room(&command.command, *done) {
+                if command.number != self.next_command(*done) || !self.has_room(&command.command, *done) {
                     return false;
                 }
                 self.commands.push_back(command.clone());
@@ -140,6 +140,19 @@ impl OperatorState {
     #[must_use]
     pub fn accepted(&self, id: u64) -> Option<Option<u64>> {
         self.accepted.get(&id).map(|(_, number)| *number)
+    }
+
+    /// The number of the next command, if those up to `done` are committed. After a restore the stream has commands that this
+    /// control log has never seen.
+    #[must_use]
+    pub fn next_command(&self, done: u64) -> u64 {
+        self.last_command.max(done) + 1
+    }
+
+    /// The latest time at which an instruction was accepted.
+    #[must_use]
+    pub fn latest_time(&self) -> Nanos {
+        self.now
     }
 
     /// The number of the last command.

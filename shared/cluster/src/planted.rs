@@ -50,11 +50,23 @@ pub enum Fault {
     TrustFailedSync,
     /// A logger continues with an incarnation that was replaced.
     KeepReplacedIncarnation,
+    /// A sequencer leads although no majority confirms its clock.
+    LeadWithAnyClock,
+    /// A sequencer adopts every step of its host's clock.
+    AdoptAnyStep,
+    /// A logger gives up its log from a damaged frame on, and keeps its vote.
+    DamageAsAbsent,
+    /// A logger does not fetch damaged frames from the others.
+    SkipRepair,
 }
 
 impl Fault {
+    /// The faults that only wrong clocks and bit rot reveal.
+    pub const OF_HOSTS: [Self; 4] =
+        [Self::LeadWithAnyClock, Self::AdoptAnyStep, Self::DamageAsAbsent, Self::SkipRepair];
+
     /// All faults.
-    pub const ALL: [Self; 19] = [
+    pub const ALL: [Self; 23] = [
         Self::AcknowledgeBeforeWriting,
         Self::ForgetPromise,
         Self::AdoptLongest,
@@ -74,6 +86,10 @@ impl Fault {
         Self::TrustDroppedCache,
         Self::TrustFailedSync,
         Self::KeepReplacedIncarnation,
+        Self::LeadWithAnyClock,
+        Self::AdoptAnyStep,
+        Self::DamageAsAbsent,
+        Self::SkipRepair,
     ];
 }
 

@@ -34,6 +34,8 @@ enum Change {
     Rules,
     /// An administrative command of the sequencer itself.
     Administration,
+    /// The frame with this number takes the time back.
+    ResetTime(GatewayInstance, u64, Seq),
     /// Engines skip the command at this position.
     Quarantine(Position),
     Other,
@@ -47,7 +49,9 @@ impl StreamUpdate {
         let gateway = GatewayInstance { gateway: header.source, incarnation: header.incarnation };
         let number = { header.source_seq }.0;
         let kind = CommandKind::of(header.kind);
-        let change = if number > 0 {
+        let change = if header.kind == wire::ExtraCommandKind::ResetTime as u8 {
+            Change::ResetTime(gateway, number, frame.position().seq)
+        } else if number > 0 {
             Change::Command(gateway, number)
         } else {
             match kind {
@@ -104,6 +108,8 @@ pub struct StreamState {
     quarantined: Vec<Position>,
     /// How the last epoch began. `None` before the first, and after a snapshot of an older release.
     epoch_info: Option<EpochInfo>,
+    /// The frames that took the time back, with their time stamps.
+    time_resets: Vec<(Seq, Nanos)>,
 }
 
 /// The progress of the exchange's founding commands.
@@ -124,13 +130,18 @@ impl Default for Founding {
 impl StreamState {
     /// Applies the changes of the next frame.
     pub fn apply(&mut self, update: StreamUpdate) {
+        if let Change::ResetTime(.., seq) = update.change
+            && update.timestamp < self.timestamp
+        {
+            self.time_resets.push((seq, update.timestamp));
+        }
         self.timestamp = update.timestamp;
         if let Some(at) = update.snapshot {
             self.last_snapshot = at;
         }
         self.rules = update.rules.unwrap_or(self.rules);
         match update.change {
-            Change::Command(gateway, number) => {
+            Change::Command(gateway, number) | Change::ResetTime(gateway, number, _) => {
                 let GatewayInstance { gateway, incarnation } = gateway;
                 self.gateways.insert(gateway, GatewayProgress { incarnation, last: number });
             }
@@ -168,7 +179,13 @@ impl StreamState {
         self.gateways.get(&OPERATORS).map_or(0, |progress| progress.last)
     }
 
-    /// The timestamp of the last frame. Timestamps never decrease.
+    /// The frames that took the time back, with their time stamps, in the order of the log.
+    #[must_use]
+    pub fn time_resets(&self) -> &[(Seq, Nanos)] {
+        &self.time_resets
+    }
+
+    /// The timestamp of the last frame.
     #[must_use]
     pub fn timestamp(&self) -> Nanos {
         self.timestamp
@@ -216,13 +233,23 @@ impl StreamState {
 
     /// Writes it in the format of snapshots (`docs/SNAPSHOT.md`).
     pub fn write(&self, to: &mut Vec<u8>) {
-        let Self { gateways, timestamp, rules, founding, last_snapshot, quarantined, epoch_info } = self;
+        let Self {
+            gateways,
+            timestamp,
+            rules,
+            founding,
+            last_snapshot,
+            quarantined,
+            epoch_info,
+            time_resets,
+        } = self;
         to.extend(timestamp.0.to_le_bytes());
         let positions = u8::try_from(quarantined.len()).expect("`apply` keeps no more");
         let voters = epoch_info.as_ref().map_or(0, |info| info.electorate.len() as u8); // at most MAX_LOGGERS
         let has_epoch = u8::from(epoch_info.is_some());
         let rules = u8::try_from(rules.0).unwrap_or(u8::MAX); // few are ever made
-        to.extend([rules, positions, has_epoch, voters, 0, 0, 0, 0]);
+        to.extend([rules, positions, has_epoch, voters]);
+        to.extend(u32::try_from(time_resets.len()).expect("each one takes an operator").to_le_bytes());
         let founding = match founding {
             Founding::Partial(stamped) => *stamped as u64,
             Founding::Complete => FOUNDING_COMPLETE,
@@ -245,6 +272,10 @@ impl StreamState {
                 to.extend(voter.incarnation.0.to_le_bytes());
             }
         }
+        for (seq, time) in time_resets {
+            to.extend(seq.0.to_le_bytes());
+            to.extend(time.0.to_le_bytes());
+        }
         for (gateway, progress) in gateways {
             to.extend(gateway.0.to_le_bytes());
             to.extend([0; 2]);
@@ -266,12 +297,15 @@ impl StreamState {
         let (knows, voters) = (usize::from(head[10]), usize::from(head[11]));
         let (start, gateways) =
             behind.split_at_checked(START_LEN * knows + VOTER_LEN * voters).ok_or(wrong)?;
+        let (resets, gateways) =
+            gateways.split_at_checked(RESET_LEN * u32_at(head, 12) as usize).ok_or(wrong)?;
+        let (resets, _) = resets.as_chunks::<RESET_LEN>();
         let (gateways, rest) = gateways.as_chunks::<GATEWAY_LEN>();
         if !rest.is_empty() {
             return Err(StreamStateError::Length(bytes.len()));
         }
         let zeros = positions.iter().flat_map(|position| &position[20..]);
-        let zeros = head[12..16].iter().chain(&head[44..48]).chain(zeros).all(|byte| *byte == 0);
+        let zeros = head[44..48].iter().chain(zeros).all(|byte| *byte == 0);
         if knows > 1 || voters > MAX_LOGGERS * knows || !zeros {
             return Err(StreamStateError::Value);
         }
@@ -286,6 +320,10 @@ impl StreamState {
             founding,
             last_snapshot: position_at(head, 24),
             quarantined: positions.iter().map(|position| position_at(position, 0)).collect(),
+            time_resets: resets
+                .iter()
+                .map(|reset| (Seq(u64_at(reset, 0)), Nanos(u64_at(reset, 8))))
+                .collect(),
             epoch_info: if knows == 1 { Some(read_epoch_info(start)?) } else { None },
         };
         for progress in gateways {
@@ -303,11 +341,12 @@ impl StreamState {
 }
 
 /// Sizes in bytes: of the fixed part, of a quarantined position, of the epoch's start, of each of its
-/// loggers, and of each gateway.
+/// loggers, of a reset of the time, and of each gateway.
 const HEADER_LEN: usize = 48;
 const POSITION_LEN: usize = 24;
 const START_LEN: usize = 24;
 const VOTER_LEN: usize = 8;
+const RESET_LEN: usize = 16;
 const GATEWAY_LEN: usize = 16;
 /// Written as the number of founding commands once all of them are in the stream.
 const FOUNDING_COMPLETE: u64 = u64::MAX;
@@ -474,8 +513,11 @@ mod tests {
             let whole = length >= HEADER_LEN && (length - HEADER_LEN).is_multiple_of(GATEWAY_LEN);
             assert_eq!(StreamState::read(&good[..length]).is_err(), !whole, "{length} bytes");
         }
+        one = good.clone();
+        one[15] = 1;
+        assert!(StreamState::read(&one).is_err(), "more resets of the time than there are bytes");
         // Reserved bytes, reserved bytes of a gateway, and gateways in the wrong order.
-        for (at, value) in [(12, 1), (15, 1), (44, 1), (50, 1), (64, 2), (64, 1)] {
+        for (at, value) in [(44, 1), (50, 1), (64, 2), (64, 1)] {
             let mut bytes = good.clone();
             bytes[at] = value;
             assert_eq!(StreamState::read(&bytes), Err(StreamStateError::Value), "byte {at}");
@@ -551,6 +593,7 @@ mod tests {
                 rules: Rules(rules.into()),
                 founding: founding.map_or(Founding::Complete, Founding::Partial),
                 last_snapshot: position((seq, chain, epoch)),
+                time_resets: Default::default(),
                 quarantined: positions.into_iter().map(position).collect(),
                 epoch_info: info.map(|((epoch, seq), opens_at, voters)| EpochInfo {
                     epoch: Epoch(epoch),

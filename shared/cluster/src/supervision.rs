@@ -19,7 +19,7 @@ use instructions::PendingInstructions;
 use quarantine::QuarantineRequests;
 use quorum_loss::QuorumWatch;
 use std::collections::{BTreeMap, VecDeque};
-use wire::{Epoch, Nanos, NodeId, Seq};
+use wire::{Epoch, Incarnation, Nanos, NodeId, Seq};
 
 pub use dispute::DisputeBlocker;
 
@@ -144,6 +144,10 @@ pub struct Supervisor {
     takeover: Option<HotEngine>,
     /// The highest epoch that a logger has promised or holds frames of.
     highest_promised: Epoch,
+    /// The highest incarnation of each gateway in the log, as the leader has reported it.
+    used_incarnations: Option<BTreeMap<NodeId, Incarnation>>,
+    /// Since when an epoch is known to be open.
+    open_since: Option<Nanos>,
     /// For each learner, the end of the stream at its first heartbeat.
     learners: BTreeMap<Voter, Seq>,
     /// The last proposal and its time, until it is applied.
@@ -181,6 +185,8 @@ impl Supervisor {
             lagging_since: None,
             takeover: None,
             highest_promised: Epoch(0),
+            used_incarnations: None,
+            open_since: None,
             learners: BTreeMap::new(),
             proposed: None,
             unsuccessful_epochs: 0,
@@ -238,6 +244,7 @@ impl Supervisor {
                 }
                 ControlRecord::HotEngine { .. } => self.hot_engine_since = now,
                 ControlRecord::Dispute { .. } | ControlRecord::Settle { .. } => self.disputes.reset(now),
+                ControlRecord::Instruction(accepted) => self.handle_accepted_instruction(now, accepted.id),
                 _ => {}
             }
             self.announce_at = now;
@@ -264,6 +271,7 @@ impl Supervisor {
                 self.heartbeats.insert(from, LastHeartbeat { heartbeat: *heartbeat, at: now });
             }
             Message::Leader(leading) => self.handle_leader_heartbeat(now, *leading),
+            Message::UsedIncarnations(used) => self.used_incarnations = Some(used.iter().copied().collect()),
             Message::EngineStopped(stopped) => self.handle_stopped_engine(from, stopped),
             Message::EnginesDiffer(dispute) => self.handle_reported_dispute(now, from, *dispute),
             Message::DisputeFinding(finding) => self.handle_finding(from, *finding),
@@ -281,6 +289,7 @@ impl Supervisor {
             return;
         }
         leader.last_heartbeat = now;
+        self.open_since = self.open_since.or(leading.open.then_some(now));
         let idle = leading.open && leading.committed == leading.last;
         if idle || leading.committed.seq > self.committed {
             leader.last_progress = now;

@@ -154,7 +154,7 @@ impl Follower {
     /// Changes to the next logger, since this one is behind the others.
     pub fn change_logger(&mut self) {
         if let Some(events) = &self.events {
-            tracing::info!(logger = %events.peer(), at = %self.position.outbound, "this logger is behind the others: following another one");
+            tracing::info!(logger = %seal::names::display(events.peer()), at = %self.position.outbound, "this logger is behind the others: following another one");
             self.disconnect();
         }
     }
@@ -190,7 +190,8 @@ impl Follower {
                 Ok(first) => first,
                 Err(fault) => {
                     // Another logger has the event without damage, or this one sends it without damage the next time.
-                    tracing::warn!(%logger, behind = %position.outbound, %fault, "a received event is damaged; requesting it again");
+                    tracing::warn!(logger = %seal::names::display(logger), behind = %position.outbound, %fault, "a received event is damaged; requesting it again");
+                    events.report_damage(position.outbound.next());
                     self.disconnect();
                     return Ok(Received::Nobody);
                 }

@@ -51,10 +51,24 @@ pub type Connector = HttpsConnector<HttpConnector>;
 /// # Errors
 /// They cannot be read.
 pub fn connector(connect_timeout: Duration) -> std::io::Result<Connector> {
+    with_tls(tcp_connector(connect_timeout))
+}
+
+/// A connector without TLS.
+#[must_use]
+pub fn tcp_connector(connect_timeout: Duration) -> HttpConnector {
     let mut plain = HttpConnector::new();
     plain.set_connect_timeout(Some(connect_timeout));
     plain.enforce_http(false);
     plain.set_nodelay(true);
+    plain
+}
+
+/// Adds TLS for `https` URLs, with the certificates of this host.
+///
+/// # Errors
+/// They cannot be read.
+pub fn with_tls<C>(plain: C) -> std::io::Result<HttpsConnector<C>> {
     Ok(HttpsConnectorBuilder::new()
         .with_provider_and_native_roots(rustls::crypto::ring::default_provider())?
         .https_or_http()

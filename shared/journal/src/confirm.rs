@@ -6,21 +6,16 @@
 //! former content or, on newer kernels, an error. So a journal that is verified through the cache can be whole
 //! there and damaged on the disk. Such data is written again from the cache, which still has it.
 
+use crate::disk_reader::{ALIGNMENT, DiskReader, fill};
 use crate::error::{JournalError, io_at};
 use crate::watermark::{self, ARCHIVED, SYNCED};
 use crate::{files, seals};
-use rustix::fs::{Advice, OFlags, fadvise};
-use rustix::io::Errno;
 use std::fs::File;
-use std::io::{self, ErrorKind};
-use std::num::NonZeroU64;
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::io::{self};
 use std::path::{Path, PathBuf};
 
 /// Number of bytes compared at once.
 const COMPARE_LEN: usize = 1 << 20;
-/// Buffer, offset and length of a direct read must be multiples of this or less, in bytes.
-const ALIGNMENT: usize = 4096;
 
 /// Syncs the files of a journal that may contain unconfirmed data, and compares them with the disk. If the
 /// disk lacks anything that the cache shows, a sync has failed, and other pages may be lost in both: that is
@@ -100,66 +95,6 @@ fn compare(
     }
 }
 
-/// Reads a file from the disk, not from the page cache.
-struct DiskReader {
-    file: File,
-    /// Whether reads bypass the cache (`O_DIRECT`). Otherwise the cached pages are dropped before each read.
-    is_direct: bool,
-}
-
-impl DiskReader {
-    fn open(path: &Path) -> io::Result<Self> {
-        let direct = i32::try_from(OFlags::DIRECT.bits()).expect("a flag of open");
-        // Some file systems refuse `O_DIRECT` when a file is opened, others only when it is read. A first page
-        // that the disk cannot read is no such refusal: dropping it from the cache would lose its only copy.
-        let mut probe = vec![0; 2 * ALIGNMENT];
-        let reads_directly = |file: &File| match file.read_at(&mut aligned(&mut probe)[..ALIGNMENT], 0) {
-            Ok(_) => true,
-            Err(error) => Errno::from_io_error(&error) == Some(Errno::IO),
-        };
-        match File::options().read(true).custom_flags(direct).open(path).ok().filter(reads_directly) {
-            Some(file) => Ok(Self { file, is_direct: true }),
-            None => Ok(Self { file: File::open(path)?, is_direct: false }),
-        }
-    }
-
-    /// Reads up to [`COMPARE_LEN`] bytes from this offset.
-    fn read<'a>(&self, buffer: &'a mut [u8], at: u64) -> io::Result<&'a [u8]> {
-        if !self.is_direct {
-            // This drops clean pages only, and synced pages are clean.
-            fadvise(&self.file, at, NonZeroU64::new(COMPARE_LEN as u64), Advice::DontNeed)?;
-        }
-        let buffer = &mut aligned(buffer)[..COMPARE_LEN];
-        let read = fill(&self.file, buffer, at)?;
-        Ok(&buffer[..read])
-    }
-}
-
-/// The part of a buffer that begins at an aligned address.
-fn aligned(buffer: &mut [u8]) -> &mut [u8] {
-    let skip = buffer.as_ptr().align_offset(ALIGNMENT);
-    &mut buffer[skip..]
-}
-
-/// Reads until the buffer is full or the file ends. The unaligned rest of a file comes with one read.
-fn fill(file: &File, buffer: &mut [u8], at: u64) -> io::Result<usize> {
-    let mut filled = 0;
-    while filled < buffer.len() {
-        match file.read_at(&mut buffer[filled..], at + filled as u64) {
-            Ok(0) => break,
-            Ok(read) => {
-                filled += read;
-                if !filled.is_multiple_of(ALIGNMENT) {
-                    break;
-                }
-            }
-            Err(error) if error.kind() == ErrorKind::Interrupted => {}
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(filled)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -185,7 +120,11 @@ mod tests {
         // A file of three pieces, of which at most one is unreadable through the cache, and one on the disk.
         let with_errors_in = |cache: Option<u64>, disk: Option<u64>| {
             let check = |bad: Option<u64>, at: u64| {
-                if bad == Some(at / COMPARE_LEN as u64) { Err(io::Error::from(Errno::IO)) } else { Ok(()) }
+                if bad == Some(at / COMPARE_LEN as u64) {
+                    Err(io::Error::from(rustix::io::Errno::IO))
+                } else {
+                    Ok(())
+                }
             };
             let length = |at: u64| if at < 3 * COMPARE_LEN as u64 { COMPARE_LEN } else { 0 };
             let found = compare(

@@ -42,6 +42,11 @@ pub fn archived_segment(dir: &Path, first: u64) -> Option<PathBuf> {
     [archive, store].iter().map(|place| segment_path(place, first)).find(|path| path.is_file())
 }
 
+/// Path of the segment whose first record has this number, archived or not, if it exists.
+pub(crate) fn find_segment(dir: &Path, first: u64) -> Option<PathBuf> {
+    places(dir).iter().map(|place| segment_path(place, first)).find(|path| path.is_file())
+}
+
 /// Number of a segment's first record, from its file name; `None` for other files.
 pub(crate) fn first_number(path: &Path) -> Option<u64> {
     let digits = path.file_name()?.to_str()?.strip_suffix(SUFFIX)?;

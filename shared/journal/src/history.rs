@@ -226,7 +226,7 @@ impl SegmentCursor {
 /// Finds a position in the log; the cursor stands behind it.
 fn locate(dir: &Path, position: Position, buffer: &mut [u8]) -> Result<SegmentCursor, HistoryError> {
     let not_held = |why: String| HistoryError::NotHeld { position, why };
-    let number = position.seq.0;
+    let (number, synced) = (position.seq.0, crate::watermark::read(dir).unwrap_or(0));
     let firsts = files::firsts(dir)?;
     let Some(first) = firsts.range(..=number.saturating_add(1)).next_back() else {
         let begins =
@@ -239,23 +239,37 @@ fn locate(dir: &Path, position: Position, buffer: &mut [u8]) -> Result<SegmentCu
     if before.seq.0 == number {
         return if before == position { Ok(cursor) } else { Err(not_held(format!("it holds {before}"))) };
     }
+    // A record that was synced and cannot be read is damaged, and must not count as absent.
+    let is_last = firsts.last() == Some(first);
+    let unreadable = |cursor: &SegmentCursor, fault: RecordFault| {
+        let is_sealed = |seal: &crate::Seal| seal.first == *first && cursor.next <= seal.last;
+        let was_there = is_last && cursor.next <= synced
+            || crate::seals::read(dir).is_ok_and(|read| read.seals.iter().any(is_sealed));
+        let (file, offset, number) = (cursor.segment.path.clone(), cursor.offset, cursor.next);
+        match was_there {
+            true => {
+                JournalError::Damaged { file, offset, number, fault, why: "It was good when it was written" }
+                    .into()
+            }
+            false => not_held(format!("it ends, or has a gap, behind {}", number - 1)),
+        }
+    };
     while cursor.next < number {
         if cursor.read(buffer, number - 1)? == 0 {
-            return Err(not_held(format!("it ends, or has a gap, behind {}", cursor.next - 1)));
+            return Err(unreadable(&cursor, RecordFault::Hole));
         }
     }
     let message = &mut [0; MAX_FRAME_LEN][..];
     let filled = cursor.fill(message)?;
     let length = if filled < prelude::PRELUDE_LEN { 0 } else { message_len(message) };
     if length == 0 {
-        return Err(not_held(format!("it ends, or has a gap, behind {}", number - 1)));
+        return Err(unreadable(&cursor, RecordFault::Hole));
     }
-    let frame =
-        message[..filled].get(..length).ok_or_else(|| not_held("what stands there is not whole".into()))?;
+    let frame = message[..filled].get(..length).ok_or_else(|| unreadable(&cursor, RecordFault::Overrun))?;
     match Frame::read(frame) {
         Ok(frame) if frame.position() == position => {}
         Ok(frame) => return Err(not_held(format!("it holds {}", frame.position()))),
-        Err(fault) => return Err(not_held(format!("what stands there is not whole: {fault}"))),
+        Err(fault) => return Err(unreadable(&cursor, fault.into())),
     }
     cursor.offset += padded_len(length) as u64;
     cursor.next += 1;

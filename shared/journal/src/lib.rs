@@ -16,7 +16,7 @@
 //! - The bytes on disk are the bytes of the message as it was sent.
 //! - A message is appended only if it continues the chain (for events: the numbering).
 //! - A segment is allocated in full before it is used, so a full disk cannot interrupt a write.
-//! - A torn end, which a crash leaves, is cut off. Any other damage is refused.
+//! - A torn end, which a crash leaves, is cut off. Any other damage is refused until it is repaired from other copies ([`repair`]).
 //! - A failed sync is final: the journal accepts no further message.
 //! - Full segments are sealed in a chain of hashes.
 //! - Nothing is deleted: damaged segments are moved to `damaged/`, dispensable ones to `archive/` and from there to another disk.
@@ -24,6 +24,7 @@
 #![deny(unsafe_code)]
 
 mod confirm;
+mod disk_reader;
 mod error;
 mod file_system;
 mod files;
@@ -32,8 +33,10 @@ mod history;
 #[allow(unsafe_code)]
 mod map;
 mod opening;
+pub mod repair;
 mod retention;
 mod scan;
+mod scrub;
 mod seals;
 mod segment;
 mod sync;
@@ -48,6 +51,7 @@ pub use history::{History, HistoryError, ReportRange, Tail, TailError, holds, la
 pub use opening::{Opened, Options, Progress, begin_behind};
 pub use retention::{Damage, EarlierArchive, SetAside, check_front, link_archive, move_archived};
 pub use scan::{Expected, Scanned, ScannedRecord, Stop, scan, scan_with_archive};
+pub use scrub::{SegmentScrub, segments_to_scrub};
 pub use seals::{Digest, Hashed, NotADigest, Seal, Seals, SegmentHasher, hash_segment, read as read_seals};
 pub use sync::{Sealing, Syncer};
 pub use watermark::read as read_watermark;

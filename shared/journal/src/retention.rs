@@ -5,6 +5,7 @@ use crate::error::{HeaderFault, JournalError, io_at};
 use crate::files::{self, ARCHIVE, Lock, STORE, list, segment_path, sync_dir};
 use crate::header::{HEADER_LEN, Header};
 use crate::opening::Options;
+use crate::repair::{self, RecordSource, RepairError};
 use crate::seals::{self, SealFile};
 use crate::watermark;
 use crate::watermark::{ARCHIVED, Watermark, read_kind};
@@ -202,7 +203,7 @@ fn is_same(from: &Path, copy: &Path) -> io::Result<bool> {
 }
 
 /// Directory for damaged segments within the journal's.
-const DAMAGED: &str = "damaged";
+pub(crate) const DAMAGED: &str = "damaged";
 /// Linux `EIO`: the disk cannot read a sector.
 const EIO: i32 = 5;
 
@@ -228,6 +229,8 @@ pub struct Damage {
     first: u64,
     /// The last trustworthy number.
     kept: u64,
+    /// The first number that is known to be damaged.
+    number: u64,
 }
 
 impl Damage {
@@ -237,28 +240,64 @@ impl Damage {
     pub fn of(dir: &Path, options: &Options, error: &JournalError) -> Result<Option<Self>, JournalError> {
         let at = |file: &Path| {
             let first = files::first_number(file)?;
-            Some(Self { first, kept: first.saturating_sub(1) })
+            Some(Self { first, kept: first.saturating_sub(1), number: first })
         };
         Ok(match error {
             JournalError::Header { fault: HeaderFault::Version { .. }, .. } => None,
             JournalError::Header { file, .. } | JournalError::Short { file, .. } => at(file),
-            JournalError::Damaged { file, fault, .. } if !fault.is_of_another_version() => at(file),
-            JournalError::MissingSegment { expected, found, .. } => {
-                Some(Self { first: *found, kept: expected - 1 })
+            JournalError::Damaged { file, fault, number, .. } if !fault.is_of_another_version() => {
+                at(file).map(|damage| Self { number: *number, ..damage })
             }
-            JournalError::Unsealed { first, .. } => Some(Self { first: *first, kept: first - 1 }),
+            JournalError::MissingSegment { expected, found, .. } => {
+                Some(Self { first: *found, kept: expected - 1, number: *expected })
+            }
+            JournalError::Unsealed { first, .. } => {
+                Some(Self { first: *first, kept: first - 1, number: *first })
+            }
             // A directory full of another cluster's segments is a configuration mistake. One such segment
             // among this journal's is damage.
             JournalError::OtherCluster { file, .. } | JournalError::OtherStream { file, .. } => {
                 if holds_ours(dir, options)? { at(file) } else { None }
             }
             // The last segment lacks its end, or later segments are missing, or all are.
-            JournalError::LostTail { file, .. } => at(file).or(Some(Self { first: 0, kept: 0 })),
+            JournalError::LostTail { file, last, .. } => {
+                Some(Self { number: last + 1, ..at(file).unwrap_or(Self { first: 0, kept: 0, number: 0 }) })
+            }
             JournalError::Io { doing: "read", path, source } if source.raw_os_error() == Some(EIO) => {
                 at(path)
             }
             _ => None,
         })
+    }
+
+    /// Repairs one segment from other copies, so that the journal keeps all its records. Returns the segment's path. Opening the
+    /// journal again may find more damage.
+    ///
+    /// # Errors
+    /// It cannot be repaired, or not now.
+    pub fn repair(
+        self,
+        dir: &Path,
+        options: &Options,
+        sources: &mut [Box<dyn RecordSource + '_>],
+    ) -> Result<PathBuf, RepairError> {
+        let _lock = Lock::take(dir)?;
+        // Where two segments do not fit together, either may be the damaged one.
+        let follower =
+            seals::read(dir)?.seals.iter().map(|seal| seal.first).find(|first| *first == self.number);
+        let previous = list(dir)?.into_iter().map(|(first, _)| first).rfind(|first| *first <= self.kept);
+        let mut failure = RepairError::NoProof;
+        for first in [Some(self.kept + 1), follower.filter(|first| *first != self.kept + 1), previous]
+            .into_iter()
+            .flatten()
+        {
+            match repair::plan(dir, options, first, self.number, sources) {
+                Ok(Some(patch)) => return Ok(patch.apply(dir)?),
+                Err(error) if matches!(failure, RepairError::NoProof) => failure = error,
+                Ok(None) | Err(_) => {}
+            }
+        }
+        Err(failure)
     }
 
     /// Moves the damaged segment and all later ones to a new directory within `damaged/`.
@@ -270,7 +309,7 @@ impl Damage {
     }
 }
 
-fn set_aside(dir: &Path, Damage { first, mut kept }: Damage) -> Result<SetAside, JournalError> {
+fn set_aside(dir: &Path, Damage { first, mut kept, .. }: Damage) -> Result<SetAside, JournalError> {
     let _lock = Lock::take(dir)?;
     let into = make_room(dir)?;
     let seals = dir.join(seals::NAME);

@@ -72,7 +72,9 @@ impl Seal {
         Self { first, last, hash, chain: Digest(hasher.finalize().into()) }
     }
 
-    fn to_bytes(self) -> [u8; SEAL_LEN] {
+    /// The seal as it stands in the file.
+    #[must_use]
+    pub fn to_bytes(self) -> [u8; SEAL_LEN] {
         let mut bytes = [0; SEAL_LEN];
         bytes[..8].copy_from_slice(&MAGIC);
         bytes[8..16].copy_from_slice(&self.first.to_le_bytes());
@@ -236,13 +238,21 @@ pub fn read(dir: &Path) -> Result<Seals, JournalError> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Seals::default()),
         Err(error) => return Err(io_at("read", &path)(error)),
     };
-    let mut seals: Vec<Seal> = Vec::with_capacity(bytes.len() / SEAL_LEN);
-    for record in bytes.chunks_exact(SEAL_LEN) {
-        let Some(seal) = Seal::of(record, seals.last()) else { break };
-        seals.push(seal);
+    Ok(Seals::from_bytes(&bytes))
+}
+
+impl Seals {
+    /// Reads the bytes of a file of seals.
+    #[must_use]
+    pub fn from_bytes(bytes: &[u8]) -> Self {
+        let mut seals: Vec<Seal> = Vec::with_capacity(bytes.len() / SEAL_LEN);
+        for record in bytes.chunks_exact(SEAL_LEN) {
+            let Some(seal) = Seal::of(record, seals.last()) else { break };
+            seals.push(seal);
+        }
+        let rest = (bytes.len() - seals.len() * SEAL_LEN) as u64;
+        Self { seals, exists: true, rest }
     }
-    let rest = (bytes.len() - seals.len() * SEAL_LEN) as u64;
-    Ok(Seals { seals, exists: true, rest })
 }
 
 /// The file of seals, opened by the journal's owner.

@@ -1,5 +1,6 @@
 //! One segment: its records, a sparse index of their offsets, and a reader that checks them.
 
+use crate::disk_reader::{ALIGNMENT, DiskReader};
 use crate::error::{HeaderFault, JournalError, RecordFault, io_at};
 use crate::header::{HEADER_LEN, Header, Stream};
 use std::fs::File;
@@ -149,6 +150,8 @@ pub(crate) struct SegmentReader {
     /// File offset of the buffer's first byte.
     buffer_offset: u64,
     filled: usize,
+    /// Reads past the page cache, through its own buffer.
+    disk: Option<(DiskReader, Vec<u8>)>,
 }
 
 /// What was found at the reader's offset.
@@ -199,7 +202,19 @@ impl SegmentReader {
             buffer: vec![0; READ_BUFFER_LEN.min(usize::try_from(have).unwrap_or(READ_BUFFER_LEN))],
             buffer_offset: 0,
             filled: 0,
+            disk: None,
         }))
+    }
+
+    /// Reads from the disk from here on, in pieces of this many bytes, beginning with the header.
+    pub(crate) fn bypass_cache(&mut self, piece: usize) -> Result<(), JournalError> {
+        let disk = DiskReader::open(&self.path).map_err(io_at("open", &self.path))?;
+        self.buffer.truncate(piece);
+        self.disk = Some((disk, vec![0; self.buffer.len() + 2 * ALIGNMENT]));
+        if self.header.to_bytes() != self.read_window(0, HEADER_LEN)?[..HEADER_LEN] {
+            return Err(JournalError::Header { file: self.path.clone(), fault: HeaderFault::Corrupt });
+        }
+        Ok(())
     }
 
     /// Checks that the record at the offset follows `previous`.
@@ -301,7 +316,15 @@ impl SegmentReader {
         if at < self.buffer_offset || at + need as u64 > self.buffer_offset + self.filled as u64 {
             let fill = self.buffer.len().min(left);
             self.filled = 0;
-            let read: io::Result<()> = self.file.read_exact_at(&mut self.buffer[..fill], at);
+            let to = &mut self.buffer[..fill];
+            let read = match &mut self.disk {
+                None => self.file.read_exact_at(to, at),
+                Some((disk, buffer)) => {
+                    let skipped = (at % ALIGNMENT as u64) as usize; // less than a page
+                    disk.read(buffer, at - skipped as u64)
+                        .and_then(|read| io::Read::read_exact(&mut &read[skipped.min(read.len())..], to))
+                }
+            };
             read.map_err(io_at("read", &self.path))?;
             (self.buffer_offset, self.filled) = (at, fill);
         }

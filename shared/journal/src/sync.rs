@@ -4,6 +4,7 @@
 use crate::error::{JournalError, io_at};
 use crate::files::{Lock, SpareSegment, file_id, is_full_disk, segment_path, sync_dir};
 use crate::history::{self, HistoryError};
+use crate::repair::{self, RecordSource, RepairError};
 use crate::retention;
 use crate::seals::{Seal, SealFile, SegmentHashing};
 use crate::watermark::Watermark;
@@ -403,6 +404,33 @@ impl Syncer {
         let archived = retention::archive(&shared.dir, first, seal.last)?;
         shared.archived.store(seal.last, Ordering::Release);
         Ok(Some(archived))
+    }
+
+    /// Repairs a segment of the open journal as [`crate::repair::plan`] says. Returns its path; `None` if it is not damaged, or if the
+    /// journal was truncated meanwhile.
+    ///
+    /// # Errors
+    /// It cannot be repaired, or not now.
+    pub fn repair(
+        &self,
+        options: &crate::Options,
+        first: u64,
+        number: u64,
+        sources: &mut [Box<dyn RecordSource + '_>],
+    ) -> Result<Option<PathBuf>, RepairError> {
+        let shared = &*self.shared;
+        let truncations = || {
+            let state = shared.state();
+            (!state.is_truncating).then_some(state.generation)
+        };
+        let before = truncations();
+        let planned = repair::plan(&shared.dir, options, first, number, sources);
+        // A truncation and a move to the archive wait for this lock before they change a segment.
+        let _seals = shared.seals();
+        if before.is_none() || truncations() != before {
+            return Ok(None);
+        }
+        Ok(planned?.map(|patch| patch.apply(&shared.dir)).transpose()?)
     }
 
     /// Checks that the journal's directory and the segment being written are still at their paths. An

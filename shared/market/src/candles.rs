@@ -130,6 +130,24 @@ pub struct Candles {
     capacity: usize,
 }
 
+/// After a reset of the log's time, the trades of later candles count for the one that begins now. So candles stay in order.
+#[inline]
+fn move_back(ring: &mut VecDeque<Candle>, begin: Nanos) {
+    while ring.back().is_some_and(|last| last.begin > begin)
+        && let Some(later) = ring.pop_back()
+    {
+        match ring.back_mut().filter(|last| last.begin >= begin) {
+            Some(last) => {
+                (last.high, last.low, last.close) =
+                    (last.high.max(later.high), last.low.min(later.low), later.close);
+                last.volume.0 += later.volume.0;
+                last.trades += later.trades;
+            }
+            None => ring.push_back(Candle { begin, ..later }),
+        }
+    }
+}
+
 impl Candles {
     /// Keeps up to `capacity` candles of each resolution for each instrument, at 56 bytes each.
     #[must_use]
@@ -150,6 +168,7 @@ impl Candles {
         let rings = self.rings.entry(instrument).or_default();
         for (resolution, ring) in Resolution::ALL.into_iter().zip(rings) {
             let begin = resolution.begin(at);
+            move_back(ring, begin);
             if let Some(last) = ring.back_mut().filter(|last| last.begin == begin) {
                 last.high = last.high.max(price);
                 last.low = last.low.min(price);

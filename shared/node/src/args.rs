@@ -58,6 +58,14 @@ pub struct Started {
 }
 
 impl Started {
+    /// Joins the control group, in which the node also compares its clock with those of other hosts.
+    ///
+    /// # Errors
+    /// A socket cannot be opened.
+    pub fn control_group(&self) -> Result<crate::ControlGroup, bus::BusError> {
+        Ok(self.description.control_group(&self.node)?.with_clock(&self.description, &self.node, self.clock))
+    }
+
     /// Tells this process from every other one that runs as the same node, before, after or beside it.
     #[must_use]
     pub fn token(&self) -> u64 {
@@ -104,7 +112,21 @@ pub fn start(args: &NodeArgs, role: Role) -> anyhow::Result<Started> {
     }
     local_transport::enable(&configuration, |other| other.name == node.name);
     let shutdown = become_service()?;
-    prepare(configuration, node, Clock::start(), shutdown)
+    let clock = start_process(&configuration, &[&node])?;
+    prepare(configuration, node, clock, shutdown)
+}
+
+/// Starts the clock of a process with these nodes, and what follows changes of clock and addresses.
+///
+/// # Errors
+/// The name of one of these nodes has no address, or the system starts no thread.
+pub fn start_process(configuration: &Configuration, nodes: &[&NodeEntry]) -> anyhow::Result<Clock> {
+    configuration.follow_names(nodes)?;
+    let clock = Clock::start();
+    if nodes.iter().all(|node| node.role.follows()) {
+        clock.restart_after_step().context("cannot start the thread that watches the clock")?;
+    }
+    Ok(clock)
 }
 
 /// Sets up the data directory and the metrics of a node that this thread starts ([`health::current`]).
@@ -143,6 +165,8 @@ pub fn prepare(
 /// The exit status of a process that cannot run with its configuration (`EX_CONFIG` of sysexits.h). It would
 /// end like this until an operator changes the configuration, so a service manager need not start it again.
 pub const EXIT_MISCONFIGURED: u8 = 78;
+/// The exit status of a process that wants to be started again (`EX_TEMPFAIL`).
+const EXIT_RESTART: u8 = 75;
 
 /// Why a node cannot run with a configuration that is valid in itself but contradicts the rest of the
 /// cluster, with the remedy.
@@ -155,6 +179,7 @@ pub struct ConfigurationConflict(pub String);
 pub fn exit(result: anyhow::Result<()>) -> ExitCode {
     bus::shared_memory::close();
     let code = match result {
+        Ok(()) if crate::clock::is_restarting() => ExitCode::from(EXIT_RESTART),
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             tracing::error!("{error:#}");

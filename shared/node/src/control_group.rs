@@ -6,10 +6,14 @@
 //! soon another sequencer leads.
 
 use crate::MulticastSender;
+use crate::clock::SystemClock;
+use crate::clock_monitor::ClockMonitor;
 use crate::health::Health;
+use crate::standstill::Standstill;
+use crate::{Configuration, NodeEntry};
 use bus::{DatagramSocket, Socket};
 use cluster::control::ControlError;
-use cluster::{Envelope, Message, NodeHeartbeat, Role, control};
+use cluster::{ClockOffset, Envelope, Message, NodeHeartbeat, Role, control};
 use std::collections::BTreeSet;
 use std::io;
 use std::net::SocketAddr;
@@ -44,6 +48,9 @@ pub struct ControlGroup<S = DatagramSocket> {
     duplicate: Option<(SocketAddr, NodeHeartbeat)>,
     /// The health of this process, if the process is this node alone.
     health: Option<&'static Health>,
+    /// `None`: the node's clock is taken to be right.
+    clock: Option<Box<ClockMonitor>>,
+    standstill: Standstill,
 }
 
 /// When the group is read.
@@ -87,7 +94,55 @@ impl<S: Socket> ControlGroup<S> {
             granted: None,
             duplicate: None,
             health: None,
+            clock: None,
+            standstill: Standstill::default(),
         }
+    }
+
+    /// Compares the clock of this node with those of the loggers' hosts.
+    #[must_use]
+    pub fn with_clock(
+        self,
+        configuration: &Configuration,
+        node: &NodeEntry,
+        system: impl SystemClock + Send + 'static,
+    ) -> Self {
+        Self { clock: Some(Box::new(ClockMonitor::new(configuration, node, Box::new(system)))), ..self }
+    }
+
+    /// Whether a majority of the loggers' hosts has confirmed the time of [`ControlGroup::adopted_step`].
+    #[must_use]
+    pub fn is_clock_confirmed(&self) -> bool {
+        self.clock.as_ref().is_none_or(|monitor| monitor.clocks.is_confirmed())
+    }
+
+    /// What to add to the process's clock for a time stamp.
+    #[must_use]
+    pub fn adopted_step(&self) -> ClockOffset {
+        self.clock.as_ref().map_or(ClockOffset(0), |monitor| monitor.clocks.adopted())
+    }
+
+    /// What to add to the process's clock for the best known time, also if this host's clock is wrong.
+    #[must_use]
+    pub fn cluster_time(&self) -> ClockOffset {
+        let majority = self.clock.as_ref().and_then(|monitor| monitor.clocks.majority());
+        majority.filter(|_| !self.is_clock_confirmed()).unwrap_or(self.adopted_step())
+    }
+
+    /// Whether this node has stood still for most of the last seconds, so that another one had better lead.
+    #[must_use]
+    pub fn stands_still(&self) -> bool {
+        self.standstill.stands_still()
+    }
+
+    /// Sends a logger's heartbeat with the clock of its host.
+    pub fn send_with_clock(&mut self, now: Nanos, mut heartbeat: NodeHeartbeat) {
+        if let Some(monitor) = &mut self.clock {
+            heartbeat = heartbeat.with_clock(monitor.system_time(now));
+            monitor.clocks.handle_reading(now, self.node, heartbeat.token, heartbeat.clock());
+            monitor.update(now, self.health);
+        }
+        self.send(Message::Heartbeat(heartbeat));
     }
 
     /// Records in this health whether messages of other nodes arrive, and whether this logger votes.
@@ -125,6 +180,9 @@ impl<S: Socket> ControlGroup<S> {
             // This holds for a node that was suspended too: it reads what arrived meanwhile before it judges
             // that another node is silent.
             self.receiver.schedule_read();
+            if self.schedule.leader_heard_at.is_some() {
+                self.standstill.record(now.since(self.schedule.read_at), self.schedule.interval);
+            }
             self.schedule.read_at = now;
         }
         if std::mem::take(&mut self.schedule.is_leader) {
@@ -140,9 +198,10 @@ impl<S: Socket> ControlGroup<S> {
             own_heartbeat,
             granted,
             duplicate,
+            clock,
             ..
         } = self;
-        let (mut work, mut peer_heard) = (0, false);
+        let (mut work, mut peer_heard, mut has_readings) = (0, false, false);
         for _ in 0..MAX_BATCHES_PER_CYCLE {
             let received = receiver.recv(&mut |peer, bytes| match control::decode::<Envelope>(bytes) {
                 Ok(envelope) if envelope.cluster == *cluster => {
@@ -156,6 +215,21 @@ impl<S: Socket> ControlGroup<S> {
                             && granted.is_none_or(|(epoch, _)| epoch <= grant.epoch)
                         {
                             *granted = Some((grant.epoch, grant.loggers.incarnation_of(*node)));
+                            if let Some(monitor) = clock {
+                                monitor.clocks.set_voters(grant.loggers.iter().map(|voter| voter.node));
+                            }
+                        }
+                        if let (Message::Heartbeat(heartbeat), Some(monitor)) =
+                            (&envelope.message, &mut *clock)
+                            && heartbeat.role == Role::Logger
+                        {
+                            monitor.clocks.handle_reading(
+                                now,
+                                envelope.from,
+                                heartbeat.token,
+                                heartbeat.clock(),
+                            );
+                            has_readings = true;
                         }
                         on_message(envelope.from, envelope.message);
                     } else if let Message::Heartbeat(heartbeat) = envelope.message
@@ -183,8 +257,12 @@ impl<S: Socket> ControlGroup<S> {
         if peer_heard && let Some(health) = self.health {
             health.record_peer(now);
         }
-        if self.granted != granted_before {
+        let is_granted = self.granted != granted_before;
+        if is_granted {
             self.update_vote();
+        }
+        if let Some(monitor) = self.clock.as_mut().filter(|_| has_readings || is_granted) {
+            monitor.update(now, self.health);
         }
         Ok(work)
     }

@@ -7,10 +7,10 @@
 use crate::disk::DiskUsage;
 use crate::status::LimitUsage;
 use cluster::status::Detail;
-use cluster::{EngineMode, Status};
+use cluster::{ClockOffset, EngineMode, Status};
 use std::cell::Cell;
-use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, AtomicU64, Ordering};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use wire::{Epoch, Nanos, Seq};
 
@@ -52,7 +52,16 @@ pub struct Health {
     disk_usage: Mutex<Option<Arc<DiskUsage>>>,
     /// How often the node was started again in this process.
     restarts: AtomicU32,
+    /// See [`Health::clock_offset`] and [`Health::clock_step`]; [`UNKNOWN_OFFSET`] for `None`.
+    clock_offset: AtomicI64,
+    clock_step: AtomicI64,
+    /// See [`Health::log_ahead`].
+    log_ahead: AtomicU64,
+    /// The subjects whose archive cannot be written; `None` at a node without an archive.
+    failing_archives: Mutex<BTreeSet<&'static str>>,
 }
+
+const UNKNOWN_OFFSET: i64 = i64::MIN;
 
 /// It is not known yet whether this node votes, or the node is no logger.
 const VOTES_UNKNOWN: u8 = 0;
@@ -143,6 +152,10 @@ impl Health {
             problems: Mutex::new(BTreeMap::new()),
             disk_usage: Mutex::new(None),
             restarts: AtomicU32::new(0),
+            clock_offset: AtomicI64::new(UNKNOWN_OFFSET),
+            clock_step: AtomicI64::new(UNKNOWN_OFFSET),
+            log_ahead: AtomicU64::new(0),
+            failing_archives: Mutex::new(BTreeSet::new()),
         }
     }
 
@@ -289,6 +302,50 @@ impl Health {
     #[must_use]
     pub fn limits(&self) -> Vec<LimitUsage> {
         self.limits.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(crate) fn set_clock(&self, offset: Option<ClockOffset>, step: ClockOffset) {
+        self.clock_offset.store(offset.map_or(UNKNOWN_OFFSET, |offset| offset.0), Ordering::Relaxed);
+        self.clock_step.store(step.0, Ordering::Relaxed);
+    }
+
+    /// By how much this host's clock is ahead of a majority of the loggers' hosts, if they agree on a time.
+    #[must_use]
+    pub fn clock_offset(&self) -> Option<ClockOffset> {
+        Some(ClockOffset(self.clock_offset.load(Ordering::Relaxed)))
+            .filter(|offset| offset.0 != UNKNOWN_OFFSET)
+    }
+
+    /// A step of this host's clock that the process has not adopted; `None` at a node that compares no clocks.
+    #[must_use]
+    pub fn clock_step(&self) -> Option<ClockOffset> {
+        Some(ClockOffset(self.clock_step.load(Ordering::Relaxed))).filter(|step| step.0 != UNKNOWN_OFFSET)
+    }
+
+    pub(crate) fn set_log_ahead(&self, ahead: Nanos) {
+        self.log_ahead.store(ahead.0, Ordering::Relaxed);
+    }
+
+    /// At the leading sequencer: by how much the log's last time stamp is ahead of the present.
+    #[must_use]
+    pub fn log_ahead(&self) -> Nanos {
+        Nanos(self.log_ahead.load(Ordering::Relaxed))
+    }
+
+    /// Reports whether the last attempt to write one of the node's archives has failed.
+    pub fn set_archive_failing(&self, subject: &'static str, is_failing: bool) {
+        let mut failing = self.failing_archives.lock().unwrap_or_else(PoisonError::into_inner);
+        if is_failing {
+            failing.insert(subject)
+        } else {
+            failing.remove(subject)
+        };
+    }
+
+    /// Whether an archive cannot be written.
+    #[must_use]
+    pub fn is_archive_failing(&self) -> bool {
+        !self.failing_archives.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
     }
 
     pub(crate) fn set_free_memory(&self, bytes: u64) {

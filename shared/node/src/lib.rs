@@ -2,7 +2,9 @@
 //! and metrics.
 //!
 //! ```text
-//!   args, logs, process     what a binary does first; clock, signals, threads
+//!   args, logs, process     what a binary does first; signals, threads
+//!   clock, clock_monitor    the process's clock, and how it compares with the system's and those of other hosts
+//!   standstill              whether a node gets too little processor time to lead
 //!   configuration           cluster.toml, validated; compared with what the log defines
 //!   founding                the commands with which a new exchange begins
 //!   duty_cycle, service     how each thread works and waits; a node alone or with others in a thread
@@ -25,6 +27,8 @@
 #![forbid(unsafe_code)]
 
 pub mod args;
+pub mod clock;
+mod clock_monitor;
 pub mod configuration;
 pub mod control_group;
 pub mod disk;
@@ -41,6 +45,8 @@ pub mod process;
 pub mod quantity;
 pub mod retention;
 pub mod service;
+pub mod shared_thread;
+mod standstill;
 pub mod status;
 pub mod streams;
 pub mod token_bucket;
@@ -54,6 +60,7 @@ pub use health::StreamPosition;
 pub use listener::listen;
 pub use metrics::Metrics;
 pub use process::{Clock, Shutdown, ThreadConfig};
+pub use seal::names;
 pub use service::{Service, serve};
 pub use status::{LimitUsage, StatusPublisher, StatusSubscription, Supplement};
 pub use streams::{MulticastSender, SessionNames};

@@ -1,4 +1,4 @@
-//! What a process asks of its host: the time, stop signals, threads, and room for open files.
+//! What a process asks of its host: stop signals, threads, and room for open files.
 
 use crate::IdleStrategy;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -6,41 +6,12 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
 use thread_priority::unix::{
     RealtimeThreadSchedulePolicy, ThreadSchedulePolicy, set_thread_priority_and_policy, thread_native_id,
 };
 use thread_priority::{ThreadPriority, ThreadPriorityValue};
-use wire::Nanos;
 
-/// The one clock of a process: nanoseconds since the Unix epoch, which never go back while the process runs.
-///
-/// A duty cycle reads it once and passes the reading to the cores.
-#[derive(Clone, Copy, Debug)]
-pub struct Clock {
-    started: Instant,
-    offset_ns: u64,
-}
-
-impl Clock {
-    /// A clock set by the system's clock at this moment.
-    #[must_use]
-    #[expect(clippy::disallowed_methods, reason = "this is the edge where the clock is read")]
-    pub fn start() -> Self {
-        let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let offset_ns =
-            u64::try_from(since_epoch.as_nanos()).expect("64 bits of nanoseconds last until the year 2554");
-        Self { started: Instant::now(), offset_ns }
-    }
-
-    /// The time now.
-    #[must_use]
-    pub fn now(&self) -> Nanos {
-        let elapsed_ns =
-            u64::try_from(self.started.elapsed().as_nanos()).expect("a process does not run for centuries");
-        Nanos(self.offset_ns + elapsed_ns)
-    }
-}
+pub use crate::clock::Clock;
 
 /// The request to stop, shared by all threads of a process. SIGTERM and SIGINT set it, and so does a thread
 /// that cannot go on.

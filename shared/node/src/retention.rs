@@ -31,6 +31,7 @@ pub fn start(
             if let Some(error) = error.as_ref().filter(|error| last_error.as_ref() != Some(*error)) {
                 tracing::warn!("old files stay on this disk: {error}");
             }
+            health::current().set_archive_failing("retention", error.is_some());
             last_error = error;
             std::thread::park_timeout(INTERVAL);
         }

@@ -123,7 +123,18 @@ impl<S: Socket> StatusPublisher<S> {
                 let disk_usage = self.disk_usage.as_deref().cloned();
                 let supplement = Supplement::new(cluster, node, process, &problems);
                 let (limits, free_memory) = (self.limits.clone(), health.free_memory());
-                let known = Supplement { attested, votes, limits, free_memory, disk_usage, ..supplement };
+                let clock_offset_ms = health.clock_offset().map(|offset| offset.0 / 1_000_000);
+                let log_ahead_s = health.log_ahead().0 / Nanos::SECOND.0;
+                let known = Supplement {
+                    attested,
+                    votes,
+                    limits,
+                    free_memory,
+                    disk_usage,
+                    clock_offset_ms,
+                    log_ahead_s,
+                    ..supplement
+                };
                 self.send_supplement(now, known);
             }
         }
@@ -141,6 +152,13 @@ impl<S: Socket> StatusPublisher<S> {
         self.limits.extend(limits);
         if let Some(health) = self.health {
             health.set_limits(&self.limits);
+        }
+    }
+
+    /// Sets by how much the log's last time stamp is ahead of the present.
+    pub fn set_log_ahead(&self, ahead: Nanos) {
+        if let Some(health) = self.health {
+            health.set_log_ahead(ahead);
         }
     }
 
@@ -278,6 +296,10 @@ pub struct Supplement {
     pub free_memory: Option<u64>,
     /// What the node's files take, once it is known.
     pub disk_usage: Option<DiskUsage>,
+    /// By how many milliseconds its host's clock is ahead of a majority of the loggers' hosts, if they agree on a time.
+    pub clock_offset_ms: Option<i64>,
+    /// The leading sequencer: by how many whole seconds the log's last time stamp is ahead of the present.
+    pub log_ahead_s: u64,
 }
 
 impl Supplement {
@@ -296,6 +318,8 @@ impl Supplement {
             votes: None,
             limits: Vec::new(),
             free_memory: None,
+            clock_offset_ms: None,
+            log_ahead_s: 0,
             disk_usage: None,
         }
     }

@@ -89,9 +89,8 @@ impl Configuration {
     #[must_use]
     pub fn console_options(&self, interface: Option<Ipv4Addr>) -> SocketOptions {
         let common_host = || {
-            let first = *self.sequencer().address.ip();
-            let is_common = self.nodes.iter().all(|node| *node.address.ip() == first);
-            if is_common { first } else { Ipv4Addr::UNSPECIFIED }
+            let mut hosts = self.nodes.iter().filter_map(NodeEntry::known_host);
+            hosts.next().filter(|first| hosts.all(|host| host == *first)).unwrap_or(Ipv4Addr::UNSPECIFIED)
         };
         self.options_at(interface.or(self.network.interface).unwrap_or_else(common_host))
     }
@@ -262,8 +261,10 @@ impl Configuration {
         sources: impl Iterator<Item = &'a NodeEntry>,
         salt: u64,
     ) -> Result<MulticastSubscription, BusError> {
-        let repair =
-            sources.filter(|other| other.id != node.id).map(|other| SocketAddr::V4(other.address)).collect();
+        let repair = sources
+            .filter(|other| other.id != node.id)
+            .map(|other| self.route(other, other.address))
+            .collect();
         let options = self.socket_options(node);
         let session = self.session_names().of(stream, Epoch(0));
         let transport = &self.network.carrier;

@@ -4,6 +4,7 @@
 //!   encrypted.
 //! - [`SecureChannel`] encrypts a TCP connection after a handshake in which both sides prove that they have the
 //!   key.
+//! - A [`Peer`] is a node to connect to; [`names`] lets its address follow the name of its host.
 //!
 //! Invariants:
 //!
@@ -19,6 +20,7 @@
 mod channel;
 mod datagram;
 mod key;
+pub mod names;
 
 pub use channel::{
     ChannelError, ChannelPurpose, HANDSHAKE_MAGIC, HANDSHAKE_REPLY_LEN, HANDSHAKE_REQUEST_LEN,

@@ -14,6 +14,7 @@ use anyhow::Context;
 use behind::RecentReports;
 use bus::DatagramSocket;
 use cluster::agreement::{DigestComparison, DigestMismatch};
+use cluster::clocks::{CLOCK_TOLERANCE, ClockOffset};
 use cluster::control::ControlError;
 use cluster::status::{Detail, Status};
 use cluster::{Disputes, control};
@@ -27,6 +28,8 @@ use wire::{Nanos, NodeId, Position, Rules};
 const SILENCE_TIMEOUT: Nanos = Nanos::SECOND;
 /// Two processes that run as one node are shown for this long after they last reported in turns.
 const DUPLICATE_SHOWN_FOR: Nanos = Nanos(5 * Nanos::SECOND.0);
+/// A log that is ahead by less, in seconds, is not worth a reset: its time stands still until the clocks have caught up.
+const MAX_LOG_AHEAD_S: u64 = 5;
 /// The most peers of another protocol version that are shown.
 const MAX_INCOMPATIBLE_PEERS: usize = 64;
 
@@ -250,6 +253,18 @@ impl StatusBoard {
                 "two processes run as this node, at {} and {}: stop the one that does not belong there",
                 one.ip(),
                 other.ip()
+            ));
+        }
+        let offset = supplement.and_then(|supplement| supplement.clock_offset_ms);
+        let offset = offset.map(|millis| ClockOffset(millis.saturating_mul(1_000_000)));
+        if let Some(offset) = offset.filter(|offset| offset.size() > CLOCK_TOLERANCE && problems.is_empty()) {
+            problems.push(format!("the clock of its host is {offset}: correct it"));
+        }
+        if let Some(ahead) =
+            supplement.map(|supplement| supplement.log_ahead_s).filter(|ahead| *ahead >= MAX_LOG_AHEAD_S)
+        {
+            problems.push(format!(
+                "the time of the log is {ahead} s ahead, and stands still: see `lockstep reset-time`"
             ));
         }
         if supplement.is_some_and(|supplement| supplement.votes == Some(false)) {

@@ -29,7 +29,7 @@ pub struct FrameHeader {
     pub version: u8,
     /// The number that the sequencer stamped; 0 before.
     pub sequence: Seq,
-    /// The sequencer's clock at the stamp, which never goes back. Before the stamp: the gateway's clock at
+    /// The sequencer's clock at the stamp, which only [`crate::extra::ResetTime`] takes back. Before the stamp: the gateway's clock at
     /// the arrival of the request.
     pub timestamp: Nanos,
     /// The epoch of the stamp; 0 before.
@@ -112,6 +112,11 @@ impl<'a> Frame<'a> {
         Command::read(self.header.kind, &self.bytes[FRAME_HEADER_LEN..])
     }
 
+    /// The command, also if it is of rules 6 or later.
+    pub fn any_command(&self) -> Result<crate::AnyCommand<'a>, FrameError> {
+        crate::AnyCommand::read(self.header.kind, &self.bytes[FRAME_HEADER_LEN..])
+    }
+
     /// The former name of [`Frame::read_verified`].
     #[deprecated(note = "renamed to `read_verified`")]
     pub fn read_again(bytes: &'a [u8]) -> Result<Self, FrameError> {
@@ -146,12 +151,21 @@ pub fn write<B: CommandBody>(to: &mut [u8; MAX_FRAME_LEN], origin: Origin, body:
 /// # Panics
 /// If header and body do not fit a frame.
 pub fn write_body(to: &mut [u8; MAX_FRAME_LEN], origin: Origin, kind: CommandKind, body: &[u8]) -> usize {
+    write_any(to, origin, kind as u8, body)
+}
+
+/// Like [`write_body`], for a kind of either table.
+///
+/// # Panics
+/// If header and body do not fit a frame.
+#[inline]
+pub fn write_any(to: &mut [u8; MAX_FRAME_LEN], origin: Origin, kind: u8, body: &[u8]) -> usize {
     let length = FRAME_HEADER_LEN + body.len();
     assert!(length <= MAX_FRAME_LEN, "a body of {} bytes does not fit a frame", body.len());
     let header = FrameHeader {
         crc: 0,
         length: u16::try_from(length).expect("asserted above: at most MAX_FRAME_LEN"),
-        kind: kind as u8,
+        kind,
         version: VERSION,
         sequence: Seq(0),
         timestamp: origin.received,

@@ -113,10 +113,18 @@ impl Client {
         let Some(peer) = self.peers.by_id.get(&self.target) else { return result };
         match &result {
             Ok(_) if !peer.reachable.swap(true, Ordering::Relaxed) => {
-                tracing::info!("supervisor {} at {} answers again", self.target, peer.address);
+                tracing::info!(
+                    "supervisor {} at {} answers again",
+                    self.target,
+                    seal::names::display(peer.address)
+                );
             }
             Err(error) if peer.reachable.swap(false, Ordering::Relaxed) => {
-                tracing::warn!("supervisor {} at {} cannot be asked: {error}", self.target, peer.address);
+                tracing::warn!(
+                    "supervisor {} at {} cannot be asked: {error}",
+                    self.target,
+                    seal::names::display(peer.address)
+                );
             }
             _ => {}
         }

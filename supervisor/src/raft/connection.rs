@@ -83,7 +83,7 @@ pub(super) struct Connection {
 impl Connection {
     /// Connects to another supervisor.
     pub(super) async fn connect(address: SocketAddr, key: Option<&Key>) -> io::Result<Self> {
-        let mut stream = TcpStream::connect(address).await?;
+        let mut stream = TcpStream::connect(seal::names::resolve_to_connect(address)?).await?;
         stream.set_nodelay(true)?;
         let Some(key) = key else { return Ok(Self { stream, channel: None }) };
         let (greeting, hello) = PendingHandshake::new(key, ChannelPurpose::ControlLog);

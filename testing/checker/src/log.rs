@@ -125,6 +125,9 @@ impl LogChecker<'_> {
             ));
         }
         let stamped = frame.header().timestamp;
+        if frame.header().kind == wire::ExtraCommandKind::ResetTime as u8 {
+            self.stamped = stamped;
+        }
         if stamped < self.stamped {
             let last = self.stamped;
             self.found(format_args!(

@@ -139,7 +139,9 @@ impl<T: Transport> ReceiverAgent<T> {
     /// Sends a heartbeat at an interval, after a change, or if it is urgent, with messages about other engines.
     pub(super) fn send_heartbeat(&mut self, now: Nanos, urgent: bool) -> usize {
         let epoch = self.gate.epoch();
-        let (ready, term) = (self.failover.is_ready(), self.failover.term());
+        // Supervisors replace a hot engine that is not ready.
+        let gives_way = self.leaving_since.is_some() || self.failover.is_hot() && self.control.stands_still();
+        let (ready, term) = (self.failover.is_ready() && !gives_way, self.failover.term());
         let token = self.failover.token();
         let changed = self.last_heartbeat.is_none_or(|last| {
             (last.token, last.epoch, last.ready, last.term) != (token, epoch, ready, term)

@@ -360,6 +360,7 @@ impl Rig {
             dispute_replayer: Box::new(InlineDisputeReplay::new(dispute_history, limits, 16)),
         };
         let settings = EngineSettings {
+            hand_over_timeout: wire::Nanos(0),
             node,
             token: TOKEN,
             names: NAMES,

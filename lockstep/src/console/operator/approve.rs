@@ -60,10 +60,11 @@ pub(crate) fn approve(args: &ApproveArgs) -> anyhow::Result<()> {
     match what {
         OperatorRequest::Command(order) => {
             super::commands::check_rules(
-                super::commands::required_rules(&order.command()?),
+                super::commands::required_rules(&order.any_command()?),
                 &mut client,
                 &mut out,
             )?;
+            super::commands::check_command(order, &client)?;
             client.send_command(&signed, &mut out)
         }
         OperatorRequest::Node(staffing) => super::nodes::submit(&mut client, *staffing, &signed, &mut out),
@@ -79,8 +80,8 @@ pub(crate) fn approve(args: &ApproveArgs) -> anyhow::Result<()> {
 /// Describes an instruction.
 fn in_words(what: &OperatorRequest, client: &InstructionClient) -> anyhow::Result<String> {
     Ok(match what {
-        OperatorRequest::Command(order) => match order.command() {
-            Ok(command) => logger::format_command(&command),
+        OperatorRequest::Command(order) => match order.any_command() {
+            Ok(command) => logger::format_any_command(&command),
             Err(error) => bail!("this console does not know the command: {error}"),
         },
         OperatorRequest::Node(staffing) => super::nodes::in_words(*staffing, &client.monitor),

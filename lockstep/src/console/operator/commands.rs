@@ -18,8 +18,8 @@ use wire::terms::{
     Bands, InstrumentTerms, MassScope, OperatorAction, Phase, Trading, Transfer, Verification,
 };
 use wire::{
-    AccountId, ClOrdId, Command, InstrumentId, MAX_FRAME_LEN, Money, Nanos, ParticipantId, Price, Qty, Rules,
-    SessionId, TradeId,
+    AccountId, AnyCommand, ClOrdId, Command, InstrumentId, MAX_FRAME_LEN, Money, Nanos, ParticipantId, Price,
+    Qty, Rules, SessionId, TradeId,
 };
 
 /// The arguments of a command, with the operator's identity.
@@ -70,6 +70,8 @@ pub(crate) enum ExchangeCommand {
     EndDay(WithIdentity<NoArgs>),
     /// Switches the exchange to later rules. This is refused unless all running nodes know them, and cannot be undone.
     Rules(WithIdentity<RulesArgs>),
+    /// Takes the time of the log back to the present, after wrong clocks have taken it ahead. Correct the clocks first.
+    ResetTime(WithIdentity<NoArgs>),
 }
 
 impl ExchangeCommand {
@@ -78,11 +80,9 @@ impl ExchangeCommand {
         match self {
             Self::Halt(args) => args.run(),
             Self::Phase(args) => args.run(),
-            Self::Deposit(args) => {
-                args.submit(|amount, to, act| amount.transfer(Transfer::Deposit, to, act), |_| Ok(()))
-            }
+            Self::Deposit(args) => args.submit(|amount, to, act| amount.transfer(Transfer::Deposit, to, act)),
             Self::Withdraw(args) => {
-                args.submit(|amount, to, act| amount.transfer(Transfer::Withdrawal, to, act), |_| Ok(()))
+                args.submit(|amount, to, act| amount.transfer(Transfer::Withdrawal, to, act))
             }
             Self::Bust(args) => args.run(),
             Self::Correct(args) => args.run(),
@@ -91,12 +91,15 @@ impl ExchangeCommand {
             Self::Account(args) => args.run(),
             Self::MoveAccount(args) => args.run(),
             Self::Limits(args) => args.run(),
-            Self::RaiseLimit(args) => args.submit(RaiseLimitArgs::commands, |client| args.what.check(client)),
+            Self::RaiseLimit(args) => args.run(),
             Self::Bands(args) => args.run(),
             Self::Define(args) => args.run(),
             Self::ResetSession(args) => args.run(),
             Self::EndDay(args) => args.run(),
             Self::Rules(args) => args.run(),
+            Self::ResetTime(args) => {
+                args.submit(|_, _, act| Ok(vec![AdminCommand::of_extra(&wire::extra::ResetTime { act })]))
+            }
         }
     }
 }
@@ -113,7 +116,7 @@ pub(crate) trait ToCommands: clap::Args {
 
 impl<T: ToCommands> WithIdentity<T> {
     pub(super) fn run(&self) -> anyhow::Result<()> {
-        self.submit(T::commands, |_| Ok(()))
+        self.submit(T::commands)
     }
 }
 
@@ -122,11 +125,9 @@ impl<T: clap::Args> WithIdentity<T> {
         Self { what, identity, target }
     }
 
-    /// `check` can refuse the commands, by what the running nodes have reported.
     fn submit(
         &self,
         commands: impl FnOnce(&T, &Configuration, OperatorAction) -> anyhow::Result<Vec<AdminCommand>>,
-        check: impl FnOnce(&InstructionClient) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
         let Self { what, identity, target } = self;
         let mut client = InstructionClient::open(target)?;
@@ -139,12 +140,12 @@ impl<T: clap::Args> WithIdentity<T> {
         let mut out = launcher::stdout();
         let mut needed = Rules(1);
         for order in &commands {
-            let command = order.command()?;
+            let command = order.any_command()?;
             needed = needed.max(required_rules(&command));
-            writeln!(out, "{}", logger::format_command(&command))?;
+            writeln!(out, "{}", logger::format_any_command(&command))?;
         }
         check_rules(needed, &mut client, &mut out)?;
-        check(&client)?;
+        commands.iter().try_for_each(|order| check_command(order, &client))?;
         if !identity.confirm("Order this?")? {
             return Ok(());
         }
@@ -161,10 +162,32 @@ impl<T: clap::Args> WithIdentity<T> {
 }
 
 /// The rules that all nodes must know before the command may be logged.
-pub(super) fn required_rules(command: &Command<'_>) -> Rules {
+pub(super) fn required_rules(command: &AnyCommand<'_>) -> Rules {
     match command {
-        Command::RulesVersion(body) => body.rules,
-        other => other.kind().since(),
+        AnyCommand::Base(Command::RulesVersion(body)) => body.rules,
+        other => other.since(),
+    }
+}
+
+/// Refuses a command by what the nodes have reported during [`check_rules`].
+pub(super) fn check_command(order: &AdminCommand, client: &InstructionClient) -> anyhow::Result<()> {
+    match order.any_command()? {
+        AnyCommand::Base(Command::RaiseLimit(body)) => RaiseLimitArgs::of(body).check(client),
+        AnyCommand::Extra(wire::ExtraCommand::ResetTime(_)) => {
+            let board = &client.monitor.board;
+            let ahead = client
+                .configuration()
+                .nodes
+                .iter()
+                .filter_map(|node| board.supplement(node.id))
+                .map(|found| found.log_ahead_s)
+                .max();
+            let ahead = ahead.filter(|ahead| *ahead > 0);
+            let ahead = ahead.context("no leading sequencer reports that the log is ahead of its clock: correct the hosts' clocks first")?;
+            let effect = "What has expired stays so, and instruments keep their phases until the next step of the calendar.";
+            Ok(writeln!(launcher::stdout(), "The time of the log goes back by {ahead} s. {effect}")?)
+        }
+        _ => Ok(()),
     }
 }
 
@@ -587,7 +610,7 @@ fn administration_of(founding: &FoundingCommand) -> AdminCommand {
     AdminCommand { kind: kind as u8, body: frame[FRAME_HEADER_LEN..length].to_vec() }
 }
 
-/// The arguments of `lockstep end-day`: none.
+/// The arguments of `lockstep end-day` and `reset-time`: none.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct NoArgs {}
 

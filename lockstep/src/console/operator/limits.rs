@@ -184,10 +184,22 @@ impl ToCommands for RaiseLimitArgs {
 }
 
 impl RaiseLimitArgs {
-    /// An error if the limit is not raised by this, or if an engine's host lacks the memory.
+    pub(super) fn of(command: &RaiseLimit) -> Self {
+        Self { limit: command.limit, value: command.value }
+    }
+
+    /// An error if the limit is not raised by this, or if an engine may lack the memory: it would end at this command after every start.
     pub(super) fn check(&self, client: &InstructionClient) -> anyhow::Result<()> {
         let (board, configuration) = (&client.monitor.board, client.configuration());
-        let Some(hot) = hot_engine(board, configuration) else { return Ok(()) };
+        let silent = configuration.nodes_of(Role::Engine).filter(|node| board.supplement(node.id).is_none());
+        let silent: Vec<_> = silent.map(|node| &*node.name).collect();
+        ensure!(
+            silent.is_empty(),
+            "the free memory of {} is not known: start it first. If it is gone for good, use a --config without it",
+            silent.join(", ")
+        );
+        let hot = hot_engine(board, configuration)
+            .context("no hot engine has reported its limits: see `lockstep status`")?;
         let free = engines(board, configuration).map(|(host, found)| (host, found.free_memory));
         self.check_room(&hot.limits, free)
     }

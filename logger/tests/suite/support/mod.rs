@@ -444,8 +444,15 @@ impl Process {
         let mut journal = |name, stream| {
             let options =
                 Options { cluster: cluster(), stream, segment_len: 4096, create: true, power_cut: false };
-            logger::open_journal(&dir.join(name), &options, other_nodes, &mut promise_store, &mut |_| {})
-                .map(|(journal, _)| FailingLog { network: Rc::clone(&network), journal })
+            logger::open_journal(
+                &dir.join(name),
+                &options,
+                other_nodes,
+                &mut |_, _| Ok(false),
+                &mut promise_store,
+                &mut |_| {},
+            )
+            .map(|(journal, _)| FailingLog { network: Rc::clone(&network), journal })
         };
         let (frames, events) = (journal("log", Stream::Frames)?, journal("events", Stream::Events)?);
         let other_log = Arc::<Mutex<OtherLog>>::default();

@@ -78,6 +78,10 @@ pub(crate) struct History {
     pub(crate) logs: BTreeMap<LogKey, RecordLog>,
     /// Logs with a batch to write.
     due: BTreeSet<LogKey>,
+    /// The time of the last event.
+    pub(crate) time: Nanos,
+    /// Where the log's time was taken back: the records before this number count as no later than this time. So they stay in order.
+    pub(crate) resets: BTreeMap<LogKey, Vec<(u64, Nanos)>>,
 }
 
 /// Records that are to be written to a file.
@@ -133,6 +137,16 @@ impl History {
         }
     }
 
+    /// Takes the time of the next event.
+    pub(crate) fn handle_time(&mut self, time: Nanos) {
+        if time < std::mem::replace(&mut self.time, time) {
+            for key in self.logs.keys() {
+                let end = self.end(*key);
+                self.resets.entry(*key).or_default().push((end, time));
+            }
+        }
+    }
+
     pub(crate) fn push_candle(&mut self, closed: &ClosedCandle) {
         self.push(LogKey::Candles(closed.instrument, closed.resolution), &closed.candle);
     }
@@ -179,6 +193,7 @@ impl History {
         let (written, first, recent) =
             self.logs.get(&key).map_or(none, |log| (log.written, log.first, &log.recent));
         LogView {
+            resets: self.resets.get(&key).cloned().unwrap_or_default(),
             first,
             file: self
                 .directory
@@ -226,6 +241,8 @@ pub(crate) struct LogView<R> {
     first: u64,
     written: u64,
     recent: Vec<R>,
+    /// See [`History::resets`].
+    resets: Vec<(u64, Nanos)>,
 }
 
 impl<R: Record> LogView<R> {
@@ -269,6 +286,10 @@ impl<R: Record> LogView<R> {
         };
         let index = |number: u64| usize::try_from(number.saturating_sub(self.written)).unwrap_or(usize::MAX);
         records.extend_from_slice(&self.recent[index(begin)..index(end)]);
+        for (before, time) in &self.resets {
+            let earlier = (begin..*before).zip(&mut records).filter(|(_, record)| record.at() > *time);
+            earlier.for_each(|(_, record)| record.set_at(*time));
+        }
         Ok(records)
     }
 

@@ -14,11 +14,18 @@ use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 pub(crate) trait Record: TryFromBytes + IntoBytes + KnownLayout + Immutable + Copy {
     /// Its time, by which the records are in order.
     fn at(&self) -> Nanos;
+
+    /// Changes its time.
+    fn set_at(&mut self, at: Nanos);
 }
 
 impl Record for Candle {
     fn at(&self) -> Nanos {
         self.begin
+    }
+
+    fn set_at(&mut self, at: Nanos) {
+        self.begin = at;
     }
 }
 
@@ -26,11 +33,19 @@ impl Record for HistoricTrade {
     fn at(&self) -> Nanos {
         self.at
     }
+
+    fn set_at(&mut self, at: Nanos) {
+        self.at = at;
+    }
 }
 
 impl Record for HistoricExecution {
     fn at(&self) -> Nanos {
         self.at
+    }
+
+    fn set_at(&mut self, at: Nanos) {
+        self.at = at;
     }
 }
 
@@ -38,11 +53,19 @@ impl Record for FinishedOrder {
     fn at(&self) -> Nanos {
         self.ended
     }
+
+    fn set_at(&mut self, at: Nanos) {
+        self.ended = at;
+    }
 }
 
 impl Record for AccountMovement {
     fn at(&self) -> Nanos {
         self.at
+    }
+
+    fn set_at(&mut self, at: Nanos) {
+        self.at = at;
     }
 }
 

@@ -235,7 +235,7 @@ impl FixClient {
     }
 
     async fn open_stream(&self, gateway: SocketAddr) -> io::Result<Box<dyn ByteStream>> {
-        let stream = TcpStream::connect(gateway).await?;
+        let stream = TcpStream::connect(node::names::resolve_to_connect(gateway)?).await?;
         stream.set_nodelay(true)?;
         let Some(TlsTrust { connector, name }) = &self.config.trust else { return Ok(Box::new(stream)) };
         let name = name.clone().unwrap_or_else(|| gateway.ip().into());

@@ -86,6 +86,10 @@ impl Record for Posting {
     fn at(&self) -> Nanos {
         self.at
     }
+
+    fn set_at(&mut self, at: Nanos) {
+        self.at = at;
+    }
 }
 
 /// The name of an account in the place of an id, which has as many bytes.

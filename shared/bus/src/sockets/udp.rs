@@ -234,6 +234,7 @@ impl DatagramSocket {
     /// # Errors
     /// See [`DatagramSocket::send`].
     pub fn send_to(&mut self, bytes: &[u8], to: SocketAddr) -> io::Result<SendOutcome> {
+        let Some(to) = seal::names::resolve(to) else { return Ok(SendOutcome::Lost) };
         if !self.deliver(bytes, bytes.len(), to) {
             return Ok(SendOutcome::Sent);
         }
@@ -264,6 +265,7 @@ impl DatagramSocket {
             Destination::Group => group,
             Destination::Peer(peer) => peer,
         };
+        let Some(to) = seal::names::resolve(to) else { return Ok(SendOutcome::Lost) };
         if !self.deliver(transmit.bytes, transmit.segment_len, to) {
             return Ok(SendOutcome::Sent);
         }

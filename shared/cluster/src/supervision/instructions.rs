@@ -1,6 +1,7 @@
 //! Operators' instructions: refuses impossible ones, records each other one once, and announces the result.
 
 use super::Supervisor;
+use crate::clocks::ClockOffset;
 use crate::control_log::ControlRecord;
 use crate::instruction::{Instruction, InstructionRefusal, NodeOperation, OperatorRequest};
 use crate::message::Message;
@@ -22,6 +23,12 @@ pub(super) struct PendingInstructions {
     received: BTreeMap<u64, (Instruction, Nanos)>,
     /// The number of the last committed command of operators.
     committed: u64,
+    /// What to add to this supervisor's clock for the time on which a majority of the hosts agrees.
+    clock_offset: ClockOffset,
+    /// When the last instruction was applied, by this supervisor's clock.
+    applied_at: Nanos,
+    /// All instructions that were ever accepted. The control state forgets an id when it expires, but the time can go back.
+    followed: BTreeSet<u64>,
 }
 
 impl Supervisor {
@@ -49,6 +56,26 @@ impl Supervisor {
         }
     }
 
+    /// Sets what to add to this supervisor's clock for the time on which a majority of the hosts agrees. Instructions expire by that.
+    pub fn set_clock_offset(&mut self, offset: ClockOffset) {
+        self.instructions.clock_offset = offset;
+    }
+
+    pub(super) fn handle_accepted_instruction(&mut self, now: Nanos, id: u64) {
+        self.instructions.followed.insert(id);
+        self.instructions.applied_at = now;
+    }
+
+    /// The time for a record of an instruction. It never goes back: if wrong clocks have taken it ahead, it advances from there.
+    fn record_time(&self, now: Nanos) -> Nanos {
+        let (time, latest) =
+            (self.instructions.clock_offset.add_to(now), self.control.operators().latest_time());
+        if latest.since(time) <= crate::clocks::CLOCK_TOLERANCE {
+            return time;
+        }
+        latest.saturating_add(now.since(self.instructions.applied_at))
+    }
+
     /// Handles the number of the last committed command of operators.
     pub(super) fn handle_committed_commands(&mut self, number: u64) {
         self.instructions.committed = number;
@@ -65,12 +92,20 @@ impl Supervisor {
 
     /// Accepts the next instruction that is possible.
     pub(super) fn accept_instruction(&self, now: Nanos) -> Option<ControlRecord> {
-        let instruction =
-            self.open_instructions(now).find(|instruction| self.refusal(now, instruction).is_none())?;
+        // Only the leader knows which numbers a restored log has used.
+        let knows_numbers = self.control.operators().last_command() > 0
+            || self.control.epoch().0 <= 1
+            || self.leader_heartbeat().is_some_and(|leading| leading.open);
+        let instruction = self.open_instructions(now).find(|instruction| {
+            let is_command = matches!(instruction.request, OperatorRequest::Command(_));
+            (knows_numbers || !is_command) && self.refusal(now, instruction).is_none()
+        })?;
         let Instruction { id, until, by, why, .. } = *instruction;
+        let at = self.record_time(now);
+        let until = at.saturating_add(until.since(self.instructions.clock_offset.add_to(now)));
         let effect = match &instruction.request {
             OperatorRequest::Command(command) => {
-                let number = self.control.operators().last_command() + 1;
+                let number = self.control.operators().next_command(self.instructions.committed);
                 InstructionEffect::Command {
                     command: OperatorCommand { number, command: command.clone() },
                     done: self.instructions.committed,
@@ -79,14 +114,17 @@ impl Supervisor {
             OperatorRequest::Node(operation) => InstructionEffect::Node(*operation),
             OperatorRequest::Recover(_) | OperatorRequest::Quarantine(_) => return None,
         };
-        Some(ControlRecord::Instruction(AcceptedInstruction { id, until, at: now, by, why, effect }))
+        Some(ControlRecord::Instruction(AcceptedInstruction { id, until, at, by, why, effect }))
     }
 
     /// Why an instruction is refused, if it is.
     fn refusal(&self, now: Nanos, instruction: &Instruction) -> Option<InstructionRefusal> {
         let named = |nodes: &[NodeId], node| nodes.contains(&node);
         match &instruction.request {
-            _ if instruction.until < now => Some(InstructionRefusal::Expired),
+            _ if instruction.until < self.instructions.clock_offset.add_to(now) => {
+                Some(InstructionRefusal::Expired)
+            }
+            _ if self.instructions.followed.contains(&instruction.id) => Some(InstructionRefusal::Expired),
             OperatorRequest::Command(command) => {
                 (!self.control.operators().has_room(command, self.instructions.committed))
                     .then_some(InstructionRefusal::TooManyPending)
@@ -132,7 +170,7 @@ impl Supervisor {
     /// drained ones.
     pub(super) fn preference(&self, now: Nanos, node: NodeId) -> u8 {
         let operators = self.control.operators();
-        match operators.promoted(now) == Some(node) {
+        match operators.promoted(self.record_time(now)) == Some(node) {
             true => 0,
             false => 1 + u8::from(operators.is_drained(node)),
         }

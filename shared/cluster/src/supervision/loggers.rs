@@ -6,6 +6,9 @@ use crate::electorate::Voter;
 use crate::message::NodeHeartbeat;
 use wire::{Incarnation, Nanos, NodeId};
 
+/// The failover timeouts for which a leader's report of used incarnations is awaited.
+const REPORT_TIMEOUT: u64 = 8;
+
 impl Supervisor {
     /// Issues an incarnation to a process that has none, or whose incarnation was replaced.
     pub(super) fn issue_incarnation(&self, now: Nanos) -> Option<ControlRecord> {
@@ -18,9 +21,23 @@ impl Supervisor {
             let needs_one =
                 heartbeat.incarnation == Incarnation(0) || logger && self.is_outdated(now, node, heartbeat);
             let wanted = needs_one && !issued;
-            let above = Incarnation(0);
+            let above = if logger { Incarnation(0) } else { self.used_incarnation(now, node)? };
             wanted.then_some(ControlRecord::IssueIncarnation { node, token: heartbeat.token, above, logger })
         })
+    }
+
+    /// The highest incarnation of a gateway that the log may have and this control log has not issued; `None` while that is not known.
+    fn used_incarnation(&self, now: Nanos, gateway: NodeId) -> Option<Incarnation> {
+        if let Some(used) = &self.used_incarnations {
+            return Some(used.get(&gateway).copied().unwrap_or_default());
+        }
+        // A first epoch is granted over empty logs only. A leader of an earlier release reports nothing.
+        let is_known = self.control.issued_incarnation(gateway).is_some()
+            || self.control.epoch().0 == 1
+            || self
+                .open_since
+                .is_some_and(|since| now.since(since).0 >= REPORT_TIMEOUT * self.timeouts.failover.0);
+        is_known.then_some(Incarnation(0))
     }
 
     /// Whether a logger has an incarnation that was replaced by a later one, and its vote is not needed. Then

@@ -49,7 +49,9 @@ impl Supervisor {
         let leads = leader.heartbeat.is_some_and(|heartbeat| heartbeat.open);
         let current = (grant.sequencer, grant.nonce);
         let other = self.next_sequencer(now, Some(current)).filter(|_| leads);
-        if other.is_some_and(|(node, _)| self.preference(now, node) < self.preference(now, grant.sequencer)) {
+        let is_ready = |node| self.heartbeat_of(now, node).is_none_or(|heartbeat| heartbeat.ready);
+        let rank = |node| (!is_ready(node), self.preference(now, node));
+        if other.is_some_and(|(node, _)| is_ready(node) && rank(node) < rank(grant.sequencer)) {
             return Some(ChangeReason::Requested);
         }
         (leads && grant.started && *self.control.next_voters() != grant.loggers)
@@ -70,7 +72,7 @@ impl Supervisor {
         }
     }
 
-    /// The process to which the next epoch would be granted. It prefers another process than `failed`, then
+    /// The process to which the next epoch would be granted. It prefers a ready one, then another than `failed`, then
     /// the operator's choice, then one on another host than this supervisor, then the one in the hot engine's
     /// process, then the one that has applied most.
     fn next_sequencer(&self, now: Nanos, failed: Option<(NodeId, u64)>) -> Option<(NodeId, u64)> {
@@ -87,6 +89,7 @@ impl Supervisor {
                     .hot_engine()
                     .is_some_and(|hot| self.colocated.contains(&(*node, hot.engine)));
                 (
+                    heartbeat.ready,
                     is_other,
                     Reverse(self.preference(now, *node)),
                     is_remote,

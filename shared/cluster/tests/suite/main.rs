@@ -4,6 +4,7 @@
 
 mod acceptor;
 mod candidacy;
+mod clocks;
 mod commit;
 mod disputes;
 mod supervision;

@@ -62,6 +62,7 @@ impl Logger {
         let (events_epoch, stop) = (JournalEpoch::default(), Arc::<AtomicBool>::default());
         events_epoch.set(Some(Epoch(1)));
         let settings = HistoryServerSettings {
+            damage: Default::default(),
             cluster: wire::cluster_id("test"),
             key: None,
             log: dir.path().join("log"),

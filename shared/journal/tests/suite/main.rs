@@ -9,6 +9,7 @@ mod directory;
 mod golden;
 mod rate;
 mod reading;
+mod repair;
 mod sealing;
 mod support;
 mod syncing;

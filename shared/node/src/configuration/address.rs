@@ -1,6 +1,7 @@
 //! Addresses as they are written: a number of IPv4 or IPv6 or a name, and a port.
 //!
-//! Names are looked up once, when the file is read. The cluster's own streams are IPv4 multicast, so `address` and `commands` are IPv4.
+//! [`super::host_names`] follows the addresses of names.
+//! The cluster's own streams are IPv4 multicast, so `address` and `commands` are IPv4.
 //! Listeners for clients take either family.
 
 use super::Listeners;
@@ -35,7 +36,7 @@ impl fmt::Display for HostPort {
 }
 
 /// The words of an error that a name server causes, not the file.
-const UNRESOLVED: &str = "cannot be resolved";
+pub(super) const UNRESOLVED: &str = "cannot be resolved";
 
 impl super::ConfigurationError {
     /// Whether a name could not be looked up. The same file may work a moment later.

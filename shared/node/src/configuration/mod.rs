@@ -14,6 +14,7 @@ mod archive;
 mod calendar;
 mod comparison;
 mod definitions;
+mod host_names;
 mod instruments;
 mod market;
 mod network;
@@ -165,6 +166,17 @@ pub struct Configuration {
     pub sessions: Vec<SessionEntry>,
     /// The instruments that a new exchange begins with.
     pub instruments: Vec<InstrumentTerms>,
+    /// The settings of later releases.
+    pub extensions: Extensions,
+}
+
+/// The settings that were added after the other types were released. A new field here breaks no program.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Extensions {
+    /// `log.scrub_rate`: the bytes a second with which a logger reads its files again to find damage; 0 for never.
+    pub scrub_rate: u64,
+    host_names: host_names::HostNames,
 }
 
 /// Options of every socket.
@@ -598,7 +610,7 @@ impl Configuration {
     /// A node's TCP address, and the key with which its connections are sealed.
     #[must_use]
     pub fn peer(&self, node: &NodeEntry) -> Peer {
-        Peer { address: node.address.into(), key: self.network.key }
+        Peer { address: self.route(node, node.address), key: self.network.key }
     }
 
     /// The loggers, which serve the log over TCP, in the order of the file.

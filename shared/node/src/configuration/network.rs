@@ -30,7 +30,7 @@ pub(super) fn network(
     let raw = &file.network;
     let is_loopback = match raw.interface {
         Some(interface) => interface.is_loopback(),
-        None => nodes.iter().all(|node| node.address.ip().is_loopback()),
+        None => nodes.iter().filter_map(NodeEntry::known_host).all(|host| host.is_loopback()),
     };
     let by_default = if is_loopback && raw.transport == raw::Transport::Multicast {
         DEFAULT_LOOPBACK_DATAGRAM_BYTES

@@ -1,6 +1,7 @@
 //! The rules of the nodes: of each one, of each pair, and how many nodes of a role there may be.
 
-use super::address::{NodeAddresses, ipv4_of, look_up};
+use super::address::{NodeAddresses, ipv4_of};
+use super::host_names::HostNames;
 use super::raw::{self, File};
 use super::source::SourceFile;
 use super::{ConfigurationError, Listeners, NodeEntry, web};
@@ -20,10 +21,14 @@ const DEFAULT_LEVELS: u8 = 5;
 const MAX_LEVELS: u8 = 100;
 
 /// The nodes of a file.
-pub(super) fn nodes(source: &SourceFile<'_>, file: &File) -> Result<Vec<NodeEntry>, ConfigurationError> {
+pub(super) fn nodes(
+    source: &SourceFile<'_>,
+    file: &File,
+) -> Result<(Vec<NodeEntry>, HostNames), ConfigurationError> {
     let mut nodes: Vec<NodeEntry> = Vec::new();
+    let mut names = HostNames::default();
     for entry in &file.node {
-        let node = node(source, entry, file)?;
+        let node = node(source, entry, file, &mut names)?;
         check_groups(source, entry, &file.streams)?;
         for other in &nodes {
             let clash = if other.name == node.name {
@@ -58,12 +63,12 @@ pub(super) fn nodes(source: &SourceFile<'_>, file: &File) -> Result<Vec<NodeEntr
             source.error_near("mode", format!("exactly one engine must have mode = \"hot\", not {hot}"))
         );
     }
-    Ok(nodes)
+    Ok((nodes, names))
 }
 
 /// Checks that no name means a loopback address here, where other nodes have hosts of their own: on those hosts it would mean another one.
 fn check_names(source: &SourceFile<'_>, file: &File, nodes: &[NodeEntry]) -> Result<(), ConfigurationError> {
-    if nodes.iter().all(|node| node.address.ip().is_loopback()) {
+    if nodes.iter().filter_map(NodeEntry::known_host).all(|host| host.is_loopback()) {
         return Ok(());
     }
     for (entry, node) in file.node.iter().zip(nodes) {
@@ -172,6 +177,7 @@ fn node(
     source: &SourceFile<'_>,
     entry: &Spanned<raw::Node>,
     file: &File,
+    names: &mut HostNames,
 ) -> Result<NodeEntry, ConfigurationError> {
     let raw = entry.get_ref();
     if let Some(reason) = name_error(&raw.name, "node") {
@@ -181,7 +187,7 @@ fn node(
     if raw.id == 0 || raw.id >= NODE_LIMIT {
         return refused(&format!("id must lie between 1 and {}", NODE_LIMIT - 1));
     }
-    let NodeAddresses { address, commands, listeners } = match NodeAddresses::of(raw, &look_up) {
+    let NodeAddresses { address, commands, listeners } = match names.addresses_of(raw) {
         Ok(addresses) => addresses,
         Err(reason) => return refused(&reason),
     };

@@ -113,6 +113,13 @@ impl Configuration {
         self.process_of(node).map_or(&node.name, |process| &process.name)
     }
 
+    /// Whether two nodes fail together. Processes on one machine for trying stand for hosts of their own.
+    #[must_use]
+    pub fn share_host(&self, one: &NodeEntry, other: &NodeEntry) -> bool {
+        self.process_name(one) == self.process_name(other)
+            || one.address.ip() == other.address.ip() && !one.address.ip().is_loopback()
+    }
+
     /// The names of all processes of the cluster, those with a single node included, in the order in which
     /// their nodes stand in the file.
     #[must_use]

@@ -59,7 +59,7 @@ pub(super) fn configuration(path: &Path, text: &str) -> Result<Configuration, Co
     let streams = streams(&source, &file.streams)?;
     let rings = rings(&source, &file.rings)?;
     let timing = timing(&source, &file.timing)?;
-    let nodes = nodes(&source, &file)?;
+    let (nodes, host_names) = nodes(&source, &file)?;
     let processes = processes(&source, &file, &nodes)?;
     let network = network(&source, &file, &nodes)?;
     if file.log.segment.0 < 1 << 16 || !file.log.segment.0.is_multiple_of(4_096) {
@@ -136,6 +136,7 @@ pub(super) fn configuration(path: &Path, text: &str) -> Result<Configuration, Co
         accounts,
         sessions,
         instruments,
+        extensions: super::Extensions { scrub_rate: file.log.scrub_rate.0, host_names },
     };
     let founding = configuration.founding().len();
     // The sequencer stamps all founding commands at once, after the first frames of the first epoch.

@@ -92,6 +92,13 @@ impl Collector for StatusCollector {
                 votes,
             )?;
         }
+        self.clocks(&mut metrics)?;
+
+        metrics.gauge(
+            "lockstep_archive_failing",
+            "1 while old files cannot be moved to the archive: the log says why.",
+            self.probe.health.is_archive_failing(),
+        )?;
         if let Some(limits) = &self.limits {
             self.engine_limits(&mut metrics, limits)?;
         }
@@ -103,6 +110,27 @@ impl Collector for StatusCollector {
 }
 
 impl StatusCollector {
+    fn clocks(&self, metrics: &mut MetricEncoder<'_>) -> fmt::Result {
+        let health = self.probe.health;
+        if let Some(offset) = health.clock_offset() {
+            let help = "By how much this host's clock is ahead of a majority of the loggers' hosts. Absent while they agree on no time.";
+            metrics.seconds("lockstep_clock_offset_seconds", help, offset.seconds())?;
+        }
+        if let Some(step) = health.clock_step() {
+            let help = "A step of this host's clock that no majority has confirmed, and that the process has not adopted.";
+            metrics.seconds("lockstep_clock_step_seconds", help, step.seconds())?;
+        }
+        if self.probe.status().is_some_and(|status| matches!(status.detail, Detail::Sequencer { .. })) {
+            let help = "By how much the log's last time stamp is ahead of the present, at the leader: see `lockstep reset-time`.";
+            metrics.seconds(
+                "lockstep_sequencer_log_ahead_seconds",
+                help,
+                health.log_ahead().0 as f64 / 1e9,
+            )?;
+        }
+        Ok(())
+    }
+
     /// What an engine has used of its limits, and the limits.
     fn engine_limits(&self, metrics: &mut MetricEncoder<'_>, configured: &EngineLimits) -> fmt::Result {
         let limits = self.probe.health.limits();

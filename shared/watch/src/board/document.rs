@@ -46,6 +46,7 @@ impl StatusBoard {
                     "version": supplement.map(|supplement| &supplement.version),
                     "rules": supplement.map(|supplement| supplement.rules),
                     "votes": supplement.and_then(|supplement| supplement.votes),
+                    "clock_offset_seconds": supplement.and_then(|supplement| supplement.clock_offset_ms).map(|millis| millis as f64 / 1e3),
                     "heard_seconds_ago": silent.0 as f64 / 1e9,
                     "process": status.process,
                     "epoch": status.epoch,

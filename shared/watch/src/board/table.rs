@@ -59,6 +59,14 @@ impl StatusBoard {
             }
             (None, None) => table.push_str("engines not compared yet\n"),
         }
+        let offsets = self
+            .configuration
+            .nodes
+            .iter()
+            .filter_map(|node| Some((node, self.supplement(node.id)?.clock_offset_ms?)));
+        if let Some((node, offset)) = offsets.max_by_key(|(_, offset)| offset.unsigned_abs()) {
+            let _ = writeln!(table, "largest clock offset: {offset:+} ms at {}", node.name);
+        }
         for (peer, error) in &self.incompatible_peers {
             let _ = writeln!(table, "{peer} IS NOT UNDERSTOOD: {error}");
         }

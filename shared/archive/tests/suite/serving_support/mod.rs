@@ -82,6 +82,7 @@ fn open(
     stored: Arc<Mutex<Vec<u64>>>,
 ) -> std::io::Result<HistoryServer> {
     let settings = HistoryServerSettings {
+        damage: Default::default(),
         cluster: wire::cluster_id("test"),
         key: at.key,
         log: log.into(),

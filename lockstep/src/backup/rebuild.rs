@@ -1,0 +1,231 @@
+//! Builds the files of a logger from a source: its log with the frame that marks the restore, its events and its snapshots.
+
+use super::source::{self, Source};
+use super::{EVENTS, LOG, SNAPSHOTS};
+use crate::replay::{Span, execute, fresh};
+use anyhow::{Context, ensure};
+use archive::{SnapshotInfo, SnapshotStore};
+use cluster::Electorate;
+use engine::{limits_of, snapshot_file};
+use journal::{Journal, Options, Stream};
+use node::Configuration;
+use sequencer::Stamper;
+use std::ops::ControlFlow;
+use std::path::Path;
+use wire::command::{AdoptedHistory, CommitStart, EpochStart};
+use wire::event::{PublishingEngine, set_publisher};
+use wire::{Epoch, Event, Nanos, Position, Seq};
+
+/// 2026-01-01, in seconds since 1970.
+const FENCE_ORIGIN: u64 = 1_767_225_600;
+/// Leaves a billion epochs below the highest that a session's name can hold.
+const MAX_FENCE: u64 = 1 << 30;
+
+/// The epoch of a restore: higher than any that the old cluster can have reached after `last`, which is not known. Epochs are granted
+/// far less often than once a second, so the seconds since a fixed day stay above them, also after an earlier restore.
+fn fence(last: Epoch, now: Nanos) -> Epoch {
+    let seconds = (now.0 / Nanos::SECOND.0).saturating_sub(FENCE_ORIGIN).min(MAX_FENCE) as u32;
+    // The lower limit is for a host whose clock is far behind.
+    Epoch(seconds.max(last.0.saturating_add(if seconds > last.0 { 1 } else { 1 << 16 })))
+}
+
+/// Writes `log`, `events` and `snapshots` into an empty directory. Returns the position of the frame that marks the restore.
+pub(super) fn rebuild(
+    source: &Source,
+    configuration: &Configuration,
+    now: Nanos,
+    into: &Path,
+) -> anyhow::Result<Position> {
+    let builder = Builder { source, configuration, into };
+    let mut log = builder.copy_log()?;
+    let snapshots = builder.copy_snapshots(&log)?;
+    ensure!(
+        source.log.before == Position::GENESIS || !snapshots.is_empty(),
+        "the log begins with frame {}, and no intact snapshot lies between there and frame {}: add the earlier segments or a \
+         snapshot, or choose a later --until",
+        source.log.before.seq.next(),
+        source.log.last.seq
+    );
+    builder.mark(&mut log, now)?;
+    builder.complete_events(&log, &snapshots)?;
+    Ok(log.last_position())
+}
+
+struct Builder<'a> {
+    source: &'a Source,
+    configuration: &'a Configuration,
+    into: &'a Path,
+}
+
+impl Builder<'_> {
+    fn create(&self, stream: Stream, before: Position) -> anyhow::Result<Journal> {
+        let directory = self.into.join(if stream == Stream::Frames { LOG } else { EVENTS });
+        if directory.exists() {
+            std::fs::remove_dir_all(&directory)?;
+        }
+        let (cluster, segment_len) = (self.configuration.cluster_id(), self.configuration.log.segment);
+        let options = Options { cluster, stream, segment_len, create: true, power_cut: false };
+        let open = || Journal::open(&directory, &options, &mut |_| {}).map(|(journal, _)| journal);
+        if before != Position::GENESIS {
+            drop(open()?);
+            journal::begin_behind(&directory, &options, before)?;
+        }
+        Ok(open()?)
+    }
+
+    /// Copies the records of a journal after `before`, up to this number.
+    fn copy(&self, from: &Path, stream: Stream, before: Position, last: Seq) -> anyhow::Result<Journal> {
+        let mut journal = self.create(stream, before)?;
+        source::read(from, self.configuration.cluster_id(), stream, &mut |record| {
+            journal.append(record.message)?;
+            Ok(if record.position.seq < last { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
+        })?;
+        ensure!(journal.last_position().seq == last, "{} has changed while it was read", from.display());
+        Ok(journal)
+    }
+
+    fn copy_log(&self) -> anyhow::Result<Journal> {
+        let log = &self.source.log;
+        self.copy(&log.directory, Stream::Frames, log.before, log.last.seq)
+    }
+
+    /// Copies the intact snapshots whose position the log holds, and returns them, ascending.
+    fn copy_snapshots(&self, log: &Journal) -> anyhow::Result<Vec<SnapshotInfo>> {
+        let (own, mut copied) =
+            (SnapshotStore::open(&self.into.join(SNAPSHOTS))?, Vec::<SnapshotInfo>::new());
+        let mut found = Vec::new();
+        for store in &self.source.snapshots {
+            found.extend(store.list()?.into_iter().map(|seq| (seq, store)));
+        }
+        found.sort_by_key(|(seq, _)| std::cmp::Reverse(*seq));
+        for (seq, store) in found {
+            // The newest two, and all for a log that has lost its first frames.
+            let is_needed = copied.len() < 2 || self.source.log.before != Position::GENESIS;
+            let is_held = |info: SnapshotInfo| log.position_of(seq.0) == Some(info.position);
+            if !is_needed || own.path(seq).exists() || store.head(seq).is_ok_and(|head| !is_held(head.info)) {
+                continue;
+            }
+            match store.verify(seq) {
+                Ok(head) => {
+                    journal::copy_allocated(&store.path(seq), &own.path(seq))
+                        .with_context(|| format!("cannot write {}", own.path(seq).display()))?;
+                    copied.insert(0, head.info);
+                }
+                Err(error) => tracing::warn!("a snapshot is left out: {error}"),
+            }
+        }
+        Ok(copied)
+    }
+
+    /// Appends the start of an epoch without voters, which says that committed frames may be missing. All its fields follow from the log,
+    /// so that two hosts that choose the same epoch write the same frame.
+    fn mark(&self, log: &mut Journal, now: Nanos) -> anyhow::Result<()> {
+        let (parent, time) = (self.source.log.last, self.source.log.time);
+        let sequencer = self.configuration.sequencer().id;
+        let (loggers, logger_count) = Electorate::default().to_members();
+        let start = EpochStart {
+            parent_epoch: parent.epoch,
+            sequencer,
+            logger_count,
+            parent_seq: parent.seq,
+            parent_chain: parent.chain,
+            nonce: parent.chain.0,
+            cluster: self.configuration.cluster_id(),
+            loggers,
+            opening: CommitStart::AtOpen,
+            adopted: AdoptedHistory::MayLack,
+            reserved: [0; 6],
+        };
+        let mut frame = Vec::new();
+        Stamper::new(sequencer, fence(parent.epoch, now), parent, time).stamp_command(
+            time,
+            &start,
+            &mut |bytes| frame.extend_from_slice(bytes),
+        );
+        log.append(&frame)?;
+        log.sync_now()?;
+        Ok(())
+    }
+
+    /// The journal of events that goes furthest in this log's history: its directory, and the positions before and at the end.
+    fn best_events(&self, log: &Journal) -> Option<(&Path, Position, Seq)> {
+        let reach = |directory| {
+            let mut last = None;
+            let read =
+                source::read(directory, self.configuration.cluster_id(), Stream::Events, &mut |record| {
+                    let cause = Event::read_verified(record.message)?.cause();
+                    // An event from before the log's beginning counts only if a later one is of this history.
+                    if cause.seq.0 + 1 >= log.first() {
+                        if log.position_of(cause.seq.0) != Some(cause) {
+                            return Ok(ControlFlow::Break(()));
+                        }
+                        last = Some(record.position.seq);
+                    }
+                    Ok(ControlFlow::Continue(()))
+                });
+            let (before, _) =
+                read.inspect_err(|error| tracing::warn!("events are left out: {error:#}")).ok()?;
+            Some((directory, before, last?))
+        };
+        let reached = self.source.events.iter().filter_map(|directory| reach(directory.as_path()));
+        reached.max_by_key(|(_, before, last)| (std::cmp::Reverse(before.seq), *last))
+    }
+
+    /// Copies the events that the source has, and computes the others by executing the log.
+    fn complete_events(&self, log: &Journal, snapshots: &[SnapshotInfo]) -> anyhow::Result<()> {
+        let is_whole = self.source.log.before == Position::GENESIS;
+        let can_continue =
+            |last: Seq| is_whole || snapshots.iter().any(|snapshot| snapshot.outbound.0 <= last.0);
+        let best = self
+            .best_events(log)
+            .filter(|(_, before, last)| can_continue(*last) && (!is_whole || before.seq.0 == 0));
+        let mut events = match (best, snapshots.first().filter(|_| !is_whole)) {
+            (Some((directory, before, last)), _) => self.copy(directory, Stream::Events, before, last)?,
+            (None, None) => self.create(Stream::Events, Position::GENESIS)?,
+            (None, Some(oldest)) => {
+                tracing::warn!("the events up to {} are lost with the log's first frames", oldest.outbound);
+                self.create(Stream::Events, Position { seq: Seq(oldest.outbound.0), ..Position::GENESIS })?
+            }
+        };
+        let limits = limits_of(self.configuration);
+        let mut replica = match snapshots.iter().rfind(|snapshot| snapshot.outbound.0 < events.next()) {
+            Some(snapshot) => {
+                let file =
+                    SnapshotStore::open_read_only(&self.into.join(SNAPSHOTS)).read(snapshot.position.seq)?;
+                snapshot_file::read(file, limits, snapshot.cluster)?
+            }
+            None => fresh(limits)?,
+        };
+        let mut bytes = Vec::new();
+        execute(&mut replica, Span { log: log.dir(), until: log.last_position().seq }, |replica| {
+            for event in replica.events() {
+                event.clone_into(&mut bytes);
+                set_publisher(
+                    &mut bytes,
+                    PublishingEngine { epoch: replica.position().epoch, ..Default::default() },
+                );
+                if { Event::read_verified(&bytes)?.header().outbound }.0 == events.next() {
+                    events.append(&bytes)?;
+                }
+            }
+            Ok(ControlFlow::Continue(()))
+        })?;
+        events.sync_now()?;
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_epoch_of_a_restore_is_far_above_the_last_one_whatever_the_clock_says() {
+        let year = 365 * 86_400;
+        for seconds in [0, FENCE_ORIGIN + year, FENCE_ORIGIN + 200 * year] {
+            let first = fence(Epoch(7), Nanos(seconds * Nanos::SECOND.0));
+            assert!(first.0 > 1 << 16 && first.0 < 36_u32.pow(6) / 2, "{first}");
+            assert!(fence(Epoch(first.0 + 3), Nanos((seconds + 60) * Nanos::SECOND.0)).0 > first.0 + 50);
+        }
+    }
+}

@@ -1,0 +1,207 @@
+//! What a backup, an archive or a logger's directory can restore. Nothing in it is changed.
+
+use super::{EVENTS, LOG, SNAPSHOTS};
+use crate::at::{Time, moment_by};
+use anyhow::{Context, bail, ensure};
+use archive::SnapshotStore;
+use journal::{Expected, JournalError, ScannedRecord, SegmentHasher, Stream};
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+use std::str::FromStr;
+use wire::{Frame, Nanos, Position, Seq};
+
+/// How far below the given directory journals are looked for: an archive has a folder for each logger.
+const DEPTH: usize = 2;
+
+/// Where a restore ends.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Until {
+    Frame(Seq),
+    Time(Nanos),
+}
+
+impl FromStr for Until {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        match text.parse() {
+            Ok(number) => Ok(Self::Frame(Seq(number))),
+            Err(_) => text.parse().map(|Time(time)| Self::Time(time)),
+        }
+    }
+}
+
+/// The checked part of a log.
+#[derive(Debug)]
+pub(super) struct SourceLog {
+    pub(super) directory: PathBuf,
+    /// The position before its first frame.
+    pub(super) before: Position,
+    pub(super) last: Position,
+    /// The time stamp of `last`.
+    pub(super) time: Nanos,
+    /// Why it ends before its files do.
+    pub(super) damage: Option<String>,
+}
+
+/// The journals and snapshots that were found.
+#[derive(Debug)]
+pub(super) struct Source {
+    pub(super) log: SourceLog,
+    /// The last intact frame, which `--until` may leave out.
+    pub(super) end: Seq,
+    pub(super) events: Vec<PathBuf>,
+    pub(super) snapshots: Vec<SnapshotStore>,
+}
+
+impl Source {
+    /// Checks all logs of the cluster below a directory, and chooses the one that a sequencer would adopt.
+    pub(super) fn open(root: &Path, cluster: u64, until: Option<Until>) -> anyhow::Result<Self> {
+        ensure!(
+            root.is_dir(),
+            "{} is no directory: name a backup, an archive or a logger's directory",
+            root.display()
+        );
+        let (mut logs, mut errors) = (Vec::new(), Vec::new());
+        let directories = find(root, LOG, DEPTH);
+        for directory in &directories {
+            match check(directory, cluster, &|_, _| true) {
+                Ok(log) if log.last != log.before => logs.push(log),
+                Ok(log) => {
+                    errors.push(log.damage.unwrap_or_else(|| format!("{} is empty", directory.display())));
+                }
+                Err(error) => errors.push(format!("{error:#}")),
+            }
+        }
+        let best = logs
+            .into_iter()
+            .max_by_key(|log| (log.last.epoch, log.last.seq, log.before == Position::GENESIS));
+        let Some(mut log) = best else {
+            bail!(
+                "{} has no log of this cluster: name a backup, an archive or a logger's directory\n{}",
+                root.display(),
+                errors.join("\n")
+            );
+        };
+        errors.iter().for_each(|error| tracing::warn!("a log is left out: {error}"));
+        let places = directories.iter().flat_map(|log| [log.join(SNAPSHOTS), log.with_file_name(SNAPSHOTS)]);
+        let snapshots: Vec<_> = places.map(|place| SnapshotStore::open_read_only(&place)).collect();
+        let end = log.last.seq;
+        let shorter = match until {
+            None => None,
+            Some(Until::Frame(seq)) => {
+                ensure!(
+                    seq <= end,
+                    "--until {seq}: the last intact frame of {} is {end}",
+                    log.directory.display()
+                );
+                Some(check(&log.directory, cluster, &|number, _| number <= seq)?)
+            }
+            Some(Until::Time(time)) => {
+                let has_any = |store: &&SnapshotStore| store.list().is_ok_and(|all| !all.is_empty());
+                let own = [log.directory.join(SNAPSHOTS), log.directory.with_file_name(SNAPSHOTS)]
+                    .map(|place| SnapshotStore::open_read_only(&place));
+                let moment = moment_by(own.iter().find(has_any).unwrap_or(&own[0]), time);
+                Some(check(&log.directory, cluster, &|number, stamp| moment.includes(number, stamp))?)
+            }
+        };
+        if let Some(shorter) = shorter {
+            ensure!(
+                shorter.last != shorter.before,
+                "--until is before frame {}, with which the log begins",
+                log.before.seq.next()
+            );
+            log = shorter;
+        }
+        Ok(Self { log, end, events: find(root, EVENTS, DEPTH), snapshots })
+    }
+}
+
+/// The directories with this name, also with a number as in `log-2`, ascending.
+fn find(root: &Path, name: &str, depth: usize) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(root).into_iter().flatten().flatten();
+    let mut inner: Vec<_> = entries.map(|entry| entry.path()).filter(|path| path.is_dir()).collect();
+    inner.sort_unstable();
+    let is_named = |path: &&PathBuf| {
+        let rest = path.file_name().and_then(|file| file.to_str()?.strip_prefix(name));
+        rest.is_some_and(|rest| {
+            rest.is_empty() || rest.strip_prefix('-').is_some_and(|n| n.parse::<u32>().is_ok())
+        })
+    };
+    let found: Vec<_> = inner.iter().filter(is_named).cloned().collect();
+    if !found.is_empty() || depth == 1 {
+        return found;
+    }
+    inner.iter().flat_map(|path| find(path, name, depth - 1)).collect()
+}
+
+/// Checks the checksums, the chain and the seals of the frames that are `wanted`, by number and time stamp.
+fn check(directory: &Path, cluster: u64, wanted: &dyn Fn(Seq, Nanos) -> bool) -> anyhow::Result<SourceLog> {
+    let (mut last, mut time) = (None, Nanos(0));
+    let (before, damage) = read(directory, cluster, Stream::Frames, &mut |record| {
+        let stamp = Frame::read_verified(record.message)?.header().timestamp;
+        if !wanted(record.position.seq, stamp) {
+            return Ok(ControlFlow::Break(()));
+        }
+        (last, time) = (Some(record.position), stamp);
+        Ok(ControlFlow::Continue(()))
+    })?;
+    Ok(SourceLog { directory: directory.into(), before, last: last.unwrap_or(before), time, damage })
+}
+
+/// Passes the records of a journal to `each`. Returns the position before the first, and the damage at which they end, if any.
+///
+/// # Errors
+/// Those of `each`; the journal cannot be read; a segment was rewritten since it was sealed.
+pub(super) fn read(
+    directory: &Path,
+    cluster: u64,
+    stream: Stream,
+    each: &mut dyn FnMut(ScannedRecord<'_>) -> anyhow::Result<ControlFlow<()>>,
+) -> anyhow::Result<(Position, Option<String>)> {
+    let seals = journal::read_seals(directory)?.seals;
+    let (mut hasher, mut failure, mut before, mut is_ended) = (SegmentHasher::default(), None, None, false);
+    let mut visit = |record: ScannedRecord<'_>| {
+        let (first, number) = (record.header.first(), record.position.seq.0);
+        before.get_or_insert(record.header.before);
+        if number == first {
+            hasher = SegmentHasher::default();
+        }
+        hasher.add(record.message);
+        if let Ok(at) = seals.binary_search_by_key(&first, |seal| seal.first)
+            && seals[at].last == number
+        {
+            let is_sealed = std::mem::take(&mut hasher).finish() == seals[at].hash;
+            ensure!(is_sealed, "{} does not match its seal: it was rewritten", record.file.display());
+        }
+        each(record)
+    };
+    let expected = Expected { cluster: Some(cluster), stream: Some(stream) };
+    let scanned = journal::scan_with_archive(directory, expected, 0, &mut |record| {
+        let flow = visit(record).unwrap_or_else(|error| {
+            failure = Some(error);
+            ControlFlow::Break(())
+        });
+        is_ended = flow.is_break();
+        flow
+    });
+    if let Some(failure) = failure {
+        return Err(failure);
+    }
+    match (scanned, before) {
+        (Ok(scanned), _) if is_ended => Ok((scanned.before, None)),
+        (Ok(scanned), _) => {
+            let sealed = seals.last().map_or(0, |seal| seal.last);
+            let lost = (sealed > scanned.last.seq.0)
+                .then(|| format!("the seals go up to number {sealed}, but its segments do not"));
+            let stop = scanned
+                .stop
+                .map(|stop| format!("{}, number {}: {}", stop.file.display(), stop.number, stop.fault));
+            Ok((scanned.before, stop.or(lost)))
+        }
+        (Err(error @ (JournalError::Header { .. } | JournalError::Short { .. })), Some(before)) => {
+            Ok((before, Some(error.to_string())))
+        }
+        (Err(error), _) => Err(error).with_context(|| directory.display().to_string()),
+    }
+}

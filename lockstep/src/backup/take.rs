@@ -1,0 +1,237 @@
+//! `lockstep backup`: copies what is committed from the loggers, over the network.
+
+use super::place::{self, Place};
+use super::segments::{SegmentWriter, first_header};
+use super::{EVENTS, LOG, SNAPSHOTS};
+use anyhow::{Context, bail, ensure};
+use archive::{ClientError, EventStream, HistoryClient, SnapshotEntry, SnapshotStore};
+use cluster::Role;
+use journal::Stream;
+use node::Configuration;
+use seal::Peer;
+use std::cmp::Reverse;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use wire::{Event, Frame, Outbound, Position, Seq, prelude};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// Loggers store an event within a few heartbeats of the leader.
+const EVENT_DELAY: Duration = Duration::from_millis(200);
+/// A logger that has no event to send says so some times a second.
+const MAX_EMPTY_PIECES: usize = 50;
+
+/// The options of the command.
+#[derive(Clone, Debug, clap::Args)]
+pub struct BackupArgs {
+    /// A directory, or s3://bucket/folder. A backup that is there is continued.
+    #[arg(long, value_name = "PLACE")]
+    to: String,
+    /// The cluster's configuration.
+    #[arg(long, value_name = "FILE", default_value = "cluster.toml")]
+    config: PathBuf,
+}
+
+impl BackupArgs {
+    /// Runs the command.
+    ///
+    /// # Errors
+    /// No logger sends the history, the backup is of another one, or the place cannot be written.
+    pub fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
+        let configuration = Configuration::load(&self.config)?;
+        let place = place::open(&self.to)?;
+        let scratch = tempfile::tempdir().context("cannot create a temporary directory: see TMPDIR")?;
+        let open = |folder, stream| {
+            SegmentWriter::open(&*place, folder, scratch.path(), first_header(&configuration, stream))
+                .with_context(|| self.to.clone())
+        };
+        let (frames, events) = (open(LOG, Stream::Frames)?, open(EVENTS, Stream::Events)?);
+        let before = frames.last().seq;
+        let mut backup = Backup { place: &*place, scratch: scratch.path(), frames, events };
+
+        // What was acknowledged before this command must have reached the loggers' journals of events.
+        std::thread::park_timeout(EVENT_DELAY);
+        let (mut offers, mut errors) = (Vec::new(), Vec::new());
+        for logger in configuration.nodes_of(Role::Logger) {
+            match Offer::of(configuration.peer(logger)) {
+                Ok(offer) => offers.push((&logger.name, offer)),
+                Err(error) => errors.push(format!("{}: {error:#}", logger.name)),
+            }
+        }
+        offers.sort_by_key(|(_, offer)| Reverse(offer.committed.seq));
+        for (name, offer) in &offers {
+            match backup.copy(offer) {
+                Ok(()) => {
+                    let (last, events) = (backup.frames.last().seq, backup.events.last().seq);
+                    let snapshot =
+                        offer.snapshots.last().map_or("none".to_owned(), |last| last.seq.to_string());
+                    return Ok(writeln!(
+                        out,
+                        "{} has the frames up to {last} ({} are new, from {name}) and the events up to {events}. Newest snapshot: {snapshot}.",
+                        self.to,
+                        last.0 - before.0
+                    )?);
+                }
+                Err(error) if error.is::<ClientError>() || error.is::<Unsuitable>() => {
+                    errors.push(format!("{name}: {error:#}"));
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        bail!(
+            "no logger has completed the backup; does the cluster run (`lockstep status`)?\n{}",
+            errors.join("\n")
+        )
+    }
+}
+
+/// Why this logger cannot complete the backup. Another may.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct Unsuitable(String);
+
+/// What a logger has.
+struct Offer {
+    logger: Peer,
+    /// The last frame that is known to be committed: it has a stored event, or a snapshot.
+    committed: Position,
+    last_event: Outbound,
+    snapshots: Vec<SnapshotEntry>,
+}
+
+impl Offer {
+    fn of(logger: Peer) -> anyhow::Result<Self> {
+        let mut client = HistoryClient::connect(logger, CONNECT_TIMEOUT)?;
+        let snapshots = client.list_snapshots()?;
+        // The refusal names the last stored event, synced or not: a slow disk must not make the backup old.
+        let last_event =
+            match HistoryClient::connect(logger, CONNECT_TIMEOUT)?.follow_events(Outbound(u64::MAX)) {
+                Err(ClientError::EventsEnd { last, .. }) => last,
+                Err(error) => return Err(error.into()),
+                Ok(_) => bail!("its journal of events has no end"),
+            };
+        ensure!(last_event != Outbound(0), "it has no events yet");
+        let mut committed = Position::GENESIS;
+        read_events(client.follow_events(last_event)?, last_event, last_event, &mut |event, _| {
+            committed = event.cause();
+            Ok(())
+        })?;
+        let committed = snapshots
+            .iter()
+            .map(|snapshot| snapshot.position)
+            .fold(committed, |one, other| if other.seq > one.seq { other } else { one });
+        Ok(Self { logger, committed, last_event, snapshots })
+    }
+
+    fn connect(&self) -> Result<HistoryClient, ClientError> {
+        HistoryClient::connect(self.logger, CONNECT_TIMEOUT)
+    }
+}
+
+/// Passes these events to `each`, checked.
+fn read_events(
+    mut stream: EventStream,
+    mut next: Outbound,
+    last: Outbound,
+    each: &mut dyn FnMut(Event<'_>, &[u8]) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    let mut empty = 0;
+    while next <= last {
+        let mut piece = stream.next_piece()?;
+        empty = if piece.is_empty() { empty + 1 } else { 0 };
+        ensure!(empty < MAX_EMPTY_PIECES, Unsuitable(format!("it does not send event {next}")));
+        while !piece.is_empty() && next <= last {
+            let length = prelude::peek(piece).map_or(0, |prelude| usize::from(prelude.length));
+            let bytes = piece.get(..length).unwrap_or_default();
+            let Some(event) = Event::read(bytes).ok().filter(|event| { event.header().outbound } == next)
+            else {
+                stream.report_damage(next);
+                bail!(Unsuitable(format!("its event {next} is damaged")));
+            };
+            each(event, bytes)?;
+            piece = piece.get(length.next_multiple_of(8)..).unwrap_or_default();
+            next = next.next();
+        }
+    }
+    Ok(())
+}
+
+struct Backup<'a> {
+    place: &'a dyn Place,
+    scratch: &'a Path,
+    frames: SegmentWriter<'a>,
+    events: SegmentWriter<'a>,
+}
+
+impl Backup<'_> {
+    /// Frames come first, so that a backup that is interrupted has no event or snapshot without its frame.
+    fn copy(&mut self, offer: &Offer) -> anyhow::Result<()> {
+        self.copy_frames(offer)?;
+        self.copy_events(offer)?;
+        offer.snapshots.last().map_or(Ok(()), |newest| self.copy_snapshot(offer, newest.seq))
+    }
+
+    fn copy_frames(&mut self, offer: &Offer) -> anyhow::Result<()> {
+        let holds = |position| match offer.connect()?.fetch_log(position, position) {
+            Err(ClientError::NotHeld { .. }) => Ok(false),
+            held => held.map(|_| true),
+        };
+        let last = self.frames.last();
+        if !holds(last)? {
+            let base = offer.snapshots.iter().find(|snapshot| holds(snapshot.position).unwrap_or(false));
+            let Some(base) = base.filter(|_| self.frames.is_empty()) else {
+                bail!(Unsuitable(format!(
+                    "its log does not hold frame {}, with which the backup ends. After a restore, an accepted loss or the removal of \
+                     archived segments, make a new backup in an empty place",
+                    last.seq
+                )));
+            };
+            tracing::warn!(
+                "the log's first frames are gone: the backup begins with the snapshot {}",
+                base.seq
+            );
+            self.copy_snapshot(offer, base.seq)?;
+            self.frames.begin_after(base.position);
+        }
+        if offer.committed.seq > self.frames.last().seq {
+            let mut client = offer.connect()?;
+            let mut frames = client.fetch_log(self.frames.last(), offer.committed)?;
+            while let Some(frame) = frames.next_frame()? {
+                self.frames.append(frame, Frame::read_verified(frame)?.position())?;
+            }
+        }
+        self.frames.flush()
+    }
+
+    fn copy_events(&mut self, offer: &Offer) -> anyhow::Result<()> {
+        let at = |number: Outbound| Position { seq: Seq(number.0), ..Position::GENESIS };
+        let mut next = Outbound(self.events.last().seq.0 + 1);
+        if next <= offer.last_event {
+            let stream = match offer.connect()?.follow_events(next) {
+                Err(ClientError::EventsBegin { first, .. }) if self.events.is_empty() => {
+                    tracing::warn!("the first events are gone: the backup begins with event {first}");
+                    self.events.begin_after(at(Outbound(first.0 - 1)));
+                    next = first;
+                    offer.connect()?.follow_events(next)?
+                }
+                stream => stream?,
+            };
+            read_events(stream, next, offer.last_event, &mut |event, bytes| {
+                self.events.append(bytes, at(event.header().outbound))
+            })?;
+        }
+        self.events.flush()
+    }
+
+    fn copy_snapshot(&self, offer: &Offer, seq: Seq) -> anyhow::Result<()> {
+        let store = SnapshotStore::open(&self.scratch.join(SNAPSHOTS))?;
+        let path = store.path(seq);
+        let name = path.file_name().context("a snapshot has a name")?.to_string_lossy().into_owned();
+        if !self.place.list(SNAPSHOTS)?.contains(&name) {
+            offer.connect()?.fetch_snapshot(seq, &store)?;
+            self.place.upload(SNAPSHOTS, &name, &path)?;
+            std::fs::remove_file(&path)?;
+        }
+        Ok(())
+    }
+}

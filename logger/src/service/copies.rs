@@ -1,0 +1,178 @@
+//! The other copies of a logger's journals: its peers, and the directories of the archive.
+
+use archive::{HistoryClient, PeerSource};
+use cluster::Role;
+use journal::repair::{DirectorySource, RecordSource, RepairError};
+use journal::{Damage, Expected, JournalError, Options, Stream};
+use node::metrics::{Counter, Gauge};
+use node::{Shutdown, Started};
+use seal::Peer;
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
+/// A starting logger asks the others again at this interval, and says so after this many attempts.
+const RETRY_INTERVAL: Duration = Duration::from_millis(250);
+const ATTEMPTS_PER_MESSAGE: u64 = 40;
+
+/// Where copies are, and the metrics of repairs.
+#[derive(Clone, Debug)]
+pub(super) struct Copies {
+    pub(super) peers: Vec<Peer>,
+    cluster: u64,
+    archive: Option<PathBuf>,
+    pub(super) repairs: Counter,
+    pub(super) damaged: Gauge,
+}
+
+impl Copies {
+    pub(super) fn of(started: &Started) -> Self {
+        let Started { description: configuration, node, metrics, .. } = started;
+        let others = configuration.nodes_of(Role::Logger).filter(|other| other.id != node.id);
+        let copies = Self {
+            peers: others.map(|other| configuration.peer(other)).collect(),
+            cluster: configuration.cluster_id(),
+            archive: configuration.archive.directory.clone(),
+            repairs: Counter::default(),
+            damaged: Gauge::default(),
+        };
+        metrics.add(
+            "lockstep_logger_repairs",
+            "Damaged files that were repaired from other copies",
+            copies.repairs.clone(),
+        );
+        metrics.add(
+            "lockstep_logger_damaged_files",
+            "Damaged files that could not be repaired yet",
+            copies.damaged.clone(),
+        );
+        copies
+    }
+
+    /// The peers, then the archive.
+    pub(super) fn sources(&self, stream: Stream) -> Vec<Box<dyn RecordSource>> {
+        let peers = self.peers.iter().map(|peer| Box::new(PeerSource(*peer)) as Box<dyn RecordSource>);
+        let archived = self
+            .archived(stream)
+            .into_iter()
+            .map(|dir| Box::new(DirectorySource { dir, cluster: self.cluster }) as _);
+        peers.chain(archived).collect()
+    }
+
+    /// The directories of the archive with segments of this stream and cluster, of any logger.
+    fn archived(&self, stream: Stream) -> Vec<PathBuf> {
+        let within =
+            |dir: PathBuf| std::fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
+        let expected = Expected { cluster: Some(self.cluster), stream: Some(stream) };
+        let is_ours = |dir: &PathBuf| {
+            let found = journal::scan(dir, expected, 0, &mut |_| ControlFlow::Break(()));
+            !matches!(
+                found,
+                Err(JournalError::NotFound { .. }
+                    | JournalError::OtherCluster { .. }
+                    | JournalError::OtherStream { .. })
+            )
+        };
+        let is_journal = |dir: &PathBuf| {
+            let name = dir.file_name().unwrap_or_default().to_string_lossy();
+            name.split('-').next() == Some(if stream == Stream::Frames { "log" } else { "events" })
+        };
+        self.archive
+            .clone()
+            .into_iter()
+            .flat_map(within)
+            .flat_map(within)
+            .filter(is_journal)
+            .filter(is_ours)
+            .collect()
+    }
+
+    /// Repairs what a starting logger has found. While a logger that may have the only intact copy cannot be asked, this waits. False
+    /// if there is no repair.
+    pub(super) fn repair(
+        &self,
+        dir: &Path,
+        options: &Options,
+        damage: Damage,
+        found: &JournalError,
+        shutdown: &Shutdown,
+    ) -> anyhow::Result<bool> {
+        self.damaged.set(1);
+        for attempt in 0_u64.. {
+            match damage.repair(dir, options, &mut self.sources(options.stream)) {
+                Ok(path) => {
+                    tracing::warn!(path = %path.display(), "damage was repaired from other copies; watch this disk: {}", cause_of(found));
+                    self.repairs.inc();
+                    self.damaged.set(0);
+                    return Ok(true);
+                }
+                Err(error @ RepairError::NoCopy { is_final: false, .. }) => {
+                    if attempt.is_multiple_of(ATTEMPTS_PER_MESSAGE) {
+                        tracing::error!(
+                            "this logger waits for the repair of damage: {error}. Start all other loggers. {}",
+                            cause_of(found)
+                        );
+                    }
+                    anyhow::ensure!(!shutdown.requested(), "stopped before the damage was repaired");
+                    std::thread::park_timeout(RETRY_INTERVAL);
+                }
+                Err(error) => {
+                    tracing::error!(journal = %options.stream, "damage cannot be repaired: {error}");
+                    break;
+                }
+            }
+        }
+        self.damaged.set(0);
+        Ok(false)
+    }
+
+    /// For a logger with an empty log: if the archive has a history of this cluster, waits until another logger has one too. The first
+    /// epoch needs all loggers, so no empty exchange opens beside its archive.
+    pub(super) fn await_history(&self, shutdown: &Shutdown) -> anyhow::Result<()> {
+        let Some(archived) = self.archived(Stream::Frames).pop() else { return Ok(()) };
+        let has_history = |peer: &Peer| {
+            HistoryClient::connect(*peer, CONNECT_TIMEOUT)
+                .is_ok_and(|mut client| client.last_synced_event().is_ok_and(|last| last.0 > 0))
+        };
+        let text = format!(
+            "this log is empty, no other logger has shown a history, and {} has one of this cluster. Mount the data's disk, start the \
+             other loggers, or use `lockstep restore`. For a new exchange, move that archive away",
+            archived.display()
+        );
+        if self.peers.is_empty() {
+            return Err(node::ConfigurationConflict(text).into());
+        }
+        for attempt in 1_u64.. {
+            if self.peers.iter().any(has_history) {
+                break;
+            }
+            anyhow::ensure!(!shutdown.requested(), text);
+            if attempt % ATTEMPTS_PER_MESSAGE == 4 {
+                tracing::error!("{text}");
+            }
+            std::thread::park_timeout(RETRY_INTERVAL);
+        }
+        Ok(())
+    }
+}
+
+/// What an error says of the damage, without its advice to the operator.
+pub(super) fn cause_of(error: &JournalError) -> String {
+    match error {
+        JournalError::Damaged { file, offset, number, fault, .. } => {
+            format!("{}, offset {offset}, number {number}: {fault}", file.display())
+        }
+        JournalError::Header { file, fault } => format!("{}: {fault}", file.display()),
+        JournalError::Rewritten { file, .. } => {
+            format!("{} has valid records that are not the sealed ones", file.display())
+        }
+        JournalError::Short { file, .. } | JournalError::Unsealed { file, .. } => {
+            format!("{} is cut or missing", file.display())
+        }
+        JournalError::MissingSegment { expected, .. } => {
+            format!("the segment that begins with number {expected} is missing")
+        }
+        other => other.to_string(),
+    }
+}

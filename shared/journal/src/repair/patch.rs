@@ -1,0 +1,138 @@
+//! What has to be written into a damaged segment, and the writing.
+
+use super::salvage::{header_of, read_from_disk, records_of};
+use super::{DamagedRange, RecordSource, RepairError};
+use crate::disk_reader::ALIGNMENT;
+use crate::error::{JournalError, io_at};
+use crate::header::is_segment_len;
+use crate::segment::padded_len;
+use crate::{HEADER_LEN, Header, MIN_SEGMENT_LEN, Options, Stream, files, retention, seals};
+use std::fs::File;
+use std::io::Write as _;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use wire::Frame;
+
+/// The pages of a segment that differ from what it must hold.
+#[derive(Debug)]
+pub struct Patch {
+    first: u64,
+    segment_len: u64,
+    /// Each page's offset, its right bytes, and those that were found.
+    pages: Vec<(u64, Vec<u8>, Vec<u8>)>,
+}
+
+/// Finds out what the segment with this first number must hold. `None` if it holds that. `number` is the first record that is known to
+/// be damaged: the last segment is repaired up to the next intact record.
+///
+/// # Errors
+/// The segment cannot be repaired, or not now.
+pub fn plan(
+    dir: &Path,
+    options: &Options,
+    first: u64,
+    number: u64,
+    sources: &mut [Box<dyn RecordSource + '_>],
+) -> Result<Option<Patch>, RepairError> {
+    let Options { cluster, stream, .. } = *options;
+    let found =
+        files::find_segment(dir, first).map(|path| read_from_disk(&path)).transpose()?.unwrap_or_default();
+    let is_ours =
+        |header: &Header, first| (header.cluster, header.stream, header.first()) == (cluster, stream, first);
+    let header = header_of(&found).filter(|header| is_ours(header, first));
+    let own = records_of(&found, cluster, stream, &(first..=u64::MAX));
+    let hash_and_last =
+        seals::read(dir)?.seals.iter().find(|seal| seal.first == first).map(|seal| (seal.hash, seal.last));
+    let next = files::firsts(dir)?.range(first + 1..).next().copied();
+    let (hash, before) = (hash_and_last.map(|(hash, _)| hash), header.map(|header| header.before));
+    let (last, end) = match (hash_and_last, next) {
+        (Some((_, last)), _) => (last, None),
+        (None, Some(next)) => (
+            next - 1,
+            read_header(dir, next).filter(|header| is_ours(header, next)).map(|header| header.before),
+        ),
+        (None, None) => {
+            let (last, record) = own.range(number..).next().ok_or(RepairError::NoProof)?;
+            (
+                *last,
+                Frame::read(record).ok().filter(|_| stream == Stream::Frames).map(|frame| frame.position()),
+            )
+        }
+    };
+    let (before, records) = DamagedRange { stream, first, last, before, end, hash }.rebuild(&own, sources)?;
+
+    let mut image = vec![0; HEADER_LEN];
+    for record in records {
+        image.extend_from_slice(&record);
+        image.resize(padded_len(image.len()), 0);
+    }
+    let fitting = (image.len() as u64).next_multiple_of(MIN_SEGMENT_LEN);
+    let lengths =
+        [header.map_or(0, |header| header.segment_len), found.len() as u64, options.segment_len, fitting];
+    let segment_len = lengths
+        .into_iter()
+        .find(|len| *len >= fitting && is_segment_len(*len))
+        .ok_or(RepairError::NoProof)?;
+    image[..HEADER_LEN].copy_from_slice(&Header { stream, cluster, segment_len, before }.to_bytes());
+    if hash.is_some() || next.is_some() {
+        image.resize(usize::try_from(segment_len).expect("at most 2 GiB"), 0);
+    } else if found.len() as u64 != segment_len {
+        // The last segment is cut, and may have lost records.
+        return Err(RepairError::NoProof);
+    }
+    let differing = (0..).step_by(ALIGNMENT).zip(image.chunks(ALIGNMENT)).filter_map(|(at, right)| {
+        let was = &found[at.min(found.len())..(at + right.len()).min(found.len())];
+        (was != right).then(|| (at as u64, right.to_vec(), was.to_vec()))
+    });
+    let pages: Vec<_> = differing.collect();
+    Ok((!pages.is_empty() || found.len() as u64 != segment_len).then_some(Patch {
+        first,
+        segment_len,
+        pages,
+    }))
+}
+
+fn read_header(dir: &Path, first: u64) -> Option<Header> {
+    let mut bytes = [0; HEADER_LEN];
+    File::open(files::find_segment(dir, first)?).ok()?.read_exact_at(&mut bytes, 0).ok()?;
+    header_of(&bytes)
+}
+
+impl Patch {
+    /// Writes and syncs the pages, and returns the segment's path. The caller keeps the journal from being truncated. After a crash in
+    /// between, the rest of the damage is found again.
+    pub(crate) fn apply(&self, dir: &Path) -> Result<PathBuf, JournalError> {
+        let path =
+            files::find_segment(dir, self.first).unwrap_or_else(|| files::segment_path(dir, self.first));
+        // The evidence is worth no repair: the disk may be full.
+        let _ = self.keep_damaged_pages(dir);
+        let file = File::options()
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .open(&path)
+            .map_err(io_at("open", &path))?;
+        let mut writes = self.pages.iter().map(|(at, right, _)| file.write_all_at(right, *at));
+        writes
+            .try_for_each(|written| written)
+            .and_then(|()| file.set_len(self.segment_len))
+            .map_err(io_at("repair", &path))?;
+        file.sync_all().map_err(io_at("sync", &path))?;
+        files::sync_dir(path.parent().unwrap_or(dir))?;
+        Ok(path)
+    }
+
+    /// Appends to `damaged/FIRST.pages` each replaced page, behind its offset and its length as little-endian u64.
+    fn keep_damaged_pages(&self, dir: &Path) -> std::io::Result<()> {
+        let damaged = dir.join(retention::DAMAGED);
+        std::fs::create_dir_all(&damaged)?;
+        let mut file = File::options()
+            .append(true)
+            .create(true)
+            .open(damaged.join(format!("{:020}.pages", self.first)))?;
+        let mut kept = self.pages.iter().filter(|(.., was)| !was.is_empty());
+        kept.try_for_each(|(at, _, was)| {
+            file.write_all(&[&at.to_le_bytes()[..], &(was.len() as u64).to_le_bytes(), was].concat())
+        })
+    }
+}

@@ -1,0 +1,111 @@
+//! Finds the intact records of segments, also behind damage.
+
+use super::{RecordSource, Records};
+use crate::disk_reader::{ALIGNMENT, DiskReader};
+use crate::error::{JournalError, io_at};
+use crate::segment::{RECORD_ALIGNMENT, message_len, padded_len};
+use crate::{HEADER_LEN, Header, Stream, files};
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
+use wire::prelude;
+
+/// Bytes that are read at once.
+const READ_LEN: usize = 256 << 10;
+/// Stands for the bytes of a page that the disk cannot read. No record and no padding looks like this.
+const UNREADABLE: u8 = 0xFF;
+
+/// The messages among these bytes that pass their checksum, each with its number. Records begin at multiples of eight bytes.
+pub fn intact_records(mut bytes: &[u8]) -> impl Iterator<Item = (u64, &[u8])> {
+    std::iter::from_fn(move || {
+        while bytes.len() >= prelude::PRELUDE_LEN {
+            let message = bytes
+                .get(..message_len(bytes))
+                .filter(|message| (1..=wire::MAX_FRAME_LEN).contains(&message.len()));
+            let found = message.and_then(|message| Some((prelude::check(message).ok()?.number, message)));
+            let step = found.map_or(RECORD_ALIGNMENT, |(_, message)| padded_len(message.len()));
+            bytes = bytes.get(step..).unwrap_or_default();
+            if found.is_some() {
+                return found;
+            }
+        }
+        None
+    })
+}
+
+/// A whole file as the disk has it.
+pub(super) fn read_from_disk(path: &Path) -> Result<Vec<u8>, JournalError> {
+    let disk = DiskReader::open(path).map_err(io_at("open", path))?;
+    let len = std::fs::metadata(path).map_err(io_at("look at", path))?.len().min(crate::MAX_SEGMENT_LEN);
+    let mut bytes = vec![UNREADABLE; usize::try_from(len).expect("at most 2 GiB")];
+    let mut buffer = vec![0; READ_LEN + ALIGNMENT];
+    let mut read_into = |to: &mut [u8], at: usize| {
+        let read = disk.read(&mut buffer[..to.len().next_multiple_of(ALIGNMENT) + ALIGNMENT], at as u64);
+        read.map(|read| to.iter_mut().zip(read).for_each(|(to, from)| *to = *from))
+    };
+    for (at, piece) in (0..).step_by(READ_LEN).zip(bytes.chunks_mut(READ_LEN)) {
+        if read_into(piece, at).is_err() {
+            for (at, page) in (at..).step_by(ALIGNMENT).zip(piece.chunks_mut(ALIGNMENT)) {
+                // An unreadable page is damage like any other.
+                let _ = read_into(page, at);
+            }
+        }
+    }
+    Ok(bytes)
+}
+
+/// The header of a segment's bytes, if it is intact.
+pub(super) fn header_of(bytes: &[u8]) -> Option<Header> {
+    Header::of(bytes.first_chunk()?).ok()
+}
+
+/// The records of a segment's bytes among these numbers. One of another cluster or stream has none.
+pub(super) fn records_of(
+    bytes: &[u8],
+    cluster: u64,
+    stream: Stream,
+    numbers: &RangeInclusive<u64>,
+) -> Records {
+    let mut records = Records::new();
+    if header_of(bytes).is_none_or(|header| (header.cluster, header.stream) == (cluster, stream)) {
+        let found = intact_records(bytes.get(HEADER_LEN..).unwrap_or_default());
+        for (number, message) in found.filter(|(number, _)| numbers.contains(number)) {
+            records.entry(number).or_insert_with(|| message.into());
+        }
+    }
+    records
+}
+
+/// The intact records of a journal among these numbers, archived ones included. It takes no lock and changes nothing.
+///
+/// # Errors
+/// The directory cannot be read.
+pub fn salvage(
+    dir: &Path,
+    cluster: u64,
+    stream: Stream,
+    numbers: RangeInclusive<u64>,
+) -> Result<Records, JournalError> {
+    let firsts = files::firsts(dir)?;
+    let from = firsts.range(..=numbers.start()).next_back().copied().unwrap_or(0);
+    let mut records = Records::new();
+    for first in firsts.range(from..).take_while(|first| *first <= numbers.end()) {
+        let Some(path) = files::find_segment(dir, *first) else { continue };
+        records.append(&mut records_of(&read_from_disk(&path)?, cluster, stream, &numbers));
+    }
+    Ok(records)
+}
+
+/// A directory with segments: an archive or a backup.
+#[derive(Clone, Debug)]
+pub struct DirectorySource {
+    /// The directory.
+    pub dir: PathBuf,
+    /// The cluster, by [`wire::cluster_id`].
+    pub cluster: u64,
+}
+
+impl RecordSource for DirectorySource {
+    fn fetch(&mut self, stream: Stream, numbers: RangeInclusive<u64>) -> Option<Records> {
+        Some(salvage(&self.dir, self.cluster, stream, numbers).unwrap_or_default())
+    }
+}

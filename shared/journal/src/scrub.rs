@@ -1,0 +1,107 @@
+//! Reads the segments of a journal from the disk again, beside its writer, to find damage before a reader needs them.
+
+use crate::error::{JournalError, RecordFault};
+use crate::seals::{self, Seal, SegmentHasher};
+use crate::segment::{RecordCheck, SegmentReader};
+use crate::{files, retention, watermark};
+use std::path::Path;
+use wire::Position;
+
+/// The first numbers of the segments that a journal should have, archived ones included: those that exist, and those that are sealed
+/// and were not archived.
+///
+/// # Errors
+/// The directory cannot be read.
+pub fn segments_to_scrub(dir: &Path) -> Result<Vec<u64>, JournalError> {
+    let (sealed, mut firsts) = (seals::read(dir)?.seals, files::firsts(dir)?);
+    let archived = retention::archived(dir);
+    firsts.extend(sealed.iter().filter(|seal| seal.last > archived).map(|seal| seal.first));
+    Ok(firsts.into_iter().collect())
+}
+
+/// Checks one segment in steps: a sealed one completely, another one as far as it is synced. A simultaneous truncation or move can
+/// look like damage, and a repair then finds none.
+#[derive(Debug)]
+pub struct SegmentScrub {
+    reader: SegmentReader,
+    seal: Option<Seal>,
+    /// For a segment without a seal: the last number to check.
+    upto: u64,
+    last: Position,
+    hasher: SegmentHasher,
+}
+
+impl SegmentScrub {
+    /// Bytes that a step reads. A sync of the writer can wait behind one such read.
+    pub const STEP_LEN: usize = 64 << 10;
+
+    /// Opens the segment with this first number. `None` if it is not there and need not be.
+    ///
+    /// # Errors
+    /// It is missing, or its header is damaged.
+    pub fn begin(dir: &Path, first: u64) -> Result<Option<Self>, JournalError> {
+        let synced = watermark::read(dir).unwrap_or(0);
+        let seal = seals::read(dir)?.seals.into_iter().find(|seal| seal.first == first);
+        let Some(path) = files::find_segment(dir, first) else {
+            return match seal.filter(|seal| seal.last > retention::archived(dir)) {
+                Some(Seal { last, .. }) => {
+                    Err(JournalError::Unsealed { file: files::segment_path(dir, first), first, last })
+                }
+                None => Ok(None),
+            };
+        };
+        let Some(mut reader) = SegmentReader::open(&path, first)? else {
+            return Err(JournalError::Header { file: path, fault: crate::HeaderFault::Empty });
+        };
+        reader.bypass_cache(Self::STEP_LEN)?;
+        let upto = files::firsts(dir)?.range(first + 1..).next().map_or(synced, |next| synced.min(next - 1));
+        Ok(Some(Self { last: reader.header.before, reader, seal, upto, hasher: SegmentHasher::default() }))
+    }
+
+    /// Checks about [`SegmentScrub::STEP_LEN`] bytes. Returns false at the end of the segment.
+    ///
+    /// # Errors
+    /// The segment is damaged.
+    pub fn step(&mut self) -> Result<bool, JournalError> {
+        let until = self.reader.offset + Self::STEP_LEN as u64;
+        while self.reader.offset < until {
+            let (offset, upto) = (self.reader.offset, self.seal.map_or(self.upto, |seal| seal.last));
+            if self.last.seq.0 >= upto {
+                return self.check_seal().map(|()| false);
+            }
+            match self.reader.check_next(self.last)? {
+                RecordCheck::Valid(position) => {
+                    self.hasher.add(self.reader.message(offset)?);
+                    self.last = position;
+                }
+                RecordCheck::End => return Err(self.damaged(RecordFault::Hole)),
+                RecordCheck::Invalid(fault) => return Err(self.damaged(fault)),
+            }
+        }
+        Ok(true)
+    }
+
+    fn check_seal(&mut self) -> Result<(), JournalError> {
+        let Some(Seal { first, last, hash: sealed, .. }) = self.seal else { return Ok(()) };
+        let found = std::mem::take(&mut self.hasher).finish();
+        if found != sealed {
+            return Err(JournalError::Rewritten {
+                file: self.reader.path.clone(),
+                first,
+                last,
+                sealed,
+                found,
+            });
+        }
+        if self.reader.scan_remainder(last + 1)?.nonzero_end > self.reader.offset {
+            return Err(self.damaged(RecordFault::Hole));
+        }
+        Ok(())
+    }
+
+    fn damaged(&self, fault: RecordFault) -> JournalError {
+        let SegmentReader { path, offset, .. } = &self.reader;
+        let why = "The disk had confirmed this number";
+        JournalError::Damaged { file: path.clone(), offset: *offset, number: self.last.seq.0 + 1, fault, why }
+    }
+}

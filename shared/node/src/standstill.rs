@@ -1,0 +1,71 @@
+//! Notices that a node stands still most of the time, in pauses too short for the failover timeout: a throttled container, a
+//! starved virtual machine. No I/O.
+
+use wire::Nanos;
+
+/// The time over which pauses are added up.
+const WINDOW: Nanos = Nanos(2 * Nanos::SECOND.0);
+/// A longer pause counts as this long, so that a single one decides nothing.
+const LONGEST_PAUSE: Nanos = Nanos(WINDOW.0 / 4);
+
+/// Adds up how late a periodic task runs.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Standstill {
+    counted: Nanos,
+    late: Nanos,
+    stands_still: bool,
+}
+
+impl Standstill {
+    /// The task, due every `interval`, runs `gap` after its last run.
+    pub(crate) fn record(&mut self, gap: Nanos, interval: Nanos) {
+        let late = gap.since(interval).min(LONGEST_PAUSE);
+        self.late = self.late.saturating_add(late);
+        self.counted = self.counted.saturating_add(interval).saturating_add(late);
+        if self.counted >= WINDOW {
+            // The gap between the two limits keeps the lead from changing back and forth.
+            let quarters = if self.stands_still { 2 } else { 3 };
+            *self = Self { stands_still: 4 * self.late.0 > quarters * self.counted.0, ..Self::default() };
+        }
+    }
+
+    pub(crate) fn stands_still(&self) -> bool {
+        self.stands_still
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const INTERVAL: Nanos = Nanos::from_millis(5);
+
+    /// Five seconds in which the node alternately runs and stands still for these milliseconds.
+    fn run(standstill: &mut Standstill, runs: u64, stands: u64) -> bool {
+        for _ in 0..5_000 / (runs + stands) {
+            (1..runs / 5).for_each(|_| standstill.record(INTERVAL, INTERVAL));
+            standstill.record(Nanos::from_millis(5 + stands), INTERVAL);
+        }
+        standstill.stands_still()
+    }
+
+    #[test]
+    fn nine_tenths_count_however_they_are_cut_and_end_with_the_pauses() {
+        for (runs, stands) in [(5, 45), (10, 90), (80, 720)] {
+            let mut standstill = Standstill::default();
+            assert!(run(&mut standstill, runs, stands), "{runs} and {stands} ms");
+            assert!(!run(&mut standstill, 100, 0));
+        }
+    }
+
+    #[test]
+    fn half_of_the_time_or_one_long_pause_does_not() {
+        let mut standstill = Standstill::default();
+        assert!(!run(&mut standstill, 50, 50));
+        standstill.record(Nanos(60 * Nanos::SECOND.0), INTERVAL);
+        for _ in 0..1_000 {
+            standstill.record(INTERVAL, INTERVAL);
+            assert!(!standstill.stands_still());
+        }
+    }
+}

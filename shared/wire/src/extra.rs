@@ -1,0 +1,109 @@
+//! The commands of rules 6 and later.
+//!
+//! [`Command`] and [`CommandKind`] are exhaustive, so a new variant would break programs that match them. New kinds go into this
+//! table instead, and [`Frame::command`](crate::Frame::command) reports them as unknown. [`AnyCommand`] reads both tables.
+
+use crate::bodies::bodies;
+use crate::terms::OperatorAction;
+use crate::{Command, CommandKind, FrameError, Rules};
+use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
+
+/// A fixed-layout body of this table.
+pub trait ExtraCommandBody: IntoBytes + Immutable {
+    /// Its kind byte.
+    const KIND: ExtraCommandKind;
+}
+
+bodies! {
+    /// The kind byte of these commands. The ranges are those of [`CommandKind`].
+    #[non_exhaustive]
+    kinds ExtraCommandKind;
+    /// One of these commands, read in place.
+    #[non_exhaustive]
+    views ExtraCommand;
+    carried by ExtraCommandBody;
+
+    /// Takes the time of the log back to the present, after a wrong clock has taken it ahead. It is the only frame whose time stamp
+    /// can be before that of the previous one. It causes no event.
+    0x59 ResetTime {
+        /// The operator, and the reason.
+        act: OperatorAction,
+    }
+}
+
+/// A command of either table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AnyCommand<'a> {
+    /// Of rules 1 to 5.
+    Base(Command<'a>),
+    /// Of later rules.
+    Extra(ExtraCommand<'a>),
+}
+
+impl<'a> AnyCommand<'a> {
+    /// Reads the body of a command of this kind in place.
+    pub fn read(kind: u8, body: &'a [u8]) -> Result<Self, FrameError> {
+        match CommandKind::of(kind) {
+            Some(_) => Command::read(kind, body).map(Self::Base),
+            None => ExtraCommand::read(kind, body).map(Self::Extra),
+        }
+    }
+
+    /// The first rules under which engines execute it.
+    #[must_use]
+    pub const fn since(&self) -> Rules {
+        match self {
+            Self::Base(command) => command.kind().since(),
+            Self::Extra(ExtraCommand::ResetTime(_)) => Rules(6),
+        }
+    }
+
+    /// Whether an operator may order it.
+    #[must_use]
+    pub const fn from_operator(&self) -> bool {
+        match self {
+            Self::Base(command) => command.kind().from_operator(),
+            Self::Extra(ExtraCommand::ResetTime(_)) => true,
+        }
+    }
+
+    /// The operator and the reason, if the command has them.
+    #[must_use]
+    pub const fn act(&self) -> Option<OperatorAction> {
+        match self {
+            Self::Base(command) => command.act(),
+            Self::Extra(ExtraCommand::ResetTime(body)) => Some(body.act),
+        }
+    }
+
+    /// The name of its kind.
+    #[must_use]
+    pub fn name(&self) -> String {
+        match self {
+            Self::Base(command) => format!("{:?}", command.kind()),
+            Self::Extra(command) => format!("{:?}", command.kind()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_kind_is_in_both_tables() {
+        for kind in ExtraCommandKind::ALL {
+            assert_eq!(CommandKind::of(*kind as u8), None);
+        }
+    }
+
+    #[test]
+    fn the_released_reader_reports_a_later_kind_as_unknown() {
+        let (kind, body) = (ExtraCommandKind::ResetTime as u8, ResetTime { act: OperatorAction::default() });
+        assert_eq!(Command::read(kind, body.as_bytes()), Err(FrameError::UnknownKind { kind }));
+        assert_eq!(
+            AnyCommand::read(kind, body.as_bytes()),
+            Ok(AnyCommand::Extra(ExtraCommand::ResetTime(&body)))
+        );
+    }
+}

@@ -1,6 +1,7 @@
 //! The actions of the model: which are possible in a state, and what each does.
 
 use crate::bounds::Bounds;
+use crate::damage::can_repair;
 use crate::log::{Log, StoredFrame};
 use crate::logger::Received;
 use crate::process::Process;
@@ -12,7 +13,7 @@ use cluster::{ChangeReason, ControlRecord, SurvivingLogger, Voter};
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use wire::command::CommitStart;
-use wire::{Ack, Command, Epoch, NodeId, Position};
+use wire::{Ack, Command, Epoch, NodeId, Position, Seq};
 
 /// One action. Loggers and processes are named by their index in the state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,6 +38,12 @@ pub enum Action {
     Crash { logger: usize },
     /// A logger loses its disk, and gets another incarnation.
     LoseDisk { logger: usize },
+    /// A logger starts again, and cannot read a frame.
+    Damage { logger: usize, seq: Seq },
+    /// It repairs the frame from the other logs.
+    Repair { logger: usize },
+    /// It cannot: it cuts its log before the frame, and gets another incarnation.
+    GiveUp { logger: usize },
     /// The supervisors let a learner vote from the next epoch on.
     Promote { logger: usize },
     /// The observer receives a leader's heartbeat.
@@ -84,6 +91,16 @@ pub fn possible_actions(bounds: &Bounds, state: &State, actions: &mut Vec<Action
         if state.used.losses < bounds.losses && !at.log.frames().is_empty() {
             actions.push(Action::LoseDisk { logger });
         }
+        if at.damaged.is_none() {
+            let frames = at.log.frames().iter().filter(|_| state.used.damages < bounds.damages);
+            actions.extend(frames.map(|frame| Action::Damage { logger, seq: frame.position.seq }));
+        } else if planted(Fault::DamageAsAbsent) {
+            actions.push(Action::GiveUp { logger });
+        } else if can_repair(&state.loggers, logger) != Ok(false) {
+            actions.push(Action::Repair { logger });
+        } else if state.used.losses < bounds.losses {
+            actions.push(Action::GiveUp { logger });
+        }
     }
     observers(bounds, state, actions);
 }
@@ -129,7 +146,7 @@ fn candidates(bounds: &Bounds, state: &State, process: usize, actions: &mut Vec<
         let answered = candidate.responses.iter().any(|(member, _)| *member == asked.voter);
         let refused =
             asked.acceptor.clone().handle_prepare(grant.epoch, grant.nonce) == PrepareOutcome::Refused;
-        if !answered && !refused && candidate.fetching.is_none() {
+        if !answered && !refused && asked.damaged.is_none() && candidate.fetching.is_none() {
             actions.push(Action::Promise { logger, process });
         }
     }
@@ -162,7 +179,7 @@ fn candidates(bounds: &Bounds, state: &State, process: usize, actions: &mut Vec<
 
 fn listeners(bounds: &Bounds, state: &State, process: usize, logger: usize, actions: &mut Vec<Action>) {
     let (at, listener) = (&state.processes[process], &state.loggers[logger]);
-    let Some(leader) = at.leader() else { return };
+    let Some(leader) = at.leader().filter(|_| listener.damaged.is_none()) else { return };
     if listener.clone().follow(at.epoch(), at.grant.nonce, leader.parent) {
         actions.push(Action::Follow { logger, process });
     }
@@ -276,15 +293,22 @@ impl Action {
                 coverage.record(CoveragePoint::Restarted);
                 state.loggers[logger].restart();
             }
-            Self::LoseDisk { logger } => {
-                state.used.losses += 1;
-                let node = state.loggers[logger].node();
-                let token = 1 + u64::from(state.used.losses);
-                let above = state.loggers[logger].voter.incarnation;
-                state.control.apply(&ControlRecord::IssueIncarnation { node, token, above, logger: true });
-                if let Some(issued) = state.control.issued_incarnation(node) {
-                    state.loggers[logger].lose_disk(issued.incarnation);
+            Self::LoseDisk { logger } => lose_disk(state, logger),
+            Self::Damage { logger, seq } => {
+                state.used.damages += 1;
+                state.loggers[logger].restart();
+                state.loggers[logger].damaged = Some(seq);
+            }
+            Self::Repair { logger } => {
+                can_repair(&state.loggers, logger)?;
+                state.loggers[logger].damaged = None;
+                if state.loggers.iter().any(|other| other.damaged.is_some()) {
+                    coverage.record(CoveragePoint::RepairedBesideDamage);
                 }
+            }
+            Self::GiveUp { logger } => {
+                coverage.record(CoveragePoint::DamageGivenUp);
+                give_up(state, logger);
             }
             Self::Promote { logger } => {
                 coverage.record(CoveragePoint::LearnerPromoted);
@@ -322,6 +346,30 @@ impl Action {
         release_committed(state, coverage)?;
         check_logs(state)
     }
+}
+
+fn lose_disk(state: &mut State, logger: usize) {
+    state.used.losses += 1;
+    let node = state.loggers[logger].node();
+    let token = 1 + u64::from(state.used.losses);
+    let above = state.loggers[logger].voter.incarnation;
+    state.control.apply(&ControlRecord::IssueIncarnation { node, token, above, logger: true });
+    if let Some(issued) = state.control.issued_incarnation(node) {
+        state.loggers[logger].lose_disk(issued.incarnation);
+    }
+}
+
+/// The new incarnation keeps the promise, and the frames before the damage.
+fn give_up(state: &mut State, logger: usize) {
+    let at = &mut state.loggers[logger];
+    let (mut log, promise) = (at.log.clone(), at.promise);
+    log.truncate_after(Seq(at.damaged.take().map_or(0, |seq| seq.0 - 1)));
+    if !planted(Fault::DamageAsAbsent) {
+        lose_disk(state, logger);
+    }
+    let at = &mut state.loggers[logger];
+    (at.log, at.promise) = (log, promise);
+    at.restart();
 }
 
 fn grant(bounds: &Bounds, state: &mut State, cold: bool, fresh: bool) {
@@ -581,6 +629,11 @@ impl fmt::Display for DescribedAction<'_> {
             }
             Action::Crash { logger: at } => write!(f, "{} restarts", logger(at)),
             Action::LoseDisk { logger: at } => write!(f, "{} loses its disk", logger(at)),
+            Action::Damage { logger: at, seq } => {
+                write!(f, "{} restarts and cannot read frame {seq}", logger(at))
+            }
+            Action::Repair { logger: at } => write!(f, "{} repairs its log", logger(at)),
+            Action::GiveUp { logger: at } => write!(f, "{} gives up its log from the damage on", logger(at)),
             Action::Promote { logger: at } => write!(f, "{} may vote from the next epoch on", logger(at)),
             Action::ObserveEpoch { process } => write!(f, "the observer follows epoch {}", epoch(process)),
             Action::ObserveFrame { process, stamp } => {

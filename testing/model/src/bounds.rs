@@ -16,6 +16,9 @@ pub struct Bounds {
     pub crashes: u8,
     /// Loggers that lose their disk and return with an empty log and another incarnation.
     pub losses: u8,
+    /// Frames that are found damaged when a logger starts. It takes no part until it has repaired the frame or has given up its
+    /// incarnation, which is a loss.
+    pub damages: u8,
     /// How often the holder of the best log times out while it is fetched.
     pub silences: u8,
     /// Whether a log is fetched frame by frame, so that its holder can time out in between.
@@ -43,6 +46,7 @@ impl Default for Bounds {
             commands: 1,
             crashes: 0,
             losses: 0,
+            damages: 0,
             silences: 0,
             piecemeal: false,
             fresh: false,

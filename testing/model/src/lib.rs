@@ -26,6 +26,7 @@
 
 pub mod action;
 pub mod bounds;
+mod damage;
 pub mod log;
 pub mod logger;
 pub mod observer;

@@ -38,6 +38,12 @@ impl StoredFrame {
         Frame::read(&self.bytes).expect("it was written by `stamped`")
     }
 
+    /// Its bytes.
+    #[must_use]
+    pub fn bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
     /// Stamps a frame after this position.
     #[must_use]
     pub fn stamped<B: CommandBody>(

@@ -21,6 +21,8 @@ pub struct Logger {
     pub promise: Promise,
     /// The log on its disk.
     pub log: Log,
+    /// A frame of that log which it cannot read.
+    pub damaged: Option<Seq>,
     /// The next frame of its session.
     pub cursor: Seq,
     /// Its acknowledgements in the network: the highest of each incarnation in each epoch.
@@ -42,7 +44,7 @@ impl Logger {
     pub fn new(voter: Voter) -> Self {
         let promise = Promise::default();
         let (acceptor, log) = (Acceptor::new(promise), Log::default());
-        Self { voter, acceptor, promise, log, cursor: Seq(0), sent_acks: Vec::new() }
+        Self { voter, acceptor, promise, log, damaged: None, cursor: Seq(0), sent_acks: Vec::new() }
     }
 
     /// Handles a candidate's request. The response is sent once the promise is on the disk.
@@ -178,6 +180,8 @@ impl Logger {
     /// The frame after this number, if the log may be served to the candidate of this epoch.
     #[must_use]
     pub fn serve(&self, epoch: Epoch, after: Seq) -> Option<&StoredFrame> {
-        self.acceptor.may_serve_candidate(epoch).then(|| self.log.get(after.next())).flatten()
+        (self.damaged.is_none() && self.acceptor.may_serve_candidate(epoch))
+            .then(|| self.log.get(after.next()))
+            .flatten()
     }
 }

@@ -30,6 +30,9 @@ struct Arguments {
     /// Loggers that lose their disk.
     #[arg(long, default_value_t = 0)]
     losses: u8,
+    /// Frames that are found damaged.
+    #[arg(long, default_value_t = 0)]
+    damages: u8,
     /// Times that a holder does not answer while it is fetched.
     #[arg(long, default_value_t = 0)]
     silences: u8,
@@ -69,6 +72,7 @@ fn main() -> anyhow::Result<ExitCode> {
         commands: arguments.commands,
         crashes: arguments.crashes,
         losses: arguments.losses,
+        damages: arguments.damages,
         silences: arguments.silences,
         piecemeal: arguments.piecemeal,
         fresh: arguments.fresh,

@@ -110,6 +110,10 @@ pub enum CoveragePoint {
     LearnerPromoted,
     /// An epoch with this voter was recorded as started.
     LearnerStarted,
+    /// A logger repaired its log while another one was damaged too.
+    RepairedBesideDamage,
+    /// A logger could not repair its log, and gave up its incarnation.
+    DamageGivenUp,
     /// The observer learned of a later epoch while it held uncommitted frames.
     ObserverVoided,
     /// The observer released a frame.
@@ -120,7 +124,7 @@ pub enum CoveragePoint {
 
 impl CoveragePoint {
     /// All cases.
-    pub const ALL: [Self; 19] = [
+    pub const ALL: [Self; 21] = [
         Self::TailDropped,
         Self::TailAdopted,
         Self::Truncation,
@@ -137,6 +141,8 @@ impl CoveragePoint {
         Self::BegunAfterSilence,
         Self::LearnerPromoted,
         Self::LearnerStarted,
+        Self::RepairedBesideDamage,
+        Self::DamageGivenUp,
         Self::ObserverVoided,
         Self::ObserverReleased,
         Self::ObserverReceivedOtherEpoch,

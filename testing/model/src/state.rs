@@ -41,6 +41,8 @@ pub struct Used {
     pub crashes: u8,
     /// See [`Bounds::losses`].
     pub losses: u8,
+    /// See [`Bounds::damages`].
+    pub damages: u8,
     /// See [`Bounds::silences`].
     pub silences: u8,
 }
@@ -73,11 +75,12 @@ impl State {
     /// logger's number. The fetch therefore takes either, unless loggers are distinguished.
     fn signature(&self, logger: &Logger) -> u64 {
         let mut hash = DefaultHasher::new();
-        let Logger { voter, acceptor, promise, log, cursor, sent_acks } = logger;
+        let Logger { voter, acceptor, promise, log, damaged, cursor, sent_acks } = logger;
         if self.named || voter.incarnation != Incarnation(1) {
             voter.node.hash(&mut hash);
         }
-        (voter.incarnation, acceptor, promise, log.last(), log.frames().len(), cursor).hash(&mut hash);
+        (voter.incarnation, acceptor, promise, log.last(), log.frames().len(), damaged, cursor)
+            .hash(&mut hash);
         for ack in sent_acks {
             (ack.incarnation, ack.position).hash(&mut hash);
         }

@@ -1,6 +1,7 @@
 //! What sequencers, gateways and loggers fetch beside the streams: a snapshot to begin with, the log in bulk,
 //! archives included, and the events that clients have missed.
 
+use crate::process::Process;
 use crate::simulation::{PAUSE, SimEvent, Simulation};
 use crate::trace;
 use archive::{
@@ -19,7 +20,7 @@ const FETCH_DELAY: Nanos = Nanos::from_micros(300);
 /// How long it takes to read a logger's journal of events, with a long tail.
 const RECALL_DELAY: Nanos = Nanos::from_micros(400);
 /// Frames in a segment of a log. Only whole segments are archived.
-const SEGMENT: u64 = 32;
+pub(crate) const SEGMENT: u64 = 32;
 
 /// One part of the answer to a node's request.
 #[derive(Debug)]
@@ -237,13 +238,23 @@ impl Simulation {
         upto: Position,
         work: &CatchUpWork,
     ) -> Result<Position, CatchUpItem> {
-        let Some(source) = self.sources(at, upto).find(|logger| self.holds(*logger, after)) else {
-            let gone = self.sources(at, upto).next().is_some();
+        let first_damaged = |logger: usize| {
+            let log = self.disks[logger].as_ref()?.frames.borrow();
+            log.damaged.range(after.seq.0 as usize..).next().map(|(at, _)| *at)
+        };
+        let is_usable = |logger: &usize| {
+            self.holds(*logger, after) && first_damaged(*logger) != Some(after.seq.0 as usize)
+        };
+        let Some(source) = self.sources(at, upto).find(is_usable) else {
+            // Damage is no reason to take a frame for absent.
+            let gone = self.sources(at, upto).next().is_some()
+                && !self.sources(at, upto).any(|logger| self.holds(logger, after));
             return Err(if gone { CatchUpItem::Nothing } else { CatchUpItem::End });
         };
         let log = self.disks[source].as_ref().ok_or(CatchUpItem::End)?.frames.borrow();
         // Both are within the log.
         let (from, to) = (after.seq.0 as usize, (upto.seq.0 as usize).min(after.seq.0 as usize + BATCH));
+        let to = to.min(first_damaged(source).unwrap_or(to));
         log.written()[from..to].iter().for_each(|frame| work.answer(CatchUpItem::Frame(frame.to_vec())));
         log.position_of(Seq(to as u64)).ok_or(CatchUpItem::End)
     }
@@ -332,7 +343,9 @@ impl Simulation {
         let loggers: Vec<usize> =
             self.loggers().into_iter().filter(|logger| self.is_served_by(*logger, at)).collect();
         for (reports, upto) in wanted {
-            let journals = loggers.iter().filter_map(|logger| self.disks[*logger].as_ref());
+            let is_verified = |logger: &&usize| matches!(&self.hosts[**logger].process, Some(Process::Logger(node)) if node.event_epoch().is_some());
+            let journals =
+                loggers.iter().filter(is_verified).filter_map(|logger| self.disks[*logger].as_ref());
             let found = journals.map(|disk| disk.events.borrow()).find_map(|events| {
                 (events.written().len() as u64 >= upto.0).then(|| {
                     let is_wanted = |bytes: &&std::rc::Rc<[u8]>| {

@@ -1,6 +1,7 @@
 //! What the simulation checks: after every cycle of a process, and at the end, when every fault is repaired
 //! and the cluster must have converged.
 
+use crate::clock::START;
 use crate::history::{Verdict, Violation, broken};
 use crate::host_network::Simulated;
 use crate::injection::is_diverged;
@@ -8,12 +9,18 @@ use crate::process::Process;
 use crate::simulation::Simulation;
 use crate::trace;
 use cluster::ControlState;
+use cluster::clocks::CLOCK_TOLERANCE;
 use engine::EngineNode;
-use wire::{Ack, Epoch, Incarnation};
+use wire::{Ack, Epoch, Incarnation, Nanos};
+
+/// The most by which right clocks are off, with their drift.
+const CLOCK_ERRORS: Nanos = Nanos::from_millis(40);
 
 impl Simulation {
     /// Checks what a node claims after a cycle.
     pub(crate) fn check_host(&mut self, at: usize) -> Verdict {
+        let slack = CLOCK_TOLERANCE.0 + CLOCK_ERRORS.0 + self.jumped.0;
+        self.checker.latest_time = START.saturating_add(Nanos(self.now.0 + slack));
         let Self { hosts, checker, disks, control, diverged_engines, .. } = self;
         let host = &mut hosts[at];
         let who = host.name.as_str();
@@ -131,6 +138,7 @@ impl Simulation {
                 }
                 Process::Logger(_) => self.disks[at].as_ref().is_some_and(|disk| {
                     disk.frames.borrow().last() != last
+                        || disk.frames.borrow().first_damaged().is_some()
                         || !self.checker.has_all(disk.events.borrow().written().len() as u64)
                         || disk.durable_state().incarnation == Incarnation(0)
                 }),
@@ -153,6 +161,23 @@ impl Simulation {
     /// The final checks, once the cluster has converged.
     pub fn check_final_state(&mut self) -> Verdict {
         self.check_digests()?;
+        if self.plan.has_host_faults {
+            let happened = |what| trace::counts().contains_key(what);
+            if happened("trading day ended by the calendar") {
+                return Err(broken(
+                    "early expiry",
+                    format_args!("the trading day has ended hours too early"),
+                ));
+            }
+            // A disk that returns with an earlier incarnation can cost a second vote.
+            let has_other_cause = self.checker.is_after_loss() || happened("earlier incarnation returned");
+            if happened("operator accepted a loss") && !has_other_cause {
+                return Err(broken(
+                    "operator",
+                    format_args!("an operator was needed, and every frame had a good copy"),
+                ));
+            }
+        }
         let Self { checker, disks, hosts, clients, .. } = self;
         for (at, disk) in disks.iter().enumerate() {
             if let Some(disk) = disk {

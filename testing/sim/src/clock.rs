@@ -1,13 +1,18 @@
 //! A node's clock. It is off, drifts, and jumps at times, but never goes back.
 
+use cluster::ClockOffset;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use wire::Nanos;
 
 /// The time that all clocks show, more or less, when a run begins.
 pub const START: Nanos = Nanos(1_800_000_000_000_000_000);
 
 /// The clock of one node. It never goes back while a process runs, as with `node::Clock`.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Debug)]
 pub struct Clock {
+    /// The system's clock, which the next process begins with.
+    pub system: SimSystemClock,
     /// The difference to the true time, in ns.
     offset: i64,
     /// The drift, in microseconds per second.
@@ -18,8 +23,8 @@ pub struct Clock {
 impl Clock {
     /// A clock with this difference and drift.
     #[must_use]
-    pub const fn new(offset: i64, drift_ppm: i64) -> Self {
-        Self { offset, drift_ppm, last: Nanos(0) }
+    pub fn new(offset: i64, drift_ppm: i64) -> Self {
+        Self { system: SimSystemClock::default(), offset, drift_ppm, last: Nanos(0) }
     }
 
     /// The local time at this true time.
@@ -35,8 +40,15 @@ impl Clock {
     }
 
     /// The process ends. The next one may find the clock set back.
-    pub const fn restart(&mut self) {
+    pub fn restart(&mut self) {
         self.last = Nanos(0);
+        self.offset += self.system.0.step.swap(0, Ordering::Relaxed);
+        self.system.0.asks_for_restart.store(false, Ordering::Relaxed);
+    }
+
+    /// Sets the system's clock, so that it is this far ahead of the true time. The process's clock does not follow.
+    pub fn set_system(&mut self, ahead: i64) {
+        self.system.0.step.store(ahead - self.offset, Ordering::Relaxed);
     }
 
     /// The true time at which the clock will show this, to within a microsecond.
@@ -81,5 +93,33 @@ mod tests {
         clock.jump(-50);
         assert_eq!(clock.read(Nanos(120)), before);
         assert_eq!(clock.read(Nanos(160)).0, before.0 + 10);
+    }
+}
+
+/// The system's clock of a host, as its process sees it.
+#[derive(Clone, Debug, Default)]
+pub struct SimSystemClock(Arc<SystemState>);
+
+#[derive(Debug, Default)]
+struct SystemState {
+    step: AtomicI64,
+    asks_for_restart: AtomicBool,
+}
+
+impl SimSystemClock {
+    /// Whether the process wants to end because of a step.
+    #[must_use]
+    pub fn asks_for_restart(&self) -> bool {
+        self.0.asks_for_restart.load(Ordering::Relaxed)
+    }
+}
+
+impl node::clock::SystemClock for SimSystemClock {
+    fn step(&self) -> ClockOffset {
+        ClockOffset(self.0.step.load(Ordering::Relaxed))
+    }
+
+    fn restart_process(&self) {
+        self.0.asks_for_restart.store(true, Ordering::Relaxed);
     }
 }

@@ -6,6 +6,7 @@ use crate::trace;
 use journal::JournalError;
 use logger::{DurableState, Extent, Log, PromiseStore, Unsynced};
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::rc::Rc;
@@ -39,6 +40,8 @@ pub struct StoredLog {
     /// The first record that a failed sync has not written, though the page cache has it and takes it for
     /// written.
     missing: Option<usize>,
+    /// Records with a changed bit, by index, as a reader sees them. They are leaked, so that an open log can lend them.
+    pub(crate) damaged: BTreeMap<usize, &'static [u8]>,
     /// Appends fail for lack of room.
     pub full: bool,
 }
@@ -61,6 +64,7 @@ impl StoredLog {
             generation: 0,
             fails: false,
             missing: None,
+            damaged: BTreeMap::new(),
             full: false,
         }
     }
@@ -87,6 +91,21 @@ impl StoredLog {
     #[must_use]
     pub fn synced(&self) -> usize {
         self.synced
+    }
+
+    /// The index of the first damaged record.
+    #[must_use]
+    pub fn first_damaged(&self) -> Option<usize> {
+        self.damaged.keys().next().copied()
+    }
+
+    /// Keeps so many records.
+    pub(crate) fn truncate(&mut self, keep: usize) {
+        self.written.truncate(keep);
+        self.damaged.retain(|at, _| *at < keep);
+        self.synced = self.synced.min(keep);
+        self.archived = self.archived.min(keep);
+        self.generation += 1;
     }
 
     /// Archives the records up to this number. Returns whether more are archived than before.
@@ -226,7 +245,8 @@ impl Log for SimLog {
     fn get(&self, number: u64) -> Option<&[u8]> {
         let at = usize::try_from(number.checked_sub(1)?).ok()?;
         let is_at_hand = at >= self.stored.borrow().archived;
-        self.records.get(at).filter(|_| is_at_hand).map(|record| &**record)
+        let damaged = self.stored.borrow().damaged.get(&at).copied();
+        damaged.or(self.records.get(at).map(|record| &**record)).filter(|_| is_at_hand)
     }
 
     fn first(&self) -> u64 {
@@ -243,7 +263,10 @@ impl Log for SimLog {
 
     fn position_of(&self, number: u64) -> Option<Position> {
         let is_at_hand = number + 1 >= self.first();
-        position_of(self.content, &self.records, number).filter(|_| is_at_hand)
+        // As a journal, this does not check a record again.
+        let damaged = self.stored.borrow().damaged.get(&(number as usize).wrapping_sub(1)).copied();
+        let misread = damaged.and_then(|bytes| Some(Frame::read_verified(bytes).ok()?.position()));
+        misread.or(position_of(self.content, &self.records, number)).filter(|_| is_at_hand)
     }
 
     fn synced(&self) -> u64 {
@@ -256,9 +279,7 @@ impl Log for SimLog {
         let mut stored = self.stored.borrow_mut();
         assert!(keep >= stored.archived, "what is archived is committed, and {number} lies before its end");
         self.records.truncate(keep);
-        stored.written.truncate(keep);
-        stored.synced = stored.synced.min(keep);
-        stored.generation += 1;
+        stored.truncate(keep);
         self.last = position_of(self.content, &self.records, number).unwrap_or(Position::GENESIS);
         Ok(())
     }

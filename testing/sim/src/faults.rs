@@ -7,6 +7,8 @@ use wire::Nanos;
 
 /// Seeds the generator of storage outages.
 const OUTAGE_SEED: u64 = 0x6F75_7461_6765_7300;
+/// Seeds the generator of wrong clocks and bit rot.
+const HOST_SEED: u64 = 0x686F_7374_7300_0000;
 
 /// A fault. Hosts are named by their index in the configuration's list of nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,6 +39,24 @@ pub enum InjectedFault {
     FullDisk(usize),
     /// A node's clock jumps by so many ns.
     ClockJump(usize, i64),
+    /// The system's clock of some nodes is wrong for a while, as if they shared a host.
+    WrongClock {
+        /// The nodes, a bit each. They are no majority of several loggers.
+        hosts: u64,
+        /// By how many ns it is ahead.
+        ahead: i64,
+        /// Their processes start again with that clock.
+        reboots: bool,
+    },
+    /// A bit changes in a full segment of every logger. Each damaged frame has a good copy. Scrubbers find it when the fault is over.
+    RotInEveryLog {
+        /// Chooses the bits.
+        choice: u64,
+        /// All loggers start again at once, and find it then.
+        restarts: bool,
+    },
+    /// A bit changes in a logger's last frame, and it starts again.
+    RotAtEnd(usize),
     /// A logger's data directory is lost.
     WipeDisk(usize),
     /// A logger's file system shuts down and is mounted again. The host stays up, and what was only in the
@@ -185,7 +205,49 @@ pub fn schedule(plan: &Plan, random: &mut Random) -> Vec<PlannedFault> {
             if remounts { InjectedFault::RemountDisk(logger) } else { InjectedFault::UnmountDisk(logger) };
         planned.push(PlannedFault { at, lasts, fault });
     }
+    if plan.has_host_faults {
+        planned.extend(host_faults(plan, &loggers, &sequencers));
+    }
     planned.extend(&plan.extra_faults);
     planned.sort_by_key(|planned| planned.at);
+    planned
+}
+
+/// Wrong clocks and bit rot.
+fn host_faults(plan: &Plan, loggers: &[usize], sequencers: &[usize]) -> Vec<PlannedFault> {
+    const SECONDS: [i64; 5] = [2, 30, 600, 86_400, 365 * 86_400];
+    let (mut random, mut planned) = (Random::new(plan.seed ^ HOST_SEED), Vec::new());
+    for nth in 1..=random.between(1, 3).cast_signed() {
+        let at = random.time(Nanos(0), plan.fault_period);
+        let lasts = random.time(Nanos::from_millis(50), Nanos::from_millis(1_200));
+        let mut hosts = 1 << random.pick(sequencers) | 1 << random.index(plan.configuration.nodes.len());
+        // A majority of the loggers that agrees with a sequencer defines the time.
+        loggers.iter().for_each(|logger| hosts &= !(1 << logger));
+        if loggers.len() > 1 && random.per_mille(600) {
+            hosts |= 1 << random.pick(loggers);
+        }
+        // No two wrong clocks agree.
+        let ahead = random.pick(&SECONDS) * nth * Nanos::SECOND.0.cast_signed() * random.pick(&[1, 1, -1]);
+        let reboots = random.per_mille(500);
+        planned.push(PlannedFault { at, lasts, fault: InjectedFault::WrongClock { hosts, ahead, reboots } });
+        if random.per_mille(600) {
+            // So that the wrong sequencer is asked to lead.
+            let at = at.saturating_add(random.time(Nanos(0), lasts));
+            planned.push(PlannedFault {
+                at,
+                lasts: Nanos::from_millis(100),
+                fault: InjectedFault::CrashLeader,
+            });
+        }
+    }
+    for _ in 0..random.between(1, 3) {
+        let at = random.time(Nanos::from_millis(400), plan.fault_period);
+        let lasts = random.time(Nanos::from_millis(5), Nanos::from_millis(600));
+        let fault = match random.below(5) {
+            0 => InjectedFault::RotAtEnd(*random.pick(loggers)),
+            kind => InjectedFault::RotInEveryLog { choice: random.next(), restarts: kind > 1 },
+        };
+        planned.push(PlannedFault { at, lasts, fault });
+    }
     planned
 }

@@ -52,6 +52,8 @@ pub fn broken(check: &'static str, text: fmt::Arguments<'_>) -> Violation {
 #[derive(Debug)]
 pub struct HistoryChecker {
     configuration: Rc<Configuration>,
+    /// No frame may be stamped later: orders and holds would expire early.
+    pub(crate) latest_time: wire::Nanos,
     /// The history, as far as a node has claimed it to be committed.
     frames: Vec<Rc<[u8]>>,
     positions: Vec<Position>,
@@ -90,6 +92,7 @@ impl HistoryChecker {
         let exchange = Exchange::new(limits).expect("the configured limits are small");
         Self {
             configuration,
+            latest_time: wire::Nanos(u64::MAX),
             frames: Vec::new(),
             positions: Vec::new(),
             reference: Replica::new(exchange, EventSink::with_capacity(limits.events_reserved as usize)),
@@ -183,7 +186,7 @@ impl HistoryChecker {
     }
 
     /// The position of a committed frame.
-    fn position_at(&self, seq: Seq) -> Option<Position> {
+    pub(crate) fn position_at(&self, seq: Seq) -> Option<Position> {
         match seq.0 {
             0 => Some(Position::GENESIS),
             number => self.positions.get(usize::try_from(number).ok()? - 1).copied(),
@@ -244,6 +247,13 @@ impl HistoryChecker {
             return Err(broken(
                 "one history",
                 format_args!("{here} was committed behind {last} and does not follow it"),
+            ));
+        }
+        let ahead = { frame.header().timestamp }.since(self.latest_time);
+        if ahead.0 > 0 {
+            return Err(broken(
+                "early expiry",
+                format_args!("{here} is stamped {} ms too late", ahead.0 / 1_000_000),
             ));
         }
         self.check_fifo(&frame)?;

@@ -1,6 +1,7 @@
 //! The ports of a node on the simulated network. The publications and subscriptions are those of the
 //! binaries, over simulated sockets.
 
+use crate::clock::SimSystemClock;
 use crate::net::{HostId, ReaderId, SharedNetwork, SocketId};
 use bus::{
     Destination, GapConfig, MulticastPublication, MulticastSubscription, Publication, Publisher,
@@ -111,6 +112,8 @@ pub struct HostNetwork<'a> {
     pub entry: &'a NodeEntry,
     /// The network of all hosts.
     pub network: &'a SharedNetwork,
+    /// The host's clock.
+    pub clock: &'a SimSystemClock,
     /// The host's index in the network.
     pub id: HostId,
     /// The thread that reads the ports.
@@ -147,7 +150,11 @@ impl HostNetwork<'_> {
         let receiver = self.socket(group);
         let Configuration { timing, .. } = self.configuration;
         let cluster = self.configuration.cluster_id();
-        ControlGroup::new(cluster, self.entry.id, receiver, self.speaker(group), timing.lead)
+        ControlGroup::new(cluster, self.entry.id, receiver, self.speaker(group), timing.lead).with_clock(
+            self.configuration,
+            self.entry,
+            self.clock.clone(),
+        )
     }
 
     /// The node's status reports.

@@ -95,6 +95,30 @@ impl Simulation {
             InjectedFault::ClockJump(at, by) => {
                 trace::count("clock jumped");
                 self.hosts[at].clock.jump(by);
+                self.jumped.0 += by.max(0).cast_unsigned();
+            }
+            InjectedFault::WrongClock { hosts, ahead, reboots } => {
+                trace::count(if reboots { "host booted with a wrong clock" } else { "clock set wrongly" });
+                for at in (0..host_count).filter(|at| hosts >> at & 1 == 1) {
+                    self.hosts[at].clock.set_system(ahead);
+                    if reboots {
+                        self.crash_until(at, self.now.saturating_add(Nanos::MILLI));
+                    }
+                }
+            }
+            InjectedFault::RotInEveryLog { choice, restarts } => {
+                self.rot_every_log(choice, over);
+                for at in self.loggers().into_iter().filter(|_| restarts) {
+                    self.crash_until(
+                        at,
+                        self.now.saturating_add(Nanos::from_millis(1 + (choice >> at) % 64)),
+                    );
+                }
+            }
+            InjectedFault::RotAtEnd(at) => {
+                if self.may_lose(at) && self.rot_end(at) {
+                    self.crash_until(at, over);
+                }
             }
             InjectedFault::WipeDisk(at) => {
                 if self.may_lose(at) {
@@ -212,6 +236,10 @@ impl Simulation {
             InjectedFault::Freeze(_) => self.update_reachability(),
             InjectedFault::UnmountDisk(at) => self.mount_old_disk(at, nth),
             InjectedFault::MoveArchives => self.move_archives(false),
+            InjectedFault::WrongClock { hosts, .. } => {
+                let wrong = self.hosts.iter_mut().enumerate().filter(|(at, _)| hosts >> at & 1 == 1);
+                wrong.for_each(|(_, host)| host.clock.set_system(0));
+            }
             _ => {}
         }
     }
@@ -248,6 +276,7 @@ impl Simulation {
             trace::count("process crashed");
             self.crash(at);
         }
+        self.hosts[at].is_repairing = false;
         self.hosts[at].down_until = self.hosts[at].down_until.max(over);
         let (when, starts) = (self.hosts[at].down_until, self.hosts[at].starts);
         self.schedule(when, SimEvent::StartProcess(at, starts));
@@ -293,6 +322,7 @@ impl Simulation {
         let loggers: Vec<_> =
             (0..self.hosts.len()).filter(|at| self.hosts[*at].role == Role::Logger).collect();
         loggers.len() > 1
+            && self.disks.iter().flatten().all(|disk| disk.frames.borrow().first_damaged().is_none())
             && self.control.current_voters().len() == loggers.len()
             && self.control.highest_grant().is_some_and(|grant| grant.started)
             && loggers.iter().all(|at| voting(*at))
@@ -325,6 +355,7 @@ impl Simulation {
             // A logger that still lacks its old disk goes on without it.
             host.unmounted = None;
             host.disk_slowness = 1;
+            host.clock.set_system(0);
             host.frozen_until = self.now;
             if host.process.is_none() {
                 host.down_until = self.now;

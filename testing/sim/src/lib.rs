@@ -45,6 +45,7 @@ pub mod plan;
 pub mod process;
 pub mod raft;
 pub mod random;
+mod rot;
 pub mod run;
 pub mod simulation;
 pub mod snapshots;

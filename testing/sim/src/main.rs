@@ -4,8 +4,9 @@
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "this is a command line's answer")]
 
 use clap::{Parser, Subcommand};
-use sim::trace::{Counts, INTERESTING};
-use sim::{Outcome, run};
+use sim::plan::Plan;
+use sim::trace::{Counts, INTERESTING, OF_HOST_FAULTS};
+use sim::{Outcome, run_plan};
 use std::process::ExitCode;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -26,6 +27,9 @@ struct Arguments {
     /// This seed alone.
     #[arg(long)]
     seed: Option<u64>,
+    /// Add wrong clocks and bit rot to the faults.
+    #[arg(long)]
+    host_faults: bool,
     /// Print everything that happens.
     #[arg(long)]
     trace: bool,
@@ -48,6 +52,10 @@ enum Command {
     },
 }
 
+fn run(seed: u64, host_faults: bool, trace: bool) -> Outcome {
+    run_plan(if host_faults { Plan::with_host_faults(seed) } else { Plan::of(seed) }, trace)
+}
+
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
     // A node's panic is a violation like any other, and is printed with its seed.
@@ -56,7 +64,7 @@ fn main() -> ExitCode {
     }
     match (&arguments.command, arguments.seed) {
         (Some(Command::Planted { seeds, only }), _) => planted(*seeds, only),
-        (None, Some(seed)) => run_seed(seed, arguments.trace),
+        (None, Some(seed)) => run_seed(seed, &arguments),
         (None, None) => campaign(&arguments),
     }
 }
@@ -75,8 +83,9 @@ fn planted(seeds: u64, only: &str) -> ExitCode {
     let mut missed = 0;
     for fault in Fault::ALL.into_iter().filter(|fault| format!("{fault:?}").contains(only)) {
         plant(Some(fault));
-        let caught =
-            (0..seeds).find_map(|seed| run(seed, false).violation.map(|violation| (seed, violation)));
+        let caught = (0..seeds).find_map(|seed| {
+            run(seed, Fault::OF_HOSTS.contains(&fault), false).violation.map(|violation| (seed, violation))
+        });
         match caught {
             Some((seed, violation)) => println!("{fault:?}: caught within {} seeds by {violation}", seed + 1),
             None => {
@@ -89,8 +98,8 @@ fn planted(seeds: u64, only: &str) -> ExitCode {
     if missed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn run_seed(seed: u64, trace: bool) -> ExitCode {
-    let outcome = run(seed, trace);
+fn run_seed(seed: u64, arguments: &Arguments) -> ExitCode {
+    let outcome = run(seed, arguments.host_faults, arguments.trace);
     let Outcome { took, frames, requests, reports, datagrams, cycles, fingerprint, .. } = outcome;
     println!(
         "seed {seed}: {} ms, {frames} frames, {requests} requests, {reports} reports, {datagrams} datagrams, {cycles} cycles, \
@@ -124,6 +133,7 @@ struct Tally {
 fn campaign(arguments: &Arguments) -> ExitCode {
     let next = AtomicU64::new(arguments.from);
     let end = arguments.from + arguments.seeds;
+    let option = if arguments.host_faults { " --host-faults" } else { "" };
     let tally = Mutex::new(Tally::default());
     std::thread::scope(|scope| {
         for _ in 0..arguments.jobs.max(1) {
@@ -133,7 +143,7 @@ fn campaign(arguments: &Arguments) -> ExitCode {
                     if seed >= end {
                         return;
                     }
-                    let outcome = run(seed, arguments.trace);
+                    let outcome = run(seed, arguments.host_faults, arguments.trace);
                     let mut tally = tally.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
                     for (what, times) in &outcome.counts {
                         *tally.counts.entry(what).or_default() += times;
@@ -142,7 +152,7 @@ fn campaign(arguments: &Arguments) -> ExitCode {
                     tally.done += 1;
                     if let Some(violation) = &outcome.violation {
                         tally.failed += 1;
-                        println!("seed {seed} FAILED {violation}\n    again: cargo run --release -p sim -- --seed {seed} --trace");
+                        println!("seed {seed} FAILED {violation}\n    again: cargo run --release -p sim -- --seed {seed} --trace{option}");
                     }
                     if tally.done.is_multiple_of(PROGRESS_EVERY) && tally.done < arguments.seeds {
                         eprintln!("{} of {} seeds, {} failed", tally.done, arguments.seeds, tally.failed);
@@ -155,7 +165,7 @@ fn campaign(arguments: &Arguments) -> ExitCode {
         tally.into_inner().unwrap_or_else(std::sync::PoisonError::into_inner);
     println!("{} seeds, {requests} requests, {failed} seeds failed; what happened:", arguments.seeds);
     let mut never = 0;
-    for (what, _) in INTERESTING {
+    for (what, _) in INTERESTING.iter().chain(if arguments.host_faults { OF_HOST_FAULTS } else { &[] }) {
         let times = counts.get(what).copied().unwrap_or_default();
         never += u64::from(times == 0);
         println!(

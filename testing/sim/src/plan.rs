@@ -58,6 +58,8 @@ pub struct Plan {
     pub extra_faults: Vec<PlannedFault>,
     /// Loggers do not learn what their disks have lost. The checks must find the consequences.
     pub hide_losses: bool,
+    /// Clocks are wrong and bits rot, besides the other faults.
+    pub has_host_faults: bool,
     /// Loggers archive the log before their snapshots.
     pub archives: bool,
     /// Decides everything else.
@@ -67,6 +69,27 @@ pub struct Plan {
 }
 
 impl Plan {
+    /// The plan of a seed with wrong clocks and bit rot, in the middle of a trading day.
+    ///
+    /// # Panics
+    /// As [`Plan::of`].
+    #[must_use]
+    pub fn with_host_faults(seed: u64) -> Self {
+        const CALENDAR: &str = r#"
+[calendar]
+zone = "UTC"
+weekdays = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"]
+open = "07:59:00"
+close = "08:01:00"
+"#;
+        let text = configuration_text(1, 1, 1, 1, Durability::Synced, &mut Random::new(0)) + CALENDAR;
+        let mut plan = Self { has_host_faults: true, ..Self::of(seed) };
+        plan.configuration.calendar = Configuration::parse(Path::new("simulated.toml"), &text)
+            .unwrap_or_else(|error| panic!("the simulator's calendar is refused: {error}"))
+            .calendar;
+        plan
+    }
+
     /// The plan of a seed.
     ///
     /// # Panics
@@ -127,6 +150,7 @@ impl Plan {
             archives: Random::new(seed ^ ARCHIVE_SEED).per_mille(600),
             extra_faults: Vec::new(),
             hide_losses: false,
+            has_host_faults: false,
             random: random.fork(),
             snapshot_random,
         }

@@ -53,6 +53,8 @@ pub(crate) enum SimEvent {
     SyncBegins(usize, u64),
     /// The sync of one log is done.
     SyncDone(usize, u64, usize),
+    /// The scrubber of a running logger reaches its damage.
+    Scrub(usize),
     /// A client runs.
     RunClient(usize),
     /// The next part of an engine's fetch arrives.
@@ -108,6 +110,8 @@ pub(crate) struct SimHost {
     pub(crate) catch_up_fetch: Option<CatchUpFetch>,
     /// The next event of an engine at the time when it was made to diverge, for as long as it does.
     pub(crate) diverged_at: Option<Outbound>,
+    /// A logger that has started and waits for the repair of its log. It serves the repairs of others.
+    pub(crate) is_repairing: bool,
     /// The disk that a logger had before it was unmounted.
     pub(crate) unmounted: Option<Disk>,
 }
@@ -139,6 +143,8 @@ pub struct Simulation {
     pub(crate) elections: u64,
     tokens: u64,
     pub(crate) repaired: bool,
+    /// The sum of all forward jumps of processes' clocks. Hosts that have jumped alike may confirm each other.
+    pub(crate) jumped: Nanos,
     /// Engines that were made to diverge so far.
     pub(crate) diverged_engines: u32,
     pub(crate) operator: Operator,
@@ -187,6 +193,7 @@ impl Simulation {
                 engine_fetches: [None; 2],
                 catch_up_fetch: None,
                 diverged_at: None,
+                is_repairing: false,
                 unmounted: None,
             }
         });
@@ -215,6 +222,7 @@ impl Simulation {
             elections: 0,
             tokens: 0,
             repaired: false,
+            jumped: Nanos(0),
             diverged_engines: 0,
             operator: Operator::default(),
             client_next: Vec::new(),
@@ -336,6 +344,7 @@ impl Simulation {
             SimEvent::SnapshotUploaded(from, starts, logger, seq) => {
                 self.deliver_snapshot(from, starts, logger, seq);
             }
+            SimEvent::Scrub(at) => return self.scrub(at),
             SimEvent::RunClient(client) => return self.run_client(client),
             SimEvent::GatewayInput(connection) => self.deliver_to_gateway(connection),
             SimEvent::ClientInput(connection) => return self.deliver_to_client(connection),
@@ -371,6 +380,9 @@ impl Simulation {
 
     fn start_process(&mut self, at: usize) -> Verdict {
         trace::set_context(self.now, &self.hosts[at].name);
+        if !self.open_damaged_log(at)? {
+            return Ok(());
+        }
         // An engine that was found wrong goes on with the next token, so every second one stays free.
         self.tokens += 2;
         let host = &mut self.hosts[at];
@@ -391,6 +403,7 @@ impl Simulation {
             configuration: &configuration,
             entry: &configuration.nodes[at],
             network: &self.network,
+            clock: &host.clock.system,
             id: at,
             reader: at * THREADS,
         };
@@ -424,6 +437,7 @@ impl Simulation {
     pub(crate) fn crash(&mut self, at: usize) {
         let host = &mut self.hosts[at];
         host.process = None;
+        host.is_repairing = false;
         host.engine_fetches = [None; 2];
         host.catch_up_fetch = None;
         host.inbox.clear();
@@ -498,15 +512,22 @@ impl Simulation {
         if let Err(error) = result {
             let expected = if error.is::<Poisoned>() {
                 Some("engine panicked")
+            } else if error.to_string().contains("of this log is damaged") {
+                Some("logger ended at its damage")
             } else {
                 (error.is::<FencedTwice>() && self.diverged_engines > 1)
                     .then_some("engine diverged twice in one process")
             };
             if let Some(why) = expected {
-                self.restart_engine(at, why, &error);
+                trace::log(format_args!("ends itself: {error:#}"));
+                self.restart(at, why);
                 return Ok(());
             }
             return Err(broken("ended", format_args!("{} ended itself: {error:#}", self.hosts[at].name)));
+        }
+        if self.hosts[at].clock.system.asks_for_restart() {
+            self.restart(at, "process restarted after a step of its clock");
+            return Ok(());
         }
         if wakes_matcher {
             let reaction = self.random.tailed(Nanos::from_micros(3));
@@ -525,9 +546,9 @@ impl Simulation {
         Ok(())
     }
 
-    /// An engine has ended itself, as it should. The host's process manager starts it again.
-    fn restart_engine(&mut self, at: usize, why: &'static str, error: &anyhow::Error) {
-        trace::log(format_args!("ends itself: {error:#}"));
+    /// A process has ended itself, as it should. The host's process manager starts it again.
+    fn restart(&mut self, at: usize, why: &'static str) {
+        trace::log(format_args!("{why}"));
         trace::count(why);
         self.crash(at);
         let (back, starts) =

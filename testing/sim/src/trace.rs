@@ -76,9 +76,23 @@ pub const INTERESTING: &[(&str, &str)] = &[
     ("rebuilt from a snapshot", ""),
 ];
 
+/// Events that a long campaign with wrong clocks and bit rot must contain too.
+pub const OF_HOST_FAULTS: &[(&str, &str)] = &[
+    ("host booted with a wrong clock", ""),
+    ("clock set wrongly", ""),
+    ("wrong clock noticed", "the majority of the loggers' hosts: correct it"),
+    ("process restarted after a step of its clock", ""),
+    ("bit rot in every log", ""),
+    ("log repaired at the start", ""),
+    ("log repaired by the scrubber", ""),
+    ("logger waited for a repair", ""),
+    ("log given up from its damage on", ""),
+];
+
 /// Events that happen only if a plan asks for them.
 pub const ON_REQUEST: &[(&str, &str)] = &[
     ("engine panicked", ""),
+    ("logger ended at its damage", ""),
     ("operator quarantined", ""),
     ("operator's instruction given", ""),
     ("sequencer replaced since an operator asked for it", ""),
@@ -134,7 +148,7 @@ pub fn set_context(now: Nanos, who: &str) {
 /// Counts an event of [`INTERESTING`] or [`ON_REQUEST`].
 pub fn count(what: &'static str) {
     debug_assert!(
-        INTERESTING.iter().chain(ON_REQUEST).any(|(name, _)| *name == what),
+        INTERESTING.iter().chain(OF_HOST_FAULTS).chain(ON_REQUEST).any(|(name, _)| *name == what),
         "{what} is not in the list"
     );
     TRACE.with_borrow_mut(|trace| *trace.counts.entry(what).or_default() += 1);
@@ -236,7 +250,7 @@ impl Subscriber for Listener {
         let mut text = Text::default();
         event.record(&mut text);
         TRACE.with_borrow_mut(|trace| {
-            for (name, pattern) in INTERESTING.iter().chain(ON_REQUEST) {
+            for (name, pattern) in INTERESTING.iter().chain(OF_HOST_FAULTS).chain(ON_REQUEST) {
                 if !pattern.is_empty() && text.message.contains(pattern) {
                     *trace.counts.entry(name).or_default() += 1;
                 }

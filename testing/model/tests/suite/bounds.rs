@@ -90,6 +90,19 @@ fn a_logger_that_lost_its_disk_returns_as_another_voter() {
 }
 
 #[test]
+fn every_logger_repairs_damage_at_once() {
+    let wanted =
+        [CoveragePoint::RepairedBesideDamage, CoveragePoint::TailDropped, CoveragePoint::ReleasedIn2];
+    explore(Bounds { epochs: 2, damages: 3, ..Bounds::default() }, &wanted);
+}
+
+#[test]
+fn a_logger_that_cannot_repair_its_log_returns_as_another_voter() {
+    let wanted = [CoveragePoint::DamageGivenUp, CoveragePoint::LearnerPromoted, CoveragePoint::ReleasedIn2];
+    explore(Bounds { epochs: 2, damages: 1, losses: 1, ..Bounds::default() }, &wanted);
+}
+
+#[test]
 fn the_numbers_of_loggers_make_no_difference() {
     let alike = check(Bounds::default(), MAX_STEPS, 1);
     let named = check(Bounds { named: true, ..Bounds::default() }, MAX_STEPS, 1);

@@ -16,8 +16,11 @@ use model::{Bounds, check};
 /// The most steps for each fault.
 const MAX_STEPS: usize = 20_000_000;
 
-/// Faults in parts that the model lacks: the engine's events, gateways' numbers, disks.
-const NOT_IN_MODEL: [Fault; 6] = [
+/// Faults in parts that the model lacks: the engine's events, gateways' numbers, disks, clocks, and liveness.
+const NOT_IN_MODEL: [Fault; 9] = [
+    Fault::LeadWithAnyClock,
+    Fault::AdoptAnyStep,
+    Fault::SkipRepair,
     Fault::JudgeEventByNumber,
     Fault::ReleaseWhenSequenced,
     Fault::ForgetFifo,
@@ -34,6 +37,7 @@ fn bounds_for(fault: Fault) -> Bounds {
         Fault::ReleaseBeforeCommit | Fault::CompareSeqOnly | Fault::MixEpochs => {
             Bounds { observer: true, ..bounds }
         }
+        Fault::DamageAsAbsent => Bounds { damages: 1, commands: 1, ..bounds },
         Fault::CommitBeforeStart => Bounds { epochs: 4, commands: 1, ..bounds },
         _ => bounds,
     }

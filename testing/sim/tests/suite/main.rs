@@ -7,7 +7,10 @@ mod clusters;
 #[cfg(lockstep_planted)]
 mod divergence;
 mod false_alarms;
+mod host_faults;
 mod placement;
+#[cfg(lockstep_planted)]
+mod planted;
 #[cfg(lockstep_planted)]
 mod poison;
 mod scenarios;

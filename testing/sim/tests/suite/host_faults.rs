@@ -1,0 +1,18 @@
+//! Wrong clocks and bit rot in every log, beside the faults that a seed plans by itself.
+
+use sim::plan::Plan;
+use sim::run_plan;
+use sim::trace::{Counts, OF_HOST_FAULTS};
+
+#[test]
+fn wrong_clocks_and_bit_rot_lose_nothing_expire_nothing_and_need_no_operator() {
+    let mut counts = Counts::new();
+    // In 3,557 a client got a report from void events that a logger still held after a power cut.
+    for seed in (0..80).chain([3_557]) {
+        let outcome = run_plan(Plan::with_host_faults(seed), false);
+        assert_eq!(outcome.violation, None, "again with `--seed {seed} --host-faults --trace`");
+        counts.extend(outcome.counts);
+    }
+    let missing: Vec<_> = OF_HOST_FAULTS.iter().filter(|(what, _)| !counts.contains_key(what)).collect();
+    assert!(missing.is_empty(), "these runs test less than they seem to: {missing:?}");
+}

@@ -1,6 +1,7 @@
 //! What hosts and service managers do to a process: signals, limits, and logs that are not read.
 
 use crate::support::client::{Client, wait_until};
+use crate::support::hosts::text_of;
 use crate::support::{Cluster, lockstep};
 use launcher::{LocalPlan, Shape, metrics};
 use node::{Clock, Configuration};
@@ -113,4 +114,28 @@ fn an_idle_gateway_without_a_majority_of_the_loggers_is_not_ready_and_rejects_or
     cluster.start_node(&logger).unwrap();
     wait_until(cluster.clock(), "the gateway is ready again", || answers(gateway, 200, "ready"));
     client.order_until("taken", |report| report.contains("|150=0|"));
+}
+
+#[test]
+fn a_limit_that_does_not_fit_the_memory_of_an_engine_is_not_raised() {
+    let mut host = Host::start(&format!("ulimit -v {}", 2 << 20), Stdio::inherit());
+    host.trade();
+    let raise = |value: &str| {
+        let mut console = Command::new(lockstep());
+        console.args([
+            "raise-limit",
+            "resting_orders",
+            value,
+            "--by",
+            "test",
+            "--why",
+            "test",
+            "--yes",
+            "--config",
+        ]);
+        text_of(&console.arg(&host.configuration.path).output().unwrap())
+    };
+    let refused = raise("8000000").unwrap_err();
+    assert!(refused.contains("give the host more memory"), "{refused}");
+    raise(&(host.configuration.engine.resting_orders + 1_000).to_string()).unwrap();
 }

@@ -4,6 +4,8 @@
 
 mod acceptance;
 mod at;
+mod backup;
+mod bit_rot;
 mod burst;
 mod calendar;
 mod changed_configuration;
@@ -21,7 +23,9 @@ mod fix_client;
 mod followers;
 mod full_disk;
 mod host_faults;
+mod host_names;
 mod lab;
+mod leadership;
 mod load;
 mod manual;
 mod many_instruments;
@@ -48,5 +52,6 @@ mod wallet;
 mod wallet_bulk;
 mod web;
 mod web_api;
+mod wrong_clocks;
 #[cfg(lockstep_planted)]
 mod wrong_engine;

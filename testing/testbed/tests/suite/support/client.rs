@@ -32,7 +32,12 @@ impl Client {
     pub(crate) fn log_on_when_ready(address: SocketAddrV4) -> Self {
         let until = Clock::start().now().saturating_add(PATIENCE);
         loop {
-            let mut client = Self::begin_logon("CLIENT1", Box::new(Self::connect(address)));
+            let mut stream = None;
+            wait_until(Clock::start(), "the gateway listens", || {
+                stream = Self::try_connect(address).ok();
+                stream.is_some()
+            });
+            let mut client = Self::begin_logon("CLIENT1", Box::new(stream.expect("it has connected")));
             let mut bytes = [0; 4_096];
             while !client.received.contains("|35=") {
                 let read = client.stream.read(&mut bytes).unwrap_or(0);
@@ -49,9 +54,14 @@ impl Client {
 
     /// Connects, with a timeout for reads.
     pub(crate) fn connect(address: SocketAddrV4) -> TcpStream {
-        let stream = TcpStream::connect(address).expect("the gateway listens");
-        stream.set_read_timeout(Some(Duration::from_millis(50))).expect("a timeout above zero");
-        stream
+        Self::try_connect(address).expect("the gateway listens")
+    }
+
+    fn try_connect(address: SocketAddrV4) -> std::io::Result<TcpStream> {
+        let stream = TcpStream::connect(address)?;
+        stream.set_nodelay(true)?;
+        stream.set_read_timeout(Some(Duration::from_millis(50)))?;
+        Ok(stream)
     }
 
     pub(crate) fn log_on_over(stream: Box<dyn Stream>) -> Self {

@@ -5,6 +5,7 @@
 pub(crate) mod browser;
 pub(crate) mod client;
 pub(crate) mod exchange;
+pub(crate) mod hosts;
 pub(crate) mod market;
 pub(crate) mod monitoring;
 pub(crate) mod web;

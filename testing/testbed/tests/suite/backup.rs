@@ -1,0 +1,277 @@
+//! `lockstep backup` and `lockstep restore`, and the archive as the only thing that is left.
+
+use crate::support::client::wait_until;
+use crate::support::hosts::{Hosts, flip, text_of};
+use launcher::Ports;
+use node::Clock;
+use std::io::{Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::process::{Child, Command, Stdio};
+
+const SMALL_SEGMENTS: &str = "[log]\nsegment = \"64KiB\"\n";
+const OPERATOR: &str = "--by test --why test --yes";
+
+/// The number after these words.
+fn number_after(text: &str, words: &str) -> u64 {
+    let rest = text.split_once(words).unwrap_or_else(|| panic!("no {words:?} in {text}")).1;
+    rest.split(|c: char| !c.is_ascii_digit()).next().unwrap().parse().unwrap()
+}
+
+fn lose_all_data(hosts: &mut Hosts) {
+    hosts.stop_all();
+    std::fs::remove_dir_all(hosts.path("data")).unwrap();
+}
+
+#[test]
+fn a_backup_of_a_running_cluster_is_continued_and_restores_every_acknowledged_order() {
+    let mut hosts = Hosts::new(3, SMALL_SEGMENTS);
+    hosts.start_all();
+    let mut orders = hosts.place(1, "first", 700);
+    hosts.console(&format!("halt BTC-USD {OPERATOR}"));
+    hosts.console("snapshot");
+    hosts.console("backup --to copy");
+    let first: Vec<_> = hosts
+        .files("copy/log", ".seg")
+        .into_iter()
+        .map(|path| (std::fs::read(&path).unwrap(), path))
+        .collect();
+    orders.extend(hosts.place(2, "second", 700));
+    hosts.settle();
+    hosts.kill(1);
+    hosts.console("backup --to copy");
+    assert!(first.iter().all(|(bytes, path)| std::fs::read(path).unwrap() == *bytes));
+    hosts.console("log verify copy/log");
+    hosts.console("log verify copy/events");
+    assert!(!hosts.files("copy/snapshots", ".snapshot").is_empty());
+    let refused = hosts.try_console("restore --from copy --accept-loss").unwrap_err();
+    assert!(refused.contains("these nodes run") && refused.contains("logger-2"), "{refused}");
+
+    lose_all_data(&mut hosts);
+    let shown = hosts.console("restore --from copy");
+    assert!(shown.contains("Nothing was changed") && shown.contains("revoked"), "{shown}");
+    assert!(!hosts.path("data").exists());
+    // The other loggers fetch it.
+    hosts.console("restore --from copy --accept-loss --logger logger-2");
+    hosts.start_all();
+    assert_eq!(hosts.count_open(3, &orders), orders.len());
+    hosts.console(&format!("halt ETH-USD {OPERATOR}"));
+    let repeated = hosts
+        .client(1)
+        .order_until("first", |report| report.contains("|150=0|") || report.contains("|103=6|"));
+    assert!(repeated.contains("|11=first0|") && repeated.contains("|103=6|"), "{repeated}");
+}
+
+#[test]
+fn a_restore_to_a_chosen_frame_wins_over_a_host_that_kept_the_later_history() {
+    let mut hosts = Hosts::new(3, SMALL_SEGMENTS);
+    hosts.start_all();
+    let kept = hosts.place(1, "kept", 100);
+    hosts.settle();
+    let until = number_after(&hosts.console("backup --to copy"), "frames up to ");
+    let dropped = hosts.place(1, "dropped", 100);
+    hosts.console("snapshot");
+    hosts.console("backup --to copy");
+    // The old history continues in later epochs.
+    let leader = hosts.leader();
+    hosts.kill(leader);
+    hosts.start_all();
+    hosts.stop_all();
+
+    let forgotten = ["logger-3", "engine-3", "gateway-3"];
+    forgotten
+        .iter()
+        .for_each(|node| std::fs::rename(hosts.path(&format!("data/{node}")), hosts.path(node)).unwrap());
+    let done = hosts.console(&format!("restore --from copy --until {until} --accept-loss --logger logger-1"));
+    assert_eq!(number_after(&done, "Frame "), until + 1);
+    forgotten
+        .iter()
+        .for_each(|node| std::fs::rename(hosts.path(node), hosts.path(&format!("data/{node}"))).unwrap());
+    let marked = hosts.console(&format!("log dump data/logger-1/log --from {}", until + 1));
+    assert!(marked.contains("may lack"), "{marked}");
+
+    hosts.start_all();
+    assert_eq!((hosts.count_open(3, &kept), hosts.count_open(3, &dropped)), (kept.len(), 0));
+    // Their ids are free again, also at the gateway that had seen them.
+    assert_eq!(hosts.place(3, "dropped", 5), dropped[..5]);
+    let refused = hosts.try_console("backup --to copy").unwrap_err();
+    assert!(refused.contains("make a new backup in an empty place"), "{refused}");
+}
+
+#[test]
+fn a_damaged_backup_says_where_it_ends() {
+    let mut hosts = Hosts::new(1, SMALL_SEGMENTS);
+    hosts.start_all();
+    hosts.place(1, "order", 1_500);
+    let all = number_after(&hosts.console("backup --to copy"), "frames up to ");
+    flip(&hosts.files("copy/log", ".seg")[1], 5_000);
+    let shown = hosts.console("restore --from copy");
+    assert!(shown.contains("DAMAGE") && number_after(&shown, "ends with frame ") < all, "{shown}");
+    let refused = hosts.try_console(&format!("restore --from copy --until {all}")).unwrap_err();
+    assert!(refused.contains("the last intact frame"), "{refused}");
+    let refused = hosts.try_console("restore --from copy --until 2020-01-01T00:00:00Z").unwrap_err();
+    assert!(refused.contains("--until is before frame 1"), "{refused}");
+}
+
+#[test]
+fn the_archive_alone_restores_a_cluster_and_no_empty_one_opens_beside_it() {
+    let archive = "retain = \"since-snapshot\"\n[snapshot]\ncommands = 100\nkeep = 1\n[archive]\ndirectory = \"store\"\n";
+    let mut hosts = Hosts::new(1, &format!("{SMALL_SEGMENTS}{archive}"));
+    hosts.start_all();
+    let orders = hosts.place(1, "order", 3_000);
+    let failing = |hosts: &Hosts| hosts.metric("logger-1", "lockstep_archive_failing");
+    wait_until(Clock::start(), "the missing archive is reported", || failing(&hosts) == Some(1.0));
+    std::fs::create_dir(hosts.path("store")).unwrap();
+    wait_until(Clock::start(), "segments are archived", || {
+        hosts.files("store/logger-1/log", ".seg").len() > 3 && failing(&hosts) == Some(0.0)
+    });
+    lose_all_data(&mut hosts);
+    let archived = hosts.files("store/logger-1/log", ".seg");
+
+    hosts.start(1);
+    hosts.wait_for_log(1, "or use `lockstep restore`");
+    assert!(!hosts.is_ready("gateway-1"));
+    hosts.kill(1);
+    hosts.console("restore --from store --accept-loss");
+    hosts.start_all();
+    assert_eq!(hosts.count_open(1, &orders[..200]), 200);
+    wait_until(Clock::start(), "the archive continues elsewhere", || {
+        !hosts.files("store/logger-1/log-2", ".seg").is_empty()
+    });
+    assert_eq!(hosts.files("store/logger-1/log", ".seg"), archived);
+}
+
+#[test]
+fn a_copy_of_the_only_loggers_directory_starts_by_itself_after_many_starts() {
+    let mut hosts = Hosts::new(1, "");
+    let mut orders = Vec::new();
+    for start in 0..4 {
+        hosts.start_all();
+        orders.extend(hosts.place(1, &format!("s{start}-"), 2));
+        hosts.console("snapshot");
+        hosts.console(&format!("phase {} BTC-USD {OPERATOR}", ["halted", "continuous"][start % 2]));
+        hosts.stop_all();
+    }
+    std::fs::rename(hosts.path("data/logger-1"), hosts.path("copy")).unwrap();
+    lose_all_data(&mut hosts);
+    std::fs::create_dir(hosts.path("data")).unwrap();
+    std::fs::rename(hosts.path("copy"), hosts.path("data/logger-1")).unwrap();
+    hosts.start_all();
+    assert_eq!(hosts.count_open(1, &orders), orders.len());
+    hosts.console(&format!("halt BTC-USD {OPERATOR}"));
+    assert!(!hosts.log(1).contains("is started again"));
+}
+
+/// A server of S3 that is not ours. It is killed on drop.
+struct Minio(Child);
+
+impl Drop for Minio {
+    fn drop(&mut self) {
+        // An error means that it has ended.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+#[test]
+fn a_backup_in_a_bucket_is_continued_and_restored() {
+    let mut hosts = Hosts::new(1, "[log]\nsegment = \"32MiB\"\n");
+    let address = format!("127.0.0.1:{}", Ports::default().tcp().unwrap());
+    std::fs::create_dir_all(hosts.path("s3/venue")).unwrap();
+    let mut server = Command::new("minio");
+    server
+        .args(["server", "--quiet", "--address", &address, "--certs-dir"])
+        .arg(hosts.path("certs"))
+        .arg(hosts.path("s3"));
+    server.envs([
+        ("MINIO_ROOT_USER", "backup"),
+        ("MINIO_ROOT_PASSWORD", "backup-secret"),
+        ("MINIO_BROWSER", "off"),
+        ("MINIO_UPDATE", "off"),
+    ]);
+    let Ok(_server) = server.stdout(Stdio::null()).spawn().map(Minio) else {
+        return eprintln!("skipped: minio is not installed");
+    };
+    let console = |hosts: &Hosts, line: &str, allow_http: &str| {
+        let mut command = hosts.command(0);
+        command.envs([
+            ("AWS_ACCESS_KEY_ID", "backup"),
+            ("AWS_SECRET_ACCESS_KEY", "backup-secret"),
+            ("AWS_REGION", "us-east-1"),
+            ("NO_PROXY", "*"),
+        ]);
+        command.env("AWS_ENDPOINT", format!("http://{address}")).env("AWS_ALLOW_HTTP", allow_http);
+        text_of(&command.args(line.split(' ')).output().unwrap())
+    };
+    hosts.start_all();
+    let mut orders = hosts.place(1, "first", 20);
+    hosts.console("snapshot");
+    let backup = "backup --to s3://venue/lockstep/daily";
+    assert!(console(&hosts, backup, "false").unwrap_err().contains("AWS_ALLOW_HTTP"));
+    wait_until(Clock::start(), "the store has started", || console(&hosts, backup, "true").is_ok());
+    // So much that a segment travels in parts.
+    for seed in 1..=30 {
+        hosts.console(&format!("load --clients CLIENT2,CLIENT3 --seconds 2 --seed {seed}"));
+        if hosts.metric("logger-1", "lockstep_logger_log_bytes").unwrap() > f64::from(18 << 20) {
+            break;
+        }
+    }
+    orders.extend(hosts.place(1, "second", 20));
+    let last = number_after(&console(&hosts, backup, "true").unwrap(), "frames up to ");
+
+    lose_all_data(&mut hosts);
+    let done = console(&hosts, "restore --from s3://venue/lockstep/daily --accept-loss", "true").unwrap();
+    assert_eq!(number_after(&done, "ends with frame "), last);
+    hosts.start_all();
+    assert_eq!(hosts.count_open(1, &orders[20..]), 20);
+}
+
+#[test]
+fn a_bucket_is_reached_through_the_proxy_of_the_environment() {
+    let hosts = Hosts::new(1, "");
+    let proxy = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = proxy.local_addr().unwrap();
+    for (variable, endpoint, first_line) in [
+        ("HTTPS_PROXY", "https://store.test", "CONNECT store.test:443 "),
+        ("HTTP_PROXY", "http://store.test:9000", "store.test:9000"),
+    ] {
+        let mut command = hosts.command(0);
+        command
+            .env_remove("NO_PROXY")
+            .env_remove("no_proxy")
+            .env(variable, format!("http://user:secret@{address}"));
+        command.envs([
+            ("AWS_ACCESS_KEY_ID", "key"),
+            ("AWS_SECRET_ACCESS_KEY", "key"),
+            ("AWS_ENDPOINT", endpoint),
+            ("AWS_ALLOW_HTTP", "true"),
+        ]);
+        let request = std::thread::scope(|scope| {
+            let first = scope.spawn(|| {
+                let (mut stream, mut head) = (proxy.accept().unwrap().0, Vec::new());
+                let mut byte = [0];
+                while !head.ends_with(b"\r\n\r\n") && stream.read(&mut byte).unwrap() == 1 {
+                    head.push(byte[0]);
+                }
+                let _ = stream.write_all(b"HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\n\r\n");
+                String::from_utf8(head).unwrap()
+            });
+            let mut client =
+                command.args(["restore", "--from", "s3://venue/x"]).stderr(Stdio::null()).spawn().unwrap();
+            wait_until(Clock::start(), "the client acts", || {
+                first.is_finished() || client.try_wait().unwrap().is_some()
+            });
+            let _ = client.kill();
+            client.wait().unwrap();
+            if !first.is_finished() {
+                drop(TcpStream::connect(address));
+            }
+            first.join().unwrap()
+        });
+        assert!(request.lines().next().is_some_and(|line| line.contains(first_line)), "{request}");
+        assert!(request.contains("Basic dXNlcjpzZWNyZXQ="), "{request}");
+        // Attempts that the client made before it was killed.
+        proxy.set_nonblocking(true).unwrap();
+        while proxy.accept().is_ok() {}
+        proxy.set_nonblocking(false).unwrap();
+    }
+}

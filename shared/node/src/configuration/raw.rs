@@ -133,7 +133,7 @@ section!(Log {
     segment: Size = Size(64 << 20),
     sync_every: Duration = Duration(Nanos::from_millis(50)),
     retain: Retain = Retain::All,
-    scrub_rate: Size = Size(4 << 20),
+    scrub_rate: Size = Size(2 << 20),
 });
 section!(Snapshot {
     commands: u64 = 1_000_000,

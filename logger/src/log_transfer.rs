@@ -12,7 +12,7 @@ use archive::{ClientError, HistoryClient, SnapshotEntry, SnapshotStore};
 use journal::{Journal, JournalError};
 use seal::Peer;
 use std::time::Duration;
-use wire::{Outbound, Position};
+use wire::{Command, Frame, Outbound, Position};
 
 /// Time to connect to another logger.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -124,8 +124,9 @@ fn fetch_base_from(other: Peer, store: &SnapshotStore) -> Result<Option<Position
 fn fetch(log: &mut Journal, other: Peer, stop: &dyn Fn() -> bool) -> Result<(), TransferError> {
     let mut client = HistoryClient::connect(other, CONNECT_TIMEOUT)?;
     let Some(upto) = client.list_snapshots()?.last().map(|newest| newest.position) else { return Ok(()) };
-    // A log of a later epoch may be a restored one, and the other logger one of the old cluster.
-    if log.position_of(upto.seq.0) == Some(upto) || log.last_position().epoch > upto.epoch {
+    // The other logger may be one of the cluster from before a restore.
+    let is_replaced = is_restored(log) && log.last_position().epoch > upto.epoch;
+    if log.position_of(upto.seq.0) == Some(upto) || is_replaced {
         return Ok(());
     }
     let mut back = FIRST_STEP;
@@ -178,4 +179,12 @@ fn copy(
         }
     }
     Ok(())
+}
+
+/// Whether the log ends with the frame that `lockstep restore` appends: the start of an epoch without voters.
+fn is_restored(log: &Journal) -> bool {
+    let last = log.get(log.last_position().seq.0).and_then(|bytes| Frame::read(bytes).ok());
+    last.is_some_and(
+        |frame| matches!(frame.command(), Ok(Command::EpochStart(start)) if { start.logger_count } == 0),
+    )
 }

@@ -82,7 +82,7 @@ pub(super) fn submit(
     let name = client.monitor.name(node);
     match staffing {
         NodeOperation::Promote(_) => {
-            while !is_working(&client.monitor, node) {
+            while client.monitor.board.status(node).is_none() || !is_working(&client.monitor, node) {
                 client.receive(
                     &format!(
                         "{name} to take over: the promotion stands for a minute; is the node up, and ready?"

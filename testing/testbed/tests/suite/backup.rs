@@ -222,7 +222,15 @@ fn a_backup_in_a_bucket_is_continued_and_restored() {
     let done = console(&hosts, "restore --from s3://venue/lockstep/daily --accept-loss", "true").unwrap();
     assert_eq!(number_after(&done, "ends with frame "), last);
     hosts.start_all();
-    assert_eq!(hosts.count_open(1, &orders[20..]), 20);
+    // The load has filled some of the orders, so their ids show that they are there.
+    let mut client = hosts.client(1);
+    for name in orders {
+        client.order(&name);
+        let report = client.take_message(|message| {
+            message.contains(&format!("|11={name}|")) && !message.contains("|150=F|")
+        });
+        assert!(report.contains("|103=6|"), "{report}");
+    }
 }
 
 #[test]

@@ -81,13 +81,15 @@ fn open(
     store: SnapshotStore,
     stored: Arc<Mutex<Vec<u64>>>,
 ) -> std::io::Result<HistoryServer> {
+    let events_epoch = JournalEpoch::default();
+    events_epoch.set(Some(wire::Epoch(1)));
     let settings = HistoryServerSettings {
         damage: Default::default(),
         cluster: wire::cluster_id("test"),
         key: at.key,
         log: log.into(),
         events: log.with_file_name("events"),
-        events_epoch: JournalEpoch::default(),
+        events_epoch,
         store,
         keep: 3,
         on_stored: Box::new(move |head| stored.lock().unwrap().push(head.info.position.seq.0)),

@@ -299,7 +299,11 @@ impl<T: Transport> MatcherAgent<T> {
             self.take_snapshot();
         }
         let last_report = event::last_report(self.replica.events());
+        let count = self.replica.events().len();
         for (index, bytes) in self.replica.events_mut().enumerate() {
+            if index + 1 < count {
+                event::mark_continued(bytes);
+            }
             if last_report == Some(index) {
                 event::mark_last_report(bytes);
             }

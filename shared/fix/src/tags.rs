@@ -211,6 +211,13 @@ tags! {
     TO_CLUSTER = 5027, "ToCluster";
     SENT_BY = 5028, "SentBy";
     CANCEL_AFTER = 5029, "CancelAfter";
+    BATCH_ID = 5030, "BatchID";
+    OPERATION_NUMBER = 5031, "OperationNumber";
+    LOG_POSITION = 5032, "LogPosition";
+    REQUEST_HASH = 5033, "RequestHash";
+    LEDGER_REJ_DETAIL = 5034, "LedgerRejDetail";
+    CREDIT_AVAILABLE = 5035, "CreditAvailable";
+    HISTORY_ID = 5036, "HistoryID";
     CANCEL_ON_DISCONNECT_TYPE = 35002, "CancelOnDisconnectType";
     COD_TIMEOUT_WINDOW = 35003, "CODTimeoutWindow";
 }
@@ -268,6 +275,7 @@ pub mod msg_type {
         TRANSFER_REQUEST = "UT", "TransferRequest";
         RESOLVE_HOLD_REQUEST = "UR", "ResolveHoldRequest";
         TRANSFER_LEGS_REQUEST = "UL", "TransferLegsRequest";
+        LEDGER_BATCH_REQUEST = "UB", "LedgerBatchRequest";
         LEDGER_REPORT = "UX", "LedgerReport";
     }
 

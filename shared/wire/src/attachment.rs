@@ -47,6 +47,40 @@ pub enum AttachmentKind {
     Call = 0x83,
     /// [`LastPrice`].
     LastPrice = 0x84,
+    /// [`Operations`](crate::batch::Operations) of a `LedgerBatch`.
+    Operations = 0x85,
+    /// The [`Leg`](crate::batch::Leg)s of an operation.
+    Legs = 0x86,
+    /// Bytes of the caller's own for an account or a transfer. They come back in the first event of the operation.
+    Metadata = 0x87,
+    /// [`ValueDate`](crate::batch::ValueDate).
+    ValueDate = 0x88,
+    /// [`Reverses`](crate::batch::Reverses).
+    Reverses = 0x89,
+    /// [`Partner`](crate::batch::Partner).
+    Partner = 0x8A,
+    /// What a credit from another cluster says of its request there. It comes back in the first event of the operation.
+    Carried = 0x8B,
+    /// [`Rebook`](crate::batch::Rebook).
+    Rebook = 0x8C,
+    /// [`Step`](crate::batch::Step).
+    Step = 0x8D,
+    /// [`Label`](crate::batch::Label).
+    Label = 0x8E,
+    /// [`Origin`](crate::batch::Origin).
+    Origin = 0x8F,
+    /// With an [`Origin`](crate::batch::Origin): the request as one encoded operation, if a repair can book it again by itself.
+    Original = 0x90,
+    /// In an `AccountStatusChanged`: kind and body of the operation; see [`Action::of_event`](crate::batch::Action::of_event).
+    Change = 0x91,
+    /// [`HistoryId`](crate::batch::HistoryId) of this cluster, in the events of an operation with a partner.
+    HistoryId = 0x92,
+    /// [`NamedAccount`](crate::batch::NamedAccount).
+    NamedAccount = 0x93,
+    /// [`MovementId`](crate::batch::MovementId).
+    MovementId = 0x94,
+    /// [`LedgerRights`](crate::batch::LedgerRights).
+    LedgerRights = 0x95,
 }
 
 /// An attachment with a fixed layout.
@@ -232,6 +266,11 @@ impl AttachmentBuffer {
     /// Adds a value of a kind that is not there yet.
     pub fn add<T: Attachment>(&mut self, value: &T) {
         self.add_with(T::KIND, |to| to.extend_from_slice(value.as_bytes()));
+    }
+
+    /// Adds these bytes, unless there are none. The kind must not be there yet.
+    pub fn add_bytes(&mut self, kind: AttachmentKind, value: &[u8]) {
+        self.add_with(kind, |to| to.extend_from_slice(value));
     }
 
     /// Adds what `write` appends, unless that is nothing. The kind must not be there yet.

@@ -61,6 +61,8 @@ pub struct EventHeader {
 
 /// A flag in the first reserved byte of the header. Digests do not cover it.
 const LAST_REPORT: u8 = 1;
+/// Another such flag.
+const CONTINUED: u8 = 2;
 
 impl EventHeader {
     /// Whether its command has no further event for this session. Engines say so of the session that sent the
@@ -68,6 +70,12 @@ impl EventHeader {
     #[must_use]
     pub fn is_last_report(&self) -> bool {
         self.reserved[0] & LAST_REPORT != 0
+    }
+
+    /// Whether its command has further events. A reader that shows state waits for them. Engines of earlier releases never say so.
+    #[must_use]
+    pub fn is_continued(&self) -> bool {
+        self.reserved[0] & CONTINUED != 0
     }
 
     /// The original of a drop copy: its number and session. `None` if this event is no copy.
@@ -291,6 +299,15 @@ pub fn last_report<'a>(events: impl Iterator<Item = &'a [u8]>) -> Option<usize> 
 pub fn mark_last_report(bytes: &mut [u8]) {
     let (header, _) = EventHeader::mut_from_prefix(bytes).expect("a written event is at least a header long");
     header.reserved[0] |= LAST_REPORT;
+}
+
+/// Marks a written event as one that is not the last of its command. [`set_publisher`] must follow.
+///
+/// # Panics
+/// If `bytes` is shorter than a header.
+pub fn mark_continued(bytes: &mut [u8]) {
+    let (header, _) = EventHeader::mut_from_prefix(bytes).expect("a written event is at least a header long");
+    header.reserved[0] |= CONTINUED;
 }
 
 /// The engine that publishes an event.

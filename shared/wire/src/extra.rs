@@ -3,9 +3,10 @@
 //! [`Command`] and [`CommandKind`] are exhaustive, so a new variant would break programs that match them. New kinds go into this
 //! table instead, and [`Frame::command`](crate::Frame::command) reports them as unknown. [`AnyCommand`] reads both tables.
 
+use crate::batch::LedgerRights;
 use crate::bodies::bodies;
 use crate::terms::OperatorAction;
-use crate::{Command, CommandKind, FrameError, InstrumentId, Price, Rules};
+use crate::{Command, CommandKind, FrameError, InstrumentId, ParticipantId, Price, Rules, SessionId};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// A fixed-layout body of this table.
@@ -23,6 +24,16 @@ bodies! {
     views ExtraCommand;
     carried by ExtraCommandBody;
 
+    /// Operations on the ledger, which are [attached](crate::batch::Operations). Each is answered like a request of its own.
+    0x36 LedgerBatch {
+        /// The session that sends it.
+        session: SessionId,
+        /// The client's message number.
+        client_seq: u32,
+        /// A number of the client's choice, which comes back in the events.
+        token: u64,
+    }
+
     /// Takes the time of the log back to the present, after a wrong clock has taken it ahead. It is the only frame whose time stamp
     /// can be before that of the previous one. It causes no event.
     0x59 ResetTime {
@@ -38,6 +49,18 @@ bodies! {
         reserved: [u8; 4],
         /// The price, a multiple of the tick.
         price: Price,
+        /// The operator, and the reason.
+        act: OperatorAction,
+    }
+
+    /// Sets what a participant may do in the ledger beyond its own money. The event is a `VerificationChanged`.
+    0x5B SetLedgerRights {
+        /// The participant.
+        participant: ParticipantId,
+        /// All its rights.
+        rights: LedgerRights,
+        /// Zero.
+        reserved: [u8; 3],
         /// The operator, and the reason.
         act: OperatorAction,
     }
@@ -66,7 +89,7 @@ impl<'a> AnyCommand<'a> {
     pub const fn since(&self) -> Rules {
         match self {
             Self::Base(command) => command.kind().since(),
-            Self::Extra(ExtraCommand::ResetTime(_) | ExtraCommand::SetReference(_)) => Rules(6),
+            Self::Extra(_) => Rules(6),
         }
     }
 
@@ -75,7 +98,16 @@ impl<'a> AnyCommand<'a> {
     pub const fn from_operator(&self) -> bool {
         match self {
             Self::Base(command) => command.kind().from_operator(),
-            Self::Extra(ExtraCommand::ResetTime(_) | ExtraCommand::SetReference(_)) => true,
+            Self::Extra(_) => self.act().is_some(),
+        }
+    }
+
+    /// Whether a gateway may send it.
+    #[must_use]
+    pub const fn from_gateway(&self) -> bool {
+        match self {
+            Self::Base(command) => command.kind().from_gateway(),
+            Self::Extra(command) => matches!(command, ExtraCommand::LedgerBatch(_)),
         }
     }
 
@@ -86,6 +118,8 @@ impl<'a> AnyCommand<'a> {
             Self::Base(command) => command.act(),
             Self::Extra(ExtraCommand::ResetTime(body)) => Some(body.act),
             Self::Extra(ExtraCommand::SetReference(body)) => Some(body.act),
+            Self::Extra(ExtraCommand::SetLedgerRights(body)) => Some(body.act),
+            Self::Extra(ExtraCommand::LedgerBatch(_)) => None,
         }
     }
 

@@ -24,6 +24,7 @@ compile_error!(
 pub mod ack;
 pub mod attachment;
 pub mod auction;
+pub mod batch;
 pub mod beat;
 mod bodies;
 pub mod calendar;

@@ -82,4 +82,12 @@ behaviours! {
     counts_orders_before_an_own_one since 6;
     /// What a session was sent before its first logon is delivered then.
     delivers_before_first_logon since 6;
+    /// The ledger takes batches, and its events say which request they answer, with its code and reference.
+    has_ledger_batches since 6;
+    /// Money that follows a moved account has an id that derives from its request, not from the position in the log.
+    derives_forwarded_ids since 6;
+    /// Clients cannot pay into a transit account, or take the name of one.
+    protects_transit_accounts since 6;
+    /// Up to 10,000 holds expire before one command, not 100.
+    expires_holds_promptly since 6;
 }

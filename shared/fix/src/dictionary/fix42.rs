@@ -70,6 +70,7 @@ pub static FIX42: Dictionary = Dictionary {
         ledger::TRANSFER,
         ledger::RESOLVE_HOLD,
         ledger::TRANSFER_LEGS,
+        ledger::LEDGER_BATCH,
     ],
     said: &[
         MessageRule::plain(

@@ -115,6 +115,7 @@ pub static FIX44: Dictionary = Dictionary {
         ledger::TRANSFER,
         ledger::RESOLVE_HOLD,
         ledger::TRANSFER_LEGS,
+        ledger::LEDGER_BATCH,
     ],
     said: &[
         MessageRule {

@@ -53,7 +53,21 @@ pub(super) const TRANSFER_LEGS: MessageRule = MessageRule {
         others: &[tags::LEG_AMOUNT],
         groups: &[],
     }],
-    ..MessageRule::plain(msg_type::TRANSFER_LEGS_REQUEST, &[tags::LEDGER_REQ_ID, tags::CURRENCY], &[])
+    ..MessageRule::plain(
+        msg_type::TRANSFER_LEGS_REQUEST,
+        &[tags::LEDGER_REQ_ID, tags::CURRENCY],
+        &[tags::TRANSFER_CODE, tags::TRANSFER_REFERENCE],
+    )
+};
+
+/// Operations on the ledger, encoded as in the log.
+pub(super) const LEDGER_BATCH: MessageRule = MessageRule {
+    ignored: &[&[tags::TRANSACT_TIME]],
+    ..MessageRule::plain(
+        msg_type::LEDGER_BATCH_REQUEST,
+        &[tags::BATCH_ID, tags::RAW_DATA_LENGTH, tags::RAW_DATA],
+        &[],
+    )
 };
 
 /// The outcome of a request to the ledger.
@@ -84,6 +98,13 @@ pub(super) const LEDGER_REPORT: MessageRule = MessageRule::plain(
         tags::LEG_NUMBER,
         tags::LEG_COUNT,
         tags::LEDGER_REJ_REASON,
+        tags::LEDGER_REJ_DETAIL,
+        tags::BATCH_ID,
+        tags::OPERATION_NUMBER,
+        tags::LOG_POSITION,
+        tags::REQUEST_HASH,
+        tags::CREDIT_AVAILABLE,
+        tags::HISTORY_ID,
         tags::TEXT,
     ],
 );
@@ -97,11 +118,15 @@ pub(super) fn format(tag: u32) -> Option<Format> {
         | tags::CREDIT_ACCOUNT
         | tags::TRANSFER_REFERENCE
         | tags::HOLD_ID
+        | tags::BATCH_ID
+        | tags::REQUEST_HASH
+        | tags::HISTORY_ID
         | tags::TO_CLUSTER => Format::Text,
         tags::TRANSFER_AMOUNT
         | tags::LEG_AMOUNT
         | tags::RELEASED_AMOUNT
         | tags::AVAILABLE_BALANCE
+        | tags::CREDIT_AVAILABLE
         | tags::WITHHELD_BALANCE => Format::Decimal,
         tags::TRANSFER_MODE | tags::AMOUNT_RULE => Format::OneOf("12"),
         tags::HOLD_ACTION => Format::OneOf("123"),
@@ -116,6 +141,9 @@ pub(super) fn format(tag: u32) -> Option<Format> {
         | tags::LEG_COUNT
         | tags::LEDGER_REJ_REASON
         | tags::FIRST_REQUEST
+        | tags::OPERATION_NUMBER
+        | tags::LOG_POSITION
+        | tags::LEDGER_REJ_DETAIL
         | tags::SENT_BY => Format::Count,
         tags::TRANSFER_UNITS => Format::Int,
         _ => return None,

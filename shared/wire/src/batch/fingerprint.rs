@@ -1,0 +1,81 @@
+//! The hash of a request's fields, by which the engine recognises it when it comes again.
+
+use super::actions::SENDER_LEN;
+use super::{Action, ActionKind, Legs, Operation};
+use crate::command::TransferLegs;
+use crate::terms::{MAX_LEGS, TransferLeg};
+use crate::{AttachmentKind, SessionId};
+use twox_hash::XxHash3_64;
+use zerocopy::IntoBytes;
+
+/// The attachments that are part of the request. The others say how it travels.
+const COMPARED: [AttachmentKind; 4] =
+    [AttachmentKind::Legs, AttachmentKind::Metadata, AttachmentKind::ValueDate, AttachmentKind::Reverses];
+
+impl TransferLegs {
+    /// The hash of its fields.
+    #[must_use]
+    pub fn fingerprint(&self) -> u64 {
+        XxHash3_64::oneshot_with_seed(ActionKind::Legs as u64, &self.as_bytes()[SENDER_LEN..])
+    }
+}
+
+impl Operation<'_> {
+    /// The hash of its fields. It is that of the command which asks for the same, if there is one.
+    #[must_use]
+    pub fn fingerprint(&self) -> u64 {
+        let mut hash = XxHash3_64::oneshot_with_seed(self.action.kind() as u64, self.action.bytes());
+        if self.attachments.is_empty() {
+            return hash;
+        }
+        let mut compared = &COMPARED[..];
+        if let Some(command) = self.as_legs_command() {
+            (hash, compared) = (command.fingerprint(), &COMPARED[1..]);
+        }
+        for kind in compared {
+            if let Some(value) = self.attachments.get(*kind) {
+                hash = XxHash3_64::oneshot_with_seed(hash ^ *kind as u64, value);
+            }
+        }
+        hash
+    }
+
+    fn as_legs_command(&self) -> Option<TransferLegs> {
+        let Action::Legs(&Legs { id, currency, code: 0, reference }) = self.action else { return None };
+        let mut short = [TransferLeg { account: Default::default(), amount: 0 }; MAX_LEGS];
+        let short = short.get_mut(..self.legs().len()).filter(|_| reference == [0; 16])?;
+        for (short, leg) in short.iter_mut().zip(self.legs()) {
+            *short = TransferLeg { account: leg.account, amount: i64::try_from({ leg.amount }.0).ok()? };
+        }
+        TransferLegs::new(SessionId(0), 0, id, currency, short)
+    }
+}
+
+/// The fingerprints of the operations of a chain. Each depends on the whole chain and on its place there.
+#[derive(Clone, Copy, Debug)]
+pub struct Fingerprints {
+    chain: u64,
+    is_single: bool,
+}
+
+impl Fingerprints {
+    /// Those of this chain.
+    pub fn of<'a>(chain: impl IntoIterator<Item = Operation<'a>>) -> Self {
+        let mut hashes = chain.into_iter().map(|operation| operation.fingerprint());
+        let first = Self { chain: hashes.next().unwrap_or(0), is_single: true };
+        hashes.fold(first, |before, hash| Self {
+            chain: XxHash3_64::oneshot_with_seed(before.chain, &hash.to_le_bytes()),
+            is_single: false,
+        })
+    }
+
+    /// That of the operation at this place, from 0. An operation that stands alone has [`Operation::fingerprint`].
+    #[must_use]
+    pub fn at(self, place: usize) -> u64 {
+        if self.is_single {
+            self.chain
+        } else {
+            XxHash3_64::oneshot_with_seed(self.chain, &(place as u64).to_le_bytes())
+        }
+    }
+}

@@ -1,0 +1,257 @@
+//! Ledger batches: many operations in one [`LedgerBatch`](crate::extra::LedgerBatch) command. Rules 6; `docs/LEDGER.md` has the rules.
+//!
+//! | file | job |
+//! |---|---|
+//! | `actions` | the bodies of operations |
+//! | `details` | what is attached to operations and to their events |
+//! | `fingerprint` | the hash by which a repeated request is recognised |
+//! | `derived_ids` | ids that follow from other ids |
+
+mod actions;
+mod derived_ids;
+mod details;
+mod fingerprint;
+
+pub use actions::*;
+pub use derived_ids::{ForwardStep, Origin};
+pub use details::*;
+pub use fingerprint::Fingerprints;
+
+use crate::extension::LedgerIdCheck;
+use crate::{AttachmentBuffer, AttachmentKind, Attachments, ClOrdId, ParticipantId, Seq};
+use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
+
+/// The most operations of a batch.
+pub const MAX_OPERATIONS: usize = 128;
+/// The most bytes of all operations of a batch.
+pub const MAX_OPERATIONS_LEN: usize = 7_680;
+/// The most legs of a [`Legs`] operation.
+pub const MAX_BATCH_LEGS: usize = 32;
+/// The most bytes of [`AttachmentKind::Metadata`].
+pub const MAX_METADATA_LEN: usize = 1_024;
+/// The most bytes of [`AttachmentKind::Carried`].
+pub const MAX_CARRIED_LEN: usize = 2_560;
+
+/// The operation succeeds or fails together with the next one.
+const LINKED: u8 = 1;
+
+#[derive(Clone, Copy, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
+#[repr(C, packed)]
+struct Head {
+    kind: u8,
+    flags: u8,
+    body_len: u16,
+    attachments_len: u16,
+    check: LedgerIdCheck,
+}
+
+/// Why bytes are no batch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum BatchError {
+    /// There is no operation, or there are too many.
+    #[error("a batch has 1 to {MAX_OPERATIONS} operations, with at most {MAX_OPERATIONS_LEN} bytes together")]
+    Size,
+    /// An operation cannot be read.
+    #[error("operation {number} {fault}")]
+    Operation {
+        /// Its place in the batch, from 1.
+        number: usize,
+        /// What is wrong.
+        fault: &'static str,
+    },
+}
+
+/// One operation, read in place.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Operation<'a> {
+    /// What it does.
+    pub action: Action<'a>,
+    /// It succeeds or fails together with the next one.
+    pub is_linked: bool,
+    /// What the gateway's index says of its id.
+    pub check: LedgerIdCheck,
+    /// Its [details](self::Step).
+    pub attachments: Attachments<'a>,
+}
+
+impl<'a> Operation<'a> {
+    /// An operation that is not linked, and whose id was not looked up.
+    #[must_use]
+    pub const fn new(action: Action<'a>, attachments: Attachments<'a>) -> Self {
+        Self { action, is_linked: false, check: LedgerIdCheck::unused_up_to(Seq(0)), attachments }
+    }
+
+    /// The id of the request.
+    #[must_use]
+    pub const fn id(&self) -> ClOrdId {
+        self.action.id()
+    }
+
+    /// The participant in whose name a repair books it; `None` for the sender's own operation.
+    #[must_use]
+    pub fn booked_for(&self) -> Option<ParticipantId> {
+        self.attachments.value::<Rebook>().map(|rebook| rebook.participant)
+    }
+
+    /// The legs of [`Action::Legs`].
+    #[must_use]
+    pub fn legs(&self) -> &'a [Leg] {
+        let bytes = self.attachments.get(AttachmentKind::Legs).unwrap_or_default();
+        <[Leg]>::ref_from_bytes(bytes).unwrap_or_default()
+    }
+
+    /// Appends its encoding.
+    ///
+    /// # Panics
+    /// If the attachments have more than 65,535 bytes.
+    pub fn write(&self, to: &mut Vec<u8>) {
+        let (body, attachments) = (self.action.bytes(), self.attachments.bytes());
+        let head = Head {
+            kind: self.action.kind() as u8,
+            flags: if self.is_linked { LINKED } else { 0 },
+            body_len: body.len() as u16, // bodies have a fixed size of less than a frame
+            attachments_len: u16::try_from(attachments.len()).expect("the caller limits the attachments"),
+            check: self.check,
+        };
+        to.extend_from_slice(head.as_bytes());
+        to.extend_from_slice(body);
+        to.extend_from_slice(attachments);
+    }
+
+    /// Reads the first operation, and returns the bytes after it.
+    fn read(bytes: &'a [u8]) -> Result<(Self, &'a [u8]), &'static str> {
+        const CUT_OFF: &str = "is cut off";
+        let (head, rest) = Head::read_from_prefix(bytes).map_err(|_| CUT_OFF)?;
+        let (body, rest) = rest.split_at_checked(head.body_len.into()).ok_or(CUT_OFF)?;
+        let (attachments, rest) = rest.split_at_checked(head.attachments_len.into()).ok_or(CUT_OFF)?;
+        if head.flags & !LINKED != 0 {
+            return Err("has an unknown flag");
+        }
+        let action = Action::read(head.kind, body).ok().filter(|action| action.bytes().len() == body.len());
+        let operation = Self {
+            action: action.ok_or("has an unknown kind, or a body that does not fit its kind")?,
+            is_linked: head.flags == LINKED,
+            check: head.check,
+            attachments: Attachments::read(attachments).ok_or("has malformed attachments")?,
+        };
+        Ok((operation, rest))
+    }
+
+    /// An attachment that the engine would ignore is refused: the sender relies on it.
+    fn check_attachments(&self) -> Result<(), &'static str> {
+        use ActionKind as Of;
+        use AttachmentKind as Kind;
+        let of = self.action.kind();
+        let moves_money = matches!(of, Of::Transfer | Of::Legs | Of::Remit);
+        let is_valid = |(kind, value): (u8, &[u8])| {
+            let is = |wanted: Kind| kind == wanted as u8;
+            is(Kind::Legs) && of == Of::Legs && (2..=MAX_BATCH_LEGS).contains(&self.legs().len())
+                || is(Kind::Metadata) && value.len() <= MAX_METADATA_LEN
+                || is(Kind::ValueDate) && moves_money && self.attachments.value::<ValueDate>().is_some()
+                || is(Kind::Reverses)
+                    && matches!(of, Of::Transfer | Of::Legs)
+                    && self.attachments.value::<Reverses>().is_some()
+                || is(Kind::Partner) && self.attachments.value::<Partner>().is_some()
+                || is(Kind::Carried) && value.len() <= MAX_CARRIED_LEN
+                || is(Kind::Rebook) && (moves_money || of == Of::Open) && self.booked_for().is_some()
+        };
+        if !self.attachments.iter().all(is_valid) {
+            return Err("has an attachment that is too long, malformed, or not for its kind");
+        }
+        if of == Of::Legs && self.legs().is_empty() {
+            return Err("has no legs");
+        }
+        Ok(())
+    }
+}
+
+/// The operations of a batch, checked and read in place.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Operations<'a>(&'a [u8]);
+
+impl<'a> Operations<'a> {
+    /// Checks the layout of each operation, and the limits.
+    ///
+    /// # Errors
+    /// The first fault.
+    pub fn read(bytes: &'a [u8]) -> Result<Self, BatchError> {
+        if !(1..=MAX_OPERATIONS_LEN).contains(&bytes.len()) {
+            return Err(BatchError::Size);
+        }
+        let mut rest = bytes;
+        for number in 1..=MAX_OPERATIONS {
+            let at_fault = |fault| BatchError::Operation { number, fault };
+            let (operation, after) = Operation::read(rest).map_err(at_fault)?;
+            operation.check_attachments().map_err(at_fault)?;
+            if after.is_empty() {
+                return Ok(Self(bytes));
+            }
+            rest = after;
+        }
+        Err(BatchError::Size)
+    }
+
+    /// Those that are attached to a `LedgerBatch`.
+    ///
+    /// # Errors
+    /// As [`Operations::read`].
+    pub fn of(attachments: Attachments<'a>) -> Result<Self, BatchError> {
+        Self::read(attachments.get(AttachmentKind::Operations).unwrap_or_default())
+    }
+
+    /// Their encoding.
+    #[must_use]
+    pub const fn bytes(self) -> &'a [u8] {
+        self.0
+    }
+
+    /// Each in turn.
+    pub fn iter(self) -> impl Iterator<Item = Operation<'a>> + Clone {
+        let mut rest = self.0;
+        std::iter::from_fn(move || {
+            let (operation, after) = Operation::read(rest).ok()?;
+            rest = after;
+            Some(operation)
+        })
+    }
+
+    /// The chains: each ends with an operation that is not linked, or with the batch.
+    pub fn chains(self) -> impl Iterator<Item = Self> {
+        let mut rest = self.0;
+        std::iter::from_fn(move || {
+            let chain = rest;
+            while let Ok((operation, after)) = Operation::read(rest) {
+                rest = after;
+                if !operation.is_linked {
+                    break;
+                }
+            }
+            (rest.len() < chain.len()).then(|| Self(&chain[..chain.len() - rest.len()]))
+        })
+    }
+}
+
+/// Writes the operations of a batch. [`BatchWriter::operations`] checks the limits.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct BatchWriter(Vec<u8>);
+
+impl BatchWriter {
+    /// Appends an operation.
+    pub fn push(&mut self, operation: &Operation<'_>) {
+        operation.write(&mut self.0);
+    }
+
+    /// What was written.
+    ///
+    /// # Errors
+    /// As [`Operations::read`].
+    pub fn operations(&self) -> Result<Operations<'_>, BatchError> {
+        Operations::read(&self.0)
+    }
+
+    /// Adds the operations to the attachments of a `LedgerBatch`.
+    pub fn attach_to(&self, attachments: &mut AttachmentBuffer) {
+        attachments.add_bytes(AttachmentKind::Operations, &self.0);
+    }
+}

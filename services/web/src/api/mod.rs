@@ -73,16 +73,16 @@ pub(crate) fn private(app: &Arc<App>) -> Router {
         .route("/v1/execution", get(account::executions))
         .route("/v1/movement", get(account::movements))
         .route("/v1/account", get(account::holdings))
-        .route("/v1/wallet/accounts", get(wallet::accounts).post(wallet::open))
-        .route("/v1/wallet/accounts/{account}", get(wallet::account))
-        .route("/v1/wallet/accounts/{account}/history", get(wallet::history))
-        .route("/v1/wallet/postings", get(wallet::postings))
+        .route("/v1/wallet/accounts", get(wallet::reads::accounts).post(wallet::open))
+        .route("/v1/wallet/accounts/{account}", get(wallet::reads::account))
+        .route("/v1/wallet/accounts/{account}/history", get(wallet::reads::history))
+        .route("/v1/wallet/postings", get(wallet::reads::postings))
         .route("/v1/wallet/balance_transfer", post(wallet::balance_transfer))
         .route(wallet::bulk::PATH, post(wallet::bulk::bulk))
         .route("/v1/wallet/transfers", post(wallet::transfer_legs))
         .route(
             "/v1/wallet/transfers/{transaction_id}",
-            get(wallet::transfer).delete(wallet::clusters::cancel),
+            get(wallet::reads::transfer).delete(wallet::clusters::cancel),
         )
         .route("/v1/wallet/sent", get(wallet::clusters::sent))
         .route("/v1/wallet/sent/{credit_id}/post", post(wallet::clusters::post_sent))

@@ -9,6 +9,7 @@ use cluster::{GatewayInstance, GatewayProgress, OperatorCommand, StreamState};
 use node::FoundingCommand;
 use std::collections::BTreeMap;
 use std::fmt;
+use wire::batch::Operations;
 use wire::{
     AnyCommand, Attachments, CommandBody, CommandKind, ExtraCommand, Frame, FrameError, Incarnation, Nanos,
     NodeId, Position, prelude,
@@ -34,7 +35,7 @@ pub enum ViolationKind {
     /// The bytes are no command.
     Unreadable(FrameError),
     /// Gateways may not send this command.
-    NotAllowed(CommandKind),
+    NotAllowed(u8),
     /// The header names another gateway, incarnation or number than the packet.
     OtherOrigin,
     /// `GatewayOpen` must be the first command of an instance, and only that.
@@ -47,7 +48,10 @@ impl fmt::Display for ProtocolViolation {
         write!(f, "gateway {gateway}, incarnation {incarnation}, command {}: ", self.number)?;
         match self.kind {
             ViolationKind::Unreadable(error) => write!(f, "{error}"),
-            ViolationKind::NotAllowed(kind) => write!(f, "gateways may not send {kind:?}"),
+            ViolationKind::NotAllowed(kind) => match CommandKind::of(kind) {
+                Some(kind) => write!(f, "gateways may not send {kind:?}"),
+                None => write!(f, "gateways may not send commands of kind {kind:#04x}"),
+            },
             ViolationKind::OtherOrigin => {
                 write!(f, "its header names another gateway, incarnation or number")
             }
@@ -391,8 +395,8 @@ impl<'s> StampingTurn<'s> {
             return Delivery::Refused;
         }
         match check_command(self.instance, number, bytes) {
-            Ok(kind) => {
-                self.outcome.is_opened |= kind == CommandKind::GatewayOpen;
+            Ok(opens) => {
+                self.outcome.is_opened |= opens;
                 self.outcome.stamped += 1;
                 (self.out)(self.stamper.stamp_copy(self.now, bytes));
                 Delivery::Accepted
@@ -406,19 +410,27 @@ impl<'s> StampingTurn<'s> {
 }
 
 /// Checks that an instance may send this command under this number.
-fn check_command(instance: GatewayInstance, number: u64, bytes: &[u8]) -> Result<CommandKind, ViolationKind> {
+/// Returns whether it opens the instance.
+fn check_command(instance: GatewayInstance, number: u64, bytes: &[u8]) -> Result<bool, ViolationKind> {
     let frame = Frame::read(bytes).map_err(ViolationKind::Unreadable)?;
-    let kind = frame.command().map_err(ViolationKind::Unreadable)?.kind();
-    if !kind.from_gateway() {
-        return Err(ViolationKind::NotAllowed(kind));
+    let command = frame.any_command().map_err(ViolationKind::Unreadable)?;
+    if !command.from_gateway() {
+        return Err(ViolationKind::NotAllowed(frame.header().kind));
     }
+    if matches!(command, AnyCommand::Extra(ExtraCommand::LedgerBatch(_)))
+        && Operations::of(frame.attachments()).is_err()
+    {
+        let (kind, have) = (frame.header().kind, bytes.len());
+        return Err(ViolationKind::Unreadable(FrameError::Body { kind, have }));
+    }
+    let opens = frame.header().kind == CommandKind::GatewayOpen as u8;
     let header = *frame.header();
     let origin = (header.source, header.incarnation, { header.source_seq }.0);
     if origin != (instance.gateway, instance.incarnation, number) {
         return Err(ViolationKind::OtherOrigin);
     }
-    if (number == FIRST_NUMBER) != (kind == CommandKind::GatewayOpen) {
+    if (number == FIRST_NUMBER) != opens {
         return Err(ViolationKind::MisplacedOpen);
     }
-    Ok(kind)
+    Ok(opens)
 }

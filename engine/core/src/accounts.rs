@@ -4,7 +4,7 @@
 use crate::cash::CashTable;
 use crate::index::HashIndex;
 use crate::ledger::AccountTerms;
-use crate::limits::{Limits, MAX_CURRENCY_DECIMALS, MAX_HOLDINGS, MAX_SHARES};
+use crate::limits::{Limits, MAX_HOLDINGS, MAX_SHARES};
 use crate::registry::Registry;
 use memory::{ReservedVec, prefetch};
 use wire::command::{AccountStatus, Checks, Overdraft, Permission, RiskLimits, Trading, Verification};
@@ -156,11 +156,11 @@ impl Accounts {
     pub(crate) fn define_currency(
         &mut self,
         currency: CurrencyId,
-        decimals: u8,
+        (decimals, most_decimals): (u8, u8),
         code: CurrencyCode,
     ) -> Result<(), RejectReason> {
         let taken = self.currencies.iter().flatten().any(|other| other.code == code);
-        let valid = CurrencyCode::new(code.as_bytes()) == Ok(code) && decimals <= MAX_CURRENCY_DECIMALS;
+        let valid = CurrencyCode::new(code.as_bytes()) == Ok(code) && decimals <= most_decimals;
         let slot = self.currencies.get_mut(usize::from(currency.0)).filter(|_| valid && currency.0 != 0);
         let slot = slot.ok_or(RejectReason::OutOfRange)?;
         if slot.is_some() || taken {

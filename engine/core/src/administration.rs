@@ -4,18 +4,19 @@
 use crate::drop_copies::DropCopySource;
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::{Instrument, LADDER_DIRECTIONS, are_valid};
+use crate::limits::{MAX_CURRENCY_DECIMALS, MAX_FINER_DECIMALS};
 use crate::phases::refuse_command;
 use crate::sessions::MovedSession;
 use wire::auction::PriceControls;
 use wire::command::{
     AssignSession, BeginNumbers, DefineAccount, DefineCurrency, DefineInstrument, DefineParticipant,
-    DropCopy, LogoutReason, MassScope, MoveMoney, MoveShares, NameSession, OperatorAction, ResetSession,
-    SetBands, SetDropCopy, SetLead, SetLimits, SetPermission, Transfer,
+    DropCopy, LogoutReason, MassScope, MoveShares, NameSession, OperatorAction, ResetSession, SetBands,
+    SetDropCopy, SetLead, SetLimits, SetPermission, Transfer,
 };
 use wire::event::{
     AccountDefined, BandsChanged, CurrencyDefined, DropCopyChanged, InstrumentDefined, LeadChanged,
-    LimitsChanged, MoneyMoved, ParticipantDefined, PermissionChanged, RejectReason, SessionAssigned,
-    SessionNamed, SessionReset, SharesMoved,
+    LimitsChanged, ParticipantDefined, PermissionChanged, RejectReason, SessionAssigned, SessionNamed,
+    SessionReset, SharesMoved,
 };
 use wire::{
     AccountId, AttachmentBuffer, AttachmentKind, CommandKind, CompId, EventBody, InstrumentId, Money, Nanos,
@@ -105,7 +106,9 @@ impl Exchange {
 
     pub(crate) fn define_currency(&mut self, command: &DefineCurrency, context: &mut CommandContext<'_>) {
         let DefineCurrency { currency, decimals, code, .. } = *command;
-        let done = self.accounts.define_currency(currency, decimals, code);
+        let most =
+            if self.rules.allows_fine_currencies() { MAX_CURRENCY_DECIMALS } else { MAX_FINER_DECIMALS };
+        let done = self.accounts.define_currency(currency, (decimals, most), code);
         let done = done.map(|()| CurrencyDefined { currency, decimals, reserved: [0; 5], code });
         announce_result(CommandKind::DefineCurrency, done, context);
     }
@@ -192,38 +195,6 @@ impl Exchange {
             Err(RejectReason::OutOfRange)
         };
         announce_result(CommandKind::NameSession, done.map(|()| SessionNamed { session, comp_id }), context);
-    }
-
-    pub(crate) fn move_money(&mut self, command: &MoveMoney, context: &mut CommandContext<'_>) {
-        let MoveMoney { account, currency, direction, amount, act, .. } = *command;
-        let signed = match direction {
-            Transfer::Deposit => amount.0,
-            Transfer::Withdrawal => amount.0.checked_neg().unwrap_or(0),
-        };
-        let done = if self.account_terms(account).is_none() {
-            Err(RejectReason::UnknownAccount)
-        } else if self.accounts.currency(currency).is_none() {
-            Err(RejectReason::UnknownCurrency)
-        } else if amount <= Money(0) {
-            Err(RejectReason::OutOfRange)
-        } else {
-            self.move_money_of(account, currency, signed)
-        };
-        let done = done.map(|cash| MoneyMoved {
-            account,
-            currency,
-            direction,
-            reserved: 0,
-            amount,
-            available: cash.available,
-            withheld: cash.withheld,
-            act,
-        });
-        let is_deposited = done.is_ok() && direction == Transfer::Deposit;
-        announce_result(CommandKind::MoveMoney, done, context);
-        if is_deposited {
-            self.forward_credit(account, currency, amount, context);
-        }
     }
 
     pub(crate) fn move_shares(&mut self, command: &MoveShares, context: &mut CommandContext<'_>) {

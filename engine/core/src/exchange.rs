@@ -20,15 +20,18 @@ use crate::trades::Trades;
 use book::auction::MarketOrders;
 use book::{LadderId, OrderStore, Room, Slot};
 use std::io::{self, Read, Write};
-use wire::command::{ResetSeqNums, SessionLogon, SessionLogout};
+use wire::command::{
+    OpenAccount, ResetSeqNums, ResolveHold, ResolveSent, SendMoney, SessionLogon, SessionLogout,
+    TransferMoney,
+};
 use wire::event::{
     AdministrationRefused, EpochStarted, GatewayOpened, RejectReason, RulesActivated, SessionClosed,
     SessionOpened,
 };
 use wire::extension::{ChangeIdCheck, IdCheck};
 use wire::{
-    Attachments, Chain, Command, CommandExtension, CommandKind, Epoch, EventBody, Nanos, OrderId, Price, Qty,
-    Rules, Seq, SessionId,
+    Attachments, Chain, Command, CommandExtension, CommandKind, Epoch, EventBody, ExtraCommand, Nanos,
+    OrderId, Price, Qty, Rules, Seq, SessionId,
 };
 
 /// The latest version of the rulebook (docs/MATCHING.md) that this build knows. It executes all older ones too.
@@ -345,6 +348,7 @@ impl Exchange {
                 self.epoch = input.at.epoch;
                 self.cl_ord_ids.seed(start.nonce ^ start.cluster);
                 self.ledger.seed(start.nonce ^ start.cluster);
+                self.begin_history(context.chain);
                 context.events.announce(&EpochStarted {
                     sequencer: start.sequencer,
                     adopted: start.adopted,
@@ -369,6 +373,7 @@ impl Exchange {
                     self.separate_market_orders();
                     self.begin_price_states();
                 }
+                self.begin_history(context.chain);
                 context.events.announce(&RulesActivated { rules: version.rules, reserved: [0; 4] });
             }
             Command::DefineInstrument(command) => self.define_instrument(command, context),
@@ -394,13 +399,15 @@ impl Exchange {
             Command::BeginNumbers(command) => self.begin_numbers(command, context),
             Command::ResetSession(command) => self.reset_session(command, context),
             Command::NameSession(command) => self.name_session(command, context),
-            Command::OpenAccount(command) => self.open_account(command, ledger_id, context),
-            Command::TransferMoney(command) => self.transfer_money(command, ledger_id, context),
-            Command::ResolveHold(command) => self.resolve_hold(command, ledger_id, context),
-            Command::TransferLegs(command) => self.transfer_legs(command, ledger_id, context),
+            Command::OpenAccount(&OpenAccount { session, client_seq, .. })
+            | Command::TransferMoney(&TransferMoney { session, client_seq, .. })
+            | Command::ResolveHold(&ResolveHold { session, client_seq, .. })
+            | Command::SendMoney(&SendMoney { session, client_seq, .. })
+            | Command::ResolveSent(&ResolveSent { session, client_seq, .. }) => {
+                self.execute_ledger_command((session, client_seq), &input.command, ledger_id, context);
+            }
+            Command::TransferLegs(command) => self.execute_legs_command(command, ledger_id, context),
             Command::SetAccountStatus(command) => self.set_account_status(command, context),
-            Command::SendMoney(command) => self.send_money(command, ledger_id, context),
-            Command::ResolveSent(command) => self.resolve_sent(command, ledger_id, context),
             Command::RaiseLimit(command) => self.raise_limit(command, context),
             Command::MoveAccount(command) => self.move_account(command, context),
         }
@@ -476,16 +483,40 @@ impl StateMachine for Exchange {
     fn apply_extra(
         &mut self,
         input: &Sequenced<'_>,
-        command: wire::ExtraCommand<'_>,
+        command: ExtraCommand<'_>,
+        attachments: Attachments<'_>,
         events: &mut EventSink,
     ) {
-        if let wire::ExtraCommand::ResetTime(_) = command {
+        if let ExtraCommand::ResetTime(_) = command {
             self.reset_time(input.timestamp);
         }
         self.apply(input, events);
-        if let wire::ExtraCommand::SetReference(command) = command {
-            self.set_reference(command, &mut CommandContext::new(input, events));
+        let context = &mut CommandContext { attachments, ..CommandContext::new(input, events) };
+        match command {
+            ExtraCommand::SetReference(command) => self.set_reference(command, context),
+            ExtraCommand::SetLedgerRights(command) => self.set_ledger_rights(command, context),
+            // Gateways send none under earlier rules.
+            ExtraCommand::LedgerBatch(batch) if self.rules.has_ledger_batches() => {
+                self.execute_batch(batch, false, context);
+                crate::audit::after_command(self, input);
+            }
+            _ => {}
         }
+    }
+
+    fn skip_extra(
+        &mut self,
+        input: &Sequenced<'_>,
+        command: ExtraCommand<'_>,
+        attachments: Attachments<'_>,
+        events: &mut EventSink,
+    ) {
+        let context = &mut CommandContext { attachments, ..CommandContext::new(input, events) };
+        if let ExtraCommand::LedgerBatch(batch) = command {
+            return self.execute_batch(batch, true, context);
+        }
+        let (kind, reason) = (command.kind() as u8, RejectReason::Quarantined);
+        context.events.announce(&AdministrationRefused { kind, reason, reserved: [0; 6] });
     }
 
     fn announce(&mut self, seq: Seq, command: &Command<'_>) {

@@ -14,7 +14,7 @@ impl Timer {
     pub(crate) const NONE: Self = Self(u32::MAX);
 }
 
-/// When an order expires; sorted by time, then by order number. For a hold, that is the number of its command.
+/// When an order expires; sorted by time, then by order number. For a hold, that is the number of its command and its place there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Expiry<S = Slot> {
     pub(crate) at: Nanos,

@@ -1,7 +1,7 @@
 //! The registry of instruments.
 
 use crate::accounts::Accounts;
-use crate::limits::{MAX_FEE, MAX_PRICE_DECIMALS};
+use crate::limits::{MAX_FEE, MAX_FINER_DECIMALS, MAX_PRICE_DECIMALS};
 use crate::prices::PriceState;
 use crate::registry::Registry;
 use book::{Direction, LadderId};
@@ -274,6 +274,7 @@ fn scale(terms: &InstrumentTerms, qty_decimals: u8, accounts: &Accounts) -> Opti
     }
     let finer =
         accounts.currency(currency)?.decimals.checked_sub(terms.price_decimals)?.checked_sub(qty_decimals)?;
+    let finer = Some(finer).filter(|finer| *finer <= MAX_FINER_DECIMALS)?;
     Some(10_u64.pow(u32::from(finer)))
 }
 

@@ -32,7 +32,9 @@ pub const MAX_MONEY: Money = Money(1 << 100);
 /// The most shares of one instrument that the exchange can hold.
 pub const MAX_SHARES: Qty = Qty(1 << 60);
 /// The most decimal places of a currency's smallest unit.
-pub const MAX_CURRENCY_DECIMALS: u8 = 12;
+pub const MAX_CURRENCY_DECIMALS: u8 = 18;
+/// The most decimals that a currency has beyond those of an instrument's price and quantity, and before rules 6 at all.
+pub(crate) const MAX_FINER_DECIMALS: u8 = 12;
 /// The most decimal places of a price unit; more could not be told apart within `MAX_PRICE`.
 pub const MAX_PRICE_DECIMALS: u8 = 12;
 /// The highest fee rate, in millionths of a fill's value: all of it.
@@ -41,7 +43,7 @@ pub const MAX_FEE: u32 = 1_000_000;
 // The value of an order in the finest currency, with the highest fee, fits an i128.
 const _: () = assert!(
     (MAX_QTY.0 as i128 * MAX_PRICE.0 as i128)
-        .checked_mul(2 * 10_i128.pow(MAX_CURRENCY_DECIMALS as u32))
+        .checked_mul(2 * 10_i128.pow(MAX_FINER_DECIMALS as u32))
         .is_some()
 );
 // The total of a price level fits a u64, even if all orders stood on it with the largest quantity.

@@ -101,10 +101,23 @@ pub trait StateMachine: Sized {
         &mut self,
         input: &Sequenced<'_>,
         command: wire::ExtraCommand<'_>,
+        attachments: Attachments<'_>,
         events: &mut EventSink,
     ) {
-        let _ = command;
+        let _ = (command, attachments);
         self.apply(input, events);
+    }
+
+    /// Skips such a command; see [`StateMachine::skip`].
+    fn skip_extra(
+        &mut self,
+        input: &Sequenced<'_>,
+        command: wire::ExtraCommand<'_>,
+        attachments: Attachments<'_>,
+        events: &mut EventSink,
+    ) {
+        let _ = (command, attachments);
+        self.skip(input, events);
     }
 
     /// A command will be applied soon, behind those that were announced before it. The machine may load the memory that this will

@@ -138,7 +138,7 @@ impl<S: StateMachine> Replica<S> {
         if frame.header().kind != input.command.kind() as u8
             && let Ok(AnyCommand::Extra(command)) = frame.any_command()
         {
-            self.machine.apply_extra(input, command, &mut self.events);
+            self.machine.apply_extra(input, command, frame.attachments(), &mut self.events);
         } else {
             self.machine.apply_attached(input, frame.extension(), frame.attachments(), &mut self.events);
         }
@@ -160,7 +160,12 @@ impl<S: StateMachine> Replica<S> {
     pub fn skip(&mut self, frame: &Frame<'_>) -> Result<(), Divergence> {
         let input = self.take(frame, frame.follows(self.position))?;
         self.events.begin(frame.position(), input.timestamp);
-        self.machine.skip(&input, &mut self.events);
+        match frame.any_command() {
+            Ok(AnyCommand::Extra(command)) => {
+                self.machine.skip_extra(&input, command, frame.attachments(), &mut self.events);
+            }
+            _ => self.machine.skip(&input, &mut self.events),
+        }
         self.record_applied(frame, input.command.kind());
         Ok(())
     }

@@ -391,6 +391,13 @@ impl Sessions {
         }
     }
 
+    /// The session's last report, which was one of the ledger, is not sent after all.
+    pub(crate) fn take_back_report(&mut self, session: SessionId) {
+        if let Some(entry) = self.get_mut(session) {
+            entry.last_report.0 -= 1;
+        }
+    }
+
     /// Sends drop copies of the last event to all subscribers, in the order of their numbers.
     fn send_drop_copies<B: EventBody>(
         &mut self,

@@ -22,6 +22,13 @@ pub struct EventSink {
     timestamp: Nanos,
 }
 
+/// How far a command's events were at one moment.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Savepoint {
+    events: usize,
+    used: usize,
+}
+
 impl EventSink {
     /// An empty sink with room for this many events of one command. It grows if a command causes more, which is rare.
     #[must_use]
@@ -54,6 +61,21 @@ impl EventSink {
     pub(crate) fn clear(&mut self) {
         self.lengths.clear();
         self.used = 0;
+    }
+
+    pub(crate) fn savepoint(&self) -> Savepoint {
+        Savepoint { events: self.len(), used: self.used }
+    }
+
+    /// Removes the events since the savepoint, and calls `removed` with the session of each.
+    pub(crate) fn roll_back(&mut self, to: Savepoint, mut removed: impl FnMut(SessionId)) {
+        let mut at = to.used;
+        for length in self.lengths.drain(to.events..) {
+            removed(event::addressee(&self.buffers[at].0).0);
+            at += usize::from(length).div_ceil(MAX_FRAME_LEN);
+            self.next.0 -= 1;
+        }
+        self.used = to.used;
     }
 
     /// Adds an event for `session` with its report number.

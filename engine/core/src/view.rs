@@ -201,6 +201,12 @@ impl Exchange {
         self.ledger.moved.get(&account).copied()
     }
 
+    /// The name of an account of the ledger.
+    #[must_use]
+    pub fn account_name(&self, account: AccountId) -> Option<AccountName> {
+        self.ledger.accounts.name(account)
+    }
+
     /// The accounts that clients have opened, with their names and participants, by number.
     pub fn opened_accounts(&self) -> impl Iterator<Item = (AccountId, AccountName, ParticipantId)> {
         self.ledger.accounts.iter().map(|(account, name, terms)| (account, name, terms.participant))

@@ -73,7 +73,10 @@ pub struct Poisoned {
 pub(super) fn record_panic(store: &mut dyn PoisonStore, frame: &Frame<'_>, words: String) -> anyhow::Error {
     let at = frame.position();
     let kind = frame.header().kind;
-    let kind = CommandKind::of(kind).map_or_else(|| format!("kind {kind:#04x}"), |kind| format!("{kind:?}"));
+    let kind = CommandKind::of(kind)
+        .map(|kind| format!("{kind:?}"))
+        .or_else(|| wire::ExtraCommandKind::of(kind).map(|kind| format!("{kind:?}")))
+        .unwrap_or_else(|| format!("kind {kind:#04x}"));
     let place = store.place();
     let command = PoisonCommand { at, words: words.clone(), frame: frame.bytes().to_vec() };
     let error = anyhow::Error::new(Poisoned { at, kind, words, place });

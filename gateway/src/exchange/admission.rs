@@ -7,8 +7,10 @@ use crate::session::{Out, SessionOutput};
 use cluster::GatewayInstance;
 use cluster::status::Overload;
 use std::fmt;
+use wire::extra::LedgerBatch;
 use wire::frame::{self, Origin};
-use wire::{AttachmentBuffer, CommandBody, Incarnation, MAX_FRAME_LEN, Nanos, SourceSeq};
+use wire::{AttachmentBuffer, CommandBody, ExtraCommandKind, Incarnation, MAX_FRAME_LEN, Nanos, SourceSeq};
+use zerocopy::IntoBytes;
 
 /// What can be accepted at the moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -144,14 +146,26 @@ pub(crate) struct CommandSender {
 impl CommandSender {
     /// Numbers a command and sends it. The caller has checked the pressure.
     pub(crate) fn send<B: CommandBody>(&mut self, now: Nanos, body: &B, out: Out<'_>) {
+        self.send_with(now, |to, origin| frame::write(to, origin, body), out);
+    }
+
+    /// The same for a batch, whose operations are attached.
+    pub(crate) fn send_batch(&mut self, now: Nanos, batch: &LedgerBatch, out: Out<'_>) {
+        let kind = ExtraCommandKind::LedgerBatch as u8;
+        self.send_with(now, |to, origin| frame::write_any(to, origin, kind, batch.as_bytes()), out);
+    }
+
+    #[inline]
+    fn send_with(
+        &mut self,
+        now: Nanos,
+        write: impl FnOnce(&mut [u8; MAX_FRAME_LEN], Origin) -> usize,
+        out: Out<'_>,
+    ) {
         let GatewayInstance { gateway, incarnation } = self.instance;
         let source_seq = SourceSeq(self.admission.next_number());
         let mut buffer = [0; MAX_FRAME_LEN];
-        let length = frame::write(
-            &mut buffer,
-            Origin { source: gateway, incarnation, source_seq, received: now },
-            body,
-        );
+        let length = write(&mut buffer, Origin { source: gateway, incarnation, source_seq, received: now });
         if self.attached.get().is_empty() {
             return out(SessionOutput::Command(&buffer[..length]));
         }

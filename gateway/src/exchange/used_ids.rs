@@ -3,16 +3,20 @@
 
 use crate::exchange::admission::CommandSender;
 use crate::exchange::reference_data::DefaultAccounts;
-use crate::fix::requests::{PossResendRequest, Request};
+use crate::fix::requests::{LedgerRequest, PossResendRequest, Request};
 use crate::session::Out;
 use fix::{Message, tags};
 use identifiers::{IdFile, IdLookup, IdOwner, IdReader};
+use wire::batch::{Operation, Operations};
 use wire::command::{
     CancelOrder, NewOrder, OpenAccount, ReplaceOrder, ResolveHold, ResolveSent, SendMoney, StatusRequest,
     TransferLegs, TransferMoney,
 };
 use wire::extension::{ChangeIdCheck, Extended, IdCheck, LedgerIdCheck, PossibleResend, Resent};
-use wire::{ClOrdId, CommandBody, Event, EventData, Nanos, OrderId, Rules, Seq, SessionId};
+use wire::{
+    AttachmentBuffer, AttachmentKind, ClOrdId, CommandBody, Event, EventData, Nanos, OrderId, Rules, Seq,
+    SessionId,
+};
 use zerocopy::{Immutable, IntoBytes};
 
 /// The index of the client order ids that were used on this trading day, and of the ids of all requests to the ledger. It
@@ -111,11 +115,13 @@ pub(crate) struct UsedIds {
     index: Option<Box<dyn UsedIdIndex>>,
     /// The command up to which the gateway knows whose session is whose. The index may be ahead of that.
     known_owners: Seq,
+    /// Memory for the operations of a batch.
+    batch: Vec<u8>,
 }
 
 impl UsedIds {
     pub(crate) fn new(index: Box<dyn UsedIdIndex>) -> Self {
-        Self { index: Some(index), known_owners: Seq(0) }
+        Self { index: Some(index), known_owners: Seq(0), batch: Vec::new() }
     }
 
     /// The gateway knows the participants of all sessions as of this command.
@@ -141,12 +147,13 @@ impl UsedIds {
         }
     }
 
-    /// Looks up the ids of a request.
+    /// Looks up the ids of a request. For a batch the results are written into its operations, which are `attached`.
     pub(crate) fn check(
         &mut self,
         request: &Request,
         rules: Rules,
         accounts: &DefaultAccounts,
+        attached: &mut AttachmentBuffer,
     ) -> RequestIds {
         // Engines of earlier rules remember all ids of the day, and do not know the extension.
         if !rules.forgets_old_ids() {
@@ -162,6 +169,9 @@ impl UsedIds {
         };
         if checked == Seq(0) {
             return RequestIds::Unchecked;
+        }
+        if let Request::Ledger(LedgerRequest::Batch(_)) = request {
+            return check_batch(index.as_ref(), (owner, checked), attached, &mut self.batch);
         }
         let mut is_loading = false;
         let mut find = |id| match index.find(owner, id) {
@@ -181,6 +191,34 @@ impl UsedIds {
         }
         RequestIds::Checked(ChangeIdCheck { own: IdCheck { checked, known }, original })
     }
+}
+
+/// Writes the operations again, each with what the index says of its id. One that is not known yet stays unchecked.
+fn check_batch(
+    index: &dyn UsedIdIndex,
+    (owner, checked): (IdOwner, Seq),
+    attached: &mut AttachmentBuffer,
+    written: &mut Vec<u8>,
+) -> RequestIds {
+    let Ok(operations) = Operations::of(attached.get()) else { return RequestIds::Unchecked };
+    let mut ids = RequestIds::Unchecked;
+    written.clear();
+    for operation in operations.iter() {
+        let check =
+            match index.find(operation.booked_for().map_or(owner, IdOwner::Participant), operation.id()) {
+                IdLookup::Unused => LedgerIdCheck::unused_up_to(checked),
+                IdLookup::Used(first) => LedgerIdCheck::first_used_by(first),
+                IdLookup::Loading => {
+                    ids = RequestIds::Loading;
+                    operation.check
+                }
+                IdLookup::Unreadable => operation.check,
+            };
+        Operation { check, ..operation }.write(written);
+    }
+    attached.clear();
+    attached.add_bytes(AttachmentKind::Operations, written);
+    ids
 }
 
 /// A command that can carry what was looked up.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
 use wire::Nanos;
+use wire::text::Printable;
 
 /// Time between two lines of the same reason.
 const LOG_INTERVAL: Nanos = Nanos::SECOND;
@@ -93,7 +94,7 @@ impl RefusalLog {
     /// Logs a refused connection. `client` is the CompID that it gave, if any.
     pub fn log_refusal(&mut self, now: Nanos, refusal: ConnectionRefusal, from: IpAddr, client: &[u8]) {
         if let Some(unlogged) = self.due(now, refusal) {
-            let client = client.escape_ascii();
+            let client = Printable(client);
             tracing::warn!(%from, %client, unsaid = unlogged, "turned a connection away: {refusal}");
         }
     }

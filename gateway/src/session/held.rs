@@ -48,8 +48,10 @@ impl ClientSessions {
         }
         let mut work = 0;
         for index in std::mem::take(&mut self.held.indexes) {
-            let Some(HeldRequest { request, until }) = &self.clients[index].held else { continue };
-            let ids = self.used_ids.check(request, self.instruments.rules, &self.accounts);
+            let client = &mut self.clients[index];
+            let Some(HeldRequest { request, until }) = &client.held else { continue };
+            let ids =
+                self.used_ids.check(request, self.instruments.rules, &self.accounts, &mut client.attached);
             if ids == RequestIds::Loading && now < *until {
                 self.held.indexes.push(index);
                 continue;

@@ -1,7 +1,7 @@
 //! What each session may ask for: messages a second, requests without an answer, lists of open orders. Time
 //! is an input.
 
-use crate::fix::requests::{PossResendRequest, Refusal, Request};
+use crate::fix::requests::{LedgerRequest, PossResendRequest, Refusal, Request};
 use node::TokenBucket;
 use node::configuration::SessionLimits;
 use std::collections::VecDeque;
@@ -85,7 +85,11 @@ impl Quotas {
         );
         let is_mass_request = matches!(request, Ok(Request::MassCancel(_) | Request::MassStatus(_)));
         let quota = &mut self.sessions[client];
-        let weight = if is_mass_request { MASS_REQUEST_WEIGHT } else { 1 };
+        let weight = match request {
+            Ok(Request::Ledger(LedgerRequest::Batch(batch))) => batch.operations,
+            _ if is_mass_request => MASS_REQUEST_WEIGHT,
+            _ => 1,
+        };
         let exceeded = quota.count_request(now, weight, always_passes);
         match request {
             Ok(Request::New(_) | Request::PossResend(PossResendRequest::New(_)) | Request::Ledger(_)) => {

@@ -147,9 +147,12 @@ impl ClientSessions {
                     let limits = (client.uncertain_below, client.orphaned_below);
                     let resubmission = Resubmission::of(now, &message, &request, limits, self.day_began);
                     let ids = match (&request, &resubmission) {
-                        (Ok(request), Resubmission::No) => {
-                            self.used_ids.check(request, self.instruments.rules, &self.accounts)
-                        }
+                        (Ok(request), Resubmission::No) => self.used_ids.check(
+                            request,
+                            self.instruments.rules,
+                            &self.accounts,
+                            &mut client.attached,
+                        ),
                         _ => RequestIds::Unchecked,
                     };
                     match request {
@@ -424,6 +427,7 @@ impl ClientSessions {
             Request::Ledger(LedgerRequest::ResolveSent(request)) => {
                 commands.send_checked(now, request, ids, out);
             }
+            Request::Ledger(LedgerRequest::Batch(batch)) => commands.send_batch(now, &batch.command, out),
             Request::New(order) => commands.send_checked(now, order, ids, out),
             Request::Cancel(cancel) => commands.send_checked(now, cancel, ids, out),
             Request::Replace(replace) => commands.send_checked(now, replace, ids, out),
@@ -533,7 +537,12 @@ impl ClientSessions {
                 client.is_open_at_exchange.then(|| client.poss_dup.poll_status_request(client.id)).flatten();
             if let Some(question) = question {
                 let request = Request::Status(question);
-                let ids = self.used_ids.check(&request, self.instruments.rules, &self.accounts);
+                let ids = self.used_ids.check(
+                    &request,
+                    self.instruments.rules,
+                    &self.accounts,
+                    &mut self.commands.attached,
+                );
                 self.commands.send_checked(now, question, ids, out);
                 self.quotas.handle_sent(self.commands.admission.numbered(), index, false);
             } else {

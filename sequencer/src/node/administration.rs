@@ -156,6 +156,14 @@ impl<T: Transport> SequencerNode<T> {
                 );
                 break;
             }
+            let is_fine = |command: &FoundingCommand| matches!(command, FoundingCommand::Currency(body) if body.decimals > 12);
+            if !leader.rules.allows_fine_currencies() && addition.commands.iter().any(is_fine) {
+                tracing::warn!(
+                    "new in the configuration: {name} has more than 12 decimals, which need rules version 6. It is not defined, and \
+                     neither are the new entries after it. Activate the rules, then add it: lockstep rules 6; lockstep define {define}"
+                );
+                break;
+            }
             if may_define {
                 tracing::info!("new in the configuration: {name} is defined in the log");
                 leader.additions.push_back(addition.commands.clone());

@@ -30,8 +30,8 @@ pub(crate) enum Effect {
     Ended(OrderId),
     DayEnded,
     SessionAssigned(SessionId, ParticipantId),
-    /// A request to the ledger has used its id.
-    Ledger(ClOrdId),
+    /// A request to the ledger has used its id: one of this participant, or else of the session's.
+    Ledger(ClOrdId, Option<ParticipantId>),
 }
 
 impl IdEvent {
@@ -41,7 +41,7 @@ impl IdEvent {
     pub fn new(event: &Event<'_>, data: &EventData<'_>) -> Self {
         let header = event.header();
         // A drop copy is an event of another session.
-        let effect = if header.copied().is_some() { Effect::None } else { Effect::of(data) };
+        let effect = if header.copied().is_some() { Effect::None } else { Effect::of(event, data) };
         let position = AppliedEvents { last: header.outbound, cause: event.cause() };
         Self { position, session: header.session, effect }
     }
@@ -49,7 +49,7 @@ impl IdEvent {
 
 impl Effect {
     #[inline]
-    fn of(data: &EventData<'_>) -> Self {
+    fn of(event: &Event<'_>, data: &EventData<'_>) -> Self {
         match data {
             EventData::Accepted(body) => Self::Accepted(body.order.order, body.order.cl_ord_id),
             EventData::Replaced(body) if { body.order.leaves } == Qty(0) => {
@@ -64,7 +64,7 @@ impl Effect {
             EventData::Cancelled(body) => Self::Ended(body.order.order),
             EventData::DayEnded(_) => Self::DayEnded,
             EventData::SessionAssigned(body) => Self::SessionAssigned(body.session, body.participant),
-            other => ledger::used_id(other).map_or(Self::None, Self::Ledger),
+            other => ledger::used_id(event, other).map_or(Self::None, |(id, owner)| Self::Ledger(id, owner)),
         }
     }
 }

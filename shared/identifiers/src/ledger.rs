@@ -3,8 +3,9 @@
 
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
+use wire::batch::{Action, Rebook, Step};
 use wire::event::{RejectReason, TransferRejected};
-use wire::{ClOrdId, EventData, ParticipantId, Seq, SessionId};
+use wire::{ClOrdId, Event, EventData, ParticipantId, Seq, SessionId};
 
 /// The participants of the sessions that have one.
 #[derive(Debug, Default)]
@@ -33,8 +34,11 @@ impl FromIterator<(SessionId, ParticipantId)> for Participants {
     }
 }
 
-/// The id that is used up by the request behind this event.
-pub(crate) fn used_id(data: &EventData<'_>) -> Option<ClOrdId> {
+/// The id that is used up by the request behind this event, and its participant if that is not the session's.
+pub(crate) fn used_id(event: &Event<'_>, data: &EventData<'_>) -> Option<(ClOrdId, Option<ParticipantId>)> {
+    let attached = event.attachments();
+    // From rules 6 on the event says it.
+    let uses_id = || attached.value::<Step>().map(|step| step.has(Step::USES_ID));
     let id = match data {
         EventData::AccountOpened(body) => body.request,
         EventData::MoneyTransferred(body) => body.id,
@@ -43,11 +47,12 @@ pub(crate) fn used_id(data: &EventData<'_>) -> Option<ClOrdId> {
         EventData::HoldResolved(body) => body.id,
         EventData::MoneySent(body) => body.id,
         EventData::SentResolved(body) => body.id,
-        EventData::TransferRejected(body) if is_final(body) => body.id,
+        EventData::TransferRejected(body) if uses_id().unwrap_or_else(|| is_final(body)) => body.id,
+        EventData::AccountStatusChanged(_) => Action::of_event(attached)?.id(),
         _ => return None,
     };
     // No request has ended a hold that expired, and the end of money for another cluster has a report of its own.
-    (!id.is_empty()).then_some(id)
+    (!id.is_empty()).then(|| (id, attached.value::<Rebook>().map(|rebook| rebook.participant)))
 }
 
 /// Whether this refusal is the outcome of a request's own checks, and not the answer to a repetition.

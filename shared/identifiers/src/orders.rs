@@ -159,9 +159,9 @@ impl<S: IdStorage> OrderIds<S> {
                 self.is_state_due = true;
             }
             Effect::SessionAssigned(session, participant) => self.participants.assign(session, participant),
-            Effect::Ledger(id) => {
+            Effect::Ledger(id, owner) => {
                 // The exchange executes no request of a session without a participant.
-                if let Some(participant) = self.participants.get(session) {
+                if let Some(participant) = owner.or_else(|| self.participants.get(session)) {
                     self.add(IdOwner::Participant(participant), id, cause);
                 }
             }

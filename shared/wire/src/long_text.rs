@@ -5,7 +5,7 @@
 //! most significant digit, and the values of a character are its places in its alphabet. The number is stored
 //! big endian with the highest bit set: no printable text begins with such a byte.
 
-use crate::TextError;
+use crate::text::{Printable, TextError};
 use std::fmt;
 
 /// The bytes of an id.
@@ -65,7 +65,7 @@ impl LongText {
     /// Escapes what is not printable.
     fn escaped(bytes: &[u8]) -> Self {
         let mut text = Self::default();
-        for byte in bytes.iter().flat_map(|byte| byte.escape_ascii()) {
+        for byte in Printable(bytes).bytes() {
             text.bytes[usize::from(text.len)] = byte;
             text.len += 1;
         }
@@ -118,7 +118,7 @@ pub(crate) fn text_of(bytes: &[u8; WIDTH]) -> LongText {
     if short.iter().all(|byte| is_printable(*byte)) { LongText::new(short) } else { LongText::escaped(short) }
 }
 
-const fn is_printable(byte: u8) -> bool {
+pub(crate) const fn is_printable(byte: u8) -> bool {
     matches!(byte, b' '..=b'~')
 }
 

@@ -1,8 +1,8 @@
 //! Short texts in fields of fixed length: printable ASCII, padded with zeros.
 
-use crate::long_text::{self, LongText, LongTextError};
+use crate::long_text::{self, LongText, LongTextError, is_printable};
 use serde::{Deserialize, Serialize};
-use std::fmt;
+use std::fmt::{self, Write as _};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 /// Why a text is not valid for its field.
@@ -22,6 +22,31 @@ pub enum TextError {
     /// A character outside of printable ASCII.
     #[error("holds a character outside of printable ASCII")]
     NotPrintable,
+}
+
+/// Displays printable ASCII unchanged, including quotes and backslashes, because callers use the result as data. Other bytes, which no
+/// valid field has, are escaped so that a log line stays one line.
+#[derive(Clone, Copy, Debug)]
+pub struct Printable<'a>(pub &'a [u8]);
+
+impl Printable<'_> {
+    /// The bytes that are displayed.
+    pub(crate) fn bytes(self) -> impl Iterator<Item = u8> {
+        self.0.iter().flat_map(|&byte| {
+            let (plain, escaped) =
+                if is_printable(byte) { (Some(byte), None) } else { (None, Some(byte.escape_ascii())) };
+            plain.into_iter().chain(escaped.into_iter().flatten())
+        })
+    }
+}
+
+impl fmt::Display for Printable<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match std::str::from_utf8(self.0) {
+            Ok(text) if text.bytes().all(is_printable) => f.write_str(text),
+            _ => self.bytes().try_for_each(|byte| f.write_char(byte.into())),
+        }
+    }
 }
 
 macro_rules! text {
@@ -74,7 +99,7 @@ macro_rules! text {
 
         impl fmt::Debug for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                write!(f, "\"{self}\"")
+                write!(f, "{:?}", self.to_string())
             }
         }
     };
@@ -87,8 +112,7 @@ macro_rules! short_text {
 
         impl fmt::Display for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                // Received bytes may be anything. They are escaped, so that a log line stays one line.
-                write!(f, "{}", self.as_bytes().escape_ascii())
+                fmt::Display::fmt(&Printable(self.as_bytes()), f)
             }
         }
     };
@@ -124,10 +148,7 @@ macro_rules! id_text {
 
         impl fmt::Display for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                match long_text::decode(&self.0) {
-                    Some(text) => write!(f, "{}", text.as_bytes().escape_ascii()),
-                    None => write!(f, "{}", self.as_bytes().escape_ascii()),
-                }
+                f.write_str(self.text().as_str())
             }
         }
     };
@@ -206,6 +227,24 @@ mod tests {
     fn a_text_is_read_without_its_padding() {
         assert_eq!(ClOrdId::new(b"order-1").unwrap().as_bytes(), b"order-1");
         assert_eq!(ClOrdId::new(&[b'x'; 20]).unwrap().as_bytes(), &[b'x'; 20]);
+    }
+
+    #[test]
+    fn printable_text_is_displayed_as_it_was_sent() {
+        for text in ["o'brien", r#"a"b"#, r"a\b", r"o\'brien", r"\x01", r#"'"\ of 23 characters..."#] {
+            assert_eq!(ClOrdId::encode(text.as_bytes()).unwrap().to_string(), text);
+            assert_eq!(AccountName::encode(text.as_bytes()).unwrap().to_string(), text);
+            assert_eq!(ReasonText::new(text.as_bytes()).unwrap().to_string(), text);
+        }
+        assert_eq!(format!("{:?}", Symbol::new(br#"a"b"#).unwrap()), r#""a\"b""#);
+    }
+
+    #[test]
+    fn only_damaged_bytes_are_escaped() {
+        let mut field = [0; 20];
+        field[..5].copy_from_slice(b"o'\n\xff\"");
+        assert_eq!(ClOrdId::read_from_bytes(&field).unwrap().to_string(), r#"o'\n\xff""#);
+        assert_eq!(Symbol::read_from_bytes(&field[..16]).unwrap().to_string(), r#"o'\n\xff""#);
     }
 
     #[test]

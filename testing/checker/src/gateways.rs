@@ -25,8 +25,8 @@ impl GatewayInstances {
         let (source, incarnation, number) = (header.source, header.incarnation, header.source_seq);
         let seq = frame.position().seq;
         // Unknown commands were reported when the log was checked by itself.
-        let Some(kind) = CommandKind::of(header.kind) else { return };
-        if !kind.from_gateway() && number == SourceSeq(0) {
+        let Ok(command) = frame.any_command() else { return };
+        if !command.from_gateway() && number == SourceSeq(0) {
             return;
         }
         verdict.counts.commands += 1;
@@ -40,7 +40,7 @@ impl GatewayInstances {
                 )
             });
         };
-        let opens = kind == CommandKind::GatewayOpen;
+        let opens = header.kind == CommandKind::GatewayOpen as u8;
         let before = self.instances.get(&source);
         if let Some(instance) = before.filter(|instance| incarnation < instance.incarnation) {
             let (later, opened) = (instance.incarnation, instance.opened);

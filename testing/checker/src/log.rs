@@ -5,7 +5,7 @@ use crate::promise::{Promise, Verdict};
 use crate::segments::{JournalReader, Stream};
 use std::path::Path;
 use wire::command::{CommitStart, EpochStart, MAX_LOGGERS};
-use wire::{Chain, Command, Epoch, Frame, Incarnation, Nanos, NodeId, Position, Seq};
+use wire::{AnyCommand, Chain, Command, Epoch, Frame, Incarnation, Nanos, NodeId, Position, Seq};
 
 /// An epoch according to its first frame.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -136,9 +136,9 @@ impl LogChecker<'_> {
             ));
         }
         self.stamped = self.stamped.max(stamped);
-        let start = match frame.command() {
-            Ok(Command::EpochStart(start)) => Some(start),
-            Ok(Command::EpochOpen(_)) => {
+        let start = match frame.any_command() {
+            Ok(AnyCommand::Base(Command::EpochStart(start))) => Some(start),
+            Ok(AnyCommand::Base(Command::EpochOpen(_))) => {
                 if let Some(epoch) = self.epochs.last_mut().filter(|last| last.start.epoch == here.epoch) {
                     epoch.opens = epoch.opens.or(Some(here.seq));
                 }

@@ -157,6 +157,35 @@ impl LedgerAccounts {
         number(at)
     }
 
+    /// Takes back the last [`LedgerAccounts::open`]. The account has no balance.
+    pub(super) fn remove_newest(&mut self, hash: u64) {
+        let account = self.accounts.pop().expect("one was opened");
+        self.names.remove(hash, u32::try_from(self.accounts.len()).expect("there are fewer places"));
+        self.places.release(account.terms.terms().participant);
+    }
+
+    /// Takes back the last balance that was made, which is one of this account and is zero.
+    pub(super) fn remove_newest_balance(&mut self, account: AccountId) {
+        let found = self.existing(account);
+        let (terms, second) = (found.terms.terms(), found.further);
+        if second == NONE {
+            found.terms = PackedTerms::new(terms, CurrencyId(0));
+            return;
+        }
+        self.further.pop();
+        self.places.release(terms.participant);
+        let removed = u32::try_from(self.further.len()).expect("there are fewer places");
+        if second == removed {
+            self.existing(account).further = NONE;
+            return;
+        }
+        let mut before = second as usize;
+        while self.further[before].next != removed {
+            before = self.further[before].next as usize;
+        }
+        self.further[before].next = NONE;
+    }
+
     fn get(&self, account: AccountId) -> Option<&LedgerAccount> {
         self.accounts.get(position(account)?)
     }

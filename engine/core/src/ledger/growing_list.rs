@@ -21,6 +21,10 @@ impl<T> GrowingList<T> {
         self.0.push(element);
     }
 
+    pub(crate) fn pop(&mut self) -> Option<T> {
+        self.0.pop()
+    }
+
     /// Starts to load an element. `at` may be any number.
     #[inline]
     pub(crate) fn prefetch(&self, at: usize) {

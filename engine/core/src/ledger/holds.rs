@@ -6,9 +6,8 @@ use super::ids::{Outcome, UsedId};
 use super::shares::Shares;
 use crate::expiry::{Expiries, Expiry, Timer};
 use crate::limits::MAX_NAMES;
-use wire::{
-    AccountId, ClOrdId, CommandKind, CurrencyId, Money, Nanos, OrderId, ParticipantId, Seq, SessionId,
-};
+use wire::batch::{ActionKind, Label};
+use wire::{AccountId, ClOrdId, CurrencyId, Money, Nanos, OrderId, ParticipantId, Rules, Seq, SessionId};
 
 /// Who ends a hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,6 +24,8 @@ pub(crate) struct Hold {
     pub(crate) amount: Money,
     /// The number of the request.
     pub(crate) first: Seq,
+    /// The operations before it in its batch.
+    pub(crate) number: u8,
     /// A hash of the request's fields.
     pub(crate) fields: u64,
     /// The session that sent it.
@@ -36,15 +37,23 @@ pub(crate) struct Hold {
     pub(crate) currency: CurrencyId,
     pub(crate) timer: Timer,
     pub(crate) kind: HoldKind,
+    pub(crate) label: Label,
+    /// It counts for the upper bound of the account that receives.
+    pub(crate) is_bounded: bool,
 }
 
 impl Hold {
+    /// With the code and reference of its request, if the rules keep them.
+    pub(super) fn labelled(self, label: Label, rules: Rules) -> Self {
+        if rules.has_ledger_batches() { Self { label, ..self } } else { self }
+    }
+
     /// Its id stays used while it is open.
     pub(super) fn used_id(&self) -> UsedId {
         let Self { amount, first, fields, participant, id, .. } = *self;
         let kind = match self.kind {
-            HoldKind::Transfer => CommandKind::TransferMoney,
-            HoldKind::Sent => CommandKind::SendMoney,
+            HoldKind::Transfer => ActionKind::Transfer,
+            HoldKind::Sent => ActionKind::Remit,
         };
         let outcome = Outcome::Executed;
         UsedId { amount, first, fields, participant, id, kind, outcome }
@@ -125,7 +134,11 @@ impl Holds {
         let holds = &mut self.holds;
         self.index.insert(hash, at, |at| holds[at as usize].as_ref().map_or(0, &hash_of));
         if expires != Nanos(0) {
-            let expiry = Expiry { at: expires, order: OrderId(hold.first.0), slot: at };
+            let expiry = Expiry {
+                at: expires,
+                order: OrderId(hold.first.0 << u8::BITS | u64::from(hold.number)),
+                slot: at,
+            };
             self.expiries.insert(expiry, |at, timer| set_timer(holds, at, timer));
         }
     }

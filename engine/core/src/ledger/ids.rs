@@ -4,8 +4,9 @@
 use super::growing_index::GrowingIndex;
 use crate::block_queue::BlockQueue;
 use memory::prefetch;
+use wire::batch::{ActionKind, RefusalDetail};
 use wire::event::RejectReason;
-use wire::{ClOrdId, CommandKind, Money, ParticipantId, Seq};
+use wire::{ClOrdId, Money, ParticipantId, Seq};
 
 /// How many ids ahead those that will be forgotten are loaded.
 const PREFETCHED_IDS: usize = 16;
@@ -20,6 +21,7 @@ pub(crate) enum Outcome {
         reason: RejectReason,
         /// The leg that was refused, from 1; 0 for the whole request.
         leg: u8,
+        detail: Option<RefusalDetail>,
     },
 }
 
@@ -35,7 +37,7 @@ pub(crate) struct UsedId {
     pub(crate) fields: u64,
     pub(crate) participant: ParticipantId,
     pub(crate) id: ClOrdId,
-    pub(crate) kind: CommandKind,
+    pub(crate) kind: ActionKind,
     pub(crate) outcome: Outcome,
 }
 
@@ -142,7 +144,7 @@ mod tests {
             fields: 9,
             participant: ParticipantId(1),
             id: id(number),
-            kind: CommandKind::TransferMoney,
+            kind: ActionKind::Transfer,
             outcome: Outcome::Executed,
         }
     }

@@ -5,28 +5,38 @@
 //!
 //! | file | |
 //! |---|---|
-//! | `requests` | what clients ask for: checked, executed once for each id, and reported |
+//! | `requests`, `answers` | what clients ask for: chains that are executed once for their ids; the events that answer them |
+//! | `transfers`, `checks` | accounts, transfers and holds; who may pay and receive |
+//! | `changes` | every change of the state, and how a chain takes it back |
+//! | `settings` | bounds, and what else an owner sets |
+//! | `links` | transit accounts, and the positions of other clusters |
 //! | `sent_money` | requests about money for other clusters |
 //! | `moved_accounts` | accounts that have moved to another cluster, and the money that follows them |
 //! | `balances` | any account by name or number, and its money |
 //! | `accounts`, `holds`, `ids` | the stores: opened accounts, open holds, used ids |
 //! | `growing_index`, `growing_list` | a hash table and a list that grow without a pause |
 //! | `shares` | how much of a store one participant may use |
-//! | `status`, `lookahead`, `audit` | what operators set; prefetching; the invariants |
+//! | `operators`, `lookahead`, `audit` | what operators do; prefetching; the invariants |
 
 mod accounts;
+mod answers;
 mod audit;
 mod balances;
+mod changes;
+mod checks;
 mod growing_index;
 mod growing_list;
 mod holds;
 mod ids;
+mod links;
 mod lookahead;
 mod moved_accounts;
+mod operators;
 mod requests;
 mod sent_money;
+mod settings;
 mod shares;
-mod status;
+mod transfers;
 
 pub(crate) use accounts::{AccountTerms, LedgerAccounts};
 pub(crate) use audit::audit_ledger;
@@ -34,6 +44,7 @@ pub(crate) use growing_index::GrowingIndex;
 pub(crate) use growing_list::GrowingList;
 pub(crate) use holds::{Hold, HoldKind, Holds};
 pub(crate) use ids::{Outcome, RequestIds, UsedId};
+pub(crate) use settings::{Bounds, Settings};
 
 use crate::limits::{Limits, MAX_ACCOUNTS};
 use lookahead::Lookahead;
@@ -60,11 +71,13 @@ pub(crate) struct Ledger {
     pub(crate) ids: RequestIds,
     /// Accounts that have moved, with the account that stands for their cluster here.
     pub(crate) moved: BTreeMap<AccountId, AccountId>,
+    pub(crate) settings: Settings,
     /// Mixed into every hash, so that clients cannot choose names and ids that collide. It decides where an entry lies in memory, and is
     /// not part of the state.
     pub(crate) seed: u64,
     /// Not part of the state.
     lookahead: Lookahead,
+    scratch: changes::Scratch,
 }
 
 impl Ledger {
@@ -75,6 +88,8 @@ impl Ledger {
             holds: Holds::new(limits.participants, limits.names),
             ids: RequestIds::new(limits.names),
             moved: BTreeMap::new(),
+            settings: Settings::default(),
+            scratch: changes::Scratch::default(),
             seed: 0,
             lookahead: Lookahead::default(),
         }
@@ -119,27 +134,21 @@ impl Ledger {
         self.accounts.open(hash, name, participant, |name| self::hash_name(seed, name))
     }
 
-    /// What an id was used for, as far as the engine remembers it.
-    pub(crate) fn find_id(&self, participant: ParticipantId, id: &ClOrdId) -> Option<UsedId> {
-        self.find_hashed_id(self.hash_id(participant, id), participant, id)
+    /// Takes back the last [`Ledger::open_account`], which was for this name.
+    fn remove_newest_account(&mut self, name: &AccountName) {
+        self.accounts.remove_newest(self.hash_name(name));
     }
 
-    /// The same for an id whose hash is known.
-    #[inline]
-    fn find_hashed_id(&self, hash: u64, participant: ParticipantId, id: &ClOrdId) -> Option<UsedId> {
+    /// What an id was used for, as far as the engine remembers it.
+    pub(crate) fn find_id(&self, participant: ParticipantId, id: &ClOrdId) -> Option<UsedId> {
+        let hash = self.hash_id(participant, id);
         let remembered = self.ids.find(hash, participant, id).copied();
         remembered.or_else(|| self.holds.find(hash, participant, id).map(|at| self.holds.get(at).used_id()))
     }
 
     /// Remembers what an id was used for.
     pub(crate) fn use_id(&mut self, used: UsedId) {
-        self.use_hashed_id(self.hash_id(used.participant, &used.id), used);
-    }
-
-    /// The same for an id whose hash is known.
-    #[inline]
-    fn use_hashed_id(&mut self, hash: u64, used: UsedId) {
-        let seed = self.seed;
+        let (hash, seed) = (self.hash_id(used.participant, &used.id), self.seed);
         self.ids.insert(hash, used, |used| self::hash_id(seed, used.participant, &used.id));
     }
 

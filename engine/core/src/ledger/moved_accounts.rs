@@ -1,21 +1,44 @@
 //! Accounts that have moved to another cluster (docs/LEDGER.md, section 7). Each pays nothing here, and what it receives follows it as money
 //! for that cluster: withheld until a coordinator has credited it there.
 
+use super::answers::Request;
 use super::{AccountTerms, FIRST_ACCOUNT, Hold, HoldKind};
 use crate::accounts::Cash;
 use crate::exchange::{CommandContext, Exchange};
 use crate::expiry::Timer;
 use crate::phases::refuse_command;
+use wire::batch::{ForwardStep, Label, Operation, Origin, REQUEST_ATTACHMENTS};
 use wire::command::{AccountStatus, MoveAccount, Overdraft};
 use wire::event::{AccountMoved, MoneySent, RejectReason};
 use wire::{
-    AccountId, AccountName, ClOrdId, CommandKind, CurrencyId, Money, Nanos, ParticipantId, Seq, SessionId,
+    AccountId, AccountName, AttachmentBuffer, AttachmentKind, ClOrdId, CommandKind, CurrencyId, Money, Nanos,
+    ParticipantId, Seq, SessionId,
 };
+
+/// Money that an account has received, and by which request.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Received {
+    account: AccountId,
+    currency: CurrencyId,
+    origin: Origin,
+    label: Label,
+}
+
+impl Received {
+    pub(super) fn new(
+        (participant, request, step): (ParticipantId, ClOrdId, ForwardStep),
+        (account, currency, amount): (AccountId, CurrencyId, Money),
+        label: Label,
+    ) -> Self {
+        Self { account, currency, origin: Origin { participant, request, step, amount }, label }
+    }
+}
 
 impl Exchange {
     /// Moves an account to another cluster. For one that has moved before, sends what has come back since.
     pub(crate) fn move_account(&mut self, command: &MoveAccount, context: &mut CommandContext<'_>) {
         let MoveAccount { account, via, act } = *command;
+        let account = self.named_account(account, context);
         let (participant, via) = match self.check_move(account, &via) {
             Ok(checked) => checked,
             Err(reason) => return refuse_command(CommandKind::MoveAccount, reason, context),
@@ -23,12 +46,20 @@ impl Exchange {
         let (status, overdraft) = (AccountStatus::ReceiveOnly, Overdraft::Refused);
         self.change_account_terms(account, AccountTerms { participant, status, overdraft });
         self.ledger.moved.insert(account, via);
+        self.ledger.settings.restricted_by_owner.remove(&account);
         let mut currencies: Vec<CurrencyId> =
             self.ledger.accounts.balances(account).map(|(currency, _)| currency).collect();
         currencies.sort_unstable();
         for currency in &currencies {
             let Cash { available, .. } = self.cash_of(account, *currency);
-            self.forward_credit(account, *currency, available, context);
+            // The count is lost together with a move, so the repeated move has the same id.
+            let moves = self.ledger.settings.moves.get(&(account, *currency)).map_or(1, |moves| moves + 1);
+            let id = ClOrdId::new(moves.to_string().as_bytes()).expect("ten digits at the most");
+            let request = (ParticipantId(0), id, ForwardStep::Move);
+            let received = Received::new(request, (account, *currency, available), Label::default());
+            if self.forward(received, None, context) && self.rules.derives_forwarded_ids() {
+                self.ledger.settings.moves.insert((account, *currency), moves);
+            }
         }
         if currencies.is_empty() {
             currencies.push(CurrencyId(0));
@@ -76,36 +107,63 @@ impl Exchange {
         })
     }
 
-    /// Sends on what an account has received, if it has moved. What cannot be sent now stays until the account is moved again.
-    pub(crate) fn forward_credit(
+    /// Sends on what a transfer or one of its legs has given an account.
+    #[inline]
+    pub(super) fn forward_transfer(
         &mut self,
-        account: AccountId,
-        currency: CurrencyId,
-        amount: Money,
+        request: &Request<'_>,
+        money: (AccountId, CurrencyId, Money),
+        label: Label,
         context: &mut CommandContext<'_>,
     ) {
-        let Some(AccountTerms { participant, status: AccountStatus::ReceiveOnly, .. }) =
-            self.account_terms(account)
-        else {
-            return;
-        };
-        let moved = self.ledger.moved.get(&account).copied();
-        let Some((via, credit)) = moved.zip(self.ledger.accounts.name(account)) else { return };
-        let has_room = self.ledger.holds.shares().has_room(participant)
-            && !self.ledger.accounts.lacks_place(via, currency);
-        if amount <= Money(0) || !has_room || !self.takes_for_cluster(via) {
+        if self.ledger.moved.is_empty() {
             return;
         }
-        let Some(id) = self.unused_forward_id(participant, context.seq) else { return };
+        let received =
+            Received::new((request.participant, request.id(), ForwardStep::Transfer), money, label);
+        // A credit from another cluster is repeated from there.
+        let is_credit =
+            request.rebook.is_none() && request.operation.attachments.get(AttachmentKind::Partner).is_some();
+        self.forward(received, Some(&request.operation).filter(|_| !is_credit), context);
+    }
+
+    /// Sends on what an account has received, if it has moved, and returns whether it did. What cannot be sent now stays until the account
+    /// is moved again. `original`: the request, if a repair can book it again.
+    pub(super) fn forward(
+        &mut self,
+        received: Received,
+        original: Option<&Operation<'_>>,
+        context: &mut CommandContext<'_>,
+    ) -> bool {
+        let Received { account, currency, origin, label } = received;
+        let Some(&via) = self.ledger.moved.get(&account).filter(|_| { origin.amount } > Money(0)) else {
+            return false;
+        };
+        if self.ledger.scratch.is_in_chain {
+            self.ledger.scratch.received.push(received);
+            return false;
+        }
+        let owner = self.ledger.accounts.terms(account).zip(self.ledger.accounts.name(account));
+        let (AccountTerms { participant, .. }, credit) = owner.expect("only accounts of the ledger move");
+        let has_room = self.ledger.holds.shares().has_room(participant)
+            && !self.ledger.accounts.lacks_place(via, currency);
+        if !has_room || !self.takes_for_cluster(via) {
+            return false;
+        }
+        let unsent = if self.rules.derives_forwarded_ids() {
+            self.derived_forward_id(participant, credit, &received)
+        } else {
+            self.unused_forward_id(participant, context.seq).map(|id| (id, origin.amount))
+        };
+        let Some((id, amount)) = unsent else { return false };
         // The balance of the account that receives has its place from now on, so that there is room when the money is posted.
-        self.cash_mut(via, currency);
-        let cash = self.cash_mut(account, currency);
-        cash.available.0 -= amount.0;
-        cash.withheld.0 += amount.0;
-        let Cash { available: debit_available, withheld: debit_withheld } = *cash;
+        self.change_cash(via, currency, 0, 0);
+        let Cash { available: debit_available, withheld: debit_withheld } =
+            self.change_cash(account, currency, -amount.0, amount.0);
         let hold = Hold {
             amount,
             first: context.seq,
+            number: 0,
             fields: 0,
             session: SessionId(0),
             participant,
@@ -115,26 +173,69 @@ impl Exchange {
             currency,
             timer: Timer::NONE,
             kind: HoldKind::Sent,
-        };
+            label: Label::default(),
+            is_bounded: false,
+        }
+        .labelled(label, self.rules);
         self.add_hold(hold, Nanos(0));
-        context.events.announce(&MoneySent {
+        let Label { code, reference } = hold.label;
+        let body = MoneySent {
             id,
             debit: account,
             via,
             participant,
             credit,
             currency,
-            code: 0,
+            code,
             amount,
             debit_available,
             debit_withheld,
-            reference: [0; 16],
+            reference,
+        };
+        self.report_detailed(context, SessionId(0), &body, |attached| {
+            attached.add(&origin);
+            if let Some(operation) = original {
+                add_original(attached, operation);
+            }
         });
+        true
     }
 
-    /// One command can credit several accounts of a participant.
+    /// The id and the amount. What a repair has booked for this request is in the other cluster already.
+    fn derived_forward_id(
+        &self,
+        owner: ParticipantId,
+        name: AccountName,
+        received: &Received,
+    ) -> Option<(ClOrdId, Money)> {
+        let Received { origin, currency, .. } = *received;
+        let mut amount = origin.amount;
+        // Each attempt that fails has an entry of its own in the state.
+        for id in (0..=u32::MAX).map(|attempt| origin.forwarded_id(name, currency, attempt)) {
+            match self.ledger.settings.rebooked.get(&(owner, id)) {
+                // A move sends what is there, and the repair has taken its part.
+                Some(_) if origin.step == ForwardStep::Move => {}
+                Some(gone) if *gone >= amount => return None,
+                Some(gone) => amount.0 -= gone.0,
+                None if self.ledger.find_id(owner, &id).is_some() => {}
+                None => return Some((id, amount)),
+            }
+        }
+        None
+    }
+
+    /// Rules 5. One command can credit several accounts of a participant.
     fn unused_forward_id(&self, participant: ParticipantId, credited_by: Seq) -> Option<ClOrdId> {
         let mut ids = (0..=u8::MAX).map_while(|nth| ClOrdId::of_forwarded(credited_by, nth));
         ids.find(|id| self.ledger.find_id(participant, id).is_none())
     }
+}
+
+/// Attaches the request as its client has made it.
+pub(super) fn add_original(attached: &mut AttachmentBuffer, operation: &Operation<'_>) {
+    let mut own = AttachmentBuffer::default();
+    for kind in REQUEST_ATTACHMENTS {
+        own.add_bytes(kind, operation.attachments.get(kind).unwrap_or_default());
+    }
+    attached.add_with(AttachmentKind::Original, |to| Operation::new(operation.action, own.get()).write(to));
 }

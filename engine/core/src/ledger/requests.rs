@@ -1,485 +1,110 @@
-//! What clients ask of the ledger. Each request is executed once: its id is remembered with its outcome, and the same request again gets
-//! the same answer.
+//! What clients ask of the ledger: commands with one request, and batches. Both are executed as chains, all or nothing and once: each id
+//! is remembered with its outcome, and the same chain again gets the same answers.
 
-use super::balances::account_number;
-use super::{HOUSE_ACCOUNTS, Hold, HoldKind, Outcome, UsedId, is_valid_name};
+use super::answers::{Refusal, Request, Sender};
+use super::{Outcome, UsedId};
 use crate::exchange::{CommandContext, Exchange};
-use crate::expiry::Timer;
-use crate::limits::MAX_MONEY;
-use twox_hash::XxHash3_64;
-use wire::command::{
-    AccountStatus, AmountRule, HoldAction, MAX_LEGS, OpenAccount, Overdraft, ResolveHold, TransferLegs,
-    TransferMode, TransferMoney,
-};
-use wire::event::{
-    AccountOpened, HoldResolved, LegPosted, MoneyTransferred, RejectReason, TransferRejected,
-    TransferRepeated,
-};
-use wire::extension::{Extended, LedgerIdCheck};
-use wire::{
-    AccountId, AccountName, ClOrdId, CommandBody, CommandKind, CurrencyId, Money, Nanos, ParticipantId, Seq,
-    SessionId,
-};
-
-/// Bytes of session and message number, with which every request begins. They may differ when it is sent again.
-const SENDER_LEN: usize = 8;
-
-/// The most holds that expire before one command, so that none waits long.
-const EXPIRED_AT_ONCE: usize = 100;
+use wire::batch::{Action, Fingerprints, Leg, Legs, Operation, Operations, Partner, RefusalDetail, Reverses};
+use wire::command::{HoldAction, MAX_LEGS, TransferLegs};
+use wire::event::RejectReason;
+use wire::extension::LedgerIdCheck;
+use wire::extra::LedgerBatch;
+use wire::{AttachmentKind, Attachments, ClOrdId, Command, Money, Nanos, ParticipantId, Seq, SessionId};
+use zerocopy::IntoBytes;
 
 /// A gateway names the first command with an id without saying up to where it has looked. So for this long after a session was moved, it may
 /// mean one of the former participant.
 const MOVE_SETTLES_AFTER: Nanos = Nanos(60 * Nanos::SECOND.0);
 
-/// What all requests have in common.
-pub(super) struct Request {
-    session: SessionId,
-    client_seq: u32,
-    id: ClOrdId,
-    kind: CommandKind,
-    /// A hash of all fields but the sender's.
-    pub(super) fields: u64,
-    /// Whether it ends what was promised before. A participant that is stopped may still do that.
-    releases: bool,
-}
+/// The requests of a chain, in their order.
+trait Chain<'a>: Iterator<Item = Request<'a>> + Clone {}
 
-impl Request {
-    pub(super) fn new<B: CommandBody>(session: SessionId, client_seq: u32, id: ClOrdId, body: &B) -> Self {
-        let fields = XxHash3_64::oneshot_with_seed(B::KIND as u64, &body.as_bytes()[SENDER_LEN..]);
-        Self { session, client_seq, id, kind: B::KIND, fields, releases: false }
-    }
+impl<'a, C: Iterator<Item = Request<'a>> + Clone> Chain<'a> for C {}
 
-    /// The same for a participant that is stopped too, if `releases`.
-    pub(super) fn releasing(self, releases: bool) -> Self {
-        Self { releases, ..self }
-    }
-}
-
-/// Why a request is refused, and which leg of it: the account that pays is leg 1 of a plain transfer, the other one leg 2.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Refusal {
-    reason: RejectReason,
-    /// 0 for the whole request.
-    leg: u8,
-    /// The account that stands for the cluster where the account is now; 0 for any other reason.
-    moved_to: AccountId,
-}
-
-impl From<RejectReason> for Refusal {
-    fn from(reason: RejectReason) -> Self {
-        of_leg(0)(reason)
-    }
-}
-
-/// How a hold ends, and who gets the report.
-pub(super) struct HoldEnd {
-    /// How much is moved. The rest is released.
-    pub(super) posted: Money,
-    pub(super) action: HoldAction,
-    pub(super) session: SessionId,
-    /// The id of that session's request; empty if it has sent none.
-    pub(super) id: ClOrdId,
-    /// Why another cluster has refused the money; 0 if none has.
-    pub(super) reason: u8,
-}
-
-/// Names the refused leg.
-pub(super) fn of_leg(leg: u8) -> impl Fn(RejectReason) -> Refusal {
-    move |reason| Refusal { reason, leg, moved_to: AccountId(0) }
-}
+/// The request for which a chain is refused, by its number in the batch.
+type Fault = (u8, Refusal);
 
 impl Exchange {
-    /// Opens an account for the session's participant.
-    pub(crate) fn open_account(
+    /// Executes a command that is one request.
+    pub(crate) fn execute_ledger_command(
         &mut self,
-        command: &OpenAccount,
+        (session, client_seq): (SessionId, u32),
+        command: &Command<'_>,
         check: Option<LedgerIdCheck>,
         context: &mut CommandContext<'_>,
     ) {
-        let request = Request::new(command.session, command.client_seq, command.request, command);
-        self.execute_request(&request, check, context, |exchange, participant, context| {
-            let OpenAccount { session, name, request, .. } = *command;
-            exchange.check_new_name(&name)?;
-            if !exchange.ledger.accounts.places().has_room(participant) {
-                return Err(RejectReason::BookFull.into());
-            }
-            let account = exchange.ledger.open_account(name, participant);
-            exchange.report(context, session, &AccountOpened { account, participant, name, request });
-            Ok(Money(0))
-        });
+        let action = Action::of_command(command).expect("the caller passes commands that are operations");
+        let operation = Operation::new(action, Attachments::NONE);
+        self.execute_alone((session, client_seq), operation, operation.fingerprint(), check, context);
     }
 
-    fn check_new_name(&self, name: &AccountName) -> Result<(), RejectReason> {
-        if !is_valid_name(name) || account_number(name).is_some() {
-            return Err(RejectReason::OutOfRange);
-        }
-        if HOUSE_ACCOUNTS.contains(&name.as_bytes()) || self.ledger.find_account(name).is_some() {
-            return Err(RejectReason::AlreadyDefined);
-        }
-        Ok(())
-    }
-
-    /// Moves money from one account to another, or withholds it for that.
-    pub(crate) fn transfer_money(
-        &mut self,
-        command: &TransferMoney,
-        check: Option<LedgerIdCheck>,
-        context: &mut CommandContext<'_>,
-    ) {
-        let request = Request::new(command.session, command.client_seq, command.id, command);
-        let fields = request.fields;
-        self.execute_request(&request, check, context, |exchange, participant, context| {
-            exchange.execute_transfer(command, fields, participant, context)
-        });
-    }
-
-    fn execute_transfer(
-        &mut self,
-        command: &TransferMoney,
-        fields: u64,
-        participant: ParticipantId,
-        context: &mut CommandContext<'_>,
-    ) -> Result<Money, Refusal> {
-        let TransferMoney { session, id, amount, currency, code, mode, rule, timeout, reference, .. } =
-            *command;
-        if !(Money(1)..=MAX_MONEY).contains(&amount) {
-            return Err(RejectReason::OutOfRange.into());
-        }
-        if self.accounts.currency(currency).is_none() {
-            return Err(RejectReason::UnknownCurrency.into());
-        }
-        let payer = self.find_payer(&command.debit, participant);
-        let (debit, overdraft) = payer.map_err(|reason| self.refuse_payer(1, &command.debit, reason))?;
-        let credit = self.find_payee(&command.credit).map_err(of_leg(2))?;
-        if debit == credit {
-            return Err(of_leg(2)(RejectReason::Unbalanced));
-        }
-        // Money of a moved account comes from the cluster where this one is now: it would go round for ever.
-        if code != 0 && self.ledger.moved.get(&credit) == Some(&debit) {
-            return Err(of_leg(2)(RejectReason::AccountStatus));
-        }
-        let amount = self.payable(debit, overdraft, currency, amount, rule).map_err(of_leg(1))?;
-        self.check_places(&[debit, credit], currency)?;
-        let is_hold = mode == TransferMode::Hold;
-        if is_hold && !self.ledger.holds.shares().has_room(participant) {
-            return Err(RejectReason::BookFull.into());
-        }
-        let withheld = if is_hold { amount.0 } else { 0 };
-        let cash = self.cash_mut(debit, currency);
-        cash.available.0 -= amount.0;
-        cash.withheld.0 += withheld;
-        let payer = *cash;
-        let cash = self.cash_mut(credit, currency);
-        cash.available.0 += amount.0 - withheld;
-        let payee = *cash;
-        let mut expires = Nanos(0);
-        if is_hold {
-            if timeout != 0 {
-                expires = context.timestamp.saturating_add(Nanos(u64::from(timeout) * Nanos::SECOND.0));
-            }
-            let (first, timer, kind) = (context.seq, Timer::NONE, HoldKind::Transfer);
-            let hold = Hold {
-                amount,
-                first,
-                fields,
-                session,
-                participant,
-                id,
-                debit,
-                credit,
-                currency,
-                timer,
-                kind,
-            };
-            self.add_hold(hold, expires);
-        }
-        let body = MoneyTransferred {
-            id,
-            debit,
-            credit,
-            currency,
-            code,
-            mode,
-            reserved: [0; 3],
-            amount,
-            debit_available: payer.available,
-            debit_withheld: payer.withheld,
-            credit_available: payee.available,
-            expires,
-            reference,
-        };
-        self.report(context, session, &body);
-        if !is_hold {
-            self.forward_credit(credit, currency, amount, context);
-        }
-        Ok(amount)
-    }
-
-    /// Adds an open hold, whose money is withheld already.
-    pub(crate) fn add_hold(&mut self, hold: Hold, expires: Nanos) {
-        *self.incoming_holds(hold.credit) += 1;
-        self.ledger.open_hold(hold, expires);
-    }
-
-    /// Moves money between several accounts at once.
-    pub(crate) fn transfer_legs(
+    /// The same for the command with legs.
+    pub(crate) fn execute_legs_command(
         &mut self,
         command: &TransferLegs,
         check: Option<LedgerIdCheck>,
         context: &mut CommandContext<'_>,
     ) {
-        let request = Request::new(command.session, command.client_seq, command.id, command);
-        self.execute_request(&request, check, context, |exchange, participant, context| {
-            exchange.execute_legs(command, participant, context)
-        });
+        let TransferLegs { session, client_seq, id, currency, count, .. } = *command;
+        let mut legs = [Leg::default(); MAX_LEGS];
+        legs.iter_mut()
+            .zip(command.legs())
+            .for_each(|(leg, (account, amount))| *leg = Leg { account, amount });
+        let mut attached = std::mem::take(&mut self.ledger.scratch.legs);
+        attached.clear();
+        attached.add_bytes(AttachmentKind::Legs, legs.get(..count.into()).unwrap_or_default().as_bytes());
+        let body = Legs { id, currency, code: 0, reference: [0; 16] };
+        let operation = Operation::new(Action::Legs(&body), attached.get());
+        self.execute_alone((session, client_seq), operation, command.fingerprint(), check, context);
+        self.ledger.scratch.legs = attached;
     }
 
-    fn execute_legs(
+    fn execute_alone(
         &mut self,
-        command: &TransferLegs,
-        participant: ParticipantId,
-        context: &mut CommandContext<'_>,
-    ) -> Result<Money, Refusal> {
-        let TransferLegs { session, id, currency, count: total, .. } = *command;
-        if !(2..=MAX_LEGS).contains(&usize::from(total)) {
-            return Err(RejectReason::OutOfRange.into());
-        }
-        if self.accounts.currency(currency).is_none() {
-            return Err(RejectReason::UnknownCurrency.into());
-        }
-        let mut accounts = [AccountId(0); MAX_LEGS];
-        let accounts = &mut accounts[..usize::from(total)];
-        for (at, (name, amount)) in command.legs().enumerate() {
-            let account = self.check_leg(&name, amount, currency, participant, &accounts[..at]);
-            accounts[at] = account.map_err(|reason| self.refuse_payer(at as u8 + 1, &name, reason))?;
-        }
-        self.check_places(accounts, currency)?;
-        let mut received = 0;
-        for ((nth, account), (_, amount)) in (1..).zip(accounts.iter()).zip(command.legs()) {
-            let cash = self.cash_mut(*account, currency);
-            cash.available.0 += amount.0;
-            let (account, available, withheld) = (*account, cash.available, cash.withheld);
-            received += amount.0.max(0);
-            let body = LegPosted { id, account, currency, nth, total, amount, available, withheld };
-            self.report(context, session, &body);
-        }
-        for (account, (_, amount)) in accounts.iter().zip(command.legs()) {
-            self.forward_credit(*account, currency, amount, context);
-        }
-        Ok(Money(received))
-    }
-
-    /// `earlier`: the accounts of the legs before this one.
-    fn check_leg(
-        &self,
-        name: &AccountName,
-        amount: Money,
-        currency: CurrencyId,
-        participant: ParticipantId,
-        earlier: &[AccountId],
-    ) -> Result<AccountId, RejectReason> {
-        if amount == Money(0) {
-            return Err(RejectReason::OutOfRange);
-        }
-        let (account, overdraft) = if amount < Money(0) {
-            self.find_payer(name, participant)?
-        } else {
-            (self.find_payee(name)?, Overdraft::Refused)
-        };
-        if earlier.contains(&account) {
-            return Err(RejectReason::Unbalanced);
-        }
-        if amount < Money(0) {
-            self.payable(account, overdraft, currency, Money(-amount.0), AmountRule::Exact)?;
-        }
-        Ok(account)
-    }
-
-    /// The account that pays: one of the participant's, which may send money.
-    pub(super) fn find_payer(
-        &self,
-        name: &AccountName,
-        participant: ParticipantId,
-    ) -> Result<(AccountId, Overdraft), RejectReason> {
-        let account = self.find_account(name).ok_or(RejectReason::UnknownAccount)?;
-        let terms = self.account_terms(account).ok_or(RejectReason::UnknownAccount)?;
-        if terms.participant != participant {
-            return Err(RejectReason::AccountNotPermitted);
-        }
-        match terms.status {
-            AccountStatus::Open => Ok((account, terms.overdraft)),
-            _ if self.ledger.moved.contains_key(&account) => Err(RejectReason::AccountMoved),
-            _ => Err(RejectReason::AccountStatus),
-        }
-    }
-
-    /// The refusal of an account that pays. It names the cluster where the account is now, if it has moved.
-    pub(super) fn refuse_payer(&self, leg: u8, name: &AccountName, reason: RejectReason) -> Refusal {
-        let account = self.find_account(name).filter(|_| reason == RejectReason::AccountMoved);
-        let moved_to = account.and_then(|account| self.ledger.moved.get(&account).copied());
-        Refusal { reason, leg, moved_to: moved_to.unwrap_or_default() }
-    }
-
-    /// The account that receives: any that may.
-    pub(super) fn find_payee(&self, name: &AccountName) -> Result<AccountId, RejectReason> {
-        let account = self.find_account(name).ok_or(RejectReason::UnknownAccount)?;
-        let terms = self.account_terms(account).ok_or(RejectReason::UnknownAccount)?;
-        match terms.status {
-            // It has moved, and no money can follow it at present.
-            AccountStatus::ReceiveOnly
-                if self.ledger.moved.get(&account).is_some_and(|via| !self.takes_for_cluster(*via)) =>
-            {
-                Err(RejectReason::AccountStatus)
-            }
-            AccountStatus::Open | AccountStatus::ReceiveOnly => Ok(account),
-            AccountStatus::Frozen | AccountStatus::Closed => Err(RejectReason::AccountStatus),
-        }
-    }
-
-    /// The amount that the account can pay of an amount above zero.
-    pub(super) fn payable(
-        &self,
-        account: AccountId,
-        overdraft: Overdraft,
-        currency: CurrencyId,
-        amount: Money,
-        rule: AmountRule,
-    ) -> Result<Money, RejectReason> {
-        let available = self.cash_of(account, currency).available;
-        let lowest = if overdraft == Overdraft::Allowed { -MAX_MONEY.0 } else { 0 };
-        match rule {
-            AmountRule::UpToAvailable if available > Money(0) => Ok(amount.min(available)),
-            AmountRule::Exact if available.0 - amount.0 >= lowest => Ok(amount),
-            AmountRule::UpToAvailable | AmountRule::Exact => Err(RejectReason::InsufficientFunds),
-        }
-    }
-
-    /// Whether there is room for the first money of these accounts in a currency.
-    #[inline]
-    pub(super) fn check_places(&self, accounts: &[AccountId], currency: CurrencyId) -> Result<(), Refusal> {
-        for (at, account) in accounts.iter().enumerate() {
-            if self.ledger.accounts.lacks_place(*account, currency) {
-                return Err(of_leg(at as u8 + 1)(RejectReason::BookFull));
-            }
-        }
-        Ok(())
-    }
-
-    /// Posts or voids a hold.
-    pub(crate) fn resolve_hold(
-        &mut self,
-        command: &ResolveHold,
+        (session, client_seq): (SessionId, u32),
+        operation: Operation<'_>,
+        fingerprint: u64,
         check: Option<LedgerIdCheck>,
         context: &mut CommandContext<'_>,
     ) {
-        let request = Request::new(command.session, command.client_seq, command.id, command);
-        let request = request.releasing(command.action == HoldAction::Void);
-        self.execute_request(&request, check, context, |exchange, participant, context| {
-            let ResolveHold { session, id, hold, amount, action, .. } = *command;
-            let is_valid = match action {
-                HoldAction::Post => amount >= Money(0),
-                HoldAction::Void => amount == Money(0),
-                HoldAction::Expire => false,
-            };
-            if !is_valid {
-                return Err(RejectReason::OutOfRange.into());
-            }
-            let at = exchange.ledger.find_hold(participant, &hold, HoldKind::Transfer, context.timestamp);
-            let at = at.ok_or(RejectReason::UnknownHold)?;
-            let withheld = exchange.ledger.holds.get(at).amount;
-            if amount > withheld {
-                return Err(RejectReason::OutOfRange.into());
-            }
-            let posted = if action == HoldAction::Post && amount == Money(0) { withheld } else { amount };
-            exchange.end_hold(at, &HoldEnd { posted, action, session, id, reason: 0 }, context);
-            Ok(posted)
-        });
+        let (sender, refused) = self.admit_sender(session, client_seq, 0, context);
+        let operation = Operation { check: check.unwrap_or(operation.check), ..operation };
+        let request = Request::new(sender, operation, fingerprint, 1, context.events.outbound());
+        self.execute_chain(&std::iter::once(request), refused, context);
     }
 
-    /// Moves a part of a hold's money, releases the rest, and reports it.
-    pub(super) fn end_hold(&mut self, at: u32, end: &HoldEnd, context: &mut CommandContext<'_>) {
-        let HoldEnd { posted, action, session, id, reason } = *end;
-        let hold = self.ledger.remove_hold(at);
-        let Hold { amount, id: hold_id, debit, credit, currency, .. } = hold;
-        let released = Money(amount.0 - posted.0);
-        let cash = self.cash_mut(debit, currency);
-        cash.withheld.0 -= amount.0;
-        cash.available.0 += released.0;
-        let payer = *cash;
-        let cash = self.cash_mut(credit, currency);
-        cash.available.0 += posted.0;
-        let payee = *cash;
-        *self.incoming_holds(credit) -= 1;
-        let body = HoldResolved {
-            id,
-            hold: hold_id,
-            debit,
-            credit,
-            currency,
-            action,
-            reserved: [reason, 0, 0, 0, 0],
-            posted,
-            released,
-            debit_available: payer.available,
-            debit_withheld: payer.withheld,
-            credit_available: payee.available,
-        };
-        self.report(context, session, &body);
-        self.forward_credit(credit, currency, posted, context);
-        // What another cluster has refused would be refused there again.
-        if hold.session != SessionId(0) {
-            self.forward_credit(debit, currency, released, context);
-        }
-    }
-
-    /// Releases the money of holds whose time is over, the earliest first.
-    #[cold]
-    pub(crate) fn expire_holds(&mut self, context: &mut CommandContext<'_>) {
-        for _ in 0..EXPIRED_AT_ONCE {
-            let Some(at) = self.ledger.holds.due(context.timestamp) else { return };
-            let session = self.ledger.holds.get(at).session;
-            let (posted, action, id) = (Money(0), HoldAction::Expire, ClOrdId::default());
-            self.end_hold(at, &HoldEnd { posted, action, session, id, reason: 0 }, context);
-        }
-    }
-
-    /// Executes a request whose id is new, and remembers its outcome. A refusal for want of room uses up no id.
-    pub(super) fn execute_request(
+    /// Executes the chains of a batch, one after the other. With `is_quarantined` they are only refused.
+    pub(crate) fn execute_batch(
         &mut self,
-        request: &Request,
-        check: Option<LedgerIdCheck>,
+        batch: &LedgerBatch,
+        is_quarantined: bool,
         context: &mut CommandContext<'_>,
-        execute: impl FnOnce(&mut Self, ParticipantId, &mut CommandContext<'_>) -> Result<Money, Refusal>,
     ) {
+        let LedgerBatch { session, client_seq, token } = *batch;
+        // The sequencer takes no such batch from a gateway.
+        let Ok(operations) = Operations::of(context.attachments) else { return };
+        let (sender, refused) = self.admit_sender(session, client_seq, token, context);
+        let refused = if is_quarantined { Some(RejectReason::Quarantined) } else { refused };
+        let mut before = 0;
+        for chain in operations.chains() {
+            let (fingerprints, start) = (Fingerprints::of(chain.iter()), context.events.outbound());
+            let requests = (0..).zip(chain.iter()).map(move |(at, operation): (u8, _)| {
+                Request::new(sender, operation, fingerprints.at(at.into()), before + at + 1, start)
+            });
+            self.execute_chain(&requests, refused, context);
+            before = requests.last().map_or(before, |request| request.number);
+        }
+    }
+
+    /// The sender, and why none of its requests is executed.
+    fn admit_sender(
+        &mut self,
+        session: SessionId,
+        client_seq: u32,
+        token: u64,
+        context: &CommandContext<'_>,
+    ) -> (Sender, Option<RejectReason>) {
         self.ledger.begin_request(context.seq);
-        let Some((participant, id_hash)) = self.admit_request(request, check, context) else { return };
-        let (amount, outcome) = match execute(self, participant, context) {
-            Ok(amount) => (amount, Outcome::Executed),
-            Err(refusal) => {
-                self.refuse_request(request, refusal, Seq(0), context);
-                if refusal.reason == RejectReason::BookFull {
-                    return;
-                }
-                // A repeated request gets the same answer, with the same cluster.
-                (
-                    Money(refusal.moved_to.0.into()),
-                    Outcome::Refused { reason: refusal.reason, leg: refusal.leg },
-                )
-            }
-        };
-        let Request { id, kind, fields, .. } = *request;
-        let used = UsedId { amount, first: context.seq, fields, participant, id, kind, outcome };
-        self.ledger.use_hashed_id(id_hash, used);
-    }
-
-    /// The participant and the id's hash of a request that is to be executed. Else it is answered here, and uses up no id.
-    fn admit_request(
-        &mut self,
-        request: &Request,
-        check: Option<LedgerIdCheck>,
-        context: &mut CommandContext<'_>,
-    ) -> Option<(ParticipantId, u64)> {
-        let Request { session, client_seq, id, .. } = *request;
         let participant = self.sessions.participant(session);
         let refused = if !self.sessions.accept_message(session, context.sender, client_seq) {
             Some(RejectReason::NotLoggedOn)
@@ -487,97 +112,227 @@ impl Exchange {
             Some(RejectReason::DropCopyOnly)
         } else if participant == ParticipantId(0) {
             Some(RejectReason::UnknownParticipant)
-        } else if id.is_empty() || self.rules.reserves_forwarded_ids() && id.is_forwarded() {
-            Some(RejectReason::OutOfRange)
         } else {
             None
         };
+        (Sender { session, participant, token }, refused)
+    }
+
+    fn execute_chain<'a>(
+        &mut self,
+        chain: &impl Chain<'a>,
+        refused: Option<RejectReason>,
+        context: &mut CommandContext<'_>,
+    ) {
         if let Some(reason) = refused {
-            self.refuse_request(request, reason.into(), Seq(0), context);
-            return None;
+            return chain.clone().for_each(|request| self.refuse(&request, reason.into(), false, context));
         }
-        let id_hash = self.ledger.hash_id(participant, &id);
-        if let Some(used) = self.ledger.find_hashed_id(id_hash, participant, &id) {
-            self.answer_again(request, &used, context);
-            return None;
+        if let Err(fault) = self.check_form(chain) {
+            return self.refuse_chain(chain, fault, false, context);
         }
-        let checked = self.check_forgotten_id(session, check, context).and_then(|()| {
-            if request.releases {
-                Ok(())
-            } else {
-                self.check_participant(participant).map_err(|reason| (reason, Seq(0)))
-            }
-        });
-        if let Err((reason, first)) = checked {
-            self.refuse_request(request, reason.into(), first, context);
-            return None;
+        if self.answer_again(chain, context) {
+            return;
         }
-        Some((participant, id_hash))
-    }
-
-    /// The same request gets the outcome of the first one.
-    fn answer_again(&mut self, request: &Request, used: &UsedId, context: &mut CommandContext<'_>) {
-        let Request { session, id, kind, fields, .. } = *request;
-        let UsedId { amount, first, outcome, .. } = *used;
-        if (used.kind, used.fields) != (kind, fields) {
-            return self.refuse_request(request, RejectReason::IdReused.into(), first, context);
+        if let Err(fault) = self.admit_chain(chain, context) {
+            return self.refuse_chain(chain, fault, false, context);
         }
-        match outcome {
-            Outcome::Executed => {
-                let body = TransferRepeated { id, kind: kind as u8, reserved: [0; 3], amount, first };
-                self.report(context, session, &body);
-            }
-            Outcome::Refused { reason, leg } => {
-                let moved_to = AccountId(u32::try_from(amount.0).unwrap_or(0));
-                self.refuse_request(request, Refusal { reason, leg, moved_to }, first, context);
-            }
+        if let Err(fault) = self.execute_new_chain(chain, context) {
+            self.refuse_chain(chain, fault, fault.1.is_final(), context);
         }
     }
 
-    /// Whether an id that the engine does not know is unused. If it has forgotten some, the gateway must have looked for it among those.
-    fn check_forgotten_id(
-        &self,
-        session: SessionId,
-        check: Option<LedgerIdCheck>,
-        context: &CommandContext<'_>,
-    ) -> Result<(), (RejectReason, Seq)> {
-        let forgotten = self.ledger.ids.forgotten;
+    /// The checks that do not depend on what the ids were used for.
+    fn check_form<'a>(&self, chain: &impl Chain<'a>) -> Result<(), Fault> {
+        let mut rest = chain.clone();
+        let mut is_first = true;
+        while let Some(request) = rest.next() {
+            let at_fault = |refusal: Refusal| (request.number, refusal);
+            let operation = &request.operation;
+            if !self.is_usable_id(&request) {
+                return Err(at_fault(RejectReason::OutOfRange.into()));
+            }
+            if operation.is_linked || !is_first {
+                let is_open_end = operation.is_linked && rest.clone().next().is_none();
+                if is_open_end
+                    || !can_be_linked(operation)
+                    || rest.clone().any(|later| later.id() == request.id())
+                {
+                    return Err(at_fault(RefusalDetail::InvalidChain.into()));
+                }
+            }
+            if !operation.attachments.is_empty() {
+                self.check_partner(&request).map_err(at_fault)?;
+            }
+            is_first = false;
+        }
+        Ok(())
+    }
+
+    /// Ids that begin with `~>` are derived from others.
+    fn is_usable_id(&self, request: &Request<'_>) -> bool {
+        let id = request.id();
+        match request.operation.attachments.value::<Reverses>() {
+            Some(Reverses { original }) => id == ClOrdId::of_reversal(original),
+            None if id.is_forwarded() => !self.rules.reserves_forwarded_ids() || request.rebook.is_some(),
+            None => !id.is_empty(),
+        }
+    }
+
+    /// Answers a chain with an id that the engine remembers: the same chain gets its first outcome. Returns false if there is no such id.
+    fn answer_again<'a>(&mut self, chain: &impl Chain<'a>, context: &mut CommandContext<'_>) -> bool {
+        let mut known = None;
+        for request in chain.clone() {
+            let Some(used) = self.ledger.find_id(request.participant, &request.id()) else { continue };
+            if (used.kind, used.fields) != (request.operation.action.kind(), request.fingerprint) {
+                let refusal = Refusal { first: used.first, ..RejectReason::IdReused.into() };
+                self.refuse_chain(chain, (request.number, refusal), false, context);
+                return true;
+            }
+            known = Some(used);
+        }
+        let Some(other) = known else { return false };
+        for request in chain.clone() {
+            let refusal = match self.ledger.find_id(request.participant, &request.id()) {
+                Some(used) => Refusal::remembered(&used).ok_or(used),
+                // The id is forgotten, or is that of a reversal, which a refusal does not use.
+                None => Ok(Refusal::remembered(&other).map_or(
+                    Refusal { first: other.first, ..RejectReason::DuplicateClOrdId.into() },
+                    Refusal::of_another,
+                )),
+            };
+            match refusal {
+                Ok(refusal) => self.refuse(&request, refusal, false, context),
+                Err(executed) => self.repeat(&request, &executed, context),
+            }
+        }
+        true
+    }
+
+    /// Whether ids that the engine does not know are unused, and the participant may act.
+    fn admit_chain<'a>(&self, chain: &impl Chain<'a>, context: &CommandContext<'_>) -> Result<(), Fault> {
+        for request in chain.clone() {
+            self.check_forgotten_id(&request, context).map_err(|refusal| (request.number, refusal))?;
+        }
+        // A participant that is stopped may still end what was promised before.
+        let acts = |request: &Request<'_>| match request.operation.action {
+            Action::Resolve(resolve) => resolve.action != HoldAction::Void,
+            Action::ResolveSent(_) | Action::Link(_) => false,
+            _ => request.rebook.is_none(),
+        };
+        let Some(request) = chain.clone().find(acts) else { return Ok(()) };
+        self.check_participant(request.participant).map_err(|reason| (request.number, reason.into()))
+    }
+
+    /// If the engine has forgotten ids, the gateway must have looked for this one among them.
+    fn check_forgotten_id(&self, request: &Request<'_>, context: &CommandContext<'_>) -> Result<(), Refusal> {
+        let (forgotten, check) = (self.ledger.ids.forgotten, request.operation.check);
         if forgotten == Seq(0) {
             return Ok(());
         }
         // Before the session was moved, the gateway looked for the id among those of another participant.
-        let moved = self.sessions.moved.get(&session).copied();
+        let moved = self.sessions.moved.get(&request.sender.session).copied();
         let complete_to = moved.map_or(forgotten, |moved| moved.by.max(forgotten));
         let was_just_moved =
             moved.is_some_and(|moved| context.timestamp < moved.at.saturating_add(MOVE_SETTLES_AFTER));
-        match check {
+        match check.first() {
             // What comes after the forgotten ones, the engine knows better.
-            Some(check) if check.first().is_some_and(|first| first <= forgotten) => {
-                if was_just_moved {
-                    Err((RejectReason::IdUnchecked, Seq(0)))
-                } else {
-                    Err((RejectReason::DuplicateClOrdId, check.checked()))
-                }
+            Some(first) if first <= forgotten && was_just_moved => Err(RejectReason::IdUnchecked.into()),
+            Some(first) if first <= forgotten => {
+                Err(Refusal { first, ..RejectReason::DuplicateClOrdId.into() })
             }
-            Some(check) if check.checked() >= complete_to => Ok(()),
-            _ => Err((RejectReason::IdUnchecked, Seq(0))),
+            _ if check.checked() >= complete_to => Ok(()),
+            _ => Err(RejectReason::IdUnchecked.into()),
         }
     }
 
-    /// `first`: the first request with this id, if this is not the first.
-    fn refuse_request(
+    /// Executes all requests and uses their ids, or changes nothing.
+    fn execute_new_chain<'a>(
         &mut self,
-        request: &Request,
-        refusal: Refusal,
-        first: Seq,
+        chain: &impl Chain<'a>,
         context: &mut CommandContext<'_>,
-    ) {
-        let Refusal { reason, leg, moved_to } = refusal;
-        let Request { session, id, kind, .. } = *request;
-        let body = TransferRejected { id, kind: kind as u8, reason, leg, reserved: 0, first };
-        match self.ledger.accounts.name(moved_to) {
-            Some(extension) => self.report(context, session, &Extended { body, extension }),
-            None => self.report(context, session, &body),
+    ) -> Result<(), Fault> {
+        let first = chain.clone().next().expect("a chain is not empty");
+        if !first.operation.is_linked {
+            // A single request changes nothing before its last check.
+            let amount =
+                self.execute_operation(&first, context).map_err(|refusal| (first.number, refusal))?;
+            self.use_id(&first, amount, Outcome::Executed, context.seq);
+            return Ok(());
+        }
+        let mut amounts = std::mem::take(&mut self.ledger.scratch.amounts);
+        let savepoint = self.begin_chain(context);
+        let executed = chain.clone().try_for_each(|request| {
+            amounts.push(
+                self.execute_operation(&request, context).map_err(|refusal| (request.number, refusal))?,
+            );
+            Ok(())
+        });
+        if executed.is_ok() {
+            for (request, amount) in chain.clone().zip(&amounts) {
+                self.use_id(&request, *amount, Outcome::Executed, context.seq);
+            }
+            self.commit_chain(context);
+        } else {
+            self.undo_chain(savepoint, context);
+        }
+        amounts.clear();
+        self.ledger.scratch.amounts = amounts;
+        executed
+    }
+
+    /// Returns the amount that a repetition reports.
+    fn execute_operation(
+        &mut self,
+        request: &Request<'_>,
+        context: &mut CommandContext<'_>,
+    ) -> Result<Money, Refusal> {
+        let nothing = |()| Money(0);
+        match request.operation.action {
+            Action::Open(body) => self.open_account(body, request, context).map(nothing),
+            Action::Transfer(body) => self.transfer(body, request, context),
+            Action::Resolve(body) => self.resolve_hold(body, request, context),
+            Action::Legs(body) => self.transfer_legs(body, request, context),
+            Action::Remit(body) => self.send_money(body, request, context),
+            Action::ResolveSent(body) => self.resolve_sent(body, request, context),
+            Action::SetStatus(body) => self.set_own_status(body, request, context).map(nothing),
+            Action::SetBounds(body) => self.set_bounds(body, request, context).map(nothing),
+            Action::Describe(body) => self.describe_account(body, request, context).map(nothing),
+            Action::Link(body) => self.replace_link(body, request, context).map(nothing),
+            other => unreachable!("{other:?} is executed by no rules"),
         }
     }
+
+    fn refuse_chain<'a>(
+        &mut self,
+        chain: &impl Chain<'a>,
+        (number, refusal): Fault,
+        is_final: bool,
+        context: &mut CommandContext<'_>,
+    ) {
+        for request in chain.clone() {
+            let refusal = if request.number == number { refusal } else { refusal.of_another() };
+            // A reversal and a repair have no other id to try again with.
+            let uses_id = is_final && !request.id_is_derived();
+            self.refuse(&request, refusal, uses_id, context);
+            if uses_id {
+                let (amount, outcome) = refusal.to_remember();
+                self.use_id(&request, amount, outcome, context.seq);
+            }
+        }
+    }
+
+    fn use_id(&mut self, request: &Request<'_>, amount: Money, outcome: Outcome, first: Seq) {
+        let Request { participant, fingerprint: fields, operation, .. } = *request;
+        let (id, kind) = (operation.id(), operation.action.kind());
+        self.ledger.use_id(UsedId { amount, first, fields, participant, id, kind, outcome });
+        if let Some(partner) = operation.attachments.value::<Partner>() {
+            self.rely_on(&partner);
+        }
+    }
+}
+
+/// What another cluster takes part in cannot be taken back here.
+fn can_be_linked(operation: &Operation<'_>) -> bool {
+    !matches!(operation.action, Action::Remit(_) | Action::ResolveSent(_) | Action::Link(_))
+        && operation.attachments.get(AttachmentKind::Partner).is_none()
 }

@@ -7,11 +7,10 @@ use crate::exchange::Exchange;
 use crate::expiry::Timer;
 use crate::ledger::{AccountTerms, FIRST_ACCOUNT, Hold, HoldKind, Outcome, UsedId};
 use std::io::{self, Read, Write};
+use wire::batch::{ActionKind, Label, RefusalDetail};
 use wire::command::{AccountStatus, Overdraft};
 use wire::event::RejectReason;
-use wire::{
-    AccountId, AccountName, ClOrdId, CommandKind, CurrencyId, Money, Nanos, ParticipantId, Seq, SessionId,
-};
+use wire::{AccountId, AccountName, ClOrdId, CurrencyId, Money, Nanos, ParticipantId, Seq, SessionId};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 records! {
@@ -26,6 +25,9 @@ records! {
     /// By the account, with the one that stands for its cluster.
     MovedAccountRecord { account: AccountId, via: AccountId, }
 }
+
+/// The `amount` of a refusal is an account number, with the [`RefusalDetail`] above it.
+const DETAIL_SHIFT: u32 = u32::BITS;
 
 const DEFAULT_STATUS: (AccountStatus, Overdraft) = (AccountStatus::Open, Overdraft::Refused);
 
@@ -182,6 +184,9 @@ impl Exchange {
                 currency,
                 timer,
                 kind,
+                number: 0,
+                label: Label::default(),
+                is_bounded: false,
             };
             self.add_hold(hold, record.expires);
             Some(())
@@ -192,10 +197,11 @@ impl Exchange {
 impl From<&UsedId> for UsedIdRecord {
     fn from(used: &UsedId) -> Self {
         let UsedId { amount, first, fields, participant, id, kind, outcome } = *used;
-        let (refused, reason, leg) = match outcome {
-            Outcome::Executed => (Flag::No, RejectReason::UnknownAccount, 0),
-            Outcome::Refused { reason, leg } => (Flag::Yes, reason, leg),
+        let (refused, reason, leg, detail) = match outcome {
+            Outcome::Executed => (Flag::No, RejectReason::UnknownAccount, 0, None),
+            Outcome::Refused { reason, leg, detail } => (Flag::Yes, reason, leg, detail),
         };
+        let amount = Money(amount.0 | detail.map_or(0, |detail| i128::from(detail as u8) << DETAIL_SHIFT));
         Self { first, participant, id, fields, amount, kind: kind as u8, refused, reason, leg }
     }
 }
@@ -203,10 +209,13 @@ impl From<&UsedId> for UsedIdRecord {
 impl UsedIdRecord {
     fn used_id(self) -> Option<UsedId> {
         let Self { first, participant, id, fields, amount, kind, refused, reason, leg } = self;
-        let outcome = match refused {
-            Flag::No => Outcome::Executed,
-            Flag::Yes => Outcome::Refused { reason, leg },
+        let (amount, outcome) = match refused {
+            Flag::No => (amount, Outcome::Executed),
+            Flag::Yes => {
+                let detail = RefusalDetail::try_read_from_bytes(&[(amount.0 >> DETAIL_SHIFT) as u8]).ok();
+                (Money(amount.0 & i128::from(u32::MAX)), Outcome::Refused { reason, leg, detail })
+            }
         };
-        Some(UsedId { amount, first, fields, participant, id, kind: CommandKind::of(kind)?, outcome })
+        Some(UsedId { amount, first, fields, participant, id, kind: ActionKind::of(kind)?, outcome })
     }
 }

@@ -38,7 +38,8 @@ use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 /// - 8: the state of rules 3: when ClOrdIDs were used, and what is known of forgotten ones; the ledger
 /// - 9: the state of rules 4: sessions that were moved, money for other clusters
 /// - 10: the state of rules 5: accounts that have moved to other clusters
-/// - 11: the state of rules 6: corridors and calls, what market buys withhold, attachments, dead man's switches
+/// - 11: the state of rules 6: corridors and calls, what market buys withhold, attachments, dead man's switches; the ledger's bounds,
+///   rights and links
 pub const SNAPSHOT_VERSION: u32 = 11;
 /// The oldest version that this build reads.
 pub const OLDEST_SNAPSHOT_VERSION: u32 = 1;
@@ -127,6 +128,7 @@ records! {
 
 // Behind the macro that it uses.
 mod ledger;
+mod ledger_settings;
 mod rules_6;
 
 /// A boolean with two valid values.

@@ -120,6 +120,7 @@ impl Exchange {
         }
         if head.version >= 11 {
             exchange.read_rules_6(from)?;
+            exchange.read_ledger_settings(from)?;
         }
         exchange.scratch = Scratch::default();
         exchange.audit()?;

@@ -5,7 +5,8 @@
 use super::{Report, codes};
 use fix::tags::{self, msg_type};
 use fix::{Fields, Outbox, Session};
-use wire::command::{CommandKind, HoldAction, TransferMode};
+use wire::batch::{Action, ActionKind, HistoryId, Label, RefusalDetail, Step};
+use wire::command::{HoldAction, TransferMode};
 use wire::event::{
     AccountOpened, EventData, HoldResolved, LegPosted, MoneySent, MoneyTransferred, RejectReason,
     SentResolved, TransferRejected, TransferRepeated,
@@ -39,13 +40,21 @@ impl Report<'_> {
             EventData::SentResolved(body) => send(&|f| self.sent_resolved(f, body)),
             EventData::TransferRejected(body) => send(&|f| self.transfer_rejected(f, body)),
             EventData::TransferRepeated(body) => send(&|f| self.transfer_repeated(f, body)),
+            EventData::AccountStatusChanged(body) => {
+                // An operator's change is addressed to no session.
+                let Some(action) = Action::of_event(self.attached) else { return false };
+                send(&|f| {
+                    self.outcome(f, action.id(), Some(action.kind()), LedgerResult::Done);
+                    f.u64(tags::ACCOUNT_NUMBER, { body.account }.0.into());
+                })
+            }
             _ => return false,
         };
         true
     }
 
     /// The fields that every report begins with.
-    fn outcome(&self, f: &mut Fields<'_>, request: ClOrdId, kind: Option<CommandKind>, result: LedgerResult) {
+    fn outcome(&self, f: &mut Fields<'_>, request: ClOrdId, kind: Option<ActionKind>, result: LedgerResult) {
         f.u64(tags::EXEC_ID, { self.header.outbound }.0);
         f.bytes(tags::LEDGER_REQ_ID, request.text().as_bytes());
         f.str(tags::REF_MSG_TYPE, kind.map_or("", request_type));
@@ -56,6 +65,34 @@ impl Report<'_> {
         };
         f.char(tags::LEDGER_RESULT, result);
         f.timestamp(tags::TRANSACT_TIME, self.header.timestamp);
+        let Some(step) = self.attached.value::<Step>() else { return };
+        if { step.token } != 0 {
+            f.u64(tags::BATCH_ID, step.token);
+            f.u64(tags::OPERATION_NUMBER, step.number.into());
+        }
+        f.u64(tags::LOG_POSITION, step.position(self.header.outbound).0);
+        f.u64(tags::REQUEST_HASH, step.fingerprint);
+        if let Some(history) = self.attached.value::<HistoryId>() {
+            f.u64(tags::HISTORY_ID, history.chain);
+        }
+    }
+
+    /// Whether the account that receives is the client's own.
+    fn is_own_credit(&self) -> bool {
+        self.attached.value::<Step>().is_some_and(|step| step.has(Step::OWN_CREDIT))
+    }
+
+    fn credit_available(&self, f: &mut Fields<'_>, currency: CurrencyId, available: Money) {
+        if self.is_own_credit() {
+            self.money(f, tags::CREDIT_AVAILABLE, currency, available);
+        }
+    }
+
+    /// The code and reference of an event whose body has none.
+    fn label(&self, f: &mut Fields<'_>) {
+        if let Some(Label { code, reference }) = self.attached.value() {
+            own_fields(f, code, reference);
+        }
     }
 
     fn money(&self, f: &mut Fields<'_>, tag: u32, currency: CurrencyId, amount: Money) {
@@ -70,14 +107,14 @@ impl Report<'_> {
     }
 
     fn account_opened(&self, f: &mut Fields<'_>, opened: &AccountOpened) {
-        self.outcome(f, opened.request, Some(CommandKind::OpenAccount), LedgerResult::Done);
+        self.outcome(f, opened.request, Some(ActionKind::Open), LedgerResult::Done);
         f.bytes(tags::LEDGER_ACCOUNT, { opened.name }.text().as_bytes());
         f.u64(tags::ACCOUNT_NUMBER, { opened.account }.0.into());
     }
 
     fn money_transferred(&self, f: &mut Fields<'_>, transferred: &MoneyTransferred) {
         let currency = transferred.currency;
-        self.outcome(f, transferred.id, Some(CommandKind::TransferMoney), LedgerResult::Done);
+        self.outcome(f, transferred.id, Some(ActionKind::Transfer), LedgerResult::Done);
         f.u64(tags::DEBIT_NUMBER, { transferred.debit }.0.into());
         f.u64(tags::CREDIT_NUMBER, { transferred.credit }.0.into());
         self.currency(f, currency);
@@ -92,12 +129,13 @@ impl Report<'_> {
         }
         self.money(f, tags::AVAILABLE_BALANCE, currency, transferred.debit_available);
         self.money(f, tags::WITHHELD_BALANCE, currency, transferred.debit_withheld);
+        self.credit_available(f, currency, transferred.credit_available);
         own_fields(f, transferred.code, transferred.reference);
     }
 
     fn money_sent(&self, f: &mut Fields<'_>, sent: &MoneySent) {
         let currency = sent.currency;
-        self.outcome(f, sent.id, Some(CommandKind::SendMoney), LedgerResult::Done);
+        self.outcome(f, sent.id, Some(ActionKind::Remit), LedgerResult::Done);
         f.u64(tags::DEBIT_NUMBER, { sent.debit }.0.into());
         f.u64(tags::CREDIT_NUMBER, { sent.via }.0.into());
         self.currency(f, currency);
@@ -110,7 +148,7 @@ impl Report<'_> {
     }
 
     fn sent_resolved(&self, f: &mut Fields<'_>, resolved: &SentResolved) {
-        self.outcome(f, resolved.id, Some(CommandKind::ResolveSent), LedgerResult::Done);
+        self.outcome(f, resolved.id, Some(ActionKind::ResolveSent), LedgerResult::Done);
         f.bytes(tags::HOLD_ID, { resolved.sent }.text().as_bytes());
         f.char(tags::HOLD_ACTION, hold_action(resolved.action));
         f.u64(tags::SENT_BY, { resolved.participant }.0.into());
@@ -121,7 +159,7 @@ impl Report<'_> {
     fn hold_resolved(&self, f: &mut Fields<'_>, resolved: &HoldResolved) {
         let (id, currency) = (resolved.id, resolved.currency);
         // An expiry is no answer to a request.
-        let kind = (!id.is_empty()).then_some(CommandKind::ResolveHold);
+        let kind = (!id.is_empty()).then_some(ActionKind::Resolve);
         self.outcome(f, id, kind, LedgerResult::Done);
         f.bytes(tags::HOLD_ID, { resolved.hold }.text().as_bytes());
         f.char(tags::HOLD_ACTION, hold_action(resolved.action));
@@ -132,6 +170,8 @@ impl Report<'_> {
         self.money(f, tags::RELEASED_AMOUNT, currency, resolved.released);
         self.money(f, tags::AVAILABLE_BALANCE, currency, resolved.debit_available);
         self.money(f, tags::WITHHELD_BALANCE, currency, resolved.debit_withheld);
+        self.credit_available(f, currency, resolved.credit_available);
+        self.label(f);
         if let Some(reason) = resolved.refusal() {
             f.u64(tags::LEDGER_REJ_REASON, reason as u64);
             f.str(tags::TEXT, reject_text(reason));
@@ -140,25 +180,30 @@ impl Report<'_> {
 
     fn leg_posted(&self, f: &mut Fields<'_>, leg: &LegPosted) {
         let (currency, amount) = (leg.currency, leg.amount);
-        self.outcome(f, leg.id, Some(CommandKind::TransferLegs), LedgerResult::Done);
+        self.outcome(f, leg.id, Some(ActionKind::Legs), LedgerResult::Done);
         f.u64(tags::ACCOUNT_NUMBER, { leg.account }.0.into());
         self.currency(f, currency);
         self.money(f, tags::TRANSFER_AMOUNT, currency, amount);
-        if amount < Money(0) {
+        if amount < Money(0) || self.is_own_credit() {
             self.money(f, tags::AVAILABLE_BALANCE, currency, leg.available);
             self.money(f, tags::WITHHELD_BALANCE, currency, leg.withheld);
         }
+        self.label(f);
         f.u64(tags::LEG_NUMBER, leg.nth.into());
         f.u64(tags::LEG_COUNT, leg.total.into());
     }
 
     fn transfer_rejected(&self, f: &mut Fields<'_>, rejected: &TransferRejected) {
-        self.outcome(f, rejected.id, CommandKind::of(rejected.kind), LedgerResult::Rejected);
+        self.outcome(f, rejected.id, ActionKind::of(rejected.kind), LedgerResult::Rejected);
         first_request(f, rejected.first);
         if rejected.leg != 0 {
             f.u64(tags::LEG_NUMBER, rejected.leg.into());
         }
         f.u64(tags::LEDGER_REJ_REASON, rejected.reason as u64);
+        if let Some(detail) = rejected.detail() {
+            f.u64(tags::LEDGER_REJ_DETAIL, detail as u64);
+            return f.str(tags::TEXT, detail_text(detail).unwrap_or(reject_text(rejected.reason)));
+        }
         if let Some(EventExtension::MovedTo(account)) = self.extension
             && let Some(cluster) = account.cluster()
         {
@@ -168,13 +213,13 @@ impl Report<'_> {
             );
             return;
         }
-        let is_of_cluster = rejected.kind == CommandKind::SendMoney as u8 && rejected.leg == 2;
+        let is_of_cluster = rejected.kind == ActionKind::Remit as u8 && rejected.leg == 2;
         let text = if is_of_cluster { NO_SUCH_CLUSTER } else { reject_text(rejected.reason) };
         f.str(tags::TEXT, text);
     }
 
     fn transfer_repeated(&self, f: &mut Fields<'_>, repeated: &TransferRepeated) {
-        self.outcome(f, repeated.id, CommandKind::of(repeated.kind), LedgerResult::Repeated);
+        self.outcome(f, repeated.id, ActionKind::of(repeated.kind), LedgerResult::Repeated);
         first_request(f, repeated.first);
         // The event does not name the currency, so the decimals are not known.
         f.decimal(tags::TRANSFER_UNITS, { repeated.amount }.0, 0);
@@ -211,14 +256,39 @@ fn first_request(f: &mut Fields<'_>, first: Seq) {
 }
 
 /// MsgType (35) of the request that becomes this command.
-const fn request_type(kind: CommandKind) -> &'static str {
+const fn request_type(kind: ActionKind) -> &'static str {
     match kind {
-        CommandKind::OpenAccount => msg_type::OPEN_ACCOUNT_REQUEST,
-        CommandKind::TransferMoney | CommandKind::SendMoney => msg_type::TRANSFER_REQUEST,
-        CommandKind::ResolveHold | CommandKind::ResolveSent => msg_type::RESOLVE_HOLD_REQUEST,
-        CommandKind::TransferLegs => msg_type::TRANSFER_LEGS_REQUEST,
-        _ => "",
+        ActionKind::Open => msg_type::OPEN_ACCOUNT_REQUEST,
+        ActionKind::Transfer | ActionKind::Remit => msg_type::TRANSFER_REQUEST,
+        ActionKind::Resolve | ActionKind::ResolveSent => msg_type::RESOLVE_HOLD_REQUEST,
+        ActionKind::Legs => msg_type::TRANSFER_LEGS_REQUEST,
+        _ => msg_type::LEDGER_BATCH_REQUEST,
     }
+}
+
+/// Text (58) of a refusal with LedgerRejDetail (5034).
+const fn detail_text(detail: RefusalDetail) -> Option<&'static str> {
+    Some(match detail {
+        RefusalDetail::LinkedFailed => "another operation of the chain was refused: see its report",
+        RefusalDetail::InvalidChain => {
+            "the chain has no end, has an id twice, or has an operation with another cluster: nothing was done"
+        }
+        RefusalDetail::UpperBound => "the account that receives would exceed its upper bound",
+        RefusalDetail::NoCreditRight => {
+            "this participant may not give credit: an operator allows it with `lockstep ledger-rights`"
+        }
+        RefusalDetail::SetByOperator => {
+            "an operator has set the account's status, and only an operator changes it"
+        }
+        RefusalDetail::TransitAccount => {
+            "the account stands for another cluster: send money there with ToCluster(5027)"
+        }
+        RefusalDetail::ReservedName => {
+            "names that begin with to- are kept for other clusters: choose another one"
+        }
+        RefusalDetail::LinkChanged => "the link to the other cluster has changed: read it again",
+        _ => return None,
+    })
 }
 
 /// Text (58) of a refusal by the ledger.

@@ -191,6 +191,7 @@ impl Report<'_> {
             | EventData::TransferRejected(_)
             | EventData::TransferRepeated(_)
             | EventData::MoneySent(_)
+            | EventData::AccountStatusChanged(_)
             | EventData::SentResolved(_) => return report.send_ledger(fix, now, data),
             EventData::EpochStarted(_)
             | EventData::RulesActivated(_)
@@ -220,7 +221,6 @@ impl Report<'_> {
             | EventData::MassCancelledFor(_)
             | EventData::DayEnded(_)
             | EventData::AuctionUncrossed(_)
-            | EventData::AccountStatusChanged(_)
             | EventData::LimitRaised(_)
             | EventData::AccountMoved(_) => return false,
         }

@@ -1,15 +1,22 @@
-//! Requests to the ledger: OpenAccountRequest (UA), TransferRequest (UT), ResolveHoldRequest (UR) and
-//! TransferLegsRequest (UL). Engines execute each id once, so a client that is in doubt sends the request again.
+//! Requests to the ledger: OpenAccountRequest (UA), TransferRequest (UT), ResolveHoldRequest (UR),
+//! TransferLegsRequest (UL) and LedgerBatchRequest (UB). Engines execute each id once, so a client that is in doubt sends the request again.
 
 use super::{Refusal, RefusedQuery, read_id};
 use crate::exchange::reference_data::{Currency, Instruments};
 use fix::decimal::DecimalError;
 use fix::{FieldError, Message, amount, session, tags};
+use wire::batch::{Action, Leg, Legs, MAX_BATCH_LEGS, Operation, Operations};
 use wire::command::{
-    AmountRule, HoldAction, MAX_LEGS, OpenAccount, ResolveHold, ResolveSent, SendMoney, TransferLeg,
-    TransferLegs, TransferMode, TransferMoney,
+    AmountRule, HoldAction, MAX_LEGS, OpenAccount, ResolveHold, ResolveSent, SendMoney, TransferLegs,
+    TransferMode, TransferMoney,
 };
-use wire::{AccountName, ClOrdId, CurrencyId, LongTextError, Money, ParticipantId, SessionId};
+use wire::extra::LedgerBatch;
+use wire::text::Printable;
+use wire::{
+    AccountName, AttachmentBuffer, AttachmentKind, ClOrdId, CurrencyId, LongTextError, Money, ParticipantId,
+    SessionId,
+};
+use zerocopy::IntoBytes;
 
 /// BusinessRejectReason (380): other.
 const OTHER: u64 = 0;
@@ -24,6 +31,19 @@ const NEEDS_RULES_3: &str =
 const NEEDS_RULES_4: &str =
     "transfers to other clusters begin with rules 4: an operator activates them with `lockstep rules 4`";
 
+/// The same for a batch, and for legs that only a batch can hold.
+const NEEDS_RULES_6: &str = "batches, and legs with a code or reference, begin with rules 6: an operator activates them with `lockstep rules 6`";
+
+/// A batch. Its operations are attached to the request.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct BatchRequest {
+    pub(crate) command: LedgerBatch,
+    /// By which a refusal names it.
+    id: ClOrdId,
+    pub(crate) operations: u32,
+    only_ends_holds: bool,
+}
+
 /// A request to the ledger.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum LedgerRequest {
@@ -33,6 +53,7 @@ pub(crate) enum LedgerRequest {
     Legs(TransferLegs),
     Send(SendMoney),
     ResolveSent(ResolveSent),
+    Batch(BatchRequest),
 }
 
 impl LedgerRequest {
@@ -44,7 +65,8 @@ impl LedgerRequest {
             | Self::Resolve(ResolveHold { id, .. })
             | Self::Legs(TransferLegs { id, .. })
             | Self::Send(SendMoney { id, .. })
-            | Self::ResolveSent(ResolveSent { id, .. }) => *id,
+            | Self::ResolveSent(ResolveSent { id, .. })
+            | Self::Batch(BatchRequest { id, .. }) => *id,
         }
     }
 
@@ -56,12 +78,16 @@ impl LedgerRequest {
             Self::Legs(transfer) => transfer.session,
             Self::Send(transfer) => transfer.session,
             Self::ResolveSent(request) => request.session,
+            Self::Batch(batch) => batch.command.session,
         }
     }
 
     /// Whether it ends what an earlier request began. Such a request passes as long as a cancel does.
     pub(crate) fn ends_hold(&self) -> bool {
-        matches!(self, Self::Resolve(_) | Self::ResolveSent(_))
+        matches!(
+            self,
+            Self::Resolve(_) | Self::ResolveSent(_) | Self::Batch(BatchRequest { only_ends_holds: true, .. })
+        )
     }
 }
 
@@ -77,7 +103,19 @@ pub(super) fn read(
     session: SessionId,
     client_seq: u32,
     instruments: &Instruments,
+    attached: &mut AttachmentBuffer,
 ) -> Result<LedgerRequest, Refusal> {
+    if message.msg_type() == b"UB" {
+        let token = message.u64(tags::BATCH_ID)?;
+        let id = ClOrdId::new(message.required(tags::BATCH_ID)?).ok().filter(|_| token > 0);
+        let id = id.ok_or_else(|| session::out_of_range(message, tags::BATCH_ID))?;
+        let reader = RequestReader { message, instruments, id };
+        return reader.batch(
+            LedgerBatch { session, client_seq, token },
+            message.required(tags::RAW_DATA)?,
+            attached,
+        );
+    }
     let reader =
         RequestReader { message, instruments, id: read_id(message, tags::LEDGER_REQ_ID, instruments.rules)? };
     if !instruments.rules.has_ledger() {
@@ -96,7 +134,7 @@ pub(super) fn read(
             reader.resolve_sent(session, client_seq).map(LedgerRequest::ResolveSent)
         }
         b"UR" => reader.resolve(session, client_seq).map(LedgerRequest::Resolve),
-        b"UL" => reader.legs(session, client_seq).map(LedgerRequest::Legs),
+        b"UL" => reader.legs(session, client_seq, attached),
         _ => Err(Refusal::Unsupported),
     }
 }
@@ -227,43 +265,88 @@ impl RequestReader<'_> {
         Ok(ResolveHold { session, client_seq, id: self.id, hold, amount, action, reserved: [0; 7] })
     }
 
-    fn legs(&self, session: SessionId, client_seq: u32) -> Result<TransferLegs, Refusal> {
-        let message = self.message;
+    /// Attaches the operations. What the client says of their ids is dropped: only the gateway's index is trusted.
+    fn batch(
+        &self,
+        command: LedgerBatch,
+        bytes: &[u8],
+        attached: &mut AttachmentBuffer,
+    ) -> Result<LedgerRequest, Refusal> {
+        if !self.instruments.rules.has_ledger_batches() {
+            return Err(self.refused(UNSUPPORTED, NEEDS_RULES_6.to_owned()));
+        }
+        let operations = Operations::read(bytes)
+            .map_err(|error| self.refused(UNSUPPORTED, format!("RawData(96): {error}")))?;
+        let mut request = BatchRequest { command, id: self.id, operations: 0, only_ends_holds: true };
+        attached.add_with(AttachmentKind::Operations, |to| {
+            for Operation { action, attachments, is_linked, .. } in operations.iter() {
+                request.operations += 1;
+                request.only_ends_holds &= matches!(action, Action::Resolve(_) | Action::ResolveSent(_));
+                Operation { is_linked, ..Operation::new(action, attachments) }.write(to);
+            }
+        });
+        Ok(LedgerRequest::Batch(request))
+    }
+
+    /// What the command with legs cannot hold becomes a batch of one operation.
+    fn legs(
+        &self,
+        session: SessionId,
+        client_seq: u32,
+        attached: &mut AttachmentBuffer,
+    ) -> Result<LedgerRequest, Refusal> {
+        let (message, id) = (self.message, self.id);
         message.required(tags::NO_LEDGER_LEGS)?;
         let (currency, known) = self.currency()?;
+        let has_batches = self.instruments.rules.has_ledger_batches();
         // The dictionary has checked that each entry begins with its account.
-        let mut legs = Vec::<TransferLeg>::new();
+        let mut legs = Vec::<Leg>::new();
         for (tag, value) in message.fields() {
             match (tag, legs.last_mut()) {
                 (tags::LEDGER_ACCOUNT, _) => {
-                    let account = account_name(message, tag, value)?;
-                    legs.push(TransferLeg { account, amount: 0 });
+                    legs.push(Leg { account: account_name(message, tag, value)?, amount: Money(0) });
                 }
                 (tags::LEG_AMOUNT, Some(leg)) => {
-                    let amount = i64::try_from(self.parse_amount(tag, value, known)?);
-                    leg.amount = amount.map_err(|_| self.refused(OTHER, too_large(tag)))?;
+                    let amount = self.parse_amount(tag, value, known)?;
+                    if !has_batches && i64::try_from(amount).is_err() {
+                        return Err(self.refused(OTHER, too_large(tag)));
+                    }
+                    leg.amount = Money(amount);
                 }
                 _ => {}
             }
         }
-        if !(2..=MAX_LEGS).contains(&legs.len()) {
-            return Err(self.refused(OTHER, format!("NoLedgerLegs(5013) must be 2 to {MAX_LEGS}")));
+        let most = if has_batches { MAX_BATCH_LEGS } else { MAX_LEGS };
+        if !(2..=most).contains(&legs.len()) {
+            return Err(self.refused(OTHER, format!("NoLedgerLegs(5013) must be 2 to {most}")));
         }
-        if let Some(at) = legs.iter().position(|leg| { leg.amount } == 0) {
+        if let Some(at) = legs.iter().position(|leg| { leg.amount } == Money(0)) {
             let text = format!("LegAmount(5014) is missing or zero in leg {}", at + 1);
             return Err(self.refused(OTHER, text));
         }
-        TransferLegs::new(session, client_seq, self.id, currency, &legs).ok_or_else(|| {
-            self.refused(OTHER, "LegAmount(5014): the amounts of all legs must add up to zero".to_owned())
-        })
+        if legs.iter().try_fold(0_i128, |sum, leg| sum.checked_add({ leg.amount }.0)) != Some(0) {
+            let text = "LegAmount(5014): the amounts of all legs must add up to zero";
+            return Err(self.refused(OTHER, text.to_owned()));
+        }
+        let body =
+            Legs { id, currency, code: self.number(tags::TRANSFER_CODE)?, reference: self.reference()? };
+        let mut details = AttachmentBuffer::default();
+        details.add_bytes(AttachmentKind::Legs, legs.as_bytes());
+        let operation = Operation::new(Action::Legs(&body), details.get());
+        if let Some(command) = operation.as_legs_command() {
+            return Ok(LedgerRequest::Legs(TransferLegs { session, client_seq, ..command }));
+        }
+        let mut bytes = Vec::new();
+        operation.write(&mut bytes);
+        self.batch(LedgerBatch { session, client_seq, token: 0 }, &bytes, attached)
     }
 
     /// Currency (15).
     fn currency(&self) -> Result<(CurrencyId, Currency), Refusal> {
         let code = self.message.required(tags::CURRENCY)?;
-        self.instruments.find_currency(code).ok_or_else(|| {
-            self.refused(OTHER, format!("Currency(15)={} is not known here", code.escape_ascii()))
-        })
+        self.instruments
+            .find_currency(code)
+            .ok_or_else(|| self.refused(OTHER, format!("Currency(15)={} is not known here", Printable(code))))
     }
 
     /// TransferAmount (5005).
@@ -282,7 +365,7 @@ impl RequestReader<'_> {
             DecimalError::Junk => session::out_of_range(self.message, tag).into(),
             DecimalError::Overflow => self.refused(OTHER, too_large(tag)),
             DecimalError::TooManyDecimals => {
-                let (name, text) = (tags::name(tag).unwrap_or_default(), text.escape_ascii());
+                let (name, text) = (tags::name(tag).unwrap_or_default(), Printable(text));
                 let text = format!("{name}({tag})={text} has more than the {decimals} decimals of {code}");
                 self.refused(OTHER, text)
             }

@@ -16,6 +16,7 @@ use wire::command::{
 };
 use wire::event::{RejectReason, ResponseTo};
 use wire::extension::{Extended, GatewayRefusal, PossibleResend};
+use wire::text::Printable;
 use wire::{
     AccountId, AttachmentBuffer, AttachmentKind, Attachments, ClOrdId, InstrumentId, LongTextError, Price,
     Qty, RefusalText, Rules, SessionId,
@@ -324,8 +325,8 @@ pub(crate) fn read(
         b"x" => reference_data::securities(message, instruments).map(Request::ReferenceData),
         b"c" => reference_data::definition(message, instruments).map(Request::ReferenceData),
         b"g" => reference_data::phase(message, instruments).map(Request::ReferenceData),
-        b"UA" | b"UT" | b"UR" | b"UL" => {
-            ledger::read(message, session, client_seq, instruments).map(Request::Ledger)
+        b"UA" | b"UT" | b"UR" | b"UL" | b"UB" => {
+            ledger::read(message, session, client_seq, instruments, attached).map(Request::Ledger)
         }
         _ => Err(Refusal::Unsupported),
     }
@@ -415,7 +416,7 @@ fn read_instrument<'i>(
 ) -> Result<Result<&'i Instrument, OrderProblem>, FieldError> {
     let symbol = message.required(tags::SYMBOL)?;
     let text = match instruments.find_symbol(symbol) {
-        None => format!("Symbol(55)={} is not traded here", symbol.escape_ascii()),
+        None => format!("Symbol(55)={} is not traded here", Printable(symbol)),
         Some(instrument) => match other_security(message, instrument, instruments) {
             None => return Ok(Ok(instrument)),
             Some(text) => text,
@@ -436,7 +437,7 @@ fn other_security(
     let source = message.get(tags::SECURITY_ID_SOURCE);
     let is_symbol =
         source.is_none_or(|source| source == EXCHANGE_SYMBOL) || instruments.find_symbol(id).is_some();
-    is_symbol.then(|| format!("SecurityID(48)={} is not {}", id.escape_ascii(), instrument.symbol))
+    is_symbol.then(|| format!("SecurityID(48)={} is not {}", Printable(id), instrument.symbol))
 }
 
 /// Reads Account (1), if there is one. Accounts have numbers.
@@ -448,8 +449,7 @@ fn read_account(message: &Message<'_>) -> Result<Result<Option<AccountId>, Order
     let number = std::str::from_utf8(text).ok().filter(|text| text.bytes().all(|b| b.is_ascii_digit()));
     Ok(match number.and_then(|text| text.parse().ok()) {
         None | Some(0) => {
-            let text =
-                format!("Account(1)={} is no account: accounts go by their numbers", text.escape_ascii());
+            let text = format!("Account(1)={} is no account: accounts go by their numbers", Printable(text));
             Err((RejectReason::UnknownAccount, text))
         }
         Some(number) => Ok(Some(AccountId(number))),

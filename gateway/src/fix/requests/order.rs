@@ -11,6 +11,7 @@ use fix::{FieldError, Message, Version, session, tags, timestamp};
 use wire::attachment::Amount;
 use wire::command::{OrderType, PostOnly, SelfTrade, Side, Terms, TimeInForce};
 use wire::event::RejectReason;
+use wire::text::Printable;
 use wire::{Money, Nanos, Price, Qty, Rules};
 
 /// What the terms of an order depend on, beside its message.
@@ -191,7 +192,7 @@ pub(super) fn read_amount(
     };
     let decimals = instrument.amount_decimals();
     let problem =
-        |reason, why: &str| Ok(Err((reason, format!("CashOrderQty(152)={} {why}", text.escape_ascii()))));
+        |reason, why: &str| Ok(Err((reason, format!("CashOrderQty(152)={} {why}", Printable(text)))));
     match fix::amount::parse(text, decimals) {
         Ok(amount @ 1..) => Ok(Ok(Some(Amount(Money(amount))))),
         Ok(_) => problem(RejectReason::ZeroQuantity, "must be above 0"),
@@ -289,7 +290,7 @@ impl NumberReader<'_> {
                 format!(
                     "{}={} has more than the {decimals} decimals of {}",
                     field.name,
-                    text.escape_ascii(),
+                    Printable(text),
                     self.instrument.symbol
                 ),
             ))),
@@ -400,7 +401,7 @@ fn instruction_problem(
     if let Some(name) = unsupported_field(tag) {
         return Some(format!("{name}({tag}) is not supported"));
     }
-    let shown = value.escape_ascii();
+    let shown = Printable(value);
     match tag {
         tags::EXEC_INST => {
             let other =

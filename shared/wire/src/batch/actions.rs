@@ -158,7 +158,7 @@ bodies! {
         id: ClOrdId,
         /// The transit account of the other cluster, which the sender owns.
         via: AccountName,
-        /// The state that the sender has seen. With any other one nothing changes.
+        /// The state that the sender has seen. With any other one nothing changes. Only `repair` is compared if a repair begins.
         expected: LinkState,
         /// The new state.
         next: LinkState,

@@ -31,12 +31,13 @@ layouts! {
         history: HistoryId,
         /// The last event of that history on which something here depends.
         event: Outbound,
-        /// A random number of the repair that has stopped transfers; 0 if none has.
+        /// Odd while a repair runs: its random number. Even while transfers run: 0, or one more than that of the last repair, so that
+        /// requests from before it no longer pass.
         repair: u64,
     }
 
     /// An operation depends on an event of another cluster. It is refused, and uses no id, unless history and repair are those of the
-    /// [`LinkState`]; during a repair only the repair is compared. Comes back in its events.
+    /// [`LinkState`]; during a repair the history must be this cluster's own. Comes back in its events.
     Partner {
         /// The transit account of that cluster, which the sender owns.
         via: AccountName,
@@ -116,6 +117,14 @@ macro_rules! attached {
     };
 }
 attached!(HistoryId Partner Rebook ValueDate Reverses Step Label NamedAccount MovementId LedgerRights Origin);
+
+impl LinkState {
+    /// Whether a repair has stopped transfers.
+    #[must_use]
+    pub const fn is_in_repair(self) -> bool {
+        self.repair % 2 == 1
+    }
+}
 
 impl Step {
     /// The request has used its id for the first time, for good.

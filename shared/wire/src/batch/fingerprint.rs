@@ -9,7 +9,7 @@ use twox_hash::XxHash3_64;
 use zerocopy::IntoBytes;
 
 /// The attachments that are part of the request. The others say how it travels.
-const COMPARED: [AttachmentKind; 4] =
+pub const REQUEST_ATTACHMENTS: [AttachmentKind; 4] =
     [AttachmentKind::Legs, AttachmentKind::Metadata, AttachmentKind::ValueDate, AttachmentKind::Reverses];
 
 impl TransferLegs {
@@ -28,9 +28,9 @@ impl Operation<'_> {
         if self.attachments.is_empty() {
             return hash;
         }
-        let mut compared = &COMPARED[..];
+        let mut compared = &REQUEST_ATTACHMENTS[..];
         if let Some(command) = self.as_legs_command() {
-            (hash, compared) = (command.fingerprint(), &COMPARED[1..]);
+            (hash, compared) = (command.fingerprint(), &REQUEST_ATTACHMENTS[1..]);
         }
         for kind in compared {
             if let Some(value) = self.attachments.get(*kind) {
@@ -40,7 +40,9 @@ impl Operation<'_> {
         hash
     }
 
-    fn as_legs_command(&self) -> Option<TransferLegs> {
+    /// The command that asks for the same legs, without session and message number; `None` if it cannot hold them.
+    #[must_use]
+    pub fn as_legs_command(&self) -> Option<TransferLegs> {
         let Action::Legs(&Legs { id, currency, code: 0, reference }) = self.action else { return None };
         let mut short = [TransferLeg { account: Default::default(), amount: 0 }; MAX_LEGS];
         let short = short.get_mut(..self.legs().len()).filter(|_| reference == [0; 16])?;

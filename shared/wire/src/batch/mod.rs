@@ -15,7 +15,7 @@ mod fingerprint;
 pub use actions::*;
 pub use derived_ids::{ForwardStep, Origin};
 pub use details::*;
-pub use fingerprint::Fingerprints;
+pub use fingerprint::{Fingerprints, REQUEST_ATTACHMENTS};
 
 use crate::extension::LedgerIdCheck;
 use crate::{AttachmentBuffer, AttachmentKind, Attachments, ClOrdId, ParticipantId, Seq};
@@ -71,7 +71,7 @@ pub struct Operation<'a> {
     pub is_linked: bool,
     /// What the gateway's index says of its id.
     pub check: LedgerIdCheck,
-    /// Its [details](self::Step).
+    /// Legs, metadata and other details.
     pub attachments: Attachments<'a>,
 }
 

@@ -68,7 +68,7 @@ fn generated_ids_come_back_as_they_were() {
         let id = encode(text);
         assert!(id.is_encoded(), "{text}");
         assert_eq!(id.text().as_str(), text);
-        assert_eq!(id.to_string(), text.escape_default().to_string());
+        assert_eq!(id.to_string(), text);
         assert_eq!(AccountName::encode(text.as_bytes()).unwrap().text().as_str(), text);
     }
 }

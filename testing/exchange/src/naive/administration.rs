@@ -93,9 +93,9 @@ impl Model {
         let taken = self.instruments.contains_key(&{ t.instrument }.0)
             || self.instruments.values().any(|i| i.terms.symbol == t.symbol);
         let currency = match self.currencies.get(&{ t.currency }.0) {
-            Some((decimals, _)) => {
-                u32::from(*decimals) >= u32::from(t.price_decimals) + u32::from(self.qty_decimals(&t))
-            }
+            Some((decimals, _)) => (0..=12).contains(
+                &(i32::from(*decimals) - i32::from(t.price_decimals) - i32::from(self.qty_decimals(&t))),
+            ),
             None => { t.currency }.0 == 0 && t.checks != Checks::Funds,
         };
         let sane = { t.instrument }.0 < self.limits.instruments
@@ -129,7 +129,7 @@ impl Model {
         let number = { c.currency }.0;
         if number == 0
             || u32::from(number) >= self.limits.currencies
-            || c.decimals > 12
+            || c.decimals > if self.rules >= 6 { 18 } else { 12 }
             || CurrencyCode::new(c.code.as_bytes()) != Ok(c.code)
         {
             return Err(RejectReason::OutOfRange);
@@ -211,7 +211,7 @@ impl Model {
             act: c.act,
         });
         if comes_in {
-            self.forward(account.0, currency.0, amount);
+            self.forward_deposit(account.0, currency.0, amount);
         }
         Ok(())
     }

@@ -1,8 +1,9 @@
 //! The ledger, written from `docs/LEDGER.md` alone. Section numbers are those of that page.
 
 use super::{Fault, Model};
-use crate::support::OwnedExtension;
+use crate::support::{OwnedExtension, cl_ord_id};
 use std::collections::{BTreeMap, BTreeSet};
+use wire::batch::{ForwardStep, Label, Origin};
 use wire::command::{
     AccountStatus, AmountRule, HoldAction, MoveAccount, OpenAccount, Overdraft, Permission, ResolveHold,
     ResolveSent, SendMoney, SetAccountStatus, TransferLegs, TransferMode, TransferMoney,
@@ -61,6 +62,8 @@ struct Hold {
     expires: u64,
     /// It is for another cluster.
     is_sent: bool,
+    /// Code and reference, from rules 6 on.
+    label: Label,
 }
 
 /// What the model keeps for the ledger. Money is with that of the trading accounts.
@@ -77,6 +80,8 @@ pub(super) struct Ledger {
     ids: Vec<Used>,
     forgotten: u64,
     holds: Vec<Hold>,
+    /// How often an account has moved money of a currency, from rules 6 on.
+    moves: BTreeMap<(u32, u16), u32>,
 }
 
 /// An open hold: participant, id, accounts, currency, amount, expiry.
@@ -425,6 +430,7 @@ impl Model {
         self.use_currency(debit, currency);
         self.use_currency(credit, currency);
         let mut expires = 0;
+        let label = self.kept(c.code, c.reference);
         if is_hold {
             if c.timeout != 0 {
                 expires = self.now.saturating_add(u64::from(c.timeout) * 1_000_000_000);
@@ -439,6 +445,7 @@ impl Model {
                 amount,
                 expires,
                 is_sent: false,
+                label,
             });
         } else {
             *self.money.entry((debit, currency)).or_default() -= amount;
@@ -465,7 +472,7 @@ impl Model {
             },
         );
         if !is_hold {
-            self.forward(credit.0, currency, amount);
+            self.forward((credit.0, currency, amount), (participant, c.id, ForwardStep::Transfer), label);
         }
         Ok(amount)
     }
@@ -512,7 +519,11 @@ impl Model {
             );
         }
         for (account, amount) in &legs {
-            self.forward(*account, currency, *amount);
+            self.forward(
+                (*account, currency, *amount),
+                (participant, c.id, ForwardStep::Transfer),
+                Label::default(),
+            );
         }
         Ok(legs.iter().map(|(_, amount)| amount.max(&0)).sum())
     }
@@ -584,10 +595,15 @@ impl Model {
                 credit_available: self.cash(credit, currency).0,
             },
         );
-        self.forward(hold.credit, hold.currency, posted);
+        let origin = |step| (hold.used.participant, hold.used.id, step);
+        self.forward((hold.credit, hold.currency, posted), origin(ForwardStep::Post), hold.label);
         // The exchange itself had sent it on.
         if hold.session.0 != 0 {
-            self.forward(hold.debit, hold.currency, hold.amount - posted);
+            self.forward(
+                (hold.debit, hold.currency, hold.amount - posted),
+                origin(ForwardStep::Release),
+                hold.label,
+            );
         }
     }
 
@@ -599,7 +615,7 @@ impl Model {
     /// Before each command.
     pub(super) fn expire_holds(&mut self) {
         let late = self.hold_delay();
-        for _ in 0..100 {
+        for _ in 0..if self.rules >= 6 { 10_000 } else { 100 } {
             let due = self.ledger.holds.iter().enumerate();
             let due =
                 due.filter(|(_, hold)| hold.expires != 0 && hold.expires.saturating_add(late) <= self.now);
@@ -647,6 +663,7 @@ impl Model {
             amount,
             expires: 0,
             is_sent: true,
+            label: self.kept(c.code, c.reference),
         });
         let (debit_available, debit_withheld) = self.cash(AccountId(debit), c.currency);
         self.report(
@@ -713,7 +730,12 @@ impl Model {
         self.ledger.status.insert(account.0, (AccountStatus::ReceiveOnly, Overdraft::Refused));
         self.ledger.moved.insert(account.0, via.0);
         for currency in &currencies {
-            self.forward(account.0, *currency, self.cash(account, CurrencyId(*currency)).0.0);
+            let moves = self.ledger.moves.get(&(account.0, *currency)).unwrap_or(&0) + 1;
+            let origin = (0, cl_ord_id(&moves.to_string()), ForwardStep::Move);
+            let money = (account.0, *currency, self.cash(account, CurrencyId(*currency)).0.0);
+            if self.forward(money, origin, Label::default()) && self.rules >= 6 {
+                self.ledger.moves.insert((account.0, *currency), moves);
+            }
         }
         for currency in if currencies.is_empty() { vec![0] } else { currencies } {
             let currency = CurrencyId(currency);
@@ -731,9 +753,25 @@ impl Model {
         Ok(())
     }
 
-    /// Money that a moved account has received follows it, if there is room and its cluster takes money.
-    pub(super) fn forward(&mut self, account: u32, currency: u16, amount: i128) {
-        let Some(via) = self.ledger.moved.get(&account).copied() else { return };
+    /// What is kept of a request's code and reference.
+    fn kept(&self, code: u16, reference: [u8; 16]) -> Label {
+        if self.rules >= 6 { Label { code, reference } } else { Label::default() }
+    }
+
+    /// An operator's deposit without an id has arrived.
+    pub(super) fn forward_deposit(&mut self, account: u32, currency: u16, amount: i128) {
+        let origin = (0, cl_ord_id(&format!("{:x}", self.chain.0)), ForwardStep::Deposit);
+        self.forward((account, currency, amount), origin, Label::default());
+    }
+
+    /// Money that a moved account has received follows it, if there is room and its cluster takes money. Returns whether it does.
+    fn forward(
+        &mut self,
+        (account, currency, amount): (u32, u16, i128),
+        (payer, request, step): (u32, ClOrdId, ForwardStep),
+        label: Label,
+    ) -> bool {
+        let Some(via) = self.ledger.moved.get(&account).copied() else { return false };
         let (credit, participant) = self.ledger.opened[(account - FIRST) as usize];
         let has_room = self.has_room_for_hold(participant) && self.has_room_for(via, currency);
         if amount <= 0
@@ -741,9 +779,14 @@ impl Model {
             || !self.is_cluster(via)
             || self.fault == Some(Fault::MovedAccountKeepsMoney)
         {
-            return;
+            return false;
         }
-        let id = |nth: usize| {
+        let id = |nth: u32| {
+            if self.rules >= 6 {
+                let origin =
+                    Origin { participant: ParticipantId(payer), request, step, amount: Money(amount) };
+                return origin.forwarded_id(credit, CurrencyId(currency), nth);
+            }
             let more = if nth == 0 { String::new() } else { format!(".{nth:x}") };
             ClOrdId::new(format!("~>{:x}{more}", self.seq).as_bytes()).expect("short")
         };
@@ -759,6 +802,7 @@ impl Model {
             amount,
             expires: 0,
             is_sent: true,
+            label,
         });
         let (debit_available, debit_withheld) = self.cash(AccountId(account), CurrencyId(currency));
         self.announce(MoneySent {
@@ -768,12 +812,13 @@ impl Model {
             participant: ParticipantId(participant),
             credit,
             currency: CurrencyId(currency),
-            code: 0,
+            code: label.code,
             amount: Money(amount),
             debit_available,
             debit_withheld,
-            reference: [0; 16],
+            reference: label.reference,
         });
+        true
     }
 
     // For the generator and the comparison.

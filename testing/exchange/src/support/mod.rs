@@ -96,7 +96,7 @@ pub fn execute(exchange: &mut Exchange, frame: &Frame<'_>, sink: &mut EventSink)
     sink.begin(input.at, timestamp);
     match any {
         AnyCommand::Base(_) => exchange.apply_attached(&input, frame.extension(), frame.attachments(), sink),
-        AnyCommand::Extra(command) => exchange.apply_extra(&input, command, sink),
+        AnyCommand::Extra(command) => exchange.apply_extra(&input, command, frame.attachments(), sink),
     }
 }
 

@@ -1,0 +1,129 @@
+//! Whether an account may pay or receive an amount (docs/LEDGER.md, section 3).
+
+use super::answers::{Refusal, Request, of_leg};
+use crate::exchange::Exchange;
+use crate::limits::MAX_MONEY;
+use wire::batch::{NO_HIGHEST, NO_LOWEST, RefusalDetail};
+use wire::command::{AccountStatus, AmountRule, Overdraft};
+use wire::event::RejectReason;
+use wire::{AccountId, AccountName, AttachmentKind, CurrencyId, Money};
+
+/// An account that may pay.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Payer {
+    pub(super) account: AccountId,
+    overdraft: Overdraft,
+    /// A repair books money that has gone already.
+    is_forced: bool,
+}
+
+impl Exchange {
+    pub(super) fn check_currency(&self, currency: CurrencyId) -> Result<(), RejectReason> {
+        self.accounts.currency(currency).map(|_| ()).ok_or(RejectReason::UnknownCurrency)
+    }
+
+    /// The account that pays: one of the participant's. The refusal names the cluster where it is now, if it has moved.
+    pub(super) fn find_payer(&self, name: &AccountName, request: &Request<'_>) -> Result<Payer, Refusal> {
+        let account = self.find_account(name).ok_or(RejectReason::UnknownAccount)?;
+        let terms = self.account_terms(account).ok_or(RejectReason::UnknownAccount)?;
+        if terms.participant != request.participant {
+            return Err(RejectReason::AccountNotPermitted.into());
+        }
+        let is_forced = request.rebook.is_some();
+        if terms.status == AccountStatus::Open || is_forced {
+            return Ok(Payer { account, overdraft: terms.overdraft, is_forced });
+        }
+        Err(match self.ledger.moved.get(&account) {
+            Some(&moved_to) => Refusal { moved_to, ..RejectReason::AccountMoved.into() },
+            None => RejectReason::AccountStatus.into(),
+        })
+    }
+
+    /// The account that receives a transfer.
+    pub(super) fn find_payee(&self, name: &AccountName, request: &Request<'_>) -> Result<AccountId, Refusal> {
+        let (account, terms) = self.find_receiver(name, request)?;
+        if terms.overdraft == Overdraft::Allowed && self.is_transit_account(account) {
+            // Its owner also credits what clients of other clusters send.
+            let is_for_client = request.operation.attachments.get(AttachmentKind::Partner).is_some();
+            if terms.participant != request.participant || is_for_client {
+                return Err(RefusalDetail::TransitAccount.into());
+            }
+        }
+        Ok(account)
+    }
+
+    /// An account whose status lets it receive.
+    pub(super) fn find_receiver(
+        &self,
+        name: &AccountName,
+        request: &Request<'_>,
+    ) -> Result<(AccountId, super::AccountTerms), RejectReason> {
+        let account = self.find_account(name).ok_or(RejectReason::UnknownAccount)?;
+        let terms = self.account_terms(account).ok_or(RejectReason::UnknownAccount)?;
+        let receives = match terms.status {
+            AccountStatus::Open => true,
+            // If it has moved, money must be able to follow it.
+            AccountStatus::ReceiveOnly => {
+                self.ledger.moved.get(&account).is_none_or(|via| self.takes_for_cluster(*via))
+            }
+            AccountStatus::Frozen | AccountStatus::Closed => false,
+        };
+        if receives || request.rebook.is_some() {
+            Ok((account, terms))
+        } else {
+            Err(RejectReason::AccountStatus)
+        }
+    }
+
+    /// The amount that the account can pay of an amount above zero.
+    pub(super) fn payable(
+        &self,
+        payer: Payer,
+        currency: CurrencyId,
+        amount: Money,
+        rule: AmountRule,
+    ) -> Result<Money, RejectReason> {
+        let available = self.cash_of(payer.account, currency).available.0;
+        let lowest = match self.ledger.settings.bounds.get(&(payer.account, currency)) {
+            _ if payer.is_forced => -MAX_MONEY.0,
+            Some(bounds) if bounds.lowest != NO_LOWEST => bounds.lowest.0,
+            _ if payer.overdraft == Overdraft::Allowed => -MAX_MONEY.0,
+            _ => 0,
+        };
+        match rule {
+            AmountRule::UpToAvailable if available > lowest.max(0) => {
+                Ok(amount.min(Money(available - lowest.max(0))))
+            }
+            AmountRule::Exact if available - amount.0 >= lowest => Ok(amount),
+            AmountRule::UpToAvailable | AmountRule::Exact => Err(RejectReason::InsufficientFunds),
+        }
+    }
+
+    /// Holds for the account count, since their posts are never refused.
+    pub(super) fn check_upper_bound(
+        &self,
+        account: AccountId,
+        currency: CurrencyId,
+        amount: Money,
+        request: &Request<'_>,
+    ) -> Result<(), RefusalDetail> {
+        let Some(bounds) = self.ledger.settings.bounds.get(&(account, currency)) else { return Ok(()) };
+        let cash = self.cash_of(account, currency);
+        let after = [cash.withheld, bounds.incoming, amount]
+            .iter()
+            .fold(cash.available.0, |sum, more| sum.saturating_add(more.0));
+        let is_within = bounds.highest == NO_HIGHEST || after <= bounds.highest.0;
+        if is_within || request.rebook.is_some() { Ok(()) } else { Err(RefusalDetail::UpperBound) }
+    }
+
+    /// Whether there is room for the first money of these accounts in a currency.
+    #[inline]
+    pub(super) fn check_places(&self, accounts: &[AccountId], currency: CurrencyId) -> Result<(), Refusal> {
+        for (at, account) in accounts.iter().enumerate() {
+            if self.ledger.accounts.lacks_place(*account, currency) {
+                return Err(of_leg(at as u8 + 1)(RejectReason::BookFull));
+            }
+        }
+        Ok(())
+    }
+}

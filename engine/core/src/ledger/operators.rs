@@ -1,0 +1,152 @@
+//! What operators do in the ledger: the status of accounts, the rights of participants, deposits and withdrawals.
+
+use super::moved_accounts::Received;
+use super::{AccountTerms, FIRST_ACCOUNT};
+use crate::accounts::Cash;
+use crate::exchange::{CommandContext, Exchange};
+use crate::phases::refuse_command;
+use twox_hash::XxHash3_64;
+use wire::batch::{ForwardStep, Label, LedgerRights, MovementId, NamedAccount};
+use wire::command::{AccountStatus, MoveMoney, OperatorAction, Overdraft, SetAccountStatus, Transfer};
+use wire::event::{
+    AccountStatusChanged, AdministrationRefused, MoneyMoved, RejectReason, VerificationChanged,
+};
+use wire::extra::SetLedgerRights;
+use wire::{AccountId, ClOrdId, CommandKind, ExtraCommandKind, Money, ParticipantId, SessionId};
+use zerocopy::IntoBytes;
+
+/// The number of no account.
+const NO_ACCOUNT: AccountId = AccountId(u32::MAX);
+
+impl Exchange {
+    /// The account that a command names: by an attachment, or else by this number.
+    pub(super) fn named_account(&self, number: AccountId, context: &CommandContext<'_>) -> AccountId {
+        let named = context.attachments.value::<NamedAccount>();
+        named.map_or(number, |named| self.find_account(&named.name).unwrap_or(NO_ACCOUNT))
+    }
+
+    /// Deposits or withdraws money; with an id, once.
+    pub(crate) fn move_money(&mut self, command: &MoveMoney, context: &mut CommandContext<'_>) {
+        let account = self.named_account(command.account, context);
+        let MoveMoney { currency, direction, amount, act, .. } = *command;
+        let id = context.attachments.value::<MovementId>();
+        // Another operator may repeat it, with another reason.
+        let fields =
+            XxHash3_64::oneshot(MoveMoney { account, act: OperatorAction::default(), ..*command }.as_bytes());
+        let done = match id.and_then(|id| self.ledger.settings.movements.get(&id.id)) {
+            Some(known) if *known == fields => Err(RejectReason::DuplicateClOrdId),
+            Some(_) => Err(RejectReason::IdReused),
+            None if self.account_terms(account).is_none() => Err(RejectReason::UnknownAccount),
+            None if self.accounts.currency(currency).is_none() => Err(RejectReason::UnknownCurrency),
+            None if amount <= Money(0) => Err(RejectReason::OutOfRange),
+            None if direction == Transfer::Deposit => self.move_money_of(account, currency, amount.0),
+            None => self.move_money_of(account, currency, -amount.0),
+        };
+        let Cash { available, withheld } = match done {
+            Ok(cash) => cash,
+            Err(reason) => return refuse_command(CommandKind::MoveMoney, reason, context),
+        };
+        self.ledger.settings.movements.extend(id.map(|id| (id.id, fields)));
+        let body = MoneyMoved { account, currency, direction, reserved: 0, amount, available, withheld, act };
+        self.report_detailed(context, SessionId(0), &body, |attached| {
+            id.iter().for_each(|id| attached.add(id));
+        });
+        if direction == Transfer::Deposit && self.ledger.moved.contains_key(&account) {
+            // No other command has this chain, in any history.
+            let unique =
+                || ClOrdId::new(format!("{:x}", context.chain.0).as_bytes()).expect("16 digits at the most");
+            let request = (ParticipantId(0), id.map_or_else(unique, |id| id.id), ForwardStep::Deposit);
+            self.forward(
+                Received::new(request, (account, currency, amount), Label::default()),
+                None,
+                context,
+            );
+        }
+    }
+
+    /// Credit limits that the participant has given stay.
+    pub(crate) fn set_ledger_rights(&mut self, command: &SetLedgerRights, context: &mut CommandContext<'_>) {
+        let SetLedgerRights { participant, rights, act, .. } = *command;
+        let is_valid = rights.bits & !(LedgerRights::CREDIT | LedgerRights::COORDINATE) == 0;
+        let reason = match self.accounts.participant(participant) {
+            _ if !is_valid || !self.rules.has_ledger_batches() => RejectReason::OutOfRange,
+            None => RejectReason::UnknownParticipant,
+            Some(found) => {
+                let body = VerificationChanged {
+                    participant,
+                    verification: found.verification,
+                    reserved: [0; 3],
+                    act,
+                };
+                self.ledger.settings.rights.insert(participant, rights);
+                return self.report_detailed(context, SessionId(0), &body, |attached| attached.add(&rights));
+            }
+        };
+        let kind = ExtraCommandKind::SetLedgerRights as u8;
+        context.events.announce(&AdministrationRefused { kind, reason, reserved: [0; 6] });
+    }
+
+    /// Changes the status of an account, for good if it is closed.
+    pub(crate) fn set_account_status(
+        &mut self,
+        command: &SetAccountStatus,
+        context: &mut CommandContext<'_>,
+    ) {
+        let SetAccountStatus { account, status, overdraft, act, .. } = *command;
+        let account = self.named_account(account, context);
+        let refused = match self.account_terms(account) {
+            None => Some(RejectReason::UnknownAccount),
+            Some(terms) if terms.status == AccountStatus::Closed => Some(RejectReason::AccountStatus),
+            Some(_) if status == AccountStatus::Closed && self.is_in_use(account) => {
+                Some(RejectReason::AccountInUse)
+            }
+            Some(AccountTerms { participant, .. }) => {
+                self.change_account_terms(account, AccountTerms { participant, status, overdraft });
+                self.ledger.moved.remove(&account);
+                self.ledger.settings.restricted_by_owner.remove(&account);
+                None
+            }
+        };
+        match refused {
+            Some(reason) => refuse_command(CommandKind::SetAccountStatus, reason, context),
+            None => context.events.announce(&AccountStatusChanged {
+                account,
+                status,
+                overdraft,
+                reserved: [0; 2],
+                act,
+            }),
+        }
+    }
+
+    /// Changes the terms of an existing account.
+    pub(crate) fn change_account_terms(&mut self, account: AccountId, terms: AccountTerms) {
+        if account >= FIRST_ACCOUNT {
+            self.ledger.accounts.set_terms(account, terms);
+            let stands_for_cluster =
+                || self.ledger.accounts.name(account).is_some_and(|name| name.cluster().is_some());
+            if terms.overdraft == Overdraft::Allowed && stands_for_cluster() {
+                self.ledger.settings.transit.insert(account, terms.participant);
+            } else {
+                self.ledger.settings.transit.remove(&account);
+            }
+        } else {
+            self.accounts.set_terms(account, terms);
+        }
+    }
+
+    /// Whether the account has money, shares, open orders or holds in either direction.
+    pub(super) fn is_in_use(&mut self, account: AccountId) -> bool {
+        *self.incoming_holds(account) != 0
+            || if account >= FIRST_ACCOUNT {
+                self.ledger.accounts.balances(account).any(|(_, cash)| cash != Cash::default())
+            } else {
+                self.accounts.has_shares(account)
+                    || self.orders.slots().any(|(_, order)| { order.view.account } == account)
+                    || self
+                        .accounts
+                        .cash_balances()
+                        .any(|(of, _, cash)| of == account && cash != Cash::default())
+            }
+    }
+}

@@ -1,0 +1,169 @@
+//! What few accounts and participants have, since rules 6, and the operations with which an owner manages its accounts.
+
+use super::answers::{Answer, Refusal, Request};
+use super::{AccountTerms, FIRST_ACCOUNT, Hold};
+use crate::exchange::{CommandContext, Exchange};
+use crate::limits::MAX_MONEY;
+use std::collections::{BTreeMap, BTreeSet};
+use wire::batch::{
+    Describe, HistoryId, LedgerRights, LinkState, NO_HIGHEST, NO_LOWEST, RefusalDetail, SetBounds, SetStatus,
+};
+use wire::command::{AccountStatus, OperatorAction};
+use wire::event::{AccountStatusChanged, RejectReason};
+use wire::{AccountId, AccountName, AttachmentKind, ClOrdId, CurrencyId, Money, ParticipantId};
+
+/// The bounds of a balance.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Bounds {
+    pub(crate) lowest: Money,
+    pub(crate) highest: Money,
+    /// The sum of the open holds for it that were made while it had bounds.
+    pub(crate) incoming: Money,
+}
+
+/// The sparse part of the ledger's state.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Settings {
+    pub(crate) bounds: BTreeMap<(AccountId, CurrencyId), Bounds>,
+    /// Accounts that their owner has frozen, or made receive only.
+    pub(crate) restricted_by_owner: BTreeSet<AccountId>,
+    pub(crate) rights: BTreeMap<ParticipantId, LedgerRights>,
+    /// The transit accounts, with their owners. It follows from names and overdrafts.
+    pub(crate) transit: BTreeMap<AccountId, ParticipantId>,
+    pub(crate) history: HistoryId,
+    /// By transit account.
+    pub(crate) links: BTreeMap<AccountId, LinkState>,
+    /// How often an account has moved money of a currency.
+    pub(crate) moves: BTreeMap<(AccountId, CurrencyId), u32>,
+    /// Forwarded money that a repair has booked without its request, by owner and id.
+    pub(crate) rebooked: BTreeMap<(ParticipantId, ClOrdId), Money>,
+    /// The ids of operators' deposits and withdrawals, with a hash of each.
+    pub(crate) movements: BTreeMap<ClOrdId, u64>,
+}
+
+impl Settings {
+    pub(super) fn has_right(&self, participant: ParticipantId, right: u8) -> bool {
+        self.rights.get(&participant).is_some_and(|rights| rights.has(right))
+    }
+
+    pub(super) fn count_incoming(&mut self, hold: &Hold, more: i128) {
+        if hold.is_bounded
+            && let Some(bounds) = self.bounds.get_mut(&(hold.credit, hold.currency))
+        {
+            bounds.incoming.0 += more;
+        }
+    }
+}
+
+impl Exchange {
+    pub(super) fn set_own_status(
+        &mut self,
+        &SetStatus { account, status, .. }: &SetStatus,
+        request: &Request<'_>,
+        context: &mut CommandContext<'_>,
+    ) -> Result<(), Refusal> {
+        let (account, terms) = self.find_managed(&account, request)?;
+        if terms.status != AccountStatus::Open && !self.ledger.settings.restricted_by_owner.contains(&account)
+        {
+            return Err(RefusalDetail::SetByOperator.into());
+        }
+        if status == AccountStatus::Closed && self.is_in_use(account) {
+            return Err(RejectReason::AccountInUse.into());
+        }
+        self.change_status(
+            account,
+            status,
+            matches!(status, AccountStatus::Frozen | AccountStatus::ReceiveOnly),
+        );
+        self.answer_change(account, request, context);
+        Ok(())
+    }
+
+    /// Bounds limit what comes later. A balance may be outside them already.
+    pub(super) fn set_bounds(
+        &mut self,
+        &SetBounds { account, currency, lowest, highest, .. }: &SetBounds,
+        request: &Request<'_>,
+        context: &mut CommandContext<'_>,
+    ) -> Result<(), Refusal> {
+        let is_valid = |bound: Money, none| bound == none || (-MAX_MONEY.0..=MAX_MONEY.0).contains(&bound.0);
+        if !is_valid(lowest, NO_LOWEST) || !is_valid(highest, NO_HIGHEST) || lowest > highest {
+            return Err(RejectReason::OutOfRange.into());
+        }
+        self.check_currency(currency)?;
+        let (account, _) = self.find_managed(&account, request)?;
+        let gives_credit = lowest != NO_LOWEST && lowest < Money(0);
+        if gives_credit && !self.ledger.settings.has_right(request.participant, LedgerRights::CREDIT) {
+            return Err(RefusalDetail::NoCreditRight.into());
+        }
+        // Bounds take the place of their balance, which limits their number.
+        self.check_places(&[account], currency)?;
+        self.change_cash(account, currency, 0, 0);
+        let key = (account, currency);
+        let incoming = self.ledger.settings.bounds.get(&key).map_or(Money(0), |bounds| bounds.incoming);
+        let is_needed = (lowest, highest, incoming) != (NO_LOWEST, NO_HIGHEST, Money(0));
+        self.change_bounds(key, is_needed.then_some(Bounds { lowest, highest, incoming }));
+        self.answer_change(account, request, context);
+        Ok(())
+    }
+
+    /// The metadata is in the event alone.
+    pub(super) fn describe_account(
+        &mut self,
+        &Describe { account, .. }: &Describe,
+        request: &Request<'_>,
+        context: &mut CommandContext<'_>,
+    ) -> Result<(), Refusal> {
+        let (account, _) = self.find_managed(&account, request)?;
+        self.answer_change(account, request, context);
+        Ok(())
+    }
+
+    /// An account that the participant manages.
+    fn find_managed(
+        &self,
+        name: &AccountName,
+        request: &Request<'_>,
+    ) -> Result<(AccountId, AccountTerms), Refusal> {
+        let account = self.find_account(name).ok_or(RejectReason::UnknownAccount)?;
+        let terms = self.account_terms(account).ok_or(RejectReason::UnknownAccount)?;
+        if terms.participant != request.participant {
+            return Err(RejectReason::AccountNotPermitted.into());
+        }
+        if account < FIRST_ACCOUNT || self.is_transit_account(account) {
+            return Err(RejectReason::NotPermitted.into());
+        }
+        if let Some(&moved_to) = self.ledger.moved.get(&account) {
+            return Err(Refusal { moved_to, ..RejectReason::AccountMoved.into() });
+        }
+        if terms.status == AccountStatus::Closed {
+            return Err(RejectReason::AccountStatus.into());
+        }
+        Ok((account, terms))
+    }
+
+    /// Answers an operation that moves no money with the account's present status.
+    pub(super) fn answer_change(
+        &mut self,
+        account: AccountId,
+        request: &Request<'_>,
+        context: &mut CommandContext<'_>,
+    ) {
+        let AccountTerms { status, overdraft, .. } =
+            self.account_terms(account).expect("the caller has found it");
+        let body = AccountStatusChanged {
+            account,
+            status,
+            overdraft,
+            reserved: [0; 2],
+            act: OperatorAction::default(),
+        };
+        let action = request.operation.action;
+        self.answer_request(context, (request, Answer::Executed), None, &body, |attached| {
+            attached.add_with(AttachmentKind::Change, |to| {
+                to.push(action.kind() as u8);
+                to.extend_from_slice(action.bytes());
+            });
+        });
+    }
+}

@@ -1,0 +1,263 @@
+//! Opening an account, transfers and holds (docs/LEDGER.md, sections 3 and 4). Each changes nothing before its last check.
+
+use super::answers::{Answer, Refusal, Request, add_label, of_leg};
+use super::balances::account_number;
+use super::moved_accounts::Received;
+use super::{HOUSE_ACCOUNTS, Hold, HoldKind, is_valid_name};
+use crate::exchange::{CommandContext, Exchange};
+use crate::limits::MAX_MONEY;
+use wire::batch::{
+    ForwardStep, Label, Leg, Legs, MAX_BATCH_LEGS, Open, Partner, RefusalDetail, Resolve, Transfer,
+};
+use wire::command::{AmountRule, HoldAction, TransferMode};
+use wire::event::{AccountOpened, HoldResolved, LegPosted, MoneyTransferred, RejectReason};
+use wire::{AccountId, ClOrdId, CurrencyId, Money, Nanos, SessionId};
+
+/// The most holds that expire before one command: at most some milliseconds of work.
+const EXPIRED_AT_ONCE: usize = 10_000;
+/// The same before rules 6.
+const EXPIRED_AT_ONCE_BEFORE: usize = 100;
+
+/// How a hold ends.
+pub(super) struct HoldEnd<'a> {
+    /// How much is moved. The rest is released.
+    pub(super) posted: Money,
+    pub(super) action: HoldAction,
+    /// The request of the hold's participant. Without one, the session that has asked for the hold gets the report.
+    pub(super) request: Option<&'a Request<'a>>,
+    /// Why another cluster has refused the money; 0 if none has.
+    pub(super) reason: u8,
+}
+
+impl Exchange {
+    pub(super) fn open_account(
+        &mut self,
+        &Open { name, id }: &Open,
+        request: &Request<'_>,
+        context: &mut CommandContext<'_>,
+    ) -> Result<(), Refusal> {
+        let participant = request.participant;
+        if !is_valid_name(&name) || account_number(&name).is_some() {
+            return Err(RejectReason::OutOfRange.into());
+        }
+        if HOUSE_ACCOUNTS.contains(&name.as_bytes()) || self.ledger.find_account(&name).is_some() {
+            return Err(RejectReason::AlreadyDefined.into());
+        }
+        if self.is_reserved_name(&name, participant) && request.rebook.is_none() {
+            return Err(RefusalDetail::ReservedName.into());
+        }
+        if !self.ledger.accounts.places().has_room(participant) {
+            return Err(RejectReason::BookFull.into());
+        }
+        let account = self.add_account(name, participant);
+        let body = AccountOpened { account, participant, name, request: id };
+        self.answer_request(context, (request, Answer::Executed), None, &body, |_| {});
+        Ok(())
+    }
+
+    /// Moves money from one account to another, or withholds it for that.
+    pub(super) fn transfer(
+        &mut self,
+        transfer: &Transfer,
+        request: &Request<'_>,
+        context: &mut CommandContext<'_>,
+    ) -> Result<Money, Refusal> {
+        let Transfer { id, amount, currency, code, mode, rule, timeout, reference, .. } = *transfer;
+        let (amount, rule) = match request.rebook.map(|rebook| rebook.amount) {
+            Some(moved) if moved != Money(0) => (moved, AmountRule::Exact),
+            _ => (amount, rule),
+        };
+        if !(Money(1)..=MAX_MONEY).contains(&amount) {
+            return Err(RejectReason::OutOfRange.into());
+        }
+        self.check_currency(currency)?;
+        let payer = self.find_payer(&transfer.debit, request).map_err(of_leg(1))?;
+        let (debit, credit) = (payer.account, self.find_payee(&transfer.credit, request).map_err(of_leg(2))?);
+        if debit == credit {
+            return Err(of_leg(2)(RejectReason::Unbalanced));
+        }
+        // Money of a moved account comes from the cluster where this one is now: it would go round for ever.
+        let partner = request.operation.attachments.value::<Partner>();
+        let is_forwarded = partner.map_or(code != 0, |partner| partner.is_forwarded != 0);
+        if is_forwarded && self.ledger.moved.get(&credit) == Some(&debit) {
+            return Err(of_leg(2)(RejectReason::AccountStatus));
+        }
+        let amount = self.payable(payer, currency, amount, rule).map_err(of_leg(1))?;
+        self.check_upper_bound(credit, currency, amount, request).map_err(of_leg(2))?;
+        self.check_places(&[debit, credit], currency)?;
+        let is_hold = mode == TransferMode::Hold;
+        if is_hold && !self.ledger.holds.shares().has_room(request.participant) {
+            return Err(RejectReason::BookFull.into());
+        }
+        let withheld = if is_hold { amount.0 } else { 0 };
+        let payer = self.change_cash(debit, currency, -amount.0, withheld);
+        let payee = self.change_cash(credit, currency, amount.0 - withheld, 0);
+        let label = Label { code, reference };
+        let mut expires = Nanos(0);
+        if is_hold {
+            if timeout != 0 {
+                expires = context.timestamp.saturating_add(Nanos(u64::from(timeout) * Nanos::SECOND.0));
+            }
+            let hold =
+                self.new_hold(request, HoldKind::Transfer, (debit, credit), (currency, amount), context.seq);
+            self.add_hold(hold.labelled(label, self.rules), expires);
+        }
+        let body = MoneyTransferred {
+            id,
+            debit,
+            credit,
+            currency,
+            code,
+            mode,
+            reserved: [0; 3],
+            amount,
+            debit_available: payer.available,
+            debit_withheld: payer.withheld,
+            credit_available: payee.available,
+            expires,
+            reference,
+        };
+        self.answer_request(context, (request, Answer::Executed), Some(credit), &body, |_| {});
+        if !is_hold {
+            self.forward_transfer(request, (credit, currency, amount), label, context);
+        }
+        Ok(amount)
+    }
+
+    /// Moves money between several accounts at once. Returns the sum that was received.
+    pub(super) fn transfer_legs(
+        &mut self,
+        &Legs { id, currency, code, reference }: &Legs,
+        request: &Request<'_>,
+        context: &mut CommandContext<'_>,
+    ) -> Result<Money, Refusal> {
+        let legs = request.operation.legs();
+        let mut accounts = [AccountId(0); MAX_BATCH_LEGS];
+        let accounts =
+            accounts.get_mut(..legs.len()).filter(|_| legs.len() >= 2).ok_or(RejectReason::OutOfRange)?;
+        self.check_currency(currency)?;
+        for (at, leg) in legs.iter().enumerate() {
+            accounts[at] =
+                self.check_leg(leg, currency, request, &accounts[..at]).map_err(of_leg(at as u8 + 1))?;
+        }
+        if legs.iter().map(|leg| { leg.amount }.0).sum::<i128>() != 0 {
+            return Err(RejectReason::Unbalanced.into());
+        }
+        self.check_places(accounts, currency)?;
+        let (label, total) = (Label { code, reference }, legs.len() as u8);
+        let mut received = 0;
+        for ((nth, &account), &Leg { amount, .. }) in (1..).zip(accounts.iter()).zip(legs) {
+            let cash = self.change_cash(account, currency, amount.0, 0);
+            let (available, withheld) = (cash.available, cash.withheld);
+            received += amount.0.max(0);
+            let body = LegPosted { id, account, currency, nth, total, amount, available, withheld };
+            let answer = if nth == 1 { Answer::Executed } else { Answer::Further };
+            self.answer_request(context, (request, answer), Some(account), &body, |to| add_label(to, label));
+        }
+        for (&account, &Leg { amount, .. }) in accounts.iter().zip(legs) {
+            self.forward_transfer(request, (account, currency, amount), label, context);
+        }
+        Ok(Money(received))
+    }
+
+    /// `earlier`: the accounts of the legs before this one.
+    fn check_leg(
+        &self,
+        &Leg { account: name, amount }: &Leg,
+        currency: CurrencyId,
+        request: &Request<'_>,
+        earlier: &[AccountId],
+    ) -> Result<AccountId, Refusal> {
+        if !(1..=MAX_MONEY.0.unsigned_abs()).contains(&amount.0.unsigned_abs()) {
+            return Err(RejectReason::OutOfRange.into());
+        }
+        let once =
+            |account| if earlier.contains(&account) { Err(RejectReason::Unbalanced) } else { Ok(account) };
+        if amount < Money(0) {
+            let payer = self.find_payer(&name, request)?;
+            once(payer.account)?;
+            self.payable(payer, currency, Money(-amount.0), AmountRule::Exact)?;
+            Ok(payer.account)
+        } else {
+            let account = once(self.find_payee(&name, request)?)?;
+            self.check_upper_bound(account, currency, amount, request)?;
+            Ok(account)
+        }
+    }
+
+    /// Posts or voids a hold. Returns what was posted.
+    pub(super) fn resolve_hold(
+        &mut self,
+        &Resolve { hold, amount, action, .. }: &Resolve,
+        request: &Request<'_>,
+        context: &mut CommandContext<'_>,
+    ) -> Result<Money, Refusal> {
+        let is_valid = match action {
+            HoldAction::Post => amount >= Money(0),
+            HoldAction::Void => amount == Money(0),
+            HoldAction::Expire => false,
+        };
+        if !is_valid {
+            return Err(RejectReason::OutOfRange.into());
+        }
+        let at = self.ledger.find_hold(request.participant, &hold, HoldKind::Transfer, context.timestamp);
+        let at = at.ok_or(RejectReason::UnknownHold)?;
+        let withheld = self.ledger.holds.get(at).amount;
+        if amount > withheld {
+            return Err(RejectReason::OutOfRange.into());
+        }
+        let posted = if action == HoldAction::Post && amount == Money(0) { withheld } else { amount };
+        self.end_hold(at, &HoldEnd { posted, action, request: Some(request), reason: 0 }, context);
+        Ok(posted)
+    }
+
+    /// Moves a part of a hold's money, releases the rest, and reports it.
+    pub(super) fn end_hold(&mut self, at: u32, end: &HoldEnd<'_>, context: &mut CommandContext<'_>) {
+        let HoldEnd { posted, action, request, reason } = *end;
+        let Hold { amount, id, participant, session, debit, credit, currency, label, .. } =
+            self.remove_hold(at);
+        let released = Money(amount.0 - posted.0);
+        let payer = self.change_cash(debit, currency, released.0, -amount.0);
+        let payee = self.change_cash(credit, currency, posted.0, 0);
+        let body = HoldResolved {
+            id: request.map_or_else(ClOrdId::default, Request::id),
+            hold: id,
+            debit,
+            credit,
+            currency,
+            action,
+            reserved: [reason, 0, 0, 0, 0],
+            posted,
+            released,
+            debit_available: payer.available,
+            debit_withheld: payer.withheld,
+            credit_available: payee.available,
+        };
+        let details = |to: &mut _| add_label(to, label);
+        match request {
+            Some(request) => {
+                self.answer_request(context, (request, Answer::Executed), Some(credit), &body, details);
+            }
+            None => self.report_detailed(context, session, &body, details),
+        }
+        let received = |step, account, amount| {
+            Received::new((participant, id, step), (account, currency, amount), label)
+        };
+        self.forward(received(ForwardStep::Post, credit, posted), None, context);
+        // What another cluster has refused would be refused there again.
+        if session != SessionId(0) {
+            self.forward(received(ForwardStep::Release, debit, released), None, context);
+        }
+    }
+
+    /// Releases the money of holds whose time is over, the earliest first.
+    #[cold]
+    pub(crate) fn expire_holds(&mut self, context: &mut CommandContext<'_>) {
+        let most = if self.rules.expires_holds_promptly() { EXPIRED_AT_ONCE } else { EXPIRED_AT_ONCE_BEFORE };
+        for _ in 0..most {
+            let Some(at) = self.ledger.holds.due(context.timestamp) else { return };
+            let end = HoldEnd { posted: Money(0), action: HoldAction::Expire, request: None, reason: 0 };
+            self.end_hold(at, &end, context);
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! The ledger's sections of version 11.
+
+use super::{Flag, SnapshotError, read_record, read_section, write_section};
+use crate::exchange::Exchange;
+use crate::ledger::{Bounds, Hold, HoldKind};
+use crate::limits::MAX_MONEY;
+use std::io::{self, Read, Write};
+use wire::batch::{Label, LedgerRights, LinkState, NO_LOWEST};
+use wire::{AccountId, ClOrdId, CurrencyId, Money, Nanos, ParticipantId};
+use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
+
+records! {
+    /// What is incoming follows from the holds.
+    BoundsRecord { account: AccountId, currency: CurrencyId, lowest: Money, highest: Money, }
+    /// By participant and id; only for holds that have any of this.
+    HoldDetailsRecord { participant: ParticipantId, id: ClOrdId, number: u8, label: Label, is_bounded: Flag, }
+    RightsRecord { participant: ParticipantId, rights: LedgerRights, }
+    LinkRecord { via: AccountId, link: LinkState, }
+    MovesRecord { account: AccountId, currency: CurrencyId, moves: u32, }
+    RebookedRecord { participant: ParticipantId, id: ClOrdId, amount: Money, }
+    MovementRecord { id: ClOrdId, fields: u64, }
+}
+
+impl Exchange {
+    pub(super) fn write_ledger_settings(&self, to: &mut impl Write) -> io::Result<()> {
+        let settings = &self.ledger.settings;
+        to.write_all(settings.history.as_bytes())?;
+        let bounds = settings.bounds.iter();
+        write_section(
+            to,
+            bounds.map(|(&(account, currency), &Bounds { lowest, highest, .. })| BoundsRecord {
+                account,
+                currency,
+                lowest,
+                highest,
+            }),
+        )?;
+        let has_details =
+            |hold: &&Hold| hold.number != 0 || hold.label != Label::default() || hold.is_bounded;
+        let mut holds: Vec<&Hold> = self.ledger.holds.iter().filter(has_details).collect();
+        holds.sort_unstable_by_key(|hold| (hold.participant, hold.id));
+        write_section(
+            to,
+            holds.into_iter().map(|&Hold { participant, id, number, label, is_bounded, .. }| {
+                HoldDetailsRecord { participant, id, number, label, is_bounded: is_bounded.into() }
+            }),
+        )?;
+        write_section(to, settings.restricted_by_owner.iter().copied())?;
+        write_section(
+            to,
+            settings.rights.iter().map(|(&participant, &rights)| RightsRecord { participant, rights }),
+        )?;
+        write_section(to, settings.links.iter().map(|(&via, &link)| LinkRecord { via, link }))?;
+        write_section(
+            to,
+            settings.moves.iter().map(|(&(account, currency), &moves)| MovesRecord {
+                account,
+                currency,
+                moves,
+            }),
+        )?;
+        let rebooked = settings.rebooked.iter();
+        write_section(
+            to,
+            rebooked.map(|(&(participant, id), &amount)| RebookedRecord { participant, id, amount }),
+        )?;
+        write_section(to, settings.movements.iter().map(|(&id, &fields)| MovementRecord { id, fields }))
+    }
+
+    pub(super) fn read_ledger_settings(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
+        self.ledger.settings.history = read_record(from, "history")?;
+        read_section(from, "bounds", |BoundsRecord { account, currency, lowest, highest }| {
+            self.ledger.accounts.cash(account, currency)?;
+            (lowest == NO_LOWEST || (-MAX_MONEY.0..=MAX_MONEY.0).contains(&lowest.0)).then_some(())?;
+            self.ledger
+                .settings
+                .bounds
+                .insert((account, currency), Bounds { lowest, highest, incoming: Money(0) });
+            Some(())
+        })?;
+        read_section(
+            from,
+            "details of holds",
+            |HoldDetailsRecord { participant, id, number, label, is_bounded }| {
+                let mut kinds = [HoldKind::Transfer, HoldKind::Sent].into_iter();
+                let at = kinds.find_map(|kind| self.ledger.find_hold(participant, &id, kind, Nanos(0)))?;
+                let expires = self.ledger.holds.expires(self.ledger.holds.get(at));
+                let hold = self.remove_hold(at);
+                self.add_hold(Hold { number, label, is_bounded: is_bounded == Flag::Yes, ..hold }, expires);
+                Some(())
+            },
+        )?;
+        let settings = &mut self.ledger.settings;
+        read_section(from, "restricted accounts", |account| {
+            settings.restricted_by_owner.insert(account).then_some(())
+        })?;
+        let once = |before: bool| (!before).then_some(());
+        read_section(from, "rights", |RightsRecord { participant, rights }| {
+            once(settings.rights.insert(participant, rights).is_some())
+        })?;
+        read_section(from, "links", |LinkRecord { via, link }| {
+            once(settings.links.insert(via, link).is_some())
+        })?;
+        read_section(from, "moves", |MovesRecord { account, currency, moves }| {
+            once(settings.moves.insert((account, currency), moves).is_some())
+        })?;
+        read_section(from, "rebooked money", |RebookedRecord { participant, id, amount }| {
+            once(amount <= Money(0) || settings.rebooked.insert((participant, id), amount).is_some())
+        })?;
+        read_section(from, "movements", |MovementRecord { id, fields }| {
+            once(settings.movements.insert(id, fields).is_some())
+        })
+    }
+}

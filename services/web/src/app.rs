@@ -31,6 +31,7 @@ pub(crate) struct App {
     /// `None` if this node accepts no orders.
     pub(crate) router: Option<OrderRouter>,
     pub(crate) answered: AnsweredOrders,
+    pub(crate) probes: crate::api::wallet::position::Probes,
     /// The changes of orders that are in progress.
     pub(crate) changes: RequestQueue,
     pub(crate) deadlines: Deadlines,

@@ -1,16 +1,16 @@
 //! The state of a web node as bytes. The files of the history stay where they are: the state says how far they are written.
 
-use crate::history::{History, LogKey, RecordLog};
+use crate::history::{LogKey, RecordLog};
 use crate::idempotency::ExecutedRequests;
 use crate::ledger::{Currency, Ledger};
 use crate::state::{Correction, ExchangeState, ExecutedRequest};
-use crate::wallet::{Accounts, TransferIndex, Wallet};
+use crate::wallet::{Accounts, Wallet};
 use anyhow::{Context, ensure};
 use persist::{Bytes, Malformed, Persist, Reader, persist};
 use std::collections::BTreeSet;
 use wire::{ParticipantId, SessionId};
 
-/// The version of the state. It rises with every change of what is written here, in `history::records`, `market` and `orders`.
+/// The version of the state. Additions at its end keep it, so that released checkpoints can be read.
 pub(crate) const VERSION: u32 = 1;
 
 persist!(Currency { code, decimals });
@@ -48,8 +48,10 @@ impl Persist for LogKey {
             Self::Orders(session) => (3_u8, session).save(to),
             Self::Executions(session) => (4_u8, session).save(to),
             Self::Movements(participant) => (5_u8, participant).save(to),
-            Self::Postings(participant) => (6_u8, participant).save(to),
+            Self::ShortPostings(participant) => (6_u8, participant).save(to),
             Self::OrderUpdates(session) => (7_u8, session).save(to),
+            Self::Postings(participant) => (8_u8, participant).save(to),
+            Self::Details => 9_u8.save(to),
         }
     }
 
@@ -61,8 +63,10 @@ impl Persist for LogKey {
             3 => Self::Orders(from.read()?),
             4 => Self::Executions(from.read()?),
             5 => Self::Movements(from.read()?),
-            6 => Self::Postings(from.read()?),
+            6 => Self::ShortPostings(from.read()?),
             7 => Self::OrderUpdates(from.read()?),
+            8 => Self::Postings(from.read()?),
+            9 => Self::Details,
             _ => return Err(wrong),
         })
     }
@@ -124,18 +128,23 @@ impl Wallet {
         self.sent.save(to);
     }
 
-    fn restore(&mut self, from: &mut Reader<'_>) -> anyhow::Result<()> {
-        self.accounts = Accounts::load(from)?;
-        self.transfers = TransferIndex::restored(from, self.transfers.directory())?;
-        self.sent.restore(from)?;
-        Ok(())
-    }
-}
-
-impl History {
     fn restore(&mut self, from: &mut Reader<'_>) -> Result<(), Malformed> {
-        self.logs = from.read()?;
-        self.leave_out_missing();
+        self.accounts = Accounts::load(from)?;
+        self.transfers.restore(from)?;
+        self.sent.restore(from)
+    }
+
+    fn save_additions(&self, to: &mut Vec<u8>) {
+        self.accounts.save_additions(to);
+        self.holds.save(to);
+        self.reversed.save(to);
+        (self.is_partial, self.transfers.heads()).save(to);
+    }
+
+    fn restore_additions(&mut self, from: &mut Reader<'_>) -> Result<(), Malformed> {
+        self.accounts.restore_additions(from)?;
+        (self.holds, self.reversed, self.is_partial) = from.read()?;
+        self.transfers.check_files(&from.read::<Vec<_>>()?);
         Ok(())
     }
 }
@@ -143,6 +152,14 @@ impl History {
 impl ExchangeState {
     /// Writes the state. It depends on whose past is kept.
     pub(crate) fn save(&self, to: &mut Vec<u8>) {
+        self.save_without_additions(to);
+        self.wallet.save_additions(to);
+        self.history.tails.save(to);
+        self.history.missing_until.save(to);
+    }
+
+    /// The part that checkpoints with short postings have too.
+    pub(crate) fn save_without_additions(&self, to: &mut Vec<u8>) {
         self.traders.save(to);
         self.participants.save(to);
         self.market.save(to);
@@ -176,10 +193,10 @@ impl ExchangeState {
         self.market.restore(from)?;
         self.orders.restore(from)?;
         self.ledger.restore(from)?;
-        self.wallet.restore(from).context("the index of transfers cannot be continued")?;
+        self.wallet.restore(from)?;
         self.place = from.read()?;
         self.executed = from.read()?;
-        self.history.restore(from)?;
+        self.history.logs = from.read()?;
         self.corrections = from.read()?;
         (self.knows_long_ids, self.has_long_ids) = from.read()?;
         // Earlier releases end before one of these.
@@ -193,7 +210,19 @@ impl ExchangeState {
         if !from.is_empty() {
             (self.updates_after, self.calls.0, self.market_buys.0) = from.read()?;
         }
+        let has_short_postings = from.is_empty();
+        if has_short_postings {
+            self.wallet.transfers.check_files(&[]);
+            self.history.missing_until = self.place.outbound;
+        } else {
+            self.wallet.restore_additions(from)?;
+            (self.history.tails, self.history.missing_until) = from.read()?;
+        }
         from.finish()?;
+        self.history.leave_out_missing(self.place.outbound);
+        if has_short_postings {
+            self.wallet.upgrade(&mut self.history).context("its postings cannot be converted")?;
+        }
         for order in self.orders.open() {
             self.by_session.insert((order.session, order.view.order));
             self.by_account.insert((order.view.account, order.view.order));

@@ -12,6 +12,7 @@
 //!
 //! - `node`: the threads, their shared state (`app`), and the handler of events
 //! - `state`, `ledger`, `market_buys`, `wallet`, `history`: the state from which requests are answered, and its past
+//! - `commands`, `rebuild`: whole commands for readers, and the history that a node lacks
 //! - `router`: requests as FIX messages, and the recovery of a session after a gateway has died
 //! - `pending`, `answered`: requests that wait for their outcome, and answers that the state does not show yet
 //! - `idempotency`: requests that come again
@@ -25,6 +26,7 @@
 //! - What is acknowledged here was committed: gateways report nothing else, and the log's events have the outcome
 //!   too.
 //! - Reads after an answer from the same node include its effect (read your writes).
+//! - Readers see all events of a command or none, and an answer that needs history which the node lacks is an error.
 //! - Writing to a channel never waits for its subscribers.
 //! - Everything that is kept in memory for a client is bounded: the requests of a day by the engine's limits.
 
@@ -35,6 +37,7 @@ mod api;
 mod app;
 mod auction;
 mod checkpoint;
+mod commands;
 mod deadlines;
 mod feed;
 mod history;
@@ -47,6 +50,7 @@ mod market_buys;
 mod node;
 mod pending;
 mod rate_limit;
+mod rebuild;
 mod router;
 mod state;
 mod ticker;

@@ -5,6 +5,7 @@ use crate::answered::AnsweredOrders;
 use crate::api;
 use crate::app::{App, Nodes};
 use crate::checkpoint::VERSION;
+use crate::commands::CommandBuffer;
 use crate::deadlines::Deadlines;
 use crate::feed::LatencySamples;
 use crate::feed::{self, Channels, FeedConflator, Topic};
@@ -13,6 +14,7 @@ use crate::idempotency::{ClOrdIdGenerator, HashedKeys};
 use crate::keys::ApiKeys;
 use crate::pending::{OutcomeTracker, PendingRequests};
 use crate::rate_limit::RateLimiter;
+use crate::rebuild::Rebuild;
 use crate::router::{OrderRouter, SessionConfig, TlsTrust};
 use crate::state::ExchangeState;
 use anyhow::Context;
@@ -83,6 +85,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
             by_address: RateLimiter::new(configuration.web.max_rate),
             by_key: RateLimiter::new(configuration.web.max_key_rate),
             answered: AnsweredOrders::default(),
+            probes: api::wallet::position::Probes::default(),
             changes: api::RequestQueue::default(),
             deadlines: Deadlines::new(keys.all().map(|key| key.session.id)),
             cl_ord_ids: ClOrdIdGenerator::new(started.token()),
@@ -125,12 +128,14 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
         progress: progress.clone(),
         conflator,
         outcomes: OutcomeTracker::default(),
+        commands: CommandBuffer::default(),
+        rebuild: None,
         has_history_due: false,
         checkpoints: Checkpoints::of(started, VERSION),
         files: started.description.data_of(node).join("history"),
     };
     let followed = StatusThread::start(started, &progress).and_then(|status| {
-        let position = handler.begin(&limits(configuration));
+        let position = handler.begin(started, &limits(configuration));
         let mut follower = Follower::of_node(started, position);
         follower::follow(started, &mut follower, &mut handler, &progress, status)
     });
@@ -267,6 +272,8 @@ pub(crate) struct EventHandler {
     pub(crate) progress: Progress,
     pub(crate) conflator: FeedConflator,
     pub(crate) outcomes: OutcomeTracker,
+    commands: CommandBuffer,
+    rebuild: Option<Rebuild>,
     pub(crate) has_history_due: bool,
     pub(crate) checkpoints: Checkpoints,
     /// The directory of the history.
@@ -275,14 +282,16 @@ pub(crate) struct EventHandler {
 
 impl EventHandler {
     /// Begins with a checkpoint, if there is one, and returns the last event that it includes.
-    fn begin(&mut self, limits: &market::Limits) -> EventPosition {
+    fn begin(&mut self, started: &Started, limits: &market::Limits) -> EventPosition {
         let state = &self.state;
-        self.checkpoints.restore(&mut |from| {
+        let position = self.checkpoints.restore(&mut |from| {
             let mut restored = state.read().unwrap_or_else(PoisonError::into_inner).begun_again(limits);
             restored.restore(from)?;
             *state.write().unwrap_or_else(PoisonError::into_inner) = restored;
             Ok(())
-        })
+        });
+        self.rebuild = Rebuild::start(started, &state.read().unwrap_or_else(PoisonError::into_inner), limits);
+        position
     }
 
     fn save(&self) -> (EventPosition, Vec<u8>) {
@@ -298,32 +307,71 @@ impl EventHandler {
         self.checkpoints.write_last(position, || (state, vec![self.files]));
     }
 
-    /// Writes what is due of the history. The state is not locked meanwhile.
-    fn write_history(&mut self) {
-        self.has_history_due = false;
-        let pending = self.state.read().unwrap_or_else(PoisonError::into_inner).history.pending_writes();
-        for write in pending {
-            let written = write.write();
-            let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
-            match written {
-                Ok(()) => state.history.handle_written(&write),
-                Err(error) => {
-                    tracing::error!(%error, "the history cannot be written: only the last trades, executions and movements can be asked for until this node is started again");
-                    state.wallet.transfers.forget_files();
-                    return state.history.forget_files();
-                }
+    /// Applies the events of a command under one lock.
+    fn apply_command(&mut self, events: &[Event<'_>]) -> Result<(), Inconsistent> {
+        let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
+        // Until then there is nothing to publish: the channels begin with a snapshot.
+        let is_current = self.channels.is_current();
+        for event in events {
+            let (change, outcome) = state.apply(event)?;
+            let session = event.header().session;
+            if outcome != Outcome::Nothing && state.traders.contains(&session) {
+                self.conflator.record_log(Topic::Orders(session));
+            }
+            if let Some(instrument) = state.call_changed_by(&outcome) {
+                self.conflator.record_book(instrument);
+            } else if let Ok(EventData::RulesActivated(_)) = event.data() {
+                // Rules 6 take market orders off their levels.
+                state
+                    .orders
+                    .instruments()
+                    .for_each(|known| self.conflator.record_book(known.terms.instrument));
+            }
+            state
+                .wallet
+                .changed()
+                .iter()
+                .for_each(|owner| self.conflator.record_log(Topic::Postings(*owner)));
+            if is_current {
+                self.conflator.record(&change);
             }
         }
-        let run = self.state.read().unwrap_or_else(PoisonError::into_inner).wallet.transfers.pending_run();
-        let Some(run) = run else { return };
-        let written = run.write();
-        let transfers = &mut self.state.write().unwrap_or_else(PoisonError::into_inner).wallet.transfers;
-        match written {
-            Ok(()) => transfers.handle_written(run),
-            Err(error) => {
-                tracing::error!(%error, "the ids of transfers cannot be written: only the last ones can be asked for until this node is started again");
-                transfers.forget_files();
+        self.has_history_due |= state.history.is_due() || state.wallet.transfers.pending_run().is_some();
+        drop(state);
+        for event in events {
+            self.outcomes.record(event, &self.pending);
+            if is_current {
+                self.latency.record(event.header().timestamp, self.clock.now());
             }
+        }
+        Ok(())
+    }
+}
+
+/// Writes what is due of the history. The state is not locked meanwhile.
+pub(crate) fn write_due(state: &RwLock<ExchangeState>) {
+    let pending = state.read().unwrap_or_else(PoisonError::into_inner).history.pending_writes();
+    for write in pending {
+        let written = write.write();
+        let mut state = state.write().unwrap_or_else(PoisonError::into_inner);
+        match written {
+            Ok(()) => state.history.handle_written(&write),
+            Err(error) => {
+                tracing::error!(%error, "the history cannot be written: only the last trades, executions and movements can be asked for until this node is started again");
+                state.wallet.transfers.forget_files();
+                return state.history.forget_files();
+            }
+        }
+    }
+    let run = state.read().unwrap_or_else(PoisonError::into_inner).wallet.transfers.pending_run();
+    let Some(run) = run else { return };
+    let written = run.write();
+    let transfers = &mut state.write().unwrap_or_else(PoisonError::into_inner).wallet.transfers;
+    match written {
+        Ok(()) => transfers.handle_written(run),
+        Err(error) => {
+            tracing::error!(%error, "the ids of transfers cannot be written: only the last ones can be asked for until this node is started again");
+            transfers.forget_files();
         }
     }
 }
@@ -332,35 +380,18 @@ impl View for EventHandler {
     type Error = Inconsistent;
 
     fn handle(&mut self, event: &Event<'_>) -> Result<(), Inconsistent> {
-        let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
-        let (change, outcome) = state.apply(event)?;
-        let session = event.header().session;
-        if outcome != Outcome::Nothing && state.traders.contains(&session) {
-            self.conflator.record_log(Topic::Orders(session));
-        }
-        if let Some(instrument) = state.call_changed_by(&outcome) {
-            self.conflator.record_book(instrument);
-        } else if let Ok(EventData::RulesActivated(_)) = event.data() {
-            // Rules 6 take market orders off their levels.
-            state.orders.instruments().for_each(|known| self.conflator.record_book(known.terms.instrument));
-        }
-        self.has_history_due |= state.history.is_due() || state.wallet.transfers.pending_run().is_some();
-        state.wallet.changed().iter().for_each(|owner| self.conflator.record_log(Topic::Postings(*owner)));
-        drop(state);
-        self.outcomes.record(event, &self.pending);
-        // Until then there is nothing to publish: the channels begin with a snapshot.
-        if self.channels.is_current() {
-            self.conflator.record(&change);
-            self.latency.record(event.header().timestamp, self.clock.now());
-        }
-        Ok(())
+        let mut commands = std::mem::take(&mut self.commands);
+        let applied = commands.push(event, &mut |events| self.apply_command(events));
+        self.commands = commands;
+        applied
     }
 }
 
 impl FollowerNode for EventHandler {
     fn rest(&mut self, now: Nanos, received: Received) -> anyhow::Result<()> {
-        if self.has_history_due {
-            self.write_history();
+        self.rebuild.take_if(|rebuild| rebuild.poll(&self.state));
+        if std::mem::take(&mut self.has_history_due) {
+            write_due(&self.state);
         }
         if self.checkpoints.is_due(now, received) {
             let (position, state) = self.save();

@@ -151,7 +151,7 @@ pub(super) async fn executions(
     let executions: Vec<_> = records.iter().map(|(_, record)| Fill::of_record(record, &state)).collect();
     Ok(match format {
         Format::Json => json(&Executions { executions, next: next.map(|next| next.to_string()) }),
-        Format::Csv => csv::response("executions", &COLUMNS, &executions),
+        Format::Csv => csv::response("executions", &COLUMNS, &executions, next.map(|next| next.to_string())),
     })
 }
 
@@ -220,7 +220,7 @@ pub(super) async fn movements(
         records.iter().map(|(number, record)| Movement::of(number + 1, record, &state)).collect();
     Ok(match format {
         Format::Json => json(&Movements { movements, next: next.map(|next| next.to_string()) }),
-        Format::Csv => csv::response("movements", &COLUMNS, &movements),
+        Format::Csv => csv::response("movements", &COLUMNS, &movements, next.map(|next| next.to_string())),
     })
 }
 

@@ -7,7 +7,15 @@ use serde::Serialize;
 use serde_json::Value;
 
 /// Writes one row for each record, with the names of its fields above. All records have the same fields.
-pub(super) fn response<T: Serialize>(name: &'static str, columns: &[&str], records: &[T]) -> Response {
+///
+/// A table that is cut off has the cursor of the `next` one in a header, and says so in its name. A line in the table would be taken for a
+/// record.
+pub(super) fn response<T: Serialize>(
+    name: &'static str,
+    columns: &[&str],
+    records: &[T],
+    next: Option<String>,
+) -> Response {
     let mut text = columns.join(",") + "\r\n";
     for record in records {
         let record = serde_json::to_value(record).unwrap_or_default();
@@ -19,7 +27,11 @@ pub(super) fn response<T: Serialize>(name: &'static str, columns: &[&str], recor
     let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/csv; charset=utf-8"));
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    if let Ok(disposition) = HeaderValue::from_str(&format!("attachment; filename=\"{name}.csv\"")) {
+    let suffix = if next.is_some() { "-incomplete" } else { "" };
+    if let Some(next) = next.and_then(|next| HeaderValue::try_from(next).ok()) {
+        headers.insert("lockstep-next", next);
+    }
+    if let Ok(disposition) = HeaderValue::from_str(&format!("attachment; filename=\"{name}{suffix}.csv\"")) {
         headers.insert(CONTENT_DISPOSITION, disposition);
     }
     response
@@ -29,6 +41,7 @@ fn cell(value: &Value) -> String {
     let text = match value {
         Value::Null => return String::new(),
         Value::String(text) => text,
+        Value::Object(_) => &value.to_string(),
         other => return other.to_string(),
     };
     let is_number = {
@@ -68,5 +81,6 @@ mod tests {
             assert_eq!(cell(&text.into()), expected);
         }
         assert_eq!([cell(&Value::Null), cell(&7.into()), cell(&true.into())], ["", "7", "true"]);
+        assert_eq!(cell(&serde_json::json!({ "a": "=1", "b": "2" })), r#""{""a"":""=1"",""b"":""2""}""#);
     }
 }

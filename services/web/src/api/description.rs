@@ -23,7 +23,7 @@ use utoipa::{Modify, OpenApi as _};
         orders::batch, orders::cancel_all_after,
         account::executions, account::movements, account::holdings,
         wallet::open, wallet::reads::accounts, wallet::reads::account, wallet::reads::history, wallet::reads::postings,
-        wallet::balance_transfer, wallet::transfer_legs, wallet::reads::transfer,
+        wallet::balance_transfer, wallet::transfer_legs, wallet::reads::transfer, wallet::reads::holds,
         wallet::hold, wallet::post_hold, wallet::void_hold, wallet::bulk::bulk,
         wallet::clusters::cancel, wallet::clusters::sent, wallet::clusters::post_sent, wallet::clusters::void_sent,
     ),

@@ -96,7 +96,7 @@ fn share(headers: &mut HeaderMap, origin: HeaderValue) {
         (header::ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type, idempotency-key"),
         (
             header::ACCESS_CONTROL_EXPOSE_HEADERS,
-            "location, retry-after, ratelimit-limit, ratelimit-remaining, ratelimit-reset",
+            "location, retry-after, ratelimit-limit, ratelimit-remaining, ratelimit-reset, lockstep-seq, lockstep-next",
         ),
         (header::ACCESS_CONTROL_MAX_AGE, "600"),
     ];

@@ -326,6 +326,9 @@ fn last_candles(
     if found.len() < wanted && found.last().is_none_or(|oldest| oldest.begin > period.start) {
         let below = log.partition_point(&|candle| candle.begin >= period.end)?;
         let older = log.page(below, wanted - found.len(), period.start, &|_| true, &|_, _| false)?;
+        if older.next.is_some() && found.len() + older.records.len() < wanted {
+            return Err(crate::history::MissingHistory::error());
+        }
         found.extend(older.records.into_iter().map(|(_, candle)| candle));
     }
     let mut candles = interval.merge(found.into_iter().rev());

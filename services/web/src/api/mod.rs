@@ -87,7 +87,7 @@ pub(crate) fn private(app: &Arc<App>) -> Router {
         .route("/v1/wallet/sent", get(wallet::clusters::sent))
         .route("/v1/wallet/sent/{credit_id}/post", post(wallet::clusters::post_sent))
         .route("/v1/wallet/sent/{credit_id}/void", post(wallet::clusters::void_sent))
-        .route("/v1/wallet/holds", post(wallet::hold))
+        .route("/v1/wallet/holds", get(wallet::reads::holds).post(wallet::hold))
         .route("/v1/wallet/holds/{transaction_id}/post", post(wallet::post_hold))
         .route("/v1/wallet/holds/{transaction_id}/void", post(wallet::void_hold));
     finish(market_data().merge(trading), app)
@@ -165,7 +165,7 @@ pub(crate) fn json(body: &impl Serialize) -> Response {
 pub(crate) enum Format {
     /// For programs.
     Json,
-    /// For spreadsheets. A page has up to 10,000 lines, and no `next`.
+    /// For spreadsheets. A page has up to 10,000 lines. If more follow, the header `Lockstep-Next` has its `next`.
     Csv,
 }
 
@@ -221,10 +221,14 @@ impl Cursor {
     }
 }
 
-/// The files of the history cannot be read.
+/// The files of the history cannot be read, or lack what is asked for.
 pub(crate) fn history_unavailable(error: &io::Error) -> Problem {
-    tracing::error!(%error, "the history cannot be read");
-    let detail = "this web node cannot read its history at the moment: ask another one";
+    let detail = if crate::history::MissingHistory::is_cause_of(error) {
+        "this web node does not have that part of the history yet: ask again later, or ask another one"
+    } else {
+        tracing::error!(%error, "the history cannot be read");
+        "this web node cannot read its history at the moment: ask another one"
+    };
     Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::HistoryUnavailable, detail).later(wire::Nanos::SECOND)
 }
 

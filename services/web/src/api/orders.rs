@@ -333,7 +333,7 @@ pub(super) async fn list(
     let next = next.map(|next| next.to_string());
     Ok(match format {
         Format::Json => super::json(&Orders { orders, next }),
-        Format::Csv => csv::response("orders", &COLUMNS, &orders),
+        Format::Csv => csv::response("orders", &COLUMNS, &orders, next),
     })
 }
 

@@ -1,7 +1,7 @@
 //! The channel `postings`: every change in the accounts of a participant. Its updates are read from the participant's
 //! log, so a client can go on from any position, however long it was away.
 
-use crate::api::wallet::answers::PostingView;
+use crate::api::wallet::answers::posting_views;
 use crate::app::App;
 use crate::history::LogKey;
 use crate::wallet::postings_after;
@@ -38,9 +38,7 @@ pub(super) fn next_update(app: &App, owner: ParticipantId, seen: Option<u64>) ->
     let Some(newest) = found.postings.last().map(|posting| { posting.event }.0) else {
         return Ok(PostingUpdate { text: None, seen, has_more: false });
     };
-    let state = app.state();
-    let postings: Vec<_> =
-        found.postings.iter().filter_map(|posting| PostingView::of(posting, &state)).collect();
+    let postings = posting_views(app, &found.postings)?;
     let text =
         json!({ "channel": "postings", "after": seen, "seq": newest, "postings": postings }).to_string();
     Ok(PostingUpdate { text: Some(text), seen: newest, has_more: found.has_more })

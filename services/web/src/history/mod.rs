@@ -5,28 +5,26 @@
 //! [`LogKey`]. After a restart the events are applied again from event 1 on and yield the same bytes, so the files
 //! need no recovery, and can be removed.
 
+mod gaps;
 mod records;
+mod view;
 
 pub(crate) use records::{
     AccountMovement, FinishedOrder, HistoricExecution, HistoricTrade, MovementKind, OrderUpdate, Record,
 };
+pub(crate) use view::{LogView, MAX_SEARCHED, MissingHistory, Page, RECORDS_PER_READ};
 
 use market::archived;
 use market::{ClosedCandle, DerivedFile, Resolution};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
-use wire::{InstrumentId, Nanos, ParticipantId, SessionId};
+use wire::{InstrumentId, Nanos, Outbound, ParticipantId, SessionId};
 
 /// Bytes of a log that are written at once.
 const BATCH_LEN: usize = 4 << 10;
 /// Bytes of a log that are kept without a directory. Beyond that the older half is dropped.
 const MAX_MEMORY_LEN: usize = 256 << 10;
-/// Records that are looked at for a page. If more do not fit, the page is shorter and another one follows.
-const MAX_SEARCHED: usize = 100_000;
-/// Records that are read at once.
-const RECORDS_PER_READ: u64 = 256;
 
 /// What a log holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,6 +43,10 @@ pub(crate) enum LogKey {
     Movements(ParticipantId),
     /// The postings in its accounts of the ledger.
     Postings(ParticipantId),
+    /// The same in the shorter layout of release 0.2. They are converted when a checkpoint of that release is read.
+    ShortPostings(ParticipantId),
+    /// The bytes that postings refer to, such as metadata.
+    Details,
 }
 
 impl LogKey {
@@ -58,7 +60,9 @@ impl LogKey {
             Self::Executions(session) => format!("executions-{session}"),
             Self::OrderUpdates(session) => format!("updates-{session}"),
             Self::Movements(participant) => format!("movements-{participant}"),
-            Self::Postings(participant) => format!("postings-{participant}"),
+            Self::Postings(participant) => format!("ledger-{participant}"),
+            Self::ShortPostings(participant) => format!("postings-{participant}"),
+            Self::Details => "details".to_owned(),
         }
     }
 }
@@ -85,6 +89,10 @@ pub(crate) struct History {
     pub(crate) time: Nanos,
     /// Where the log's time was taken back: the records before this number count as no later than this time. So they stay in order.
     pub(crate) resets: BTreeMap<LogKey, Vec<(u64, Nanos)>>,
+    /// The hash of the last written bytes of each log, by which a file of another history is recognised.
+    pub(crate) tails: BTreeMap<LogKey, u64>,
+    /// The event of the last checkpoint whose files were lacking.
+    pub(crate) missing_until: Outbound,
 }
 
 /// Records that are to be written to a file.
@@ -112,31 +120,27 @@ impl History {
         Self { directory: Some(directory), ..Self::default() }
     }
 
-    /// After a start with a checkpoint: leaves out the records that a file does not have, so that all others keep their numbers.
-    pub(crate) fn leave_out_missing(&mut self) {
-        for (key, log) in &mut self.logs {
-            let path = self.directory.as_ref().map(|directory| directory.join(key.file_name()));
-            let length = path.and_then(|path| std::fs::metadata(path).ok()).map_or(0, |file| file.len());
-            if length < log.written * key.record_len() {
-                log.first = log.written;
-            }
-            if log.recent.len() >= BATCH_LEN && self.directory.is_some() {
-                self.due.insert(*key);
-            }
-        }
+    pub(crate) fn directory(&self) -> Option<&Path> {
+        self.directory.as_deref()
     }
 
     pub(crate) fn push<R: Record>(&mut self, key: LogKey, record: &R) {
+        self.push_bytes(key, record.as_bytes());
+    }
+
+    /// Appends whole records.
+    pub(crate) fn push_bytes(&mut self, key: LogKey, records: &[u8]) {
         let log = self.logs.entry(key).or_default();
-        log.recent.extend_from_slice(record.as_bytes());
+        log.recent.extend_from_slice(records);
         if self.directory.is_some() {
             if log.recent.len() >= BATCH_LEN {
                 self.due.insert(key);
             }
         } else if log.recent.len() >= MAX_MEMORY_LEN {
-            let records = MAX_MEMORY_LEN / 2 / size_of::<R>();
-            log.recent.drain(..records * size_of::<R>());
-            log.written += records as u64;
+            let records = MAX_MEMORY_LEN as u64 / 2 / key.record_len();
+            log.recent.drain(..usize::try_from(records * key.record_len()).unwrap_or_default());
+            log.written += records;
+            log.first = log.written;
         }
     }
 
@@ -181,6 +185,7 @@ impl History {
         if let Some(log) = self.logs.get_mut(&written.key) {
             log.recent.drain(..written.bytes.len());
             log.written += written.bytes.len() as u64 / written.key.record_len();
+            self.tails.insert(written.key, gaps::hash_tail(&written.bytes));
         }
     }
 
@@ -197,14 +202,16 @@ impl History {
             self.logs.get(&key).map_or(none, |log| (log.written, log.first, &log.recent));
         LogView {
             resets: self.resets.get(&key).cloned().unwrap_or_default(),
-            first,
+            has_retention: LogKey::records_of(&key.file_name()).is_some(),
+            first: if self.directory.is_some() { first } else { written },
+            missing_until: if self.directory.is_some() { self.missing_until } else { Outbound(u64::MAX) },
             file: self
                 .directory
                 .as_ref()
                 .filter(|_| written > 0)
                 .map(|directory| directory.join(key.file_name())),
             written,
-            recent: recent.chunks_exact(size_of::<R>()).filter_map(read).collect(),
+            recent: recent.chunks_exact(size_of::<R>()).filter_map(view::read).collect(),
         }
     }
 }
@@ -224,229 +231,11 @@ pub(crate) fn remove_before(directory: &Path, time: Nanos) -> io::Result<()> {
     Ok(())
 }
 
-fn read<R: Record>(bytes: &[u8]) -> Option<R> {
-    R::try_read_from_bytes(bytes).ok()
-}
-
-/// A page of records with their numbers.
-#[derive(Debug)]
-pub(crate) struct Page<R> {
-    pub(crate) records: Vec<(u64, R)>,
-    /// Where the next page begins, if there may be one: below this number, or going forward, with it.
-    pub(crate) next: Option<u64>,
-}
-
-/// The records of one log at one moment.
-#[derive(Debug)]
-pub(crate) struct LogView<R> {
-    file: Option<PathBuf>,
-    /// The first record that the file has.
-    first: u64,
-    written: u64,
-    recent: Vec<R>,
-    /// See [`History::resets`].
-    resets: Vec<(u64, Nanos)>,
-}
-
-impl<R: Record> LogView<R> {
-    /// The number behind the last record.
-    pub(crate) fn end(&self) -> u64 {
-        self.written + self.recent.len() as u64
-    }
-
-    /// The number of the first record that can be read.
-    pub(crate) fn begin(&self) -> u64 {
-        let Some(path) = &self.file else { return self.written };
-        // If this fails, reading fails too, and says why.
-        archived::first_readable(path).unwrap_or(0).div_ceil(size_of::<R>() as u64).max(self.first)
-    }
-
-    /// The record with this number; `None` if it is not kept.
-    ///
-    /// # Errors
-    /// The file cannot be read.
-    pub(crate) fn get(&self, number: u64) -> io::Result<Option<R>> {
-        if number < self.begin() || number >= self.end() {
-            return Ok(None);
-        }
-        Ok(self.records(number, number + 1)?.pop())
-    }
-
-    /// Up to `count` records from number `from` on.
-    ///
-    /// # Errors
-    /// The file cannot be read.
-    pub(crate) fn range(&self, from: u64, count: u64) -> io::Result<Vec<R>> {
-        let begin = from.clamp(self.begin(), self.end());
-        self.records(begin, begin.saturating_add(count).min(self.end()))
-    }
-
-    /// The records with these numbers.
-    fn records(&self, begin: u64, end: u64) -> io::Result<Vec<R>> {
-        let mut records = match &self.file {
-            Some(path) if begin < self.written => read_records(path, begin, end.min(self.written))?,
-            _ => Vec::new(),
-        };
-        let index = |number: u64| usize::try_from(number.saturating_sub(self.written)).unwrap_or(usize::MAX);
-        records.extend_from_slice(&self.recent[index(begin)..index(end)]);
-        for (before, time) in &self.resets {
-            let earlier = (begin..*before).zip(&mut records).filter(|(_, record)| record.at() > *time);
-            earlier.for_each(|(_, record)| record.set_at(*time));
-        }
-        Ok(records)
-    }
-
-    /// Passes on the records before number `below`, the newest first, until `visit` ends it.
-    ///
-    /// # Errors
-    /// The file cannot be read.
-    pub(crate) fn visit_newest(
-        &self,
-        below: u64,
-        visit: &mut dyn FnMut(u64, &R) -> ControlFlow<()>,
-    ) -> io::Result<()> {
-        let mut end = below.min(self.end());
-        while end > self.begin() {
-            let begin = end.saturating_sub(RECORDS_PER_READ).max(self.begin());
-            for (number, record) in
-                (begin..end).zip(self.records(begin, end)?).collect::<Vec<_>>().iter().rev()
-            {
-                if visit(*number, record).is_break() {
-                    return Ok(());
-                }
-            }
-            end = begin;
-        }
-        Ok(())
-    }
-
-    /// The records before number `below` and not before `start` that are asked for, the newest first. Records that
-    /// belong together do not count twice, and stand on one page.
-    ///
-    /// # Errors
-    /// The file cannot be read.
-    pub(crate) fn page(
-        &self,
-        below: u64,
-        limit: usize,
-        start: Nanos,
-        is_asked: &dyn Fn(&R) -> bool,
-        belong_together: &dyn Fn(&R, &R) -> bool,
-    ) -> io::Result<Page<R>> {
-        let (mut records, mut next, mut count, mut searched) = (Vec::<(u64, R)>::new(), None, 0, 0);
-        self.visit_newest(below, &mut |number, record| {
-            searched += 1;
-            if record.at() < start {
-                return ControlFlow::Break(());
-            }
-            if is_asked(record) {
-                let is_new = records.last().is_none_or(|(_, last)| !belong_together(last, record));
-                count += usize::from(is_new);
-                if count <= limit {
-                    records.push((number, *record));
-                }
-            }
-            if count > limit || searched >= MAX_SEARCHED {
-                next = Some(number + u64::from(count > limit));
-                return ControlFlow::Break(());
-            }
-            ControlFlow::Continue(())
-        })?;
-        Ok(Page { records, next })
-    }
-
-    /// The same going forward: from number `from` on and before `end`, the oldest first.
-    ///
-    /// # Errors
-    /// The file cannot be read.
-    pub(crate) fn page_forward(
-        &self,
-        from: u64,
-        limit: usize,
-        end: Nanos,
-        is_asked: &dyn Fn(&R) -> bool,
-        belong_together: &dyn Fn(&R, &R) -> bool,
-    ) -> io::Result<Page<R>> {
-        let (mut records, mut previous, mut count) = (Vec::<(u64, R)>::new(), None, 0);
-        let first = from.max(self.begin());
-        let mut number = first;
-        while number < self.end() {
-            for record in self.records(number, self.end().min(number + RECORDS_PER_READ))? {
-                if record.at() >= end {
-                    return Ok(Page { records, next: None });
-                }
-                let is_asked = is_asked(&record);
-                let is_new = |last: &R| !belong_together(last, &record);
-                count += usize::from(is_asked && records.last().is_none_or(|(_, last)| is_new(last)));
-                let has_searched_enough = number - first >= MAX_SEARCHED as u64;
-                if count > limit || has_searched_enough && previous.as_ref().is_some_and(is_new) {
-                    return Ok(Page { records, next: Some(number) });
-                }
-                if is_asked {
-                    records.push((number, record));
-                }
-                (previous, number) = (Some(record), number + 1);
-            }
-        }
-        Ok(Page { records, next: None })
-    }
-
-    /// The first record from number `from` on that is searched, among this many.
-    ///
-    /// # Errors
-    /// The file cannot be read.
-    pub(crate) fn find_from(
-        &self,
-        from: u64,
-        count: u64,
-        is_searched: &dyn Fn(&R) -> bool,
-    ) -> io::Result<Option<R>> {
-        let (mut begin, last) = (from.max(self.begin()), from.saturating_add(count).min(self.end()));
-        while begin < last {
-            let end = last.min(begin + RECORDS_PER_READ);
-            if let Some(found) = self.records(begin, end)?.into_iter().find(is_searched) {
-                return Ok(Some(found));
-            }
-            begin = end;
-        }
-        Ok(None)
-    }
-
-    /// The number of the first record for which `is_behind` is true, if it is false for all before and true for
-    /// all after.
-    ///
-    /// # Errors
-    /// The file cannot be read.
-    pub(crate) fn partition_point(&self, is_behind: &dyn Fn(&R) -> bool) -> io::Result<u64> {
-        let (mut low, mut high) = (self.begin(), self.end());
-        while low < high {
-            let middle = low + (high - low) / 2;
-            if self.records(middle, middle + 1)?.iter().all(is_behind) {
-                high = middle;
-            } else {
-                low = middle + 1;
-            }
-        }
-        Ok(low)
-    }
-}
-
-fn read_records<R: Record>(path: &Path, begin: u64, end: u64) -> io::Result<Vec<R>> {
-    let len = size_of::<R>() as u64;
-    let mut bytes = vec![0; usize::try_from((end - begin) * len).map_err(io::Error::other)?];
-    archived::read(path, &mut bytes, begin * len)?;
-    let records: Vec<R> = bytes.chunks_exact(size_of::<R>()).filter_map(read).collect();
-    if records.len() as u64 == end - begin {
-        Ok(records)
-    } else {
-        Err(io::Error::new(io::ErrorKind::InvalidData, "a record of the history is damaged"))
-    }
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
     use super::*;
+    use std::ops::ControlFlow;
     use wire::{Nanos, Price, Qty, TradeId};
 
     const KEY: LogKey = LogKey::Trades(InstrumentId(7));
@@ -536,6 +325,43 @@ mod tests {
             let view = history.log::<HistoricTrade>(KEY);
             assert_eq!(view.partition_point(&|record| { record.at }.0 >= 150_000).unwrap(), 15_000);
         }
+    }
+
+    /// Restores a history that was written elsewhere into this directory, and appends to it.
+    fn restored(from: &History, directory: &Path) -> History {
+        let mut history = History { directory: Some(directory.into()), ..from.clone() };
+        history.leave_out_missing(Outbound(1));
+        (history.end(KEY)..history.end(KEY) + 10).for_each(|number| history.push(KEY, &trade(number)));
+        history
+    }
+
+    #[test]
+    fn a_list_that_reaches_missing_records_is_not_complete() {
+        let (elsewhere, empty) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let history = restored(&filled(Some(elsewhere.path().into()), 1_000), empty.path());
+        assert!(history.has_gaps());
+        let view = history.log::<HistoricTrade>(KEY);
+        let newest = |below, start| view.page(below, 1_000, Nanos(start), &|_| true, &|_, _| false);
+        let is_missing = |error: io::Error| MissingHistory::is_cause_of(&error);
+        assert_eq!(newest(u64::MAX, 0).unwrap().next, Some(view.begin()));
+        assert!(is_missing(newest(view.begin(), 0).unwrap_err()));
+        assert_eq!(newest(u64::MAX, 10_050).unwrap().next, None, "the period is within what it has");
+        let from = view.partition_point(&|record| { record.at }.0 >= 50).unwrap();
+        assert!(is_missing(view.range(from, 1).unwrap_err()));
+        assert!(is_missing(view.find_from(from, u64::MAX, &|_| false).unwrap_err()));
+        let oldest = view.page_forward(from, 1, Nanos(u64::MAX), &|_| true, &|_, _| false);
+        assert!(is_missing(oldest.unwrap_err()));
+    }
+
+    #[test]
+    fn a_file_of_another_history_counts_as_missing() {
+        let dir = tempfile::tempdir().unwrap();
+        let history = filled(Some(dir.path().into()), 1_000);
+        assert!(!restored(&history, dir.path()).has_gaps());
+        let path = dir.path().join(KEY.file_name());
+        let other: Vec<u8> = std::fs::read(&path).unwrap().iter().map(|byte| byte ^ 1).collect();
+        std::fs::write(&path, other).unwrap();
+        assert!(restored(&history, dir.path()).has_gaps());
     }
 
     #[test]

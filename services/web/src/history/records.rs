@@ -1,7 +1,7 @@
 //! The records of the history. Their layout is private to this release: files with another one are written anew.
 
 use super::LogKey;
-use crate::wallet::Posting;
+use crate::wallet::{Posting, ShortPosting};
 use market::Candle;
 use market::archived::TimedRecords;
 use std::mem::offset_of;
@@ -81,6 +81,15 @@ impl Record for AccountMovement {
     }
 }
 
+/// A byte of [`LogKey::Details`]. It has no time.
+impl Record for u8 {
+    fn at(&self) -> Nanos {
+        Nanos(0)
+    }
+
+    fn set_at(&mut self, _: Nanos) {}
+}
+
 impl LogKey {
     /// The records in a file of this name.
     pub(super) fn records_of(name: &str) -> Option<TimedRecords> {
@@ -106,6 +115,8 @@ impl LogKey {
             Self::OrderUpdates(_) => size_of::<OrderUpdate>(),
             Self::Movements(_) => size_of::<AccountMovement>(),
             Self::Postings(_) => size_of::<Posting>(),
+            Self::ShortPostings(_) => size_of::<ShortPosting>(),
+            Self::Details => 1,
         };
         len as u64
     }

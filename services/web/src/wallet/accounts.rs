@@ -3,11 +3,13 @@
 
 use super::Posting;
 use hashbrown::HashTable;
+use persist::{Malformed, Persist, Reader};
 use std::collections::BTreeMap;
 use twox_hash::XxHash3_64;
+use wire::batch::{Action, NO_HIGHEST, NO_LOWEST, SetBounds};
 use wire::event::{AccountMoved, AccountOpened, AccountStatusChanged};
 use wire::terms::{AccountStatus, Overdraft};
-use wire::{AccountId, AccountName, CurrencyId, Money, ParticipantId};
+use wire::{AccountId, AccountName, AttachmentKind, Attachments, CurrencyId, Money, ParticipantId};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// Accounts in one piece of memory. A piece never moves, so that more accounts never cause a pause.
@@ -39,16 +41,27 @@ struct Balance {
     last: u64,
     /// The number of its postings.
     postings: u32,
+    /// See [`Funds::credits`].
+    credits: u128,
 }
 
-// With its places in the index of names and in the list of its owner, an account takes 70 bytes.
-const _: () = assert!(size_of::<Account>() == 56);
+// With its places in the index of names and in the list of its owner, an account takes 86 bytes.
+const _: () = assert!(size_of::<Account>() == 72);
 
 /// Money in one currency.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Funds {
     pub(crate) available: Money,
     pub(crate) withheld: Money,
+    /// All that it has received, modulo 2^128.
+    pub(crate) credits: u128,
+}
+
+impl Funds {
+    /// All that it has paid, modulo 2^128.
+    pub(crate) fn debits(self) -> u128 {
+        self.credits.wrapping_sub(self.available.0.wrapping_add(self.withheld.0).cast_unsigned())
+    }
 }
 
 /// How the postings of a balance are found.
@@ -81,6 +94,9 @@ pub(crate) struct Accounts {
     pub(crate) moved: BTreeMap<AccountId, AccountId>,
     /// The number of every 256th posting of a balance.
     checkpoints: BTreeMap<(AccountId, CurrencyId), Vec<u64>>,
+    /// The lowest and the highest balance, where the owner has set one.
+    bounds: BTreeMap<(AccountId, CurrencyId), (Money, Money)>,
+    metadata: BTreeMap<AccountId, Vec<u8>>,
 }
 
 fn hash(seed: u64, name: AccountName) -> u64 {
@@ -92,9 +108,27 @@ fn table_of(hash: u64) -> usize {
     (hash >> 32) as usize % NAME_TABLES
 }
 
-persist::persist_bytes!(Account, Balance);
+/// Released checkpoints lack the last field, `credits`. It is saved with [`Accounts::save_additions`].
+macro_rules! persist_without_credits {
+    ($($name:ty),*) => {$(
+        impl Persist for $name {
+            fn save(&self, to: &mut Vec<u8>) {
+                to.extend_from_slice(&self.as_bytes()[..size_of::<Self>() - size_of::<u128>()]);
+            }
 
-impl persist::Persist for Accounts {
+            fn load(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+                let (wrong, mut bytes) = (from.malformed(), [0; size_of::<Self>()]);
+                let len = bytes.len() - size_of::<u128>();
+                bytes[..len].copy_from_slice(from.take(len)?);
+                Self::try_read_from_bytes(&bytes).map_err(|_| wrong)
+            }
+        }
+    )*};
+}
+
+persist_without_credits!(Account, Balance);
+
+impl Persist for Accounts {
     /// The index of names and the lists of the owners follow from the accounts.
     fn save(&self, to: &mut Vec<u8>) {
         (self.seed, self.first).save(to);
@@ -106,7 +140,7 @@ impl persist::Persist for Accounts {
         self.checkpoints.save(to);
     }
 
-    fn load(from: &mut persist::Reader<'_>) -> Result<Self, persist::Malformed> {
+    fn load(from: &mut Reader<'_>) -> Result<Self, Malformed> {
         let mut all = Self::default();
         (all.seed, all.first) = from.read()?;
         for _ in 0..from.count()? {
@@ -121,6 +155,23 @@ impl persist::Persist for Accounts {
 }
 
 impl Accounts {
+    /// Writes what released checkpoints do not have.
+    pub(crate) fn save_additions(&self, to: &mut Vec<u8>) {
+        let balances = self.chunks.iter().flatten().map(|account| &account.balance);
+        balances.chain(self.further.values()).for_each(|balance| { balance.credits }.save(to));
+        self.bounds.save(to);
+        self.metadata.save(to);
+    }
+
+    pub(crate) fn restore_additions(&mut self, from: &mut Reader<'_>) -> Result<(), Malformed> {
+        let balances = self.chunks.iter_mut().flatten().map(|account| &mut account.balance);
+        for balance in balances.chain(self.further.values_mut()) {
+            balance.credits = from.read()?;
+        }
+        (self.bounds, self.metadata) = from.read()?;
+        Ok(())
+    }
+
     pub(super) fn set_seed(&mut self, seed: u64) {
         assert!(self.chunks.is_empty(), "names are found by the seed with which they were entered");
         self.seed = seed;
@@ -173,7 +224,47 @@ impl Accounts {
         self.owned.entry(owner).or_default().push(index);
     }
 
-    pub(super) fn change_status(&mut self, changed: &AccountStatusChanged) {
+    /// Replaces the metadata of an account by what is attached to an event.
+    pub(super) fn describe(&mut self, account: AccountId, attachments: Attachments<'_>) {
+        match attachments.get(AttachmentKind::Metadata) {
+            Some(metadata) => self.metadata.insert(account, metadata.to_vec()),
+            None => self.metadata.remove(&account),
+        };
+    }
+
+    pub(crate) fn metadata(&self, account: AccountId) -> Option<&[u8]> {
+        self.metadata.get(&account).map(Vec::as_slice)
+    }
+
+    fn set_bounds(&mut self, account: AccountId, &SetBounds { currency, lowest, highest, .. }: &SetBounds) {
+        if (lowest, highest) == (NO_LOWEST, NO_HIGHEST) {
+            self.bounds.remove(&(account, currency));
+        } else {
+            self.bounds.insert((account, currency), (lowest, highest));
+        }
+    }
+
+    /// The lowest and the highest balance in each currency for which the owner has set one.
+    pub(crate) fn bounds(
+        &self,
+        account: AccountId,
+    ) -> impl Iterator<Item = (CurrencyId, Option<Money>, Option<Money>)> {
+        let set = |bound: Money, none: Money| (bound != none).then_some(bound);
+        let own = self.bounds.range((account, CurrencyId(0))..=(account, CurrencyId(u16::MAX)));
+        own.map(move |((_, id), (lowest, highest))| (*id, set(*lowest, NO_LOWEST), set(*highest, NO_HIGHEST)))
+    }
+
+    /// An operator or the owner has changed an account.
+    pub(super) fn change(&mut self, changed: &AccountStatusChanged, attachments: Attachments<'_>) {
+        match Action::of_event(attachments) {
+            None | Some(Action::SetStatus(_)) => self.change_status(changed),
+            Some(Action::SetBounds(bounds)) => self.set_bounds(changed.account, bounds),
+            Some(Action::Describe(_)) => self.describe(changed.account, attachments),
+            Some(_) => {}
+        }
+    }
+
+    fn change_status(&mut self, changed: &AccountStatusChanged) {
         let terms = (changed.status, changed.overdraft);
         match self.account_mut(changed.account) {
             Some(account) => (account.status, account.overdraft) = terms,
@@ -255,11 +346,21 @@ impl Accounts {
         }
         let Some(balance) = self.balance_mut(account, currency) else { return (0, 0) };
         let (previous, nth) = (balance.last, balance.postings.saturating_add(1));
-        *balance = Balance { available: posting.available, last: number + 1, postings: nth };
+        *balance = Balance { available: posting.available, last: number + 1, postings: nth, ..*balance };
         if nth.is_multiple_of(CHECKPOINT_INTERVAL) {
             self.checkpoints.entry((account, currency)).or_default().push(number);
         }
         (previous, nth)
+    }
+
+    /// Adds what a posting has credited to the total of its balance, and returns that total; 0 if no balance is kept here.
+    pub(super) fn add_credit(&mut self, posting: &Posting) -> u128 {
+        if !posting.kind.changes_account() {
+            return 0;
+        }
+        let Some(balance) = self.balance_mut(posting.account, posting.currency) else { return 0 };
+        balance.credits = { balance.credits }.wrapping_add(posting.credit());
+        balance.credits
     }
 
     fn balance_mut(&mut self, id: AccountId, currency: CurrencyId) -> Option<&mut Balance> {
@@ -290,7 +391,7 @@ impl Accounts {
     pub(crate) fn funds(&self, account: AccountId) -> Vec<(CurrencyId, Funds)> {
         let of = |(currency, balance): (CurrencyId, Balance)| {
             let withheld = self.withheld(account, currency);
-            (currency, Funds { available: balance.available, withheld })
+            (currency, Funds { available: balance.available, withheld, credits: balance.credits })
         };
         self.all_balances(account).map(of).collect()
     }
@@ -321,7 +422,7 @@ mod tests {
     }
 
     #[test]
-    fn an_account_takes_about_70_bytes() {
+    fn an_account_takes_about_86_bytes() {
         const ACCOUNTS: u32 = 1_000_000;
         let mut accounts = Accounts::default();
         for at in 0..ACCOUNTS {
@@ -331,7 +432,7 @@ mod tests {
         let names: usize = accounts.names.iter().map(HashTable::allocation_size).sum();
         let owned: usize = accounts.owned.values().map(|owned| owned.capacity() * size_of::<u32>()).sum();
         let each = (chunks + names + owned) / ACCOUNTS as usize;
-        assert!((60..=75).contains(&each), "{each} bytes: docs/API.md has the number");
+        assert!((76..=91).contains(&each), "{each} bytes: docs/API.md has the number");
     }
 
     #[test]

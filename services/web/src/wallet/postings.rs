@@ -2,10 +2,13 @@
 //! the events. Each names the one before it in the same balance, so the past of an account is read without that of
 //! others.
 
-use super::accounts::PostingChain;
-use crate::history::{LogView, Record};
+use super::accounts::{Funds, PostingChain};
+use super::details::DetailsRange;
+use crate::history::{LogView, MAX_SEARCHED, RECORDS_PER_READ, Record};
 use std::io;
-use wire::{AccountId, AccountName, ClOrdId, CurrencyId, Money, Nanos, Outbound};
+use std::ops::Range;
+use wire::batch::RefusalDetail;
+use wire::{AccountId, AccountName, ClOrdId, CurrencyId, Money, Nanos, Outbound, ParticipantId};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// Why a balance has changed.
@@ -34,12 +37,14 @@ pub(crate) enum PostingKind {
     Refused = 10,
     /// Money was withheld for an account of another cluster.
     Sent = 11,
+    /// A request that changes no balance was executed. Rules 6.
+    Executed = 12,
 }
 
 impl PostingKind {
     /// Whether a balance of the log's owner has changed.
     pub(crate) const fn changes_account(self) -> bool {
-        !matches!(self, Self::ForeignLeg | Self::Refused)
+        !matches!(self, Self::ForeignLeg | Self::Refused | Self::Executed)
     }
 }
 
@@ -48,6 +53,7 @@ impl PostingKind {
 #[repr(C, packed)]
 pub(crate) struct Posting {
     pub(crate) at: Nanos,
+    /// Its position: the first event of its chain, or of its transfer with legs.
     pub(crate) event: Outbound,
     /// The number of the posting before it in the same balance, from 1; 0 for none.
     pub(crate) previous: u64,
@@ -60,7 +66,7 @@ pub(crate) struct Posting {
     /// A number of the caller's own.
     pub(crate) code: u16,
     pub(crate) kind: PostingKind,
-    /// Index of the leg, from 1, and their number; 0 for other postings.
+    /// Index of the leg, from 1, and their number; 0 for other postings. A refusal has the leg that it is about.
     pub(crate) leg: u8,
     pub(crate) legs: u8,
     /// Why the request was refused, here or by another cluster, as [`wire::event::RejectReason`]; 0 if it was not.
@@ -80,6 +86,18 @@ pub(crate) struct Posting {
     pub(crate) expires: Nanos,
     /// Bytes of the caller's own.
     pub(crate) reference: [u8; 16],
+    // A `ShortPosting` ends here.
+    /// All that the balance has received up to and with this posting, modulo 2^128.
+    pub(crate) credits: u128,
+    /// The participant whose request it is. For the end of a hold: the one that has made the hold.
+    pub(crate) requester: ParticipantId,
+    /// If it ends a hold: the number of the hold's posting in the log of `requester`, from 1; else 0.
+    pub(crate) held: u64,
+    /// By which the engine recognises the request; 0 before rules 6.
+    pub(crate) fingerprint: u64,
+    pub(crate) details: DetailsRange,
+    /// The [`RefusalDetail`] of a refusal; 0 for none.
+    pub(crate) detail: u8,
 }
 
 impl Record for Posting {
@@ -92,6 +110,8 @@ impl Record for Posting {
     }
 }
 
+persist::persist_bytes!(Posting);
+
 /// The name of an account in the place of an id, which has as many bytes.
 pub(super) fn as_id(name: AccountName) -> ClOrdId {
     zerocopy::transmute!(name)
@@ -101,6 +121,24 @@ impl Posting {
     /// The account that receives the money in another cluster.
     pub(crate) fn account_there(&self) -> Option<AccountName> {
         (self.kind == PostingKind::Sent).then(|| zerocopy::transmute!(self.hold))
+    }
+
+    /// What the reason of a refusal does not say.
+    #[allow(dead_code, reason = "the writes use it next")]
+    pub(crate) fn refusal_detail(&self) -> Option<RefusalDetail> {
+        RefusalDetail::try_read_from_bytes(&[self.detail]).ok()
+    }
+
+    /// What it adds to the account's money, available and withheld together; 0 if it adds nothing.
+    pub(super) fn credit(&self) -> u128 {
+        use PostingKind::{Deposit, Leg, Post, Transfer};
+        let amount = u128::try_from({ self.amount }.0).unwrap_or(0);
+        if matches!(self.kind, Deposit | Transfer | Post | Leg) { amount } else { 0 }
+    }
+
+    /// The balance after it.
+    pub(crate) fn funds(&self) -> Funds {
+        Funds { available: self.available, withheld: self.withheld, credits: self.credits }
     }
 
     /// A posting of this event that says nothing yet.
@@ -125,6 +163,12 @@ impl Posting {
             withheld: Money(0),
             expires: Nanos(0),
             reference: [0; 16],
+            credits: 0,
+            requester: ParticipantId(0),
+            held: 0,
+            fingerprint: 0,
+            details: DetailsRange::default(),
+            detail: 0,
         }
     }
 }
@@ -140,12 +184,6 @@ pub(crate) struct AccountPast {
 }
 
 impl AccountPast {
-    fn read(&self, number: u64) -> io::Result<Posting> {
-        self.log
-            .get(number)?
-            .ok_or_else(|| io::Error::other("earlier postings are not kept, since the disk fails"))
-    }
-
     /// The last posting of a balance that does not lie behind a moment, with its number.
     fn last_before(
         &self,
@@ -156,12 +194,12 @@ impl AccountPast {
         while low < high {
             let middle = low + (high - low) / 2;
             let number = chain.checkpoints[middle];
-            if is_behind(number, &self.read(number)?) { high = middle } else { low = middle + 1 }
+            if is_behind(number, &self.log.require(number)?) { high = middle } else { low = middle + 1 }
         }
         // From the first checkpoint behind the moment, the posting is few steps away.
         let mut next = chain.checkpoints.get(low).map_or(chain.last, |number| number + 1);
         while next > 0 {
-            let posting = self.read(next - 1)?;
+            let posting = self.log.require(next - 1)?;
             if !is_behind(next - 1, &posting) {
                 return Ok(Some((next - 1, posting)));
             }
@@ -179,11 +217,16 @@ impl AccountPast {
         self.chains.iter().filter_map(last).map(|found| found.map(|(_, posting)| posting)).collect()
     }
 
-    /// The last postings of the account before a moment, the newest first, with their numbers.
+    /// The last postings of the account before a moment and not before `start`, the newest first, with their numbers.
     ///
     /// # Errors
     /// The files cannot be read.
-    pub(crate) fn newest(&self, is_behind: IsBehind<'_>, limit: usize) -> io::Result<Vec<(u64, Posting)>> {
+    pub(crate) fn newest(
+        &self,
+        is_behind: IsBehind<'_>,
+        start: Nanos,
+        limit: usize,
+    ) -> io::Result<Vec<(u64, Posting)>> {
         let mut heads = Vec::new();
         for chain in &self.chains {
             heads.extend(self.last_before(chain, is_behind)?);
@@ -193,10 +236,14 @@ impl AccountPast {
             && let Some(at) = (0..heads.len()).max_by_key(|at| heads[*at].0)
         {
             let newest = heads[at];
+            if { newest.1.at } < start {
+                break;
+            }
             found.push(newest);
             match newest.1.previous {
+                _ if found.len() == limit => {}
                 0 => _ = heads.swap_remove(at),
-                previous => heads[at] = (previous - 1, self.read(previous - 1)?),
+                previous => heads[at] = (previous - 1, self.log.require(previous - 1)?),
             }
         }
         Ok(found)
@@ -207,27 +254,55 @@ impl AccountPast {
 #[derive(Debug)]
 pub(crate) struct PostingPage {
     pub(crate) postings: Vec<Posting>,
-    /// Whether the log goes on behind them.
+    /// The last position that was searched. The next page begins after it.
+    pub(crate) last: Outbound,
+    /// Whether the log continues after that.
     pub(crate) has_more: bool,
 }
 
-/// The first postings behind an event, about `limit` of them. Those of one event are never divided.
+/// The first postings after a position, about `limit` of them. Those of one position are never divided.
 ///
 /// # Errors
-/// The file cannot be read.
+/// The node lacks some of them, or the file cannot be read.
 pub(crate) fn postings_after(
     log: &LogView<Posting>,
     after: Outbound,
     limit: usize,
 ) -> io::Result<PostingPage> {
-    /// An event has two postings in one log at the most.
-    const POSTINGS_OF_AN_EVENT: usize = 2;
-    let from = log.partition_point(&|posting| { posting.event } > after)?;
-    let mut postings = log.range(from, (limit + POSTINGS_OF_AN_EVENT) as u64)?;
-    let mut end = limit.min(postings.len());
-    while end > 0 && end < postings.len() && { postings[end].event } == { postings[end - 1].event } {
-        end += 1;
+    search_postings(log, after, &(Nanos(0)..Nanos(u64::MAX)), limit, &|_| true)
+}
+
+/// The same for those of a period that match. The page also ends once [`MAX_SEARCHED`] postings were read, even if it is empty.
+///
+/// # Errors
+/// The node lacks some of them, or the file cannot be read.
+pub(crate) fn search_postings(
+    log: &LogView<Posting>,
+    after: Outbound,
+    period: &Range<Nanos>,
+    limit: usize,
+    matches: &dyn Fn(&Posting) -> bool,
+) -> io::Result<PostingPage> {
+    let mut first = log.first_after(after, &|posting| posting.event)?;
+    if period.start > Nanos(0) {
+        first = first.max(log.partition_point(&|posting| { posting.at } >= period.start)?);
     }
-    postings.truncate(end);
-    Ok(PostingPage { has_more: from + (end as u64) < log.end(), postings })
+    let mut page = PostingPage { postings: Vec::new(), last: after, has_more: false };
+    let mut number = first;
+    while number < log.end() {
+        for posting in log.range(number, RECORDS_PER_READ)? {
+            if { posting.at } >= period.end {
+                return Ok(page);
+            }
+            let is_full = page.postings.len() >= limit || number - first >= MAX_SEARCHED as u64;
+            if is_full && { posting.event } != page.last {
+                return Ok(PostingPage { has_more: true, ..page });
+            }
+            if matches(&posting) {
+                page.postings.push(posting);
+            }
+            (page.last, number) = (posting.event, number + 1);
+        }
+    }
+    Ok(page)
 }

@@ -2,12 +2,12 @@
 //! sorted by their hash, so a search reads one piece of each file. The files belong to this process alone.
 
 use super::Posting;
-use crate::history::LogView;
+use crate::history::{LogView, MissingHistory};
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::FileExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use twox_hash::XxHash3_64;
 use wire::{ClOrdId, ParticipantId};
@@ -38,6 +38,14 @@ fn run_name(number: usize) -> String {
     format!("ids-{number}")
 }
 
+/// The first hash of a complete file.
+fn read_head(path: &Path) -> io::Result<u64> {
+    let (file, mut bytes) = (File::open(path)?, [0; 8]);
+    file.read_exact_at(&mut bytes, RUN_LEN as u64 * ENTRY_LEN - 8)?;
+    file.read_exact_at(&mut bytes, 0)?;
+    Ok(u64::from_le_bytes(bytes))
+}
+
 /// The index of one web node.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TransferIndex {
@@ -56,6 +64,8 @@ pub(crate) struct TransferIndex {
 pub(crate) struct Run {
     path: PathBuf,
     entries: Arc<Entries>,
+    /// Its first hash, which tells it from the file of a node with another seed. A released checkpoint does not have it.
+    head: Option<u64>,
 }
 
 /// A search that goes on without a lock.
@@ -81,7 +91,9 @@ impl persist::Persist for TransferIndex {
     fn load(from: &mut persist::Reader<'_>) -> Result<Self, persist::Malformed> {
         let (seed, runs, is_incomplete): (u64, usize, bool) = from.read()?;
         let full: Entries = from.read()?;
-        let run = |number| Arc::new(Run { path: PathBuf::from(run_name(number)), entries: Arc::default() });
+        let run = |number| {
+            Arc::new(Run { path: PathBuf::from(run_name(number)), entries: Arc::default(), head: None })
+        };
         Ok(Self {
             seed,
             directory: None,
@@ -94,32 +106,48 @@ impl persist::Persist for TransferIndex {
 }
 
 impl TransferIndex {
-    /// Reads an index whose files are in this directory.
-    ///
-    /// # Errors
-    /// The bytes are no index, or a file is missing or shorter than it was.
-    pub(crate) fn restored(
-        from: &mut persist::Reader<'_>,
-        directory: Option<PathBuf>,
-    ) -> anyhow::Result<Self> {
-        let mut index: Self = from.read()?;
-        for run in &mut index.runs {
-            let Some(directory) = &directory else { anyhow::bail!("its files cannot be read here") };
-            let path = directory.join(&run.path);
-            let length = std::fs::metadata(&path).map_or(0, |file| file.len());
-            anyhow::ensure!(
-                length >= RUN_LEN as u64 * ENTRY_LEN,
-                "{} is not as it was written",
-                path.display()
-            );
-            *run = Arc::new(Run { path, entries: Arc::default() });
-        }
-        index.directory = directory;
-        Ok(index)
+    /// Reads an index whose files are in the same directory. [`TransferIndex::check_files`] must follow.
+    pub(crate) fn restore(&mut self, from: &mut persist::Reader<'_>) -> Result<(), persist::Malformed> {
+        *self = Self { directory: self.directory.take(), ..from.read()? };
+        Ok(())
     }
 
-    pub(crate) fn directory(&self) -> Option<PathBuf> {
-        self.directory.clone()
+    /// The first hash of each file.
+    pub(crate) fn heads(&self) -> Vec<Option<u64>> {
+        self.runs.iter().map(|run| run.head).collect()
+    }
+
+    /// The index is incomplete if a file is missing, or does not have this first hash.
+    pub(crate) fn check_files(&mut self, heads: &[Option<u64>]) {
+        for (number, run) in self.runs.iter_mut().enumerate() {
+            let path = self.directory.clone().unwrap_or_default().join(run_name(number));
+            let found = self.directory.as_ref().and_then(|_| read_head(&path).ok());
+            let head = heads.get(number).copied().flatten().or(found);
+            self.is_incomplete |= found.is_none() || found != head;
+            *run = Arc::new(Run { path, entries: Arc::default(), head });
+        }
+    }
+
+    pub(crate) fn is_incomplete(&self) -> bool {
+        self.is_incomplete
+    }
+
+    /// Moves the files into another directory.
+    ///
+    /// # Errors
+    /// A file cannot be moved.
+    pub(crate) fn move_to(&mut self, directory: &Path) -> io::Result<()> {
+        for (number, run) in self.runs.iter_mut().enumerate() {
+            let path = directory.join(run_name(number));
+            std::fs::rename(&run.path, &path)?;
+            *run = Arc::new(Run { path, entries: Arc::default(), head: run.head });
+        }
+        self.directory = Some(directory.to_owned());
+        Ok(())
+    }
+
+    pub(crate) fn seed(&self) -> u64 {
+        self.seed
     }
 
     pub(super) fn set_seed(&mut self, seed: u64) {
@@ -156,7 +184,8 @@ impl TransferIndex {
     pub(crate) fn pending_run(&self) -> Option<Run> {
         let directory = self.directory.as_ref()?;
         let entries = Arc::clone(self.full.as_ref()?);
-        Some(Run { path: directory.join(run_name(self.runs.len())), entries })
+        let head = entries.first().map(|(hash, _)| *hash);
+        Some(Run { path: directory.join(run_name(self.runs.len())), entries, head })
     }
 
     /// The file is written, and its entries leave the memory.
@@ -231,20 +260,22 @@ impl TransferSearch {
             IdKind::Resolution => posting.hold == self.id,
         };
         let meant = |number: u64| {
-            log.get(number)
-                .map(|posting| posting.filter(is_meant).map(|posting| (number, posting)))
-                .transpose()
+            log.require(number).map(|posting| is_meant(&posting).then_some((number, posting))).transpose()
         };
         if let Some(found) = self.recent.iter().find_map(|number| meant(*number)) {
             return found.map(Some);
         }
         for run in self.runs.iter().rev() {
-            if let Some(found) = run.numbers(self.hash)?.into_iter().find_map(meant) {
+            let numbers = match run.numbers(self.hash) {
+                Err(error) if self.is_incomplete && error.kind() == io::ErrorKind::NotFound => continue,
+                numbers => numbers?,
+            };
+            if let Some(found) = numbers.into_iter().find_map(meant) {
                 return found.map(Some);
             }
         }
         if self.is_incomplete {
-            return Err(io::Error::other("earlier ids are not kept, since the disk fails"));
+            return Err(MissingHistory::error());
         }
         Ok(None)
     }
@@ -279,5 +310,14 @@ mod tests {
             assert_eq!(numbers(owner, IdKind::Resolution, number), [0; 0]);
             assert_eq!(numbers(ParticipantId(4), IdKind::Request, number), [0; 0]);
         }
+        let is_incomplete = |heads: &[Option<u64>]| {
+            let mut restored = index.clone();
+            restored.check_files(heads);
+            restored.is_incomplete()
+        };
+        assert!(!is_incomplete(&index.heads()) && !is_incomplete(&[]));
+        assert!(is_incomplete(&[Some(0)]), "the file is that of a node with another seed");
+        std::fs::remove_file(directory.path().join(run_name(0))).expect("it was written");
+        assert!(is_incomplete(&[]));
     }
 }

@@ -1,15 +1,19 @@
 //! The ledger in answers and channels.
 
-use crate::api::account::{self, Balance};
+use crate::api::account;
 use crate::api::problem::Code;
+use crate::app::App;
 use crate::json::{amount, millis};
 use crate::state::ExchangeState;
-use crate::wallet::{Posting, PostingKind};
+use crate::wallet::{Details, DetailsLog, Funds, Posting, PostingKind};
 use serde::Serialize;
+use std::collections::BTreeMap;
+use std::io;
 use utoipa::ToSchema;
+use wire::batch::{Reverses, ValueDate};
 use wire::event::RejectReason;
 use wire::terms::{AccountStatus, Overdraft};
-use wire::{AccountId, ClOrdId, CurrencyId, Money, Nanos, ParticipantId};
+use wire::{AccountId, AttachmentKind, ClOrdId, CurrencyId, Money, Nanos, ParticipantId};
 use zerocopy::TryFromBytes;
 
 /// A request that was executed, now or before.
@@ -68,6 +72,46 @@ impl From<AccountStatus> for StatusName {
     }
 }
 
+/// The caller's own strings, by their keys.
+type Metadata = BTreeMap<String, String>;
+
+/// The engine does not look into metadata, so a FIX client may have sent other bytes. They are shown in hexadecimal digits.
+fn metadata(bytes: &[u8]) -> Metadata {
+    serde_json::from_slice(bytes).unwrap_or_else(|_| {
+        let digits: Vec<_> = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
+        Metadata::from([("hex".to_owned(), digits.concat())])
+    })
+}
+
+/// An account's money in one currency.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct WalletBalance {
+    /// Which one.
+    pub(crate) currency: String,
+    /// What can be spent.
+    pub(crate) available: String,
+    /// What is withheld for open orders and holds.
+    pub(crate) withheld: String,
+    /// All that it has paid; holds count once they are posted. Absent for an account that trades, and while the web node lacks the
+    /// history to compute it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) debits: Option<String>,
+    /// All that it has received. `credits` minus `debits` is `available` plus `withheld`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) credits: Option<String>,
+}
+
+/// The limits that the owner has set for a balance.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct BalanceLimits {
+    /// Which money.
+    pub(crate) currency: String,
+    /// No payment takes the available money below this.
+    pub(crate) min_balance: Option<String>,
+    /// No transfer takes the whole balance above this.
+    pub(crate) max_balance: Option<String>,
+}
+
 /// An account of the ledger.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct WalletAccount {
@@ -83,7 +127,15 @@ pub(crate) struct WalletAccount {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) moved_to: Option<String>,
     /// Its money, by currency. There is no entry for a currency that it never had.
-    pub(crate) balances: Vec<Balance>,
+    pub(crate) balances: Vec<WalletBalance>,
+    /// The limits of its balances, at present.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub(crate) limits: Vec<BalanceLimits>,
+    /// The owner's own strings, at present.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<BTreeMap<String, String>>)]
+    pub(crate) metadata: Option<Metadata>,
 }
 
 impl WalletAccount {
@@ -91,20 +143,35 @@ impl WalletAccount {
     pub(super) fn of(state: &ExchangeState, account: AccountId) -> Self {
         let balances = if state.wallet.accounts.owner_of(account).is_some() {
             let funds = state.wallet.accounts.funds(account);
-            funds.into_iter().map(|(id, funds)| balance(state, id, funds.available, funds.withheld)).collect()
+            funds.into_iter().map(|(id, funds)| balance(state, id, funds)).collect()
         } else {
-            account::of_account(state, account).balances
+            let without_totals = |account::Balance { currency, available, withheld }| WalletBalance {
+                currency,
+                available,
+                withheld,
+                debits: None,
+                credits: None,
+            };
+            account::of_account(state, account).balances.into_iter().map(without_totals).collect()
         };
         Self::with_balances(state, account, balances)
     }
 
     /// An account with the balances after these postings.
     pub(super) fn after(state: &ExchangeState, account: AccountId, postings: &[Posting]) -> Self {
-        let of = |posting: &Posting| balance(state, posting.currency, posting.available, posting.withheld);
+        let of = |posting: &Posting| balance(state, posting.currency, posting.funds());
         Self::with_balances(state, account, postings.iter().map(of).collect())
     }
 
-    fn with_balances(state: &ExchangeState, account: AccountId, balances: Vec<Balance>) -> Self {
+    fn with_balances(state: &ExchangeState, account: AccountId, balances: Vec<WalletBalance>) -> Self {
+        let bounds = |(currency, lowest, highest): (_, Option<Money>, Option<Money>)| {
+            let money = |value| amount_of(state, currency, value);
+            BalanceLimits {
+                currency: code(state, currency),
+                min_balance: lowest.map(money),
+                max_balance: highest.map(money),
+            }
+        };
         let (status, overdraft) = state.wallet.accounts.status(account);
         Self {
             account: state.wallet.name(account),
@@ -113,13 +180,23 @@ impl WalletAccount {
             overdraft: overdraft == Overdraft::Allowed,
             moved_to: state.wallet.accounts.moved_to(account),
             balances,
+            limits: state.wallet.accounts.bounds(account).map(bounds).collect(),
+            metadata: state.wallet.accounts.metadata(account).map(metadata),
         }
     }
 }
 
-fn balance(state: &ExchangeState, currency: CurrencyId, available: Money, withheld: Money) -> Balance {
+fn balance(state: &ExchangeState, currency: CurrencyId, funds: Funds) -> WalletBalance {
     let money = |value: Money| amount_of(state, currency, value);
-    Balance { currency: code(state, currency), available: money(available), withheld: money(withheld) }
+    let total =
+        |total: u128| i128::try_from(total).ok().filter(|_| !state.wallet.is_partial).map(Money).map(money);
+    WalletBalance {
+        currency: code(state, currency),
+        available: money(funds.available),
+        withheld: money(funds.withheld),
+        debits: total(funds.debits()),
+        credits: total(funds.credits),
+    }
 }
 
 pub(super) fn code(state: &ExchangeState, currency: CurrencyId) -> String {
@@ -161,10 +238,57 @@ pub(crate) enum PostingType {
     Send,
 }
 
+/// What a request has said beyond its accounts and amounts.
+#[derive(Default, Serialize, ToSchema)]
+pub(crate) struct Annotations {
+    /// The caller's own strings. Only the participant that has sent the request sees them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<BTreeMap<String, String>>)]
+    pub(crate) metadata: Option<Metadata>,
+    /// For when it counts in the caller's books, in milliseconds since the Unix epoch.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) value_date: Option<u64>,
+    /// Id of the transfer that this one reverses.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) reverses: Option<String>,
+    /// Id of the transfer that has reversed this one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) reversed_by: Option<String>,
+}
+
+impl Annotations {
+    fn of(state: &ExchangeState, posting: &Posting) -> Self {
+        Self { reversed_by: state.wallet.reversal_of(posting).and_then(text), ..Self::default() }
+    }
+
+    fn add(&mut self, details: &Details, is_requester: bool) {
+        let attachments = details.attachments();
+        self.metadata = attachments.get(AttachmentKind::Metadata).filter(|_| is_requester).map(metadata);
+        self.value_date = attachments.value().map(|ValueDate { at }| millis(at));
+        self.reverses = attachments.value().and_then(|Reverses { original }| text(original));
+    }
+}
+
+/// The postings that change a balance, with their details. Call it without the lock of the state.
+///
+/// # Errors
+/// The node lacks the details, or their file cannot be read.
+pub(crate) fn posting_views(app: &App, postings: &[Posting]) -> io::Result<Vec<PostingView>> {
+    let log = DetailsLog::of(&app.state().history);
+    let details = postings.iter().map(|posting| log.read(posting)).collect::<io::Result<Vec<_>>>()?;
+    let state = app.state();
+    let view = |(posting, details): (&Posting, &Details)| {
+        let mut view = PostingView::of(posting, &state)?;
+        view.annotations.add(details, is_owned(&state, posting.account, posting.requester));
+        Some(view)
+    };
+    Ok(postings.iter().zip(&details).filter_map(view).collect())
+}
+
 /// A change of an account's balance.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct PostingView {
-    /// The position in the log: the number of the event.
+    /// The position in the log. All postings of a transfer or a group have the same one.
     pub(crate) seq: u64,
     /// When, in milliseconds since the Unix epoch.
     pub(crate) time: u64,
@@ -193,11 +317,13 @@ pub(crate) struct PostingView {
     pub(crate) reference: Option<String>,
     /// The cluster that is to receive the money, if it is another one.
     pub(crate) to_cluster: Option<String>,
+    #[serde(flatten)]
+    pub(crate) annotations: Annotations,
 }
 
 impl PostingView {
     /// The columns of a table.
-    pub(super) const COLUMNS: [&str; 14] = [
+    pub(super) const COLUMNS: [&str; 18] = [
         "seq",
         "time",
         "account",
@@ -212,6 +338,10 @@ impl PostingView {
         "code",
         "reference",
         "to_cluster",
+        "value_date",
+        "reverses",
+        "reversed_by",
+        "metadata",
     ];
 
     /// `None` for a record that changes no account of its log's owner.
@@ -225,7 +355,7 @@ impl PostingView {
             PostingKind::Void => PostingType::Void,
             PostingKind::Expire => PostingType::Expire,
             PostingKind::Sent => PostingType::Send,
-            PostingKind::ForeignLeg | PostingKind::Refused => return None,
+            PostingKind::ForeignLeg | PostingKind::Refused | PostingKind::Executed => return None,
         };
         let (currency, other) = (posting.currency, posting.other);
         let money = |value: Money| amount_of(state, currency, value);
@@ -247,6 +377,7 @@ impl PostingView {
             code: own_code(posting),
             reference: own_reference(posting),
             to_cluster: cluster_of(state, posting),
+            annotations: Annotations::of(state, posting),
         })
     }
 }
@@ -340,6 +471,9 @@ pub(crate) struct TransferView {
     pub(crate) expires: Option<u64>,
     /// Id of the hold that this request has ended.
     pub(crate) hold_id: Option<String>,
+    /// Id of the request that has posted or voided this hold.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) resolved_by: Option<String>,
     /// The caller's own number.
     pub(crate) code: Option<u16>,
     /// The caller's own bytes.
@@ -348,12 +482,29 @@ pub(crate) struct TransferView {
     pub(crate) refusal: Option<Code>,
     /// The same for people.
     pub(crate) detail: Option<String>,
+    #[serde(flatten)]
+    pub(crate) annotations: Annotations,
+}
+
+/// Open holds, the newest first.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct Holds {
+    /// The holds.
+    pub(crate) holds: Vec<TransferView>,
+    /// Where the next page begins (`before`); absent on the last one.
+    pub(crate) next: Option<String>,
 }
 
 impl TransferView {
+    /// Adds what the request has attached.
+    pub(super) fn with_details(mut self, details: &Details) -> Self {
+        self.annotations.add(details, true);
+        self
+    }
+
     /// A transfer by its postings, and the end of its hold if there is one.
     pub(super) fn of(state: &ExchangeState, postings: &[Posting], end: Option<&Posting>) -> Option<Self> {
-        let first = postings.first()?;
+        let first = postings.first().filter(|first| first.kind != PostingKind::Executed)?;
         let (currency, expires) = (first.currency, first.expires);
         let leg = |account: AccountId, value: Money| LegView {
             account: state.wallet.name(account),
@@ -400,10 +551,12 @@ impl TransferView {
             posted: posted.map(|end| amount_of(state, currency, Money(-{ end.amount }.0))),
             expires: (expires != Nanos(0)).then(|| millis(expires)),
             hold_id: hold_id(first),
+            resolved_by: end.filter(|_| first.kind == PostingKind::Hold).and_then(|end| text(end.id)),
             code: own_code(first),
             reference: own_reference(first),
             refusal: problem.as_ref().map(|problem| problem.code),
             detail: problem.map(|problem| problem.detail),
+            annotations: Annotations::of(state, first),
         })
     }
 }

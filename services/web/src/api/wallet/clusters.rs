@@ -255,8 +255,7 @@ pub(in crate::api) async fn cancel(
         return Err(Problem::not_current(&app.progress, app.clock.now(), then));
     }
     let known = find_transfer(&app, trader, id)?.ok_or_else(problems::unknown_transfer)?;
-    let view = TransferView::of(&app.state(), &known.postings, known.end.as_ref());
-    Ok(json(&view.ok_or_else(problems::unknown_transfer)?))
+    Ok(json(&known.view(&app)?))
 }
 
 /// Uses an id up, unless it is used. No hold is named like the request that ends it, so this one is always refused, for good. The

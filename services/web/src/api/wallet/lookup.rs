@@ -1,39 +1,87 @@
 //! Finds a request by its id.
 
-use super::owner_of;
+use super::answers::TransferView;
+use super::{owner_of, problems};
 use crate::api::guard::Trader;
 use crate::api::history_unavailable;
 use crate::api::problem::Problem;
 use crate::app::App;
 use crate::history::LogKey;
-use crate::wallet::{IdKind, Posting, PostingKind};
-use wire::ClOrdId;
+use crate::wallet::{DetailsLog, IdKind, Posting, PostingKind};
+use wire::{ClOrdId, Outbound, ParticipantId};
 
 /// A request as it stands in the log, with the end of its hold.
 pub(super) struct KnownTransfer {
+    /// Its legs, or its one posting in the log of its participant.
     pub(super) postings: Vec<Posting>,
     pub(super) end: Option<Posting>,
 }
 
-/// The request of the key's owner with this id.
+impl KnownTransfer {
+    /// By which the engine recognises the request; `None` before rules 6.
+    #[allow(dead_code, reason = "the writes use it next")]
+    pub(super) fn fingerprint(&self) -> Option<u64> {
+        self.postings.first().map(|first| first.fingerprint).filter(|fingerprint| *fingerprint != 0)
+    }
+
+    /// The position of its chain in the log.
+    #[allow(dead_code, reason = "the writes use it next")]
+    pub(super) fn position(&self) -> Outbound {
+        self.postings.first().map_or(Outbound(0), |first| first.event)
+    }
+
+    /// The answer that shows it, with its metadata. It is an error if the request was no transfer.
+    pub(super) fn view(&self, app: &App) -> Result<TransferView, Problem> {
+        let first = self.postings.first().ok_or_else(problems::unknown_transfer)?;
+        let log = DetailsLog::of(&app.state().history);
+        let details = log.read(first).map_err(|error| history_unavailable(&error))?;
+        let view = TransferView::of(&app.state(), &self.postings, self.end.as_ref());
+        Ok(view.ok_or_else(problems::unknown_transfer)?.with_details(&details))
+    }
+}
+
+/// The request of the key's owner with this id. See [`find_request`].
 pub(super) fn find_transfer(
     app: &App,
     trader: Trader,
     id: ClOrdId,
 ) -> Result<Option<KnownTransfer>, Problem> {
-    let (request, end, log) = {
+    let owner = owner_of(&app.state(), trader);
+    find_request(app, owner, id)
+}
+
+/// The request of a participant with this id. `None` means that the id is unused up to the node's position. If the node lacks the history
+/// to tell, the error is `historyUnavailable`.
+pub(super) fn find_request(
+    app: &App,
+    owner: ParticipantId,
+    id: ClOrdId,
+) -> Result<Option<KnownTransfer>, Problem> {
+    find_with_position(app, owner, id).map(|(known, _)| known)
+}
+
+/// The same, with the position of the log that it shows.
+pub(super) fn find_with_position(
+    app: &App,
+    owner: ParticipantId,
+    id: ClOrdId,
+) -> Result<(Option<KnownTransfer>, Outbound), Problem> {
+    let (request, end, log, position) = {
         let state = app.state();
-        let owner = owner_of(&state, trader);
+        let position = state.place.outbound;
+        if let Some(hold) = state.wallet.holds.find(owner, id) {
+            return Ok((Some(KnownTransfer { postings: vec![*hold], end: None }), position));
+        }
         let search = |kind| state.wallet.transfers.search(owner, kind, id);
         let log = state.history.log::<Posting>(LogKey::Postings(owner));
-        (search(IdKind::Request), search(IdKind::Resolution), log)
+        (search(IdKind::Request), search(IdKind::Resolution), log, position)
     };
     let find = || {
         let Some((number, first)) = request.find(&log)? else { return Ok(None) };
         let is_held = matches!(first.kind, PostingKind::Hold | PostingKind::Sent);
         let end = if is_held { end.find(&log)? } else { None };
-        let postings = log.range(number, u64::from(first.legs.max(1)))?;
+        let postings = log.range(number, first.legs.max(1).into())?;
         Ok(Some(KnownTransfer { postings, end: end.map(|(_, posting)| posting) }))
     };
-    find().map_err(|error| history_unavailable(&error))
+    find().map(|known| (known, position)).map_err(|error| history_unavailable(&error))
 }

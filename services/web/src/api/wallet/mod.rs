@@ -5,6 +5,7 @@
 //! | `requests` | reads the fields of requests |
 //! | `answers` | accounts, postings and transfers in JSON |
 //! | `reads`, `lookup` | accounts and their past; requests by their ids |
+//! | `position` | how recent a read must be |
 //! | `problems` | refusals by the ledger |
 //! | `clusters` | money between clusters |
 //! | `bulk` | many requests in one |
@@ -13,6 +14,7 @@ pub(crate) mod answers;
 pub(super) mod bulk;
 pub(super) mod clusters;
 mod lookup;
+pub(crate) mod position;
 pub(crate) mod problems;
 pub(super) mod reads;
 pub(crate) mod requests;

@@ -1,20 +1,82 @@
 //! Reads of the ledger: accounts, their past, postings and transfers.
 
-use super::answers::{PostingView, Postings, TransferView, WalletAccount, WalletAccounts};
-use super::lookup::find_transfer;
+use super::answers::{
+    Holds, PostingView, Postings, TransferView, WalletAccount, WalletAccounts, posting_views,
+};
+use super::lookup::find_with_position;
+use super::position::{Freshness, stamped, wait_for_position, wait_for_time};
 use super::{find_own_account, owner_of, problems, requests};
 use crate::api::fields::{Fields, Time};
 use crate::api::guard::Trader;
 use crate::api::problem::{Code, Problem};
 use crate::api::{Format, PageSize, csv, history_unavailable, json};
 use crate::app::App;
-use crate::history::LogKey;
+use crate::history::{LogKey, MAX_SEARCHED, MissingHistory};
 use crate::state::ExchangeState;
-use crate::wallet::{AccountPast, Posting, postings_after};
+use crate::wallet::{AccountPast, DetailsLog, Posting, PostingKind, search_postings};
 use axum::extract::{Path, RawQuery, State};
 use axum::response::Response;
+use std::io;
 use std::sync::Arc;
 use wire::{AccountId, Nanos, Outbound};
+
+/// Reads the history in another thread, since it may take long and this one serves all keys.
+async fn read_files<T: Send + 'static>(
+    read: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> Result<T, Problem> {
+    let found = tokio::task::spawn_blocking(read).await.unwrap_or_else(|panic| Err(io::Error::other(panic)));
+    found.map_err(|error| history_unavailable(&error))
+}
+
+/// A past moment: after a position of the log, or at the end of a millisecond.
+#[derive(Clone, Copy, Debug)]
+struct Moment {
+    seq: Option<Outbound>,
+    end: Option<Nanos>,
+}
+
+impl Moment {
+    /// `None` for the present.
+    fn read(fields: &mut Fields) -> Result<Option<Self>, Problem> {
+        let end = fields.time("at")?.map(|at| at.saturating_add(Nanos::MILLI));
+        let seq = requests::position(fields, "seq")?.map(Outbound);
+        Ok((end.is_some() || seq.is_some()).then_some(Self { seq, end }))
+    }
+
+    /// Waits until the balances of this moment are final.
+    async fn wait(self, app: &App, trader: Trader) -> Result<(), Problem> {
+        match (self.seq, self.end) {
+            (Some(_), Some(end)) if app.state().history.time >= end => Ok(()),
+            (Some(seq), _) => wait_for_position(app, seq).await,
+            (None, end) => wait_for_time(app, trader, "at", end.unwrap_or_default()).await,
+        }
+    }
+
+    /// The accounts with their balances of this moment.
+    async fn accounts(
+        self,
+        app: &App,
+        accounts: &[AccountId],
+    ) -> Result<(Vec<WalletAccount>, Outbound), Problem> {
+        let (mut past, chains, position) = {
+            let state = app.state();
+            let position = self.seq.map_or(state.place.outbound, |seq| seq.min(state.place.outbound));
+            let Some(first) = accounts.first() else { return Ok((Vec::new(), position)) };
+            let chains: Vec<_> =
+                accounts.iter().map(|account| state.wallet.accounts.chains(*account)).collect();
+            (past_of(&state, *first)?, chains, position)
+        };
+        let end = self.end.unwrap_or(Nanos(u64::MAX));
+        let balances = move |chains| {
+            past.chains = chains;
+            past.balances(&|_, posting| { posting.at } >= end || { posting.event } > position)
+        };
+        let found: Vec<_> = read_files(|| chains.into_iter().map(balances).collect()).await?;
+        let state = app.state();
+        let account = |(account, last): (&AccountId, &Vec<_>)| WalletAccount::after(&state, *account, last);
+        Ok((accounts.iter().zip(&found).map(account).collect(), position))
+    }
+}
 
 /// The account with this name, if it belongs to the key's owner.
 fn own_account(state: &ExchangeState, trader: Trader, name: &str) -> Result<AccountId, Problem> {
@@ -28,13 +90,17 @@ fn own_account(state: &ExchangeState, trader: Trader, name: &str) -> Result<Acco
     params(
         ("limit" = Option<u64>, Query, description = "how many at the most", minimum = 1, maximum = 1000),
         ("before" = Option<String>, Query, description = "the `next` of the page before", pattern = "^[0-9]{1,19}$"),
+        ("at" = Option<Time>, Query, description = "the balances at the end of this millisecond"),
+        ("seq" = Option<String>, Query, description = "the balances after this position of the log", pattern = "^[0-9]{1,19}$"),
+        Freshness,
     ),
     responses(
-        (status = 200, description = "the newest first", body = WalletAccounts),
+        (status = 200, description = "the newest first", body = WalletAccounts, headers(("Lockstep-Seq" = String, description = "the position of the log that it shows"))),
+        (status = 422, description = "no plausible time", body = Problem, content_type = "application/problem+json"),
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 503, description = "this node has not reached the position, or lacks that history: see Retry-After", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
 )]
@@ -46,13 +112,25 @@ pub(in crate::api) async fn accounts(
     let mut fields = Fields::of_query(query.as_deref())?;
     let limit = PageSize::limit(&mut fields)?;
     let before = fields.id("before")?.unwrap_or(u64::MAX);
+    let (moment, freshness) = (Moment::read(&mut fields)?, Freshness::read(&mut fields)?);
     fields.finish()?;
-    let state = app.state();
-    let mut owned = state.wallet.accounts.owned_by(owner_of(&state, trader), before);
-    let page: Vec<_> = owned.by_ref().take(limit).collect();
-    let next = owned.next().and(page.last()).map(|(number, _)| number.to_string());
-    let accounts = page.iter().map(|(_, account)| WalletAccount::of(&state, *account)).collect();
-    Ok(json(&WalletAccounts { accounts, next }))
+    freshness.wait(&app, trader).await?;
+    if let Some(moment) = moment {
+        moment.wait(&app, trader).await?;
+    }
+    let (page, next, moment) = {
+        let state = app.state();
+        let mut owned = state.wallet.accounts.owned_by(owner_of(&state, trader), before);
+        let (numbers, page): (Vec<_>, Vec<_>) = owned.by_ref().take(limit).unzip();
+        let next = owned.next().and(numbers.last()).map(u64::to_string);
+        let Some(moment) = moment else {
+            let accounts = page.iter().map(|account| WalletAccount::of(&state, *account)).collect();
+            return Ok(stamped(json(&WalletAccounts { accounts, next }), state.place.outbound));
+        };
+        (page, next, moment)
+    };
+    let (accounts, position) = moment.accounts(&app, &page).await?;
+    Ok(stamped(json(&WalletAccounts { accounts, next }), position))
 }
 
 /// Shows an account, at present or at a past moment.
@@ -62,15 +140,16 @@ pub(in crate::api) async fn accounts(
         ("account" = String, Path, description = "its name"),
         ("at" = Option<Time>, Query, description = "the balances at the end of this millisecond"),
         ("seq" = Option<String>, Query, description = "the balances after this position of the log", pattern = "^[0-9]{1,19}$"),
+        Freshness,
     ),
     responses(
-        (status = 200, description = "the account", body = WalletAccount),
+        (status = 200, description = "the account", body = WalletAccount, headers(("Lockstep-Seq" = String, description = "the position of the log that it shows"))),
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 404, description = "no account of this key's owner", body = Problem, content_type = "application/problem+json"),
         (status = 422, description = "no plausible time, or an account whose past is in /v1/movement", body = Problem, content_type = "application/problem+json"),
         (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 503, description = "this node has not reached the position, or lacks that history: see Retry-After", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
 )]
@@ -81,22 +160,24 @@ pub(in crate::api) async fn account(
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
     let mut fields = Fields::of_query(query.as_deref())?;
-    let at = fields.time("at")?;
-    let seq = requests::position(&mut fields, "seq")?;
+    let (moment, freshness) = (Moment::read(&mut fields)?, Freshness::read(&mut fields)?);
     fields.finish()?;
-    let (account, past) = {
+    freshness.wait(&app, trader).await?;
+    if let Some(moment) = moment {
+        moment.wait(&app, trader).await?;
+    }
+    let (account, moment) = {
         let state = app.state();
-        let account = own_account(&state, trader, &name)?;
-        if at.is_none() && seq.is_none() {
-            return Ok(json(&WalletAccount::of(&state, account)));
+        match (own_account(&state, trader, &name), moment) {
+            (Ok(account), Some(moment)) => (account, moment),
+            (found, _) => {
+                let answer = found.map(|account| json(&WalletAccount::of(&state, account)));
+                return Ok(stamped(answer, state.place.outbound));
+            }
         }
-        (account, past_of(&state, account)?)
     };
-    let end = at.map_or(Nanos(u64::MAX), |at| at.saturating_add(Nanos::MILLI));
-    let upto = Outbound(seq.unwrap_or(u64::MAX));
-    let postings = past.balances(&|_, posting| { posting.at } >= end || { posting.event } > upto);
-    let postings = postings.map_err(|error| history_unavailable(&error))?;
-    Ok(json(&WalletAccount::after(&app.state(), account, &postings)))
+    let (accounts, position) = moment.accounts(&app, &[account]).await?;
+    Ok(stamped(json(&accounts.first()), position))
 }
 
 /// The past of an account of the ledger.
@@ -119,15 +200,16 @@ fn past_of(state: &ExchangeState, account: AccountId) -> Result<AccountPast, Pro
         ("limit" = Option<u64>, Query, description = "how many at the most", minimum = 1, maximum = 1000),
         ("before" = Option<String>, Query, description = "the `next` of the page before", pattern = "^[0-9]{1,19}$"),
         ("format" = Option<Format>, Query, description = "`json` if it is left out"),
+        Freshness,
     ),
     responses(
-        (status = 200, description = "the newest first", content((Postings = "application/json"), (String = "text/csv"))),
+        (status = 200, description = "the newest first", content((Postings = "application/json"), (String = "text/csv")), headers(("Lockstep-Next" = String, description = "`next` of a table that is cut off"), ("Lockstep-Seq" = String, description = "the position of the log that it shows"))),
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 404, description = "no account of this key's owner", body = Problem, content_type = "application/problem+json"),
         (status = 422, description = "no plausible times, or an account whose past is in /v1/movement", body = Problem, content_type = "application/problem+json"),
         (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 503, description = "this node has not reached the position, or lacks that history: see Retry-After", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
 )]
@@ -141,38 +223,50 @@ pub(in crate::api) async fn history(
     let period = fields.period()?;
     let PageSize { format, limit } = PageSize::read(&mut fields)?;
     let before = fields.id("before")?.unwrap_or(u64::MAX);
+    let freshness = Freshness::read(&mut fields)?;
     fields.finish()?;
-    let (past, moved_to) = {
+    freshness.wait(&app, trader).await?;
+    let (past, moved_to, position) = {
         let state = app.state();
         let account = own_account(&state, trader, &name)?;
-        (past_of(&state, account)?, state.wallet.accounts.moved_to(account))
+        (past_of(&state, account)?, state.wallet.accounts.moved_to(account), state.place.outbound)
     };
-    let is_behind = |number: u64, posting: &Posting| number >= before || { posting.at } >= period.end;
-    let found = past.newest(&is_behind, limit + 1).map_err(|error| history_unavailable(&error))?;
-    let found: Vec<_> = found.into_iter().take_while(|(_, posting)| { posting.at } >= period.start).collect();
-    let next = (found.len() > limit).then(|| found[limit - 1].0.to_string());
-    let state = app.state();
-    let page = found.iter().take(limit);
-    let postings: Vec<_> = page.filter_map(|(_, posting)| PostingView::of(posting, &state)).collect();
-    Ok(match format {
-        Format::Json => json(&Postings { postings, next, moved_to }),
-        Format::Csv => csv::response("history", &PostingView::COLUMNS, &postings),
+    let (postings, next) = read_files(move || {
+        let is_behind = |number: u64, posting: &Posting| number >= before || { posting.at } >= period.end;
+        let found = past.newest(&is_behind, period.start, limit + 1)?;
+        let next = (found.len() > limit).then(|| found[limit - 1].0.to_string());
+        let page: Vec<_> = found.into_iter().take(limit).map(|(_, posting)| posting).collect();
+        Ok((posting_views(&app, &page)?, next))
     })
+    .await?;
+    let answer = match format {
+        Format::Json => json(&Postings { postings, next, moved_to }),
+        Format::Csv => csv::response("history", &PostingView::COLUMNS, &postings, next),
+    };
+    Ok(stamped(answer, position))
 }
 
-/// Lists the changes of all accounts of this key's owner, in the order of the log.
+/// Lists or searches the changes of all accounts of this key's owner, in the order of the log.
 #[utoipa::path(
     get, path = "/v1/wallet/postings", tag = "wallet", operation_id = "listWalletPostings",
     params(
         ("after" = Option<String>, Query, description = "only those behind this position of the log", pattern = "^[0-9]{1,19}$"),
+        ("startTime" = Option<Time>, Query, description = "none before this time"),
+        ("endTime" = Option<Time>, Query, description = "none at this time or later"),
+        ("account" = Option<String>, Query, description = "only those of this account"),
+        ("code" = Option<u16>, Query, description = "only those with this code", maximum = 65535),
+        ("reference" = Option<String>, Query, description = "only those with this reference", pattern = "^([0-9a-fA-F]{32}|[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12})$"),
         ("limit" = Option<u64>, Query, description = "about how many; those of one moment are never divided", minimum = 1, maximum = 1000),
+        Freshness,
     ),
     responses(
-        (status = 200, description = "the oldest first; `next` is `after` of the next page", body = Postings),
+        (status = 200, description = "the oldest first; `next` is `after` of the next page, and may follow an empty one", body = Postings, headers(("Lockstep-Seq" = String, description = "the position of the log that it shows"))),
+        (status = 404, description = "no account of this key's owner", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "no plausible times", body = Problem, content_type = "application/problem+json"),
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 503, description = "this node has not reached the position, or lacks that history: see Retry-After", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
 )]
@@ -182,30 +276,43 @@ pub(in crate::api) async fn postings(
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
     let mut fields = Fields::of_query(query.as_deref())?;
-    let after = requests::position(&mut fields, "after")?.unwrap_or(0);
-    let limit = PageSize::limit(&mut fields)?;
+    let after = Outbound(requests::position(&mut fields, "after")?.unwrap_or(0));
+    let (limit, period) = (PageSize::limit(&mut fields)?, fields.period()?);
+    let code = fields.number("code", 0..=u16::MAX.into())?;
+    let reference = fields.has("reference").then(|| requests::reference(&mut fields)).transpose()?;
+    let (name, freshness) = (fields.text("account")?, Freshness::read(&mut fields)?);
     fields.finish()?;
-    let log = {
+    freshness.wait(&app, trader).await?;
+    let (log, account, position) = {
         let state = app.state();
-        state.history.log(LogKey::Postings(owner_of(&state, trader)))
+        let account = name.map(|name| own_account(&state, trader, &name)).transpose()?;
+        (state.history.log(LogKey::Postings(owner_of(&state, trader))), account, state.place.outbound)
     };
-    let found = postings_after(&log, Outbound(after), limit).map_err(|error| history_unavailable(&error))?;
-    let next = found.postings.last().filter(|_| found.has_more).map(|posting| { posting.event }.to_string());
-    let state = app.state();
-    let postings = found.postings.iter().filter_map(|posting| PostingView::of(posting, &state)).collect();
-    Ok(json(&Postings { postings, next, moved_to: None }))
+    let matches = move |posting: &Posting| {
+        posting.kind.changes_account()
+            && code.is_none_or(|code| u64::from(posting.code) == code)
+            && reference.is_none_or(|reference| posting.reference == reference)
+            && account.is_none_or(|account| { posting.account } == account)
+    };
+    let page = read_files(move || {
+        let found = search_postings(&log, after, &period, limit, &matches)?;
+        let next = found.has_more.then(|| found.last.to_string());
+        Ok(Postings { postings: posting_views(&app, &found.postings)?, next, moved_to: None })
+    });
+    Ok(stamped(json(&page.await?), position))
 }
 
 /// Shows what became of a request.
 #[utoipa::path(
     get, path = "/v1/wallet/transfers/{transaction_id}", tag = "wallet", operation_id = "getTransfer",
-    params(("transaction_id" = String, Path, description = "the id of the request")),
+    params(("transaction_id" = String, Path, description = "the id of the request"), Freshness),
     responses(
-        (status = 200, description = "the request", body = TransferView),
+        (status = 200, description = "the request", body = TransferView, headers(("Lockstep-Seq" = String, description = "the position of the log that it shows"))),
+        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 404, description = "this key's owner has sent no request with this id", body = Problem, content_type = "application/problem+json"),
         (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
-        (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 503, description = "this node has not reached the position, or lacks that history: see Retry-After", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
 )]
@@ -213,9 +320,73 @@ pub(in crate::api) async fn transfer(
     State(app): State<Arc<App>>,
     trader: Trader,
     Path(id): Path<String>,
+    RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
+    // Other parameters are ignored, as they were before there were any.
+    Freshness::read(&mut Fields::of_query(query.as_deref())?)?.wait(&app, trader).await?;
     let id = requests::id("transaction_id", &id).map_err(|_| problems::unknown_transfer())?;
-    let known = find_transfer(&app, trader, id)?.ok_or_else(problems::unknown_transfer)?;
-    let view = TransferView::of(&app.state(), &known.postings, known.end.as_ref());
-    Ok(json(&view.ok_or_else(problems::unknown_transfer)?))
+    let owner = owner_of(&app.state(), trader);
+    let (known, position) = find_with_position(&app, owner, id)?;
+    let view = known.ok_or_else(problems::unknown_transfer).and_then(|known| known.view(&app));
+    Ok(stamped(view.map(|view| json(&view)), position))
+}
+
+/// Lists the open holds of this key's owner.
+#[utoipa::path(
+    get, path = "/v1/wallet/holds", tag = "wallet", operation_id = "listHolds",
+    params(
+        ("account" = Option<String>, Query, description = "only those from this account, or for it"),
+        ("limit" = Option<u64>, Query, description = "how many at the most", minimum = 1, maximum = 1000),
+        ("before" = Option<String>, Query, description = "the `next` of the page before", pattern = "^[0-9]{1,19}$"),
+        Freshness,
+    ),
+    responses(
+        (status = 200, description = "the newest first; `next` may follow an empty page", body = Holds, headers(("Lockstep-Seq" = String, description = "the position of the log that it shows"))),
+        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
+        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
+        (status = 404, description = "no account of this key's owner", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 503, description = "this node has not reached the position, or lacks that history: see Retry-After", body = Problem, content_type = "application/problem+json"),
+    ),
+    security(("key" = []))
+)]
+pub(in crate::api) async fn holds(
+    State(app): State<Arc<App>>,
+    trader: Trader,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Problem> {
+    let mut fields = Fields::of_query(query.as_deref())?;
+    let limit = PageSize::limit(&mut fields)?;
+    let before = fields.id("before")?.unwrap_or(u64::MAX);
+    let (name, freshness) = (fields.text("account")?, Freshness::read(&mut fields)?);
+    fields.finish()?;
+    freshness.wait(&app, trader).await?;
+    let (mut page, mut next) = (Vec::new(), None);
+    let (details, position) = {
+        let state = app.state();
+        if state.wallet.is_partial {
+            return Err(history_unavailable(&MissingHistory::error()));
+        }
+        let account = name.map(|name| own_account(&state, trader, &name)).transpose()?;
+        for (searched, (number, hold)) in
+            state.wallet.holds.before(owner_of(&state, trader), before).enumerate()
+        {
+            if page.len() == limit || searched == MAX_SEARCHED {
+                next = Some((number + 1).to_string());
+                break;
+            }
+            let is_of_account = account.is_none_or(|account| [hold.account, hold.other].contains(&account));
+            if hold.kind == PostingKind::Hold && is_of_account {
+                page.push(*hold);
+            }
+        }
+        (DetailsLog::of(&state.history), state.place.outbound)
+    };
+    let holds = read_files(move || {
+        let details = page.iter().map(|hold| details.read(hold)).collect::<io::Result<Vec<_>>>()?;
+        let state = app.state();
+        let view = |(hold, details)| Some(TransferView::of(&state, &[hold], None)?.with_details(details));
+        Ok(page.into_iter().zip(&details).filter_map(view).collect())
+    });
+    Ok(stamped(json(&Holds { holds: holds.await?, next }), position))
 }

@@ -259,7 +259,7 @@ fn to_cluster(state: &ExchangeState, cluster: &str, mut fields: Fields) -> Resul
     Ok(LedgerRequest::Send(SendTerms { debit, via, credit, amount, currency, code, reference }))
 }
 
-fn reference(fields: &mut Fields) -> Result<[u8; 16], Problem> {
+pub(super) fn reference(fields: &mut Fields) -> Result<[u8; 16], Problem> {
     let Some(text) = fields.text("reference")? else { return Ok([0; 16]) };
     let wrong = || Problem::field("reference", "reference must be a UUID, or 32 hexadecimal digits");
     wire::hexadecimal(&text.replace('-', "")).ok_or_else(wrong)

@@ -2,13 +2,19 @@
 
 #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
 
+mod restarts;
+
 use super::*;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;
-use wire::event::{AccountOpened, EventMetadata, PublishingEngine, set_publisher, write};
+use wire::event::{
+    AccountOpened, EventMetadata, HoldResolved, MoneyTransferred, PublishingEngine, set_publisher, write,
+};
+use wire::terms::{HoldAction, TransferMode};
 use wire::{
-    Chain, CurrencyId, Epoch, EventBody, MAX_FRAME_LEN, Nanos, Outbound, Position, ReportSeq, Seq, SessionId,
+    Chain, CurrencyId, Epoch, EventBody, MAX_FRAME_LEN, Money, Nanos, Outbound, Position, ReportSeq, Seq,
+    SessionId,
 };
 
 const FIRST: u32 = 1_000;
@@ -32,15 +38,21 @@ struct Story {
     events: u64,
     balances: BTreeMap<(u32, u16), (i128, i128)>,
     entries: Vec<Entry>,
+    /// The bytes of all events.
+    log: Vec<Vec<u8>>,
+    /// The next event has the same command as the last one.
+    is_same_command: bool,
+    commands: u64,
 }
 
 impl Story {
     fn apply<B: EventBody>(&mut self, body: &B) {
         self.events += 1;
+        self.commands += u64::from(!std::mem::take(&mut self.is_same_command));
         let metadata = EventMetadata {
             outbound: Outbound(self.events),
-            cause: Position { epoch: Epoch(1), seq: Seq(self.events), chain: Chain(0) },
-            timestamp: Nanos(10 * self.events),
+            cause: Position { epoch: Epoch(1), seq: Seq(self.commands), chain: Chain(0) },
+            timestamp: Nanos(10 * self.commands),
             session: SessionId(1),
             report: ReportSeq(1),
         };
@@ -48,6 +60,7 @@ impl Story {
         let length = write(&mut buffer, metadata, body);
         set_publisher(&mut buffer[..length], PublishingEngine::default());
         let event = Event::read(&buffer[..length]).unwrap();
+        self.log.push(event.bytes().to_vec());
         self.wallet.apply(&event, &Ledger::default(), &mut self.history);
         if self.history.is_due() && self.events.is_multiple_of(3) {
             for pending in self.history.pending_writes() {
@@ -77,7 +90,7 @@ impl Story {
             debit: AccountId(from),
             credit: AccountId(to),
             currency: CurrencyId(currency),
-            code: 0,
+            code: if held == 0 { 0 } else { 7 },
             mode,
             reserved: [0; 3],
             amount: Money(amount),
@@ -152,7 +165,7 @@ fn the_history_is_read_page_by_page_and_in_the_order_of_the_log() {
     let past = AccountPast { log, chains };
     let (mut before, mut events) = (u64::MAX, Vec::new());
     loop {
-        let page = past.newest(&|number, _| number >= before, 7).unwrap();
+        let page = past.newest(&|number, _| number >= before, Nanos(0), 7).unwrap();
         let Some((last, _)) = page.last() else { break };
         before = *last;
         events.extend(page.iter().map(|(_, posting)| { posting.event }.0));

@@ -1,0 +1,135 @@
+//! How recent a read must be, and the position of the log at which it is answered.
+
+use super::{requests, send};
+use crate::api::fields::Fields;
+use crate::api::guard::Trader;
+use crate::api::problem::{Code, Problem};
+use crate::app::App;
+use crate::router::LedgerRequest;
+use axum::http::HeaderName;
+use axum::response::{IntoResponse, Response};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::time::{Instant, sleep, timeout};
+use utoipa::IntoParams;
+use wire::terms::HoldAction;
+use wire::{ClOrdId, Nanos, Outbound, SessionId};
+
+/// The header with the position of the log that an answer shows.
+const SEQ: HeaderName = HeaderName::from_static("lockstep-seq");
+/// The limit of each wait.
+const MAX_WAIT: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
+const NOTHING_READ: &str = "ask again later, or ask another web node";
+
+/// What a read must include.
+#[derive(Clone, Copy, Debug, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct Freshness {
+    /// Include everything up to this position of the log, such as the `seq` of a write. Waits for up to 5 seconds.
+    #[param(value_type = Option<String>, pattern = "^[0-9]{1,19}$")]
+    min_seq: Option<u64>,
+    /// Include everything that any node has answered before this request. Takes as long as a write.
+    consistent: Option<bool>,
+}
+
+impl Freshness {
+    pub(crate) fn read(fields: &mut Fields) -> Result<Self, Problem> {
+        let consistent = fields.word("consistent", &[("true", true), ("false", false)])?;
+        Ok(Self { min_seq: requests::position(fields, "min_seq")?, consistent })
+    }
+
+    /// Waits until the state includes it.
+    pub(crate) async fn wait(self, app: &App, trader: Trader) -> Result<(), Problem> {
+        if self.consistent == Some(true) {
+            catch_up(app, trader).await?;
+        }
+        wait_for_position(app, Outbound(self.min_seq.unwrap_or(0))).await
+    }
+}
+
+/// Adds the position of the log that an answer shows.
+pub(crate) fn stamped(answer: impl IntoResponse, position: Outbound) -> Response {
+    ([(SEQ, position.0)], answer).into_response()
+}
+
+/// Waits until the state has this event, and so all events of its command.
+pub(crate) async fn wait_for_position(app: &App, position: Outbound) -> Result<(), Problem> {
+    let until = Instant::now() + MAX_WAIT;
+    while app.state().place.outbound < position {
+        if Instant::now() >= until {
+            let then = format!("it has not reached event {position} in time; {NOTHING_READ}");
+            return Err(Problem::not_current(&app.progress, app.clock.now(), &then));
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    Ok(())
+}
+
+/// Waits until the state has every event before this time, and no further one can follow. `field` names the time.
+pub(crate) async fn wait_for_time(
+    app: &App,
+    trader: Trader,
+    field: &'static str,
+    end: Nanos,
+) -> Result<(), Problem> {
+    let has_passed = || app.state().history.time >= end;
+    if has_passed() {
+        return Ok(());
+    }
+    let ahead = Duration::from_nanos(end.0.saturating_sub(app.clock.now().0));
+    if ahead > MAX_WAIT {
+        let detail = format!("{field} is in the future: leave it out for the present balances");
+        return Err(Problem::rule(field, Code::InvalidTime, detail));
+    }
+    sleep(ahead).await;
+    // A quiet log has no later event, until the probe causes one.
+    catch_up(app, trader).await?;
+    let then = format!("the log has not passed the time of {field} yet; ask again later");
+    if has_passed() { Ok(()) } else { Err(Problem::not_current(&app.progress, app.clock.now(), &then)) }
+}
+
+/// When the last answered probe was sent, and its event.
+type LastProbe = Option<(Instant, Outbound)>;
+
+/// The probes of each key. One is in flight at a time, and serves all reads that began before it was sent.
+#[derive(Debug, Default)]
+pub(crate) struct Probes(Mutex<BTreeMap<SessionId, Arc<tokio::sync::Mutex<LastProbe>>>>);
+
+/// Waits until the state has everything that any node had answered when this was called.
+///
+/// A request that is sent now is sequenced after all of that, whichever sequencer is active and however far the loggers lag. So its event is
+/// a sufficient position, and no clock is trusted.
+pub(crate) async fn catch_up(app: &App, trader: Trader) -> Result<(), Problem> {
+    let began = Instant::now();
+    let last = Arc::clone(
+        app.probes.0.lock().unwrap_or_else(PoisonError::into_inner).entry(trader.session).or_default(),
+    );
+    let probed = async {
+        let mut last = last.lock().await;
+        if let Some((_, event)) = last.filter(|(sent, _)| *sent > began) {
+            return Ok(event);
+        }
+        let sent = Instant::now();
+        let event = probe(app, trader).await?;
+        *last = Some((sent, event));
+        Ok::<_, Problem>(event)
+    };
+    match timeout(MAX_WAIT, probed).await {
+        Ok(Ok(event)) => wait_for_position(app, event).await,
+        // A read has no unknown outcome.
+        Ok(Err(problem)) if problem.code != Code::OutcomeUnknown => Err(problem),
+        _ => {
+            let then = format!("the exchange has not confirmed its position in time; {NOTHING_READ}");
+            Err(Problem::not_current(&app.progress, app.clock.now(), &then))
+        }
+    }
+}
+
+/// Sends a request that the engine refuses, and returns the event of the refusal. No client can use an id of this kind.
+async fn probe(app: &App, trader: Trader) -> Result<Outbound, Problem> {
+    let id = ClOrdId::of_repair(zerocopy::IntoBytes::as_bytes(&app.cl_ord_ids.next()));
+    let request = LedgerRequest::Resolve { hold: id, action: HoldAction::Void, amount: None };
+    Ok(send(app, trader, id, request).await?.event)
+}

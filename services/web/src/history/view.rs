@@ -1,0 +1,283 @@
+//! Reads a log without a lock. Records that the node lacks are an error, never a shorter list.
+
+use super::Record;
+use market::archived;
+use std::io;
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+use wire::{Nanos, Outbound};
+
+/// Records that are looked at for a page. If more do not fit, the page is shorter and another one follows.
+pub(crate) const MAX_SEARCHED: usize = 100_000;
+/// Records that are read at once.
+pub(crate) const RECORDS_PER_READ: u64 = 256;
+
+/// The answer depends on records that this node does not have.
+#[derive(Debug, thiserror::Error)]
+#[error("this web node lacks that part of the history")]
+pub(crate) struct MissingHistory;
+
+impl MissingHistory {
+    pub(crate) fn error() -> io::Error {
+        io::Error::other(Self)
+    }
+
+    pub(crate) fn is_cause_of(error: &io::Error) -> bool {
+        error.get_ref().is_some_and(|cause| cause.is::<Self>())
+    }
+}
+
+pub(super) fn read<R: Record>(bytes: &[u8]) -> Option<R> {
+    R::try_read_from_bytes(bytes).ok()
+}
+
+/// A page of records with their numbers.
+#[derive(Debug)]
+pub(crate) struct Page<R> {
+    pub(crate) records: Vec<(u64, R)>,
+    /// Where the next page begins, if there may be one: below this number, or going forward, with it.
+    pub(crate) next: Option<u64>,
+}
+
+/// The records of one log at one moment.
+#[derive(Debug)]
+pub(crate) struct LogView<R> {
+    pub(super) file: Option<PathBuf>,
+    /// Whether `[archive] history` may have removed the beginning of the file.
+    pub(super) has_retention: bool,
+    /// The node lacks the records before this one.
+    pub(super) first: u64,
+    /// None of the records that it lacks is from a later event.
+    pub(super) missing_until: Outbound,
+    pub(super) written: u64,
+    pub(super) recent: Vec<R>,
+    /// See [`super::History::resets`].
+    pub(super) resets: Vec<(u64, Nanos)>,
+}
+
+impl<R: Record> LogView<R> {
+    /// The number behind the last record.
+    pub(crate) fn end(&self) -> u64 {
+        self.written + self.recent.len() as u64
+    }
+
+    /// The number of the first record that can be read.
+    pub(crate) fn begin(&self) -> u64 {
+        let Some(path) = self.file.as_ref().filter(|_| self.has_retention) else { return self.first };
+        // If this fails, reading fails too, and says why.
+        archived::first_readable(path).unwrap_or(0).div_ceil(size_of::<R>() as u64).max(self.first)
+    }
+
+    /// Whether the node lacks records just before the first readable one. Those that retention has removed are not lacking.
+    fn has_gap(&self) -> bool {
+        self.first > 0 && self.begin() == self.first
+    }
+
+    fn check_kept(&self, number: u64) -> io::Result<()> {
+        if number < self.first && self.has_gap() { Err(MissingHistory::error()) } else { Ok(()) }
+    }
+
+    /// The record with this number, which must exist.
+    ///
+    /// # Errors
+    /// The node lacks it, or the file cannot be read.
+    pub(crate) fn require(&self, number: u64) -> io::Result<R> {
+        self.get(number)?.ok_or_else(MissingHistory::error)
+    }
+
+    /// The number of the first record from an event after this one.
+    ///
+    /// # Errors
+    /// The file cannot be read.
+    pub(crate) fn first_after(&self, after: Outbound, event_of: &dyn Fn(&R) -> Outbound) -> io::Result<u64> {
+        let number = self.partition_point(&|record| event_of(record) > after)?;
+        Ok(if after >= self.missing_until { number.max(self.first) } else { number })
+    }
+
+    /// The record with this number; `None` if it is not kept.
+    ///
+    /// # Errors
+    /// The file cannot be read.
+    pub(crate) fn get(&self, number: u64) -> io::Result<Option<R>> {
+        if number < self.begin() || number >= self.end() {
+            return Ok(None);
+        }
+        Ok(self.records(number, number + 1)?.pop())
+    }
+
+    /// Up to `count` records from number `from` on.
+    ///
+    /// # Errors
+    /// The file cannot be read.
+    pub(crate) fn range(&self, from: u64, count: u64) -> io::Result<Vec<R>> {
+        self.check_kept(from)?;
+        let begin = from.clamp(self.begin(), self.end());
+        self.records(begin, begin.saturating_add(count).min(self.end()))
+    }
+
+    /// The records with these numbers.
+    fn records(&self, begin: u64, end: u64) -> io::Result<Vec<R>> {
+        let mut records = match &self.file {
+            Some(path) if begin < self.written => read_records(path, begin, end.min(self.written))?,
+            _ => Vec::new(),
+        };
+        let index = |number: u64| usize::try_from(number.saturating_sub(self.written)).unwrap_or(usize::MAX);
+        records.extend_from_slice(&self.recent[index(begin)..index(end)]);
+        for (before, time) in &self.resets {
+            let earlier = (begin..*before).zip(&mut records).filter(|(_, record)| record.at() > *time);
+            earlier.for_each(|(_, record)| record.set_at(*time));
+        }
+        Ok(records)
+    }
+
+    /// Passes on the records before number `below`, the newest first, until `visit` ends it.
+    ///
+    /// # Errors
+    /// The file cannot be read.
+    pub(crate) fn visit_newest(
+        &self,
+        below: u64,
+        visit: &mut dyn FnMut(u64, &R) -> ControlFlow<()>,
+    ) -> io::Result<()> {
+        let mut end = below.min(self.end());
+        while end > self.begin() {
+            let begin = end.saturating_sub(RECORDS_PER_READ).max(self.begin());
+            for (number, record) in
+                (begin..end).zip(self.records(begin, end)?).collect::<Vec<_>>().iter().rev()
+            {
+                if visit(*number, record).is_break() {
+                    return Ok(());
+                }
+            }
+            end = begin;
+        }
+        Ok(())
+    }
+
+    /// The records before number `below` and not before `start` that are asked for, the newest first. Records that
+    /// belong together do not count twice, and stand on one page.
+    ///
+    /// # Errors
+    /// The file cannot be read.
+    pub(crate) fn page(
+        &self,
+        below: u64,
+        limit: usize,
+        start: Nanos,
+        is_asked: &dyn Fn(&R) -> bool,
+        belong_together: &dyn Fn(&R, &R) -> bool,
+    ) -> io::Result<Page<R>> {
+        self.check_kept(below.min(self.end()).saturating_sub(1))?;
+        // A page that reaches the gap is not the last one.
+        let mut next = self.has_gap().then_some(self.first);
+        let (mut records, mut count, mut searched) = (Vec::<(u64, R)>::new(), 0, 0);
+        self.visit_newest(below, &mut |number, record| {
+            searched += 1;
+            if record.at() < start {
+                next = None;
+                return ControlFlow::Break(());
+            }
+            if is_asked(record) {
+                let is_new = records.last().is_none_or(|(_, last)| !belong_together(last, record));
+                count += usize::from(is_new);
+                if count <= limit {
+                    records.push((number, *record));
+                }
+            }
+            if count > limit || searched >= MAX_SEARCHED {
+                next = Some(number + u64::from(count > limit));
+                return ControlFlow::Break(());
+            }
+            ControlFlow::Continue(())
+        })?;
+        Ok(Page { records, next })
+    }
+
+    /// The same going forward: from number `from` on and before `end`, the oldest first.
+    ///
+    /// # Errors
+    /// The file cannot be read.
+    pub(crate) fn page_forward(
+        &self,
+        from: u64,
+        limit: usize,
+        end: Nanos,
+        is_asked: &dyn Fn(&R) -> bool,
+        belong_together: &dyn Fn(&R, &R) -> bool,
+    ) -> io::Result<Page<R>> {
+        self.check_kept(from)?;
+        let (mut records, mut previous, mut count) = (Vec::<(u64, R)>::new(), None, 0);
+        let first = from.max(self.begin());
+        let mut number = first;
+        while number < self.end() {
+            for record in self.records(number, self.end().min(number + RECORDS_PER_READ))? {
+                if record.at() >= end {
+                    return Ok(Page { records, next: None });
+                }
+                let is_asked = is_asked(&record);
+                let is_new = |last: &R| !belong_together(last, &record);
+                count += usize::from(is_asked && records.last().is_none_or(|(_, last)| is_new(last)));
+                let has_searched_enough = number - first >= MAX_SEARCHED as u64;
+                if count > limit || has_searched_enough && previous.as_ref().is_some_and(is_new) {
+                    return Ok(Page { records, next: Some(number) });
+                }
+                if is_asked {
+                    records.push((number, record));
+                }
+                (previous, number) = (Some(record), number + 1);
+            }
+        }
+        Ok(Page { records, next: None })
+    }
+
+    /// The first record from number `from` on that is searched, among this many.
+    ///
+    /// # Errors
+    /// The file cannot be read.
+    pub(crate) fn find_from(
+        &self,
+        from: u64,
+        count: u64,
+        is_searched: &dyn Fn(&R) -> bool,
+    ) -> io::Result<Option<R>> {
+        let (mut begin, last) = (from.max(self.begin()), from.saturating_add(count).min(self.end()));
+        while begin < last {
+            let end = last.min(begin + RECORDS_PER_READ);
+            if let Some(found) = self.records(begin, end)?.into_iter().find(is_searched) {
+                return Ok(Some(found));
+            }
+            begin = end;
+        }
+        self.check_kept(from).map(|()| None)
+    }
+
+    /// The number of the first record for which `is_behind` is true, if it is false for all before and true for
+    /// all after. If that may be a record which the node lacks, it is the last of those, so reading from there fails.
+    ///
+    /// # Errors
+    /// The file cannot be read.
+    pub(crate) fn partition_point(&self, is_behind: &dyn Fn(&R) -> bool) -> io::Result<u64> {
+        let (mut low, mut high) = (self.begin(), self.end());
+        while low < high {
+            let middle = low + (high - low) / 2;
+            if self.records(middle, middle + 1)?.iter().all(is_behind) {
+                high = middle;
+            } else {
+                low = middle + 1;
+            }
+        }
+        Ok(if low == self.first && self.has_gap() { low - 1 } else { low })
+    }
+}
+
+fn read_records<R: Record>(path: &Path, begin: u64, end: u64) -> io::Result<Vec<R>> {
+    let len = size_of::<R>() as u64;
+    let mut bytes = vec![0; usize::try_from((end - begin) * len).map_err(io::Error::other)?];
+    archived::read(path, &mut bytes, begin * len)?;
+    let records: Vec<R> = bytes.chunks_exact(size_of::<R>()).filter_map(read).collect();
+    if records.len() as u64 == end - begin {
+        Ok(records)
+    } else {
+        Err(io::Error::new(io::ErrorKind::InvalidData, "a record of the history is damaged"))
+    }
+}

@@ -1,0 +1,194 @@
+//! Fetches the history that a node lacks, for example after it has begun with the loggers' checkpoint.
+//!
+//! A thread builds a second state from the first event on, with its files in a directory of their own. It never passes the node's state.
+//! When both have applied the same events, the node takes over the ledger and the lacking logs. Meanwhile the node answers as usual, and
+//! with 503 for what it lacks.
+
+use crate::node::write_due;
+use crate::state::ExchangeState;
+use follower::{EventPosition, FollowError, Follower, View};
+use node::{Shutdown, Started};
+use orders::Inconsistent;
+use std::io;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::time::Duration;
+use wire::{Event, Nanos};
+
+/// The directory of the second state, within that of the history.
+const DIRECTORY: &str = "rebuilt";
+/// Once the second state lacks no more events than this, the node pauses for it.
+const NEAR_EVENTS: u64 = 10_000;
+/// The longest pause, and the time between two.
+const MAX_PAUSE: Nanos = Nanos(50 * Nanos::MILLI.0);
+const PAUSE_INTERVAL: Nanos = Nanos(500 * Nanos::MILLI.0);
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
+/// After no logger had the early events they are requested again at this interval, since an archive may be brought back.
+const RETRY_INTERVAL: Duration = Duration::from_secs(60);
+
+/// What the two threads share.
+#[derive(Debug)]
+struct Shared {
+    /// `None` once the node has taken it, or the rebuild has failed.
+    state: Mutex<Option<RwLock<ExchangeState>>>,
+    /// The last event of the second state, and that of the node's.
+    reached: AtomicU64,
+    limit: AtomicU64,
+    shutdown: Shutdown,
+}
+
+impl Shared {
+    fn state(&self) -> MutexGuard<'_, Option<RwLock<ExchangeState>>> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn is_over(&self) -> bool {
+        self.shutdown.requested() || self.state().is_none()
+    }
+}
+
+/// A rebuild in progress.
+#[derive(Debug)]
+pub(crate) struct Rebuild {
+    shared: Arc<Shared>,
+    directory: PathBuf,
+    clock: node::Clock,
+    paused_at: Nanos,
+}
+
+impl Rebuild {
+    /// Starts a rebuild if the state lacks history, and has a directory for it.
+    pub(crate) fn start(started: &Started, state: &ExchangeState, limits: &market::Limits) -> Option<Self> {
+        let directory = state.history.directory()?.join(DIRECTORY);
+        // An earlier process may have left it. If it cannot be removed, it cannot be created either, which is reported.
+        let _ = std::fs::remove_dir_all(&directory);
+        if !state.lacks_history() {
+            return None;
+        }
+        tracing::info!(until = %state.place.outbound, "this node lacks earlier history, and fetches it from the loggers");
+        let shared = Arc::new(Shared {
+            state: Mutex::new(Some(RwLock::new(state.for_rebuild(limits, directory.clone())))),
+            reached: AtomicU64::new(0),
+            limit: AtomicU64::new(state.place.outbound.0),
+            shutdown: started.shutdown.clone(),
+        });
+        let (replay, node) = (Replay(Arc::clone(&shared)), started.clone());
+        let work = node::health::inherit(move || replay.run(&node));
+        let spawn = |()| std::thread::Builder::new().name("rebuild".to_owned()).spawn(work);
+        if let Err(error) = std::fs::create_dir(&directory).and_then(spawn) {
+            tracing::error!(%error, directory = %directory.display(), "the earlier history cannot be fetched until this node is started again");
+            return None;
+        }
+        Some(Self { shared, directory, clock: started.clock, paused_at: Nanos(0) })
+    }
+
+    /// Called by the thread that applies the events to the node's state, between them. Returns whether the rebuild is over.
+    pub(crate) fn poll(&mut self, state: &RwLock<ExchangeState>) -> bool {
+        let place = state.read().unwrap_or_else(PoisonError::into_inner).place;
+        self.shared.limit.store(place.outbound.0, Ordering::Release);
+        let lag = || place.outbound.0.saturating_sub(self.shared.reached.load(Ordering::Acquire));
+        let now = self.clock.now();
+        if lag() > NEAR_EVENTS || now.since(self.paused_at) < PAUSE_INTERVAL {
+            return false;
+        }
+        self.paused_at = now;
+        while lag() > 0 {
+            if self.shared.reached.load(Ordering::Acquire) == 0 || self.clock.now().since(now) >= MAX_PAUSE {
+                return false;
+            }
+            std::thread::park_timeout(POLL_INTERVAL);
+        }
+        let Some(rebuilt) = self.shared.state().take() else { return true };
+        let rebuilt = rebuilt.into_inner().unwrap_or_else(PoisonError::into_inner);
+        let taken = state.write().unwrap_or_else(PoisonError::into_inner).take_history(rebuilt);
+        match taken.and_then(|_former| std::fs::remove_dir_all(&self.directory)) {
+            Ok(()) => tracing::info!(at = %place.outbound, "the history is complete"),
+            Err(error) => {
+                tracing::error!(%error, "the earlier history cannot be fetched until this node is started again");
+            }
+        }
+        true
+    }
+}
+
+/// Applies the events to the second state.
+struct Replay(Arc<Shared>);
+
+impl Replay {
+    fn run(mut self, started: &Started) {
+        let mut follower = Follower::of_node(started, EventPosition::default());
+        while !self.0.is_over() {
+            match follower.receive(&mut self) {
+                Ok(_) => self.0.state().iter().for_each(write_due),
+                Err(FollowError::Gone { next, first }) => {
+                    tracing::warn!(%next, %first, "no logger has the early events, so this node answers 503 for the history that it lacks: bring an archive back, or copy the data directory of another web node");
+                    std::thread::park_timeout(RETRY_INTERVAL);
+                    follower = Follower::of_node(started, follower.position());
+                }
+                Err(error) => {
+                    tracing::error!(%error, "the earlier history cannot be fetched until this node is started again");
+                    *self.0.state() = None;
+                    self.0.reached.store(u64::MAX, Ordering::Release);
+                }
+            }
+        }
+    }
+}
+
+impl View for Replay {
+    type Error = Inconsistent;
+
+    fn handle(&mut self, event: &Event<'_>) -> Result<(), Inconsistent> {
+        let number = event.header().outbound.0;
+        while number > self.0.limit.load(Ordering::Acquire) {
+            if self.0.is_over() {
+                return Ok(());
+            }
+            std::thread::park_timeout(POLL_INTERVAL);
+        }
+        if let Some(state) = self.0.state().as_mut() {
+            state.get_mut().unwrap_or_else(PoisonError::into_inner).apply(event)?;
+            self.0.reached.store(number, Ordering::Release);
+        }
+        Ok(())
+    }
+}
+
+impl ExchangeState {
+    pub(crate) fn lacks_history(&self) -> bool {
+        self.history.has_gaps() || self.wallet.is_partial || self.wallet.transfers.is_incomplete()
+    }
+
+    /// A state before the first event that keeps the past of the same owners in another directory.
+    pub(crate) fn for_rebuild(&self, limits: &market::Limits, directory: PathBuf) -> Self {
+        let (traders, participants) = (self.traders.clone(), self.participants.clone());
+        let mut state = Self { traders, participants, ..Self::new(limits) }.with_history(directory);
+        // With the same seed the files of the index are the same, so earlier checkpoints stay valid.
+        state.wallet.set_seed(self.wallet.transfers.seed());
+        state.wallet.set_cluster(self.wallet.sent.cluster());
+        state
+    }
+
+    /// Takes the ledger and the lacking logs of a state that has applied the same events from the first one on. Returns what is left of
+    /// that state, so that the caller frees it without a lock.
+    pub(crate) fn take_history(&mut self, mut rebuilt: Self) -> io::Result<Self> {
+        if rebuilt.place != self.place {
+            return Err(io::Error::other("the loggers have sent the events of another history"));
+        }
+        let directory = self.history.directory().map(PathBuf::from);
+        let directory =
+            directory.filter(|_| rebuilt.history.directory().is_some() && !rebuilt.lacks_history());
+        let directory = directory.ok_or_else(|| io::Error::other("the history cannot be written"))?;
+        let moved = rebuilt.wallet.transfers.move_to(&directory);
+        if let Err(error) = moved.and_then(|()| self.history.fill_from(std::mem::take(&mut rebuilt.history)))
+        {
+            // Some files are replaced, and others are not.
+            self.wallet.transfers.forget_files();
+            self.history.forget_files();
+            return Err(error);
+        }
+        std::mem::swap(&mut self.wallet, &mut rebuilt.wallet);
+        Ok(rebuilt)
+    }
+}

@@ -1,0 +1,325 @@
+//! Turns the events of the ledger into postings.
+
+use super::details::{self, DetailsRange};
+use super::{IdKind, Posting, PostingKind, Wallet, postings};
+use crate::history::{History, LogKey};
+use crate::ledger::Ledger;
+use wire::batch::{Action, Label, MovementId, Rebook, Reverses, Step};
+use wire::event::{
+    Event, EventData, HoldResolved, LegPosted, MoneyMoved, MoneySent, MoneyTransferred, RejectReason,
+    TransferRejected,
+};
+use wire::terms::{HoldAction, Transfer, TransferMode};
+use wire::{AccountId, Attachments, ClOrdId, Money, ParticipantId};
+
+/// What the further events of a request need of its first one.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct LastRequest {
+    details: DetailsRange,
+    /// The participant and id that were last entered into the index.
+    indexed: (ParticipantId, ClOrdId),
+}
+
+/// Where a posting was written: the owner of the log, and the number there.
+type Place = (ParticipantId, u64);
+
+/// Writes the postings of one event into the logs of the accounts' owners.
+pub(super) struct Booking<'a> {
+    wallet: &'a mut Wallet,
+    ledger: &'a Ledger,
+    history: &'a mut History,
+    attachments: Attachments<'a>,
+    step: Option<Step>,
+    /// The participant whose id the request uses.
+    requester: Option<ParticipantId>,
+    blank: Posting,
+}
+
+impl<'a> Booking<'a> {
+    /// Applies an event that is no drop copy.
+    pub(super) fn apply(
+        wallet: &'a mut Wallet,
+        ledger: &'a Ledger,
+        history: &'a mut History,
+        event: &Event<'a>,
+        data: &EventData<'_>,
+    ) {
+        let (header, attachments) = (event.header(), event.attachments());
+        let step = attachments.value::<Step>();
+        let rebooked = attachments.value::<Rebook>().map(|rebook| rebook.participant);
+        let requester = rebooked.or_else(|| ledger.participant_of(header.session));
+        let blank = Posting {
+            fingerprint: step.map_or(0, |step| step.fingerprint),
+            ..Posting::blank(header.timestamp, wallet.positions.of_event(event, data))
+        };
+        let mut booking = Self { wallet, ledger, history, attachments, step, requester, blank };
+        if let Some(id) = booking.book(data) {
+            booking.executed(id);
+        }
+    }
+
+    /// Returns the id of the request, if the event is its first one and it was executed.
+    fn book(&mut self, data: &EventData<'_>) -> Option<ClOrdId> {
+        match *data {
+            EventData::AccountOpened(body) => {
+                self.wallet.accounts.open(body);
+                self.wallet.accounts.describe(body.account, self.attachments);
+                return Some(body.request);
+            }
+            EventData::AccountStatusChanged(body) => {
+                self.wallet.accounts.change(body, self.attachments);
+                return Action::of_event(self.attachments).map(|action| action.id());
+            }
+            EventData::MoneyTransferred(body) => {
+                self.money_transferred(body);
+                return Some(body.id);
+            }
+            EventData::MoneySent(body) => self.money_sent(body),
+            EventData::SentResolved(body) => return Some(body.id),
+            EventData::AccountMoved(body) => self.wallet.accounts.move_away(body),
+            EventData::MoneyMoved(body) => self.money_moved(body),
+            EventData::HoldResolved(body) => self.hold_resolved(body),
+            EventData::LegPosted(body) => self.leg_posted(body),
+            EventData::TransferRejected(body) => self.transfer_rejected(body),
+            _ => {}
+        }
+        None
+    }
+
+    /// Stores the details of a participant's request, and returns what all its postings share.
+    fn begin(&mut self, requester: Option<ParticipantId>) -> Posting {
+        let requester = requester.unwrap_or_default();
+        let details = details::store(self.history, self.attachments);
+        self.wallet.last_request.details = details;
+        Posting { requester, details, ..self.blank }
+    }
+
+    fn owner_of(&self, account: AccountId) -> Option<ParticipantId> {
+        self.wallet.owner_of(self.ledger, account)
+    }
+
+    fn push(&mut self, owner: ParticipantId, posting: Posting) -> Place {
+        let number = self.history.end(LogKey::Postings(owner));
+        let (previous, nth) = self.wallet.accounts.post(&posting, number);
+        self.wallet.append(self.history, owner, Posting { previous, nth, ..posting });
+        if !self.wallet.changed.contains(&owner) {
+            self.wallet.changed.push(owner);
+        }
+        (owner, number)
+    }
+
+    /// Writes a posting into the log of the account's owner.
+    fn push_to_owner(&mut self, posting: Posting) -> Option<Place> {
+        Some(self.push(self.owner_of(posting.account)?, posting))
+    }
+
+    fn remember(&mut self, place: Option<Place>, kind: IdKind, id: ClOrdId) {
+        let Some((owner, number)) = place else { return };
+        self.wallet.transfers.insert(owner, kind, id, number);
+        if kind == IdKind::Request {
+            self.wallet.last_request.indexed = (owner, id);
+        }
+    }
+
+    /// Keeps the fingerprint of a request that has no posting in the log of its participant.
+    fn executed(&mut self, id: ClOrdId) {
+        let uses_id = self.step.is_some_and(|step| step.has(Step::USES_ID));
+        let Some(requester) = self.requester.filter(|_| uses_id) else { return };
+        if self.wallet.last_request.indexed != (requester, id) {
+            let posting = Posting { kind: PostingKind::Executed, id, requester, ..self.blank };
+            let place = self.push(requester, posting);
+            self.remember(Some(place), IdKind::Request, id);
+        }
+    }
+
+    fn mark_reversed(&mut self, requester: ParticipantId) {
+        if let Some(Reverses { original }) = self.attachments.value() {
+            self.wallet.reversed.insert((requester, original));
+        }
+    }
+
+    fn money_moved(&mut self, body: &MoneyMoved) {
+        // The movements of trading accounts have a log of their own.
+        let Some(owner) = self.wallet.accounts.owner_of(body.account) else { return };
+        let (kind, sign) = match body.direction {
+            Transfer::Deposit => (PostingKind::Deposit, 1),
+            Transfer::Withdrawal => (PostingKind::Withdrawal, -1),
+        };
+        let posting = Posting {
+            account: body.account,
+            currency: body.currency,
+            kind,
+            id: self.attachments.value::<MovementId>().unwrap_or_default().id,
+            amount: Money(sign * { body.amount }.0),
+            available: body.available,
+            withheld: body.withheld,
+            ..self.begin(Some(owner))
+        };
+        self.push(owner, posting);
+    }
+
+    fn money_transferred(&mut self, body: &MoneyTransferred) {
+        let is_hold = body.mode == TransferMode::Hold;
+        let (debit, credit, amount) = (body.debit, body.credit, body.amount);
+        let posting = Posting {
+            account: debit,
+            other: credit,
+            currency: body.currency,
+            kind: if is_hold { PostingKind::Hold } else { PostingKind::Transfer },
+            id: body.id,
+            code: body.code,
+            reference: body.reference,
+            expires: body.expires,
+            amount: Money(-amount.0),
+            available: body.debit_available,
+            withheld: body.debit_withheld,
+            ..self.begin(self.owner_of(debit))
+        };
+        let place = self.push_to_owner(posting);
+        self.remember(place, IdKind::Request, body.id);
+        self.mark_reversed(posting.requester);
+        if !is_hold {
+            self.credit(posting, amount, body.credit_available);
+        }
+    }
+
+    fn money_sent(&mut self, body: &MoneySent) {
+        let posting = Posting {
+            account: body.debit,
+            other: body.via,
+            currency: body.currency,
+            kind: PostingKind::Sent,
+            id: body.id,
+            hold: postings::as_id(body.credit),
+            code: body.code,
+            reference: body.reference,
+            amount: Money(-{ body.amount }.0),
+            available: body.debit_available,
+            withheld: body.debit_withheld,
+            ..self.begin(self.owner_of(body.debit))
+        };
+        let place = self.push_to_owner(posting);
+        self.remember(place, IdKind::Request, body.id);
+    }
+
+    /// Writes the other side of a posting.
+    fn credit(&mut self, debit: Posting, amount: Money, available: Money) -> Option<Place> {
+        let (account, other) = (debit.other, debit.account);
+        let withheld = self.wallet.accounts.withheld(account, debit.currency);
+        self.push_to_owner(Posting { account, other, amount, available, withheld, ..debit })
+    }
+
+    fn hold_resolved(&mut self, body: &HoldResolved) {
+        let (posted, released) = (body.posted, body.released);
+        let (kind, amount) = match body.action {
+            HoldAction::Post => (PostingKind::Post, Money(-posted.0)),
+            HoldAction::Void => (PostingKind::Void, released),
+            HoldAction::Expire => (PostingKind::Expire, released),
+        };
+        // For a hold that the state lacks; see `Wallet::is_partial`.
+        let Label { code, reference } = self.attachments.value().unwrap_or_default();
+        let posting = Posting {
+            account: body.debit,
+            other: body.credit,
+            currency: body.currency,
+            kind,
+            id: body.id,
+            hold: body.hold,
+            reason: body.refusal().map_or(0, |reason| reason as u8),
+            code,
+            reference,
+            amount,
+            available: body.debit_available,
+            withheld: body.debit_withheld,
+            ..self.begin(self.owner_of(body.debit))
+        };
+        let posting = self.wallet.holds.close(posting);
+        let place = self.push_to_owner(posting);
+        self.remember(place, IdKind::Resolution, body.hold);
+        if let Some(sent) = place.and_then(|(owner, _)| self.wallet.sent.remove(owner, body.hold)) {
+            if kind == PostingKind::Post {
+                // So the account has the same id here as the one for this cluster has there.
+                let posting = Posting { id: sent.credit_id, ..posting };
+                let place = self.credit(posting, posted, body.credit_available);
+                self.remember(place, IdKind::Request, sent.credit_id);
+            }
+            return;
+        }
+        if !{ body.id }.is_empty() {
+            self.remember(place, IdKind::Request, body.id);
+        }
+        if kind == PostingKind::Post {
+            self.credit(posting, posted, body.credit_available);
+        }
+    }
+
+    fn leg_posted(&mut self, body: &LegPosted) {
+        let owner = self.owner_of(body.account);
+        let requester = self.requester.or(owner).unwrap_or_default();
+        if body.nth == 1 {
+            self.begin(Some(requester));
+            self.mark_reversed(requester);
+        }
+        let Label { code, reference } = self.attachments.value().unwrap_or_default();
+        let posting = Posting {
+            account: body.account,
+            currency: body.currency,
+            kind: PostingKind::Leg,
+            leg: body.nth,
+            legs: body.total,
+            id: body.id,
+            code,
+            reference,
+            amount: body.amount,
+            available: body.available,
+            withheld: body.withheld,
+            requester,
+            details: self.wallet.last_request.details,
+            ..self.blank
+        };
+        let mut place = self.push_to_owner(posting);
+        // The log of the participant that has sent the request has all of its legs.
+        if owner != Some(requester) {
+            let (available, withheld) = (Money(0), Money(0));
+            let posting = Posting { kind: PostingKind::ForeignLeg, available, withheld, ..posting };
+            place = Some(self.push(requester, posting));
+        }
+        if body.nth == 1 {
+            self.remember(place, IdKind::Request, body.id);
+        }
+    }
+
+    /// A refusal by the rules is final, so its id is known from then on.
+    fn transfer_rejected(&mut self, body: &TransferRejected) {
+        let uses_id = self.step.map_or_else(|| is_final(body), |step| step.has(Step::USES_ID));
+        let Some(requester) = self.requester.filter(|_| uses_id) else { return };
+        // Released postings have no leg, and a replay yields the same bytes as their conversion.
+        let leg = if self.step.is_some() { body.leg } else { 0 };
+        let (id, reason, detail) =
+            (body.id, body.reason as u8, body.detail().map_or(0, |detail| detail as u8));
+        let posting =
+            Posting { kind: PostingKind::Refused, id, reason, leg, detail, ..self.begin(Some(requester)) };
+        let place = self.push(requester, posting);
+        self.remember(Some(place), IdKind::Request, id);
+    }
+}
+
+/// Whether a refusal under rules 3 to 5 has used its id for the first time.
+fn is_final(refusal: &TransferRejected) -> bool {
+    let is_passing = matches!(
+        refusal.reason,
+        RejectReason::BookFull
+            | RejectReason::DropCopyOnly
+            | RejectReason::DuplicateClOrdId
+            | RejectReason::IdReused
+            | RejectReason::IdUnchecked
+            | RejectReason::NotLoggedOn
+            | RejectReason::NotVerified
+            | RejectReason::ParticipantStopped
+            | RejectReason::Quarantined
+            | RejectReason::UnknownParticipant
+    );
+    // Consistent reads send a request with such an id, only to learn the position of the log.
+    let is_probe = zerocopy::IntoBytes::as_bytes(&{ refusal.id }).starts_with(b"~>X");
+    !is_passing && !is_probe && { refusal.first }.0 == 0
+}

@@ -1,0 +1,213 @@
+//! A node that begins with a checkpoint ends up with the same ledger as one that has applied all events.
+
+use super::*;
+use crate::commands::CommandBuffer;
+use crate::history::{MissingHistory, RecordLog};
+use crate::state::ExchangeState;
+use std::path::Path;
+use tempfile::{TempDir, tempdir};
+use wire::event::{LegPosted, SessionAssigned};
+use zerocopy::IntoBytes;
+
+const OWNERS: [ParticipantId; 2] = [ParticipantId(1), ParticipantId(2)];
+/// The account of the second owner.
+const FOREIGN: u32 = FIRST + ACCOUNTS;
+
+impl Story {
+    fn legs(&mut self, legs: [(u32, i128); 3]) {
+        let id = id(self.events);
+        for (nth, (account, amount)) in (1..).zip(legs) {
+            let (available, withheld) = self.change(account, 1, amount, 0);
+            let (account, currency, amount) = (AccountId(account), CurrencyId(1), Money(amount));
+            self.is_same_command = nth > 1;
+            self.apply(&LegPosted { id, account, currency, nth, total: 3, amount, available, withheld });
+        }
+    }
+
+    /// Posts 20 of a hold of 30 for the second owner.
+    fn post(&mut self, hold: ClOrdId) {
+        let (debit_available, debit_withheld) = self.change(FIRST, 1, 10, -30);
+        let (credit_available, _) = self.change(FOREIGN, 1, 20, 0);
+        self.apply(&HoldResolved {
+            id: id(self.events),
+            hold,
+            debit: AccountId(FIRST),
+            credit: AccountId(FOREIGN),
+            currency: CurrencyId(1),
+            action: HoldAction::Post,
+            reserved: [0; 5],
+            posted: Money(20),
+            released: Money(10),
+            debit_available,
+            debit_withheld,
+            credit_available,
+        });
+    }
+}
+
+/// Events of rules 5: transfers, legs, and holds that are posted a round later, with two owners.
+fn events() -> Vec<Vec<u8>> {
+    let directory = tempdir().unwrap();
+    let mut story = story(50, directory.path());
+    let name = AccountName::new(b"foreign").unwrap();
+    story.apply(&AccountOpened { account: AccountId(FOREIGN), participant: OWNERS[1], name, request: id(0) });
+    story.apply(&SessionAssigned { session: SessionId(1), participant: OWNERS[0] });
+    let mut open = None;
+    for _ in 0..100 {
+        let hold = id(story.events);
+        story.transfer((FIRST, FOREIGN), 1, 30, TransferMode::Hold);
+        story.legs([(FOREIGN, 2), (FIRST + 1, -5), (FIRST + 2, 3)]);
+        story.transfer((FIRST + 2, FOREIGN), 1, 1, TransferMode::Immediate);
+        open.replace(hold).into_iter().for_each(|hold| story.post(hold));
+    }
+    story.log
+}
+
+fn blank(directory: &Path) -> ExchangeState {
+    let state = ExchangeState::new(&market::Limits::default());
+    state.with_traders([(SessionId(1), Some(OWNERS[0]))]).with_history(directory.into())
+}
+
+fn apply(state: &mut ExchangeState, events: &[Vec<u8>]) {
+    for event in events {
+        state.apply(&Event::read(event).unwrap()).unwrap();
+        for pending in state.history.pending_writes() {
+            pending.write().unwrap();
+            state.history.handle_written(&pending);
+        }
+    }
+}
+
+fn replayed(events: &[Vec<u8>]) -> (ExchangeState, TempDir) {
+    let directory = tempdir().unwrap();
+    let mut state = blank(directory.path());
+    apply(&mut state, events);
+    (state, directory)
+}
+
+fn postings(state: &ExchangeState, owner: ParticipantId) -> std::io::Result<Vec<Posting>> {
+    postings_after(&state.history.log(LogKey::Postings(owner)), Outbound(0), usize::MAX)
+        .map(|page| page.postings)
+}
+
+/// What a reader can learn of the ledger.
+fn contents(state: &ExchangeState) -> impl PartialEq + std::fmt::Debug {
+    let funds: Vec<_> =
+        (FIRST..=FOREIGN).map(|account| state.wallet.accounts.funds(AccountId(account))).collect();
+    let holds: Vec<_> = state.wallet.holds.before(OWNERS[0], u64::MAX).map(|(_, hold)| *hold).collect();
+    (OWNERS.map(|owner| postings(state, owner).unwrap()), funds, holds, state.lacks_history())
+}
+
+/// The checkpoint that release 0.2 writes after these events. Its files go into the directory.
+fn released_checkpoint(events: &[Vec<u8>], directory: &Path) -> Vec<u8> {
+    let (mut state, _files) = replayed(events);
+    for owner in OWNERS {
+        let mut bytes = Vec::new();
+        for mut posting in postings(&state, owner).unwrap() {
+            posting.event = Outbound({ posting.event }.0 + u64::from(posting.leg.saturating_sub(1)));
+            if posting.kind == PostingKind::Post {
+                posting.code = 0;
+            }
+            bytes.extend_from_slice(&posting.as_bytes()[..size_of::<ShortPosting>()]);
+        }
+        let written = bytes.len() / size_of::<ShortPosting>() - 3;
+        let recent = bytes.split_off(written * size_of::<ShortPosting>());
+        std::fs::write(directory.join(format!("postings-{owner}")), bytes).unwrap();
+        state.history.logs.remove(&LogKey::Postings(owner));
+        state
+            .history
+            .logs
+            .insert(LogKey::ShortPostings(owner), RecordLog { written: written as u64, first: 0, recent });
+    }
+    let mut checkpoint = Vec::new();
+    state.save_without_additions(&mut checkpoint);
+    checkpoint
+}
+
+fn restored(checkpoint: &[u8], directory: &Path) -> ExchangeState {
+    let mut state = blank(directory);
+    state.restore(&mut persist::Reader::new(checkpoint)).unwrap();
+    state
+}
+
+#[test]
+fn totals_are_the_sums_of_what_was_paid_and_received() {
+    let (state, _files) = replayed(&events());
+    let [(_, funds)] = state.wallet.accounts.funds(AccountId(FOREIGN))[..] else { panic!("one currency") };
+    assert_eq!((funds.debits(), funds.credits), (0, 100 * 3 + 99 * 20));
+    let posts =
+        postings(&state, OWNERS[1]).unwrap().into_iter().filter(|posting| posting.kind == PostingKind::Post);
+    assert_eq!(
+        posts.map(|post| post.code).collect::<Vec<_>>(),
+        [7; 99],
+        "the receiver sees the code of the hold"
+    );
+}
+
+#[test]
+fn a_released_checkpoint_opens_whole_wherever_it_was_written() {
+    let events = events();
+    let (expected, _files) = replayed(&events);
+    // One of these is in the middle of a transfer with legs.
+    for at in 400..406 {
+        let directory = tempdir().unwrap();
+        let mut state = restored(&released_checkpoint(&events[..at], directory.path()), directory.path());
+        apply(&mut state, &events[at..]);
+        assert_eq!(contents(&state), contents(&expected), "after {at} events");
+        let mut checkpoint = Vec::new();
+        state.save(&mut checkpoint);
+        assert_eq!(contents(&restored(&checkpoint, directory.path())), contents(&expected));
+    }
+}
+
+#[test]
+fn a_node_without_the_files_denies_nothing_and_is_complete_after_a_rebuild() {
+    let (events, at) = (events(), 398);
+    let (expected, _files) = replayed(&events);
+    let mut present = Vec::new();
+    replayed(&events[..at]).0.save(&mut present);
+    let released = released_checkpoint(&events[..at], tempdir().unwrap().path());
+    for (checkpoint, is_partial) in [(present, false), (released, true)] {
+        let (directory, second) = (tempdir().unwrap(), tempdir().unwrap());
+        let mut state = restored(&checkpoint, directory.path());
+        apply(&mut state, &events[at..]);
+        assert_eq!((state.lacks_history(), state.wallet.is_partial), (true, is_partial));
+        let log = state.history.log(LogKey::Postings(OWNERS[0]));
+        let find = |id| state.wallet.transfers.search(OWNERS[0], IdKind::Request, id).find(&log);
+        assert!(MissingHistory::is_cause_of(&find(id(10)).unwrap_err()));
+        assert_eq!(find(id(99_999)).unwrap(), None, "the index says that it was never used");
+        assert!(MissingHistory::is_cause_of(&postings(&state, OWNERS[0]).unwrap_err()));
+        assert!(postings_after(&log, Outbound(at as u64), 10).is_ok());
+
+        let mut rebuilt = state.for_rebuild(&market::Limits::default(), second.path().into());
+        apply(&mut rebuilt, &events);
+        state.take_history(rebuilt).unwrap();
+        drop(second);
+        assert_eq!(contents(&state), contents(&expected));
+    }
+}
+
+#[test]
+fn readers_never_see_a_part_of_a_command() {
+    let mut events = events();
+    // New engines mark all events of a command but the last. Here two transfers become one command.
+    let mut story = Story::default();
+    story.transfer((FIRST, FIRST + 1), 1, 1, TransferMode::Immediate);
+    story.is_same_command = true;
+    story.transfer((FIRST, FIRST + 1), 1, 1, TransferMode::Immediate);
+    wire::event::mark_continued(&mut story.log[0]);
+    set_publisher(&mut story.log[0], PublishingEngine::default());
+    events.extend(story.log);
+    let events: Vec<_> = events.iter().map(|bytes| Event::read(bytes).unwrap()).collect();
+    let (mut buffer, mut steps) = (CommandBuffer::default(), Vec::new());
+    for event in &events {
+        let applied = buffer.push(event, &mut |step| {
+            steps.push(step.len());
+            Ok::<_, ()>(())
+        });
+        applied.unwrap();
+    }
+    let commands = events.chunk_by(|one, next| one.cause() == next.cause());
+    assert_eq!(steps, commands.map(<[_]>::len).collect::<Vec<_>>());
+    assert_eq!(steps.last(), Some(&2));
+}

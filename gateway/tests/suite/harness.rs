@@ -569,6 +569,15 @@ impl Harness {
         fix.set_possible_resend(false);
     }
 
+    /// Sends a LedgerBatchRequest with these bytes as its operations.
+    pub(crate) fn send_batch(&mut self, client: usize, token: u64, operations: &[u8]) {
+        self.clients[client].fix.send(self.now, "UB", |f| {
+            f.u64(5030, token);
+            f.u64(95, operations.len() as u64);
+            f.raw(&[b"96=", operations, b"\x01"].concat());
+        });
+    }
+
     /// Sends a day order on `ABC` with a limit: `side` 1 buys, 2 sells.
     pub(crate) fn order(&mut self, client: usize, name: &str, side: u8, qty: u64, price: &str) {
         self.send(client, "D", &format!("11={name}|55=ABC|54={side}|38={qty}|40=2|44={price}"));

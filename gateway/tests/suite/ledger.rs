@@ -1,8 +1,11 @@
 //! Accounts, transfers and holds over FIX.
 
 use crate::harness::{Harness, HarnessConfig};
+use wire::batch::{Action, Describe, MAX_OPERATIONS, Operation, Transfer};
 use wire::command::{AccountStatus, MoveAccount, Overdraft, RulesVersion, SetAccountStatus};
-use wire::{AccountId, Rules};
+use wire::command::{AmountRule, TransferMode};
+use wire::extension::LedgerIdCheck;
+use wire::{AccountId, AccountName, Attachments, ClOrdId, CurrencyId, Money, Rules, Seq};
 
 /// Clients 0 and 1 belong to the participant with account 11, client 2 to the one with account 21.
 fn with_rules(rules: u32) -> Harness {
@@ -235,4 +238,102 @@ fn transfers_to_other_clusters_begin_with_rules_4() {
     let mut harness = with_rules(3);
     let text = "35=j|380=3|58=transfers to other clusters begin with rules 4: an operator activates them with `lockstep rules 4`";
     expect(&mut harness, 0, "UT", "5001=s|5003=alice|5004=pierre|5005=1|15=USD|5027=paris", &[text]);
+}
+
+/// Appends a transfer whose sender claims that its id is unused.
+pub(crate) fn push_transfer(
+    to: &mut Vec<u8>,
+    id: &str,
+    (debit, credit): (&str, &str),
+    amount: i128,
+    is_linked: bool,
+) {
+    let [debit, credit] = [debit, credit].map(|name| AccountName::new(name.as_bytes()).unwrap());
+    let (id, amount, currency) = (ClOrdId::new(id.as_bytes()).unwrap(), Money(amount), CurrencyId(1));
+    let (mode, rule) = (TransferMode::Immediate, AmountRule::Exact);
+    let body = Transfer {
+        id,
+        debit,
+        credit,
+        amount,
+        currency,
+        code: 0,
+        mode,
+        rule,
+        reserved: [0; 2],
+        timeout: 0,
+        reference: [0; 16],
+    };
+    let check = LedgerIdCheck::unused_up_to(Seq(1 << 40));
+    Operation { is_linked, check, ..Operation::new(Action::Transfer(&body), Attachments::NONE) }.write(to);
+}
+
+#[test]
+fn a_batch_is_answered_operation_by_operation_and_shows_only_own_balances() {
+    let mut harness = with_accounts();
+    let mut batch = Vec::new();
+    push_transfer(&mut batch, "b1", ("11", "alice"), 10_000, false);
+    push_transfer(&mut batch, "b2", ("alice", "bob"), 10_000, false);
+    push_transfer(&mut batch, "b3", ("alice", "bob"), 1, true);
+    push_transfer(&mut batch, "b4", ("alice", "carl"), 1, false);
+    harness.send_batch(0, 9, &batch);
+    harness.settle();
+    assert!(harness.expect_message(0, "35=j|372=UB|379=9|380=3").to_string().contains("lockstep rules 6"));
+    harness.core.submit(harness.now, &RulesVersion { rules: Rules(6), reserved: [0; 4] });
+    harness.settle();
+    harness.send_batch(0, 9, &batch);
+    harness.settle();
+    harness.expect_message(0, "35=UX|5030=9|5031=1|5001=b1|372=UT|5015=0|5035=101.0000");
+    let to_bob = harness.expect_message(0, "5030=9|5031=2|5015=0|5019=100.0000");
+    assert!(!to_bob.to_string().contains("5035="), "{to_bob}");
+    let linked = harness.expect_message(0, "5031=3|5015=8|5024=25|5034=1");
+    assert_eq!(harness.expect_message(0, "5031=4|5015=8|5024=25|5022=2").number(5032), linked.number(17));
+
+    harness.send_batch(0, 10, &batch[..batch.len() - 1]);
+    harness.settle();
+    harness.expect_message(0, "35=j|379=10|380=3|58=RawData(96): operation 4 is cut off");
+}
+
+#[test]
+fn the_largest_batch_passes() {
+    let mut harness = with_rules(6);
+    expect(&mut harness, 0, "UA", "5001=a|5002=alice", &["5015=0"]);
+    let mut batch = Vec::new();
+    for number in 0..MAX_OPERATIONS {
+        let (id, account) =
+            (ClOrdId::new(format!("d{number}").as_bytes()).unwrap(), AccountName::new(b"alice").unwrap());
+        Operation::new(Action::Describe(&Describe { id, account }), Attachments::NONE).write(&mut batch);
+    }
+    harness.send_batch(0, u64::MAX, &batch);
+    harness.settle();
+    for number in 1..=MAX_OPERATIONS {
+        harness.expect_message(0, &format!("35=UX|372=UB|5015=0|5030={}|5031={number}", u64::MAX));
+    }
+}
+
+#[test]
+fn legs_and_posts_keep_code_and_reference_and_there_may_be_32_legs() {
+    let mut harness = with_rules(6);
+    let label = "5009=7|5010=000102030405060708090a0b0c0d0e0f";
+    let mut legs = String::new();
+    for number in 1..32 {
+        expect(&mut harness, 0, "UA", &format!("5001=a{number}|5002=w{number}"), &["5015=0"]);
+        legs += &["|5002=w", &number.to_string(), "|5014=1"].concat();
+    }
+    let report = format!("35=UX|372=UL|5001=l|5015=0|5023=32|{label}");
+    expect(
+        &mut harness,
+        0,
+        "UL",
+        &format!("5001=l|15=USD|{label}|5013=32|5002=11|5014=-31{legs}"),
+        &[report.as_str(); 32],
+    );
+    expect(
+        &mut harness,
+        0,
+        "UT",
+        &format!("5001=h|5003=w1|5004=w2|5005=1|15=USD|5006=2|{label}"),
+        &["5015=0"],
+    );
+    expect(&mut harness, 0, "UR", "5001=p|5011=h|5012=1", &[&format!("5015=0|5035=2.0000|{label}")]);
 }

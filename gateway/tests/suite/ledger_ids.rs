@@ -83,6 +83,17 @@ fn a_request_to_the_ledger_is_executed_once_for_good_although_the_engine_forgets
     for (msg_type, line, report) in first {
         expect(&mut harness, 0, (msg_type, line), report);
     }
+    // It moves nothing in all. Its sender's word that the ids are unused must not count.
+    let mut chain = Vec::new();
+    crate::ledger::push_transfer(&mut chain, "there", ("alice", "11"), 5, true);
+    crate::ledger::push_transfer(&mut chain, "back", ("11", "alice"), 5, false);
+    let send_chain = |harness: &mut Harness, reports: [&str; 2]| {
+        harness.take_messages(0);
+        harness.send_batch(0, 1, &chain);
+        harness.settle();
+        reports.map(|report| harness.expect_message(0, report).number(5033))
+    };
+    let hashes = send_chain(&mut harness, ["5015=0"; 2]);
     for n in 0..2 * REMEMBERED {
         expect(&mut harness, 0, ("UT", &transfer(&format!("t{n}"))), "5015=0");
         if n % 20 == 0 {
@@ -100,6 +111,7 @@ fn a_request_to_the_ledger_is_executed_once_for_good_although_the_engine_forgets
             }
         }
         expect(harness, 0, ("UT", &transfer("t0")), "35=UX|5001=t0|5015=8|5024=2");
+        assert_eq!(send_chain(harness, ["5015=8|5024=2", "5015=8|5024=2|5034=1"]), hashes);
     };
     check_first(&mut harness);
     // 256 transfers of 0.01 and the one of 1 have left the account, and this one.

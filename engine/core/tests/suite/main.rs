@@ -8,6 +8,7 @@ mod corpus;
 mod drop_copies;
 mod fuzz;
 mod gateway_index;
+mod ledger_batches;
 mod ledger_model;
 mod lobster;
 mod model;

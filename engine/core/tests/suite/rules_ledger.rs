@@ -421,3 +421,21 @@ fn money_does_not_go_round_between_two_clusters_that_both_send_an_account_away()
     set_status(&mut venue, paris, AccountStatus::Frozen);
     assert_eq!(venue.run(&transfer(CAROL, "c", "1", "alice", 5)), ["c refused: AccountStatus (leg 2)"]);
 }
+
+#[test]
+fn a_currency_has_up_to_18_decimals_from_rules_6_on() {
+    let mut venue = ledger();
+    let (currency, code) = (CurrencyId(2), wire::CurrencyCode::new(b"ETH").unwrap());
+    let define = |decimals| DefineCurrency { currency, decimals, reserved: [0; 5], code };
+    assert_eq!(venue.run(&define(13)), ["refused: OutOfRange"]);
+    venue.run(&RulesVersion { rules: Rules(6), reserved: [0; 4] });
+    assert_eq!(venue.run(&define(19)), ["refused: OutOfRange"]);
+    assert_eq!(venue.run(&define(18)), ["CurrencyDefined"]);
+    // The value of the largest order must fit 128 bits.
+    for (price_decimals, expected) in [(5, "refused: InstrumentRefused"), (6, "InstrumentDefined")] {
+        let mut terms = support::define(wire::InstrumentId(2), b"FINE").terms;
+        funds(&mut terms);
+        (terms.currency, terms.price_decimals) = (currency, price_decimals);
+        assert_eq!(venue.run(&DefineInstrument { terms }), [expected]);
+    }
+}

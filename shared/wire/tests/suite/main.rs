@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that panics has failed")]
 
 mod attachments;
+mod batches;
 mod bodies;
 mod extensions;
 mod ledger_requests;

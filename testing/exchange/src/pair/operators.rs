@@ -179,7 +179,7 @@ impl Generator {
         match d.below(4) {
             0 => {
                 let code = CurrencyCode::new(text.as_bytes()).unwrap_or_default();
-                let (currency, decimals) = (CurrencyId(d.below(5) as u16), d.of(&[2, 12, 13]));
+                let (currency, decimals) = (CurrencyId(d.below(5) as u16), d.of(&[2, 12, 19]));
                 // No third currency.
                 let code = if text == "LATE" { CurrencyCode::default() } else { code };
                 DefineCurrency { currency, decimals, reserved: [0; 5], code }.into()

@@ -1,0 +1,56 @@
+//! The encoding of ledger batches.
+
+use proptest::prelude::*;
+use wire::batch::*;
+use wire::{AccountName, AttachmentBuffer, AttachmentKind, Attachments, ClOrdId, Nanos};
+
+fn open() -> Open {
+    Open { name: AccountName::new(b"alice").unwrap(), id: ClOrdId::new(b"1").unwrap() }
+}
+
+fn written(links: &[bool], attachments: Attachments<'_>) -> Vec<u8> {
+    let (body, mut bytes) = (open(), Vec::new());
+    for &is_linked in links {
+        Operation { is_linked, ..Operation::new(Action::Open(&body), attachments) }.write(&mut bytes);
+    }
+    bytes
+}
+
+#[test]
+fn a_batch_is_divided_into_its_chains() {
+    let bytes = written(&[false, true, true, false, true], Attachments::NONE);
+    let chains = Operations::read(&bytes).unwrap().chains().map(|chain| chain.iter().count());
+    assert_eq!(chains.collect::<Vec<_>>(), [1, 3, 1]);
+}
+
+#[test]
+fn what_exceeds_a_limit_or_would_be_ignored_is_refused() {
+    assert!(Operations::read(&written(&[false; MAX_OPERATIONS], Attachments::NONE)).is_ok());
+    for count in [0, MAX_OPERATIONS + 1] {
+        assert_eq!(Operations::read(&written(&vec![false; count], Attachments::NONE)), Err(BatchError::Size));
+    }
+    let mut long = AttachmentBuffer::default();
+    long.add_bytes(AttachmentKind::Metadata, &[b'x'; MAX_METADATA_LEN + 1]);
+    for attached in [long, AttachmentBuffer::of(&ValueDate { at: Nanos(1) })] {
+        let error = Operations::read(&written(&[false], attached.get())).unwrap_err();
+        assert!(error.to_string().starts_with("operation 1 has an attachment"), "{error}");
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 4_000, failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn damaged_bytes_are_refused_or_read_exactly(changes in prop::collection::vec((0..190_usize, any::<u8>()), 1..4), cut in 0..400_usize) {
+        let mut attached = AttachmentBuffer::default();
+        attached.add_bytes(AttachmentKind::Metadata, b"{\"a\":\"b\"}");
+        let mut bytes = written(&[true, false, false], attached.get());
+        changes.into_iter().for_each(|(at, byte)| bytes[at] = byte);
+        bytes.truncate(cut);
+        if let Ok(operations) = Operations::read(&bytes) {
+            let mut again = Vec::new();
+            operations.chains().flat_map(Operations::iter).for_each(|operation| operation.write(&mut again));
+            prop_assert_eq!(again, bytes);
+        }
+    }
+}

@@ -170,10 +170,17 @@
   <message name='TransferLegsRequest' msgtype='UL' msgcat='app'>
    <field name='LedgerReqID' required='Y'/>
    <field name='Currency' required='Y'/>
+   <field name='TransferCode' required='N'/>
+   <field name='TransferReference' required='N'/>
    <group name='NoLedgerLegs' required='N'>
     <field name='LedgerAccount' required='Y'/>
     <field name='LegAmount' required='N'/>
    </group>
+  </message>
+  <message name='LedgerBatchRequest' msgtype='UB' msgcat='app'>
+   <field name='BatchID' required='Y'/>
+   <field name='RawDataLength' required='Y'/>
+   <field name='RawData' required='Y'/>
   </message>
   <message name='ExecutionReport' msgtype='8' msgcat='app'>
    <field name='OrderID' required='Y'/>
@@ -316,6 +323,13 @@
    <field name='LegNumber' required='N'/>
    <field name='LegCount' required='N'/>
    <field name='LedgerRejReason' required='N'/>
+   <field name='LedgerRejDetail' required='N'/>
+   <field name='BatchID' required='N'/>
+   <field name='OperationNumber' required='N'/>
+   <field name='LogPosition' required='N'/>
+   <field name='RequestHash' required='N'/>
+   <field name='CreditAvailable' required='N'/>
+   <field name='HistoryID' required='N'/>
    <field name='Text' required='N'/>
   </message>
  </messages>
@@ -396,6 +410,8 @@
   <field number='60' name='TransactTime' type='UTCTIMESTAMP'/>
   <field number='89' name='Signature' type='DATA'/>
   <field number='93' name='SignatureLength' type='INT'/>
+  <field number='95' name='RawDataLength' type='INT'/>
+  <field number='96' name='RawData' type='DATA'/>
   <field number='97' name='PossResend' type='BOOLEAN'/>
   <field number='98' name='EncryptMethod' type='CHAR'>
    <value enum='0' description='NONE'/>
@@ -614,6 +630,13 @@
   <field number='5027' name='ToCluster' type='STRING'/>
   <field number='5028' name='SentBy' type='INT'/>
   <field number='5029' name='CancelAfter' type='INT'/>
+  <field number='5030' name='BatchID' type='STRING'/>
+  <field number='5031' name='OperationNumber' type='INT'/>
+  <field number='5032' name='LogPosition' type='INT'/>
+  <field number='5033' name='RequestHash' type='STRING'/>
+  <field number='5034' name='LedgerRejDetail' type='INT'/>
+  <field number='5035' name='CreditAvailable' type='FLOAT'/>
+  <field number='5036' name='HistoryID' type='STRING'/>
   <field number='35002' name='CancelOnDisconnectType' type='INT'>
    <value enum='0' description='NEVER'/>
    <value enum='1' description='DISCONNECT'/>

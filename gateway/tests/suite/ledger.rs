@@ -335,5 +335,8 @@ fn legs_and_posts_keep_code_and_reference_and_there_may_be_32_legs() {
         &format!("5001=h|5003=w1|5004=w2|5005=1|15=USD|5006=2|{label}"),
         &["5015=0"],
     );
-    expect(&mut harness, 0, "UR", "5001=p|5011=h|5012=1", &[&format!("5015=0|5035=2.0000|{label}")]);
+    harness.send(0, "UR", "5001=p|5011=h|5012=1");
+    harness.settle();
+    let posted = harness.expect_message(0, &format!("5015=0|{label}")).to_string();
+    assert!(!posted.contains("|503"), "a client's earlier dictionary knows no tag from 5030 on: {posted}");
 }

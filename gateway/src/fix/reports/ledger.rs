@@ -65,16 +65,19 @@ impl Report<'_> {
         };
         f.char(tags::LEDGER_RESULT, result);
         f.timestamp(tags::TRANSACT_TIME, self.header.timestamp);
-        let Some(step) = self.attached.value::<Step>() else { return };
-        if { step.token } != 0 {
-            f.u64(tags::BATCH_ID, step.token);
-            f.u64(tags::OPERATION_NUMBER, step.number.into());
-        }
+        let Some(step) = self.batch_step() else { return };
+        f.u64(tags::BATCH_ID, step.token);
+        f.u64(tags::OPERATION_NUMBER, step.number.into());
         f.u64(tags::LOG_POSITION, step.position(self.header.outbound).0);
         f.u64(tags::REQUEST_HASH, step.fingerprint);
         if let Some(history) = self.attached.value::<HistoryId>() {
             f.u64(tags::HISTORY_ID, history.chain);
         }
+    }
+
+    /// Only answers to a batch have the tags from 5030 on: a client with an earlier dictionary would reject them.
+    fn batch_step(&self) -> Option<Step> {
+        self.attached.value::<Step>().filter(|step| { step.token } != 0)
     }
 
     /// Whether the account that receives is the client's own.
@@ -83,7 +86,7 @@ impl Report<'_> {
     }
 
     fn credit_available(&self, f: &mut Fields<'_>, currency: CurrencyId, available: Money) {
-        if self.is_own_credit() {
+        if self.is_own_credit() && self.batch_step().is_some() {
             self.money(f, tags::CREDIT_AVAILABLE, currency, available);
         }
     }
@@ -201,7 +204,9 @@ impl Report<'_> {
         }
         f.u64(tags::LEDGER_REJ_REASON, rejected.reason as u64);
         if let Some(detail) = rejected.detail() {
-            f.u64(tags::LEDGER_REJ_DETAIL, detail as u64);
+            if self.batch_step().is_some() {
+                f.u64(tags::LEDGER_REJ_DETAIL, detail as u64);
+            }
             return f.str(tags::TEXT, detail_text(detail).unwrap_or(reject_text(rejected.reason)));
         }
         if let Some(EventExtension::MovedTo(account)) = self.extension

@@ -103,7 +103,8 @@ def write_method(path, method, operation):
     arguments = [f"{snake(it['name'])}: str" for it in of["path"]]
     body = operation.get("requestBody")
     if body:
-        arguments.append(f"body: {type_of(body['content']['application/json']['schema'])}")
+        kind = type_of(body["content"]["application/json"]["schema"])
+        arguments.append(f"body: {kind}" + ("" if body.get("required") else " = None"))
     arguments += [f"{snake(it['name'])}: {type_of(it['schema'])}" for it in of["query"] if it.get("required")]
     optional = [f"{snake(it['name'])}: {type_of(it['schema'])}" for it in of["query"] if not it.get("required")]
     optional = [it if it.endswith("None") else it + " | None" for it in optional]

@@ -226,7 +226,7 @@ impl ClOrdIdGenerator {
     }
 }
 
-fn cl_ord_id_of(hash: blake3::Hash) -> ClOrdId {
+pub(crate) fn cl_ord_id_of(hash: blake3::Hash) -> ClOrdId {
     let digits: Vec<u8> =
         hash.as_bytes()[..ClOrdId::MAX].iter().map(|byte| DIGITS[usize::from(byte % 32)]).collect();
     ClOrdId::new(&digits).expect("as many printable characters as it has")

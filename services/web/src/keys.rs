@@ -5,6 +5,7 @@
 //! comp_id = "CLIENT1"      # its session; used by no other key and no other client
 //! token = "5c1e…"          # what the owner sends: 32 characters or more, as from `openssl rand -hex 32`
 //! password = "…"           # the session's, if gateways require one (fix.credentials)
+//! manage_accounts = true   # it may freeze, reopen and close wallet accounts, and set their limits
 //! ```
 //!
 //! Errors name the key but never show its secrets.
@@ -16,6 +17,7 @@ use node::configuration::SessionEntry;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::Path;
+use wire::SessionId;
 
 /// The length of a token. Even the shortest cannot be guessed.
 const TOKENS: std::ops::RangeInclusive<usize> = 32..=256;
@@ -28,6 +30,8 @@ pub(crate) struct ApiKey {
     /// The FIX session that it belongs to.
     pub(crate) session: SessionEntry,
     pub(crate) password: Option<Secret>,
+    /// It may change the status and limits of its owner's wallet accounts.
+    manages_accounts: bool,
 }
 
 /// All API keys.
@@ -43,6 +47,8 @@ struct Entry {
     comp_id: String,
     token: String,
     password: Option<String>,
+    #[serde(default)]
+    manage_accounts: bool,
 }
 
 impl ApiKeys {
@@ -63,7 +69,7 @@ impl ApiKeys {
         // The parser's own message would show the text.
         let entries: BTreeMap<String, Entry> = toml::from_str(text).map_err(|error| {
             let line = text[..error.span().map_or(0, |span| span.start).min(text.len())].matches('\n').count() + 1;
-            anyhow::anyhow!("line {line}: a key is a table [NAME] with comp_id, token and, if need be, password, all of them texts")
+            anyhow::anyhow!("line {line}: a key is a table [NAME] with comp_id, token and, if need be, password, all of them strings, and optionally manage_accounts, true or false")
         })?;
         let mut keys = Self::default();
         for (name, entry) in entries {
@@ -86,6 +92,7 @@ impl ApiKeys {
                 name: name.clone(),
                 session: session.clone(),
                 password: entry.password.map(Secret::from),
+                manages_accounts: entry.manage_accounts,
             };
             let before = keys.keys.insert(digest(token), key);
             anyhow::ensure!(before.is_none(), "key \"{name}\": another key has the same token");
@@ -97,6 +104,11 @@ impl ApiKeys {
     #[must_use]
     pub(crate) fn find(&self, token: &str) -> Option<&ApiKey> {
         self.keys.get(&digest(token))
+    }
+
+    /// Whether the key of this session may change the status and limits of accounts.
+    pub(crate) fn manages_accounts(&self, session: SessionId) -> bool {
+        self.all().any(|key| key.session.id == session && key.manages_accounts)
     }
 
     pub(crate) fn all(&self) -> impl Iterator<Item = &ApiKey> {

@@ -7,6 +7,7 @@ use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Number, Value};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::{Range, RangeInclusive};
 use utoipa::openapi::RefOr;
@@ -162,6 +163,25 @@ impl Fields {
             None | Some(Value::Null) => Ok(None),
             Some(Value::Object(fields)) => Ok(Some(Self(fields))),
             Some(_) => Err(Problem::field(name, format!("{name} must be an object"))),
+        }
+    }
+
+    /// An optional object whose values are strings.
+    pub(crate) fn strings(
+        &mut self,
+        name: &'static str,
+    ) -> Result<Option<BTreeMap<String, String>>, Problem> {
+        let wrong = |_| Problem::field(name, format!("{name} must be an object whose values are strings"));
+        serde_json::from_value(self.0.remove(name).unwrap_or_default()).map_err(wrong)
+    }
+
+    /// Adds a value from the path, which the body must not have.
+    pub(crate) fn with(mut self, name: &'static str, value: String) -> Result<Self, Problem> {
+        match self.0.insert(name.to_owned(), value.into()) {
+            None => Ok(self),
+            Some(_) => {
+                Err(Problem::field(name, format!("{name:?} is not known here")).coded(Code::UnknownField))
+            }
         }
     }
 

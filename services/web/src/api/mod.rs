@@ -73,13 +73,13 @@ pub(crate) fn private(app: &Arc<App>) -> Router {
         .route("/v1/execution", get(account::executions))
         .route("/v1/movement", get(account::movements))
         .route("/v1/account", get(account::holdings))
-        .route("/v1/wallet/accounts", get(wallet::reads::accounts).post(wallet::open))
+        .route("/v1/wallet/accounts", get(wallet::reads::accounts).post(wallet::singles::open))
         .route("/v1/wallet/accounts/{account}", get(wallet::reads::account))
         .route("/v1/wallet/accounts/{account}/history", get(wallet::reads::history))
         .route("/v1/wallet/postings", get(wallet::reads::postings))
-        .route("/v1/wallet/balance_transfer", post(wallet::balance_transfer))
+        .route("/v1/wallet/balance_transfer", post(wallet::singles::balance_transfer))
         .route(wallet::bulk::PATH, post(wallet::bulk::bulk))
-        .route("/v1/wallet/transfers", post(wallet::transfer_legs))
+        .route("/v1/wallet/transfers", post(wallet::singles::transfer_legs))
         .route(
             "/v1/wallet/transfers/{transaction_id}",
             get(wallet::reads::transfer).delete(wallet::clusters::cancel),
@@ -87,9 +87,14 @@ pub(crate) fn private(app: &Arc<App>) -> Router {
         .route("/v1/wallet/sent", get(wallet::clusters::sent))
         .route("/v1/wallet/sent/{credit_id}/post", post(wallet::clusters::post_sent))
         .route("/v1/wallet/sent/{credit_id}/void", post(wallet::clusters::void_sent))
-        .route("/v1/wallet/holds", get(wallet::reads::holds).post(wallet::hold))
-        .route("/v1/wallet/holds/{transaction_id}/post", post(wallet::post_hold))
-        .route("/v1/wallet/holds/{transaction_id}/void", post(wallet::void_hold));
+        .route("/v1/wallet/groups", post(wallet::groups::execute))
+        .route("/v1/wallet/transfers/{transaction_id}/reverse", post(wallet::singles::reverse))
+        .route("/v1/wallet/accounts/{account}/status", post(wallet::singles::set_status))
+        .route("/v1/wallet/accounts/{account}/limits", post(wallet::singles::set_limits))
+        .route("/v1/wallet/accounts/{account}/metadata", post(wallet::singles::set_metadata))
+        .route("/v1/wallet/holds", get(wallet::reads::holds).post(wallet::singles::hold))
+        .route("/v1/wallet/holds/{transaction_id}/post", post(wallet::singles::post_hold))
+        .route("/v1/wallet/holds/{transaction_id}/void", post(wallet::singles::void_hold));
     finish(market_data().merge(trading), app)
 }
 

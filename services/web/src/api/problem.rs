@@ -142,6 +142,28 @@ pub(crate) enum Code {
     HoldFinished,
     /// The id was used for another request.
     TransactionIdReused,
+    /// The account has money or open holds, so it cannot be closed.
+    AccountInUse,
+    /// The account that receives would exceed its `max_balance`.
+    MaxBalanceExceeded,
+    /// An operator has not allowed this key's owner to set credit limits.
+    CreditNotPermitted,
+    /// An operator has set the account's status, and only an operator changes it.
+    StatusSetByOperator,
+    /// The account that receives stands for another cluster.
+    TransitAccount,
+    /// The name is reserved for the account of another cluster.
+    ReservedName,
+    /// The link to another cluster is in another state than the request names.
+    LinkChanged,
+    /// The group is too large, has an id twice, or has an operation that no group can have.
+    InvalidGroup,
+    /// Another operation of the group was refused.
+    GroupFailed,
+    /// The request has moved no money that a reversal could move back.
+    NotReversible,
+    /// The transfer was reversed by another request.
+    AlreadyReversed,
     /// The exchange refused the request for another reason, which `detail` has.
     Rejected,
 }
@@ -158,6 +180,9 @@ pub(crate) struct Problem {
     /// The field, parameter or header that is wrong, if it is one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) field: Option<&'static str>,
+    /// The operation of a group that is wrong, from 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    operation: Option<u8>,
     /// Seconds after which the same request may be done.
     #[serde(skip)]
     retry_after: Option<u64>,
@@ -166,7 +191,14 @@ pub(crate) struct Problem {
 impl Problem {
     /// A problem with this status.
     pub(crate) fn new(status: StatusCode, code: Code, detail: impl Into<String>) -> Self {
-        Self { status: status.as_u16(), code, detail: detail.into(), field: None, retry_after: None }
+        Self {
+            status: status.as_u16(),
+            code,
+            detail: detail.into(),
+            field: None,
+            operation: None,
+            retry_after: None,
+        }
     }
 
     /// The field is malformed.
@@ -205,6 +237,12 @@ impl Problem {
         Self { field: Some(field), ..self }
     }
 
+    /// Adds the operation of a group that is at fault, from 1.
+    pub(crate) fn in_operation(self, number: usize) -> Self {
+        let detail = format!("operation {number}: {}", self.detail);
+        Self { operation: u8::try_from(number).ok(), detail, ..self }
+    }
+
     /// Says it in other words.
     pub(crate) fn saying(self, detail: impl Into<String>) -> Self {
         Self { detail: detail.into(), ..self }
@@ -223,7 +261,11 @@ impl Problem {
 
 impl IntoResponse for Problem {
     fn into_response(self) -> Response {
-        let Self { status, code, detail, field, retry_after } = self;
-        ProblemDetails { status, code, detail: &detail, field, retry_after }.into_response()
+        let Self { status, code, ref detail, field, operation, retry_after } = self;
+        let mut response = ProblemDetails { status, code, detail, field, retry_after }.into_response();
+        if operation.is_some() {
+            *response.body_mut() = serde_json::to_vec(&self).expect("numbers and strings").into();
+        }
+        response
     }
 }

@@ -1,19 +1,22 @@
-//! Requests to the ledger as FIX messages, and their outcomes.
+//! Requests to the ledger as the single FIX messages of rules 3 to 5, and their outcomes.
 //!
 //! The exchange executes each id once, so a request is simply sent again after its connection was lost.
 
+use super::batch::BatchOutcome;
+use super::report::{LedgerReport, LedgerResult};
 use super::session::FixClient;
-use crate::json::amount;
 use fix::tags::{self, msg_type};
 use fix::{Fields, Message};
+use wire::batch::{self, Action, Operation};
 use wire::event::RejectReason;
 use wire::terms::{AmountRule, HoldAction, MAX_LEGS, TransferLeg, TransferMode};
-use wire::{AccountId, AccountName, ClOrdId, CurrencyCode, Money, Outbound, ParticipantId};
+use wire::{AccountId, AccountName, ClOrdId, CurrencyCode, CurrencyId, Money, ParticipantId};
 use zerocopy::TryFromBytes;
 
 /// A currency as requests name it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Currency {
+    pub(crate) id: CurrencyId,
     pub(crate) code: CurrencyCode,
     pub(crate) decimals: u8,
 }
@@ -73,7 +76,7 @@ pub(crate) struct TransferTerms {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum LedgerOutcome {
     /// The exchange has decided.
-    Reported(LedgerReport),
+    Reported(Box<LedgerReport>),
     /// A gateway refused the request, so it never reached the sequencer.
     GatewayRejected {
         /// The gateway's text.
@@ -85,42 +88,62 @@ pub(crate) enum LedgerOutcome {
     Lost,
 }
 
-/// LedgerReport (UX).
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct LedgerReport {
-    /// The event with the outcome.
-    pub(crate) event: Outbound,
-    pub(crate) result: LedgerResult,
-    /// What was executed.
-    executed: ExecutedFields,
-}
-
-/// The decision of the ledger.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LedgerResult {
-    Done,
-    /// It was executed before, and not again.
-    Repeated,
-    Rejected {
-        reason: RejectReason,
-        leg: u8,
-    },
-}
-
-/// The fields by which one request is told from another one with the same id.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct ExecutedFields {
-    msg_type: Vec<u8>,
-    /// Those that pay and receive, or that of the last leg, or the one that was opened.
-    accounts: [u32; 2],
-    currency: Vec<u8>,
-    amount: Vec<u8>,
-    /// TransferMode, HoldAction or LegCount.
-    choice: Vec<u8>,
-    hold: Vec<u8>,
-}
-
 impl LedgerRequest {
+    /// The message for an operation whose amounts have this currency. `None` if only a batch can carry it.
+    pub(crate) fn of(operation: &Operation<'_>, currency: Option<Currency>) -> Option<Self> {
+        let attachments = usize::from(!operation.legs().is_empty());
+        if operation.is_linked || operation.attachments.iter().count() > attachments {
+            return None;
+        }
+        Some(match operation.action {
+            Action::Open(open) => Self::Open(open.name),
+            Action::Transfer(&batch::Transfer {
+                debit,
+                credit,
+                amount,
+                mode,
+                rule,
+                timeout,
+                code,
+                reference,
+                ..
+            }) => {
+                let currency = currency?;
+                Self::Transfer(TransferTerms {
+                    debit,
+                    credit,
+                    amount,
+                    currency,
+                    mode,
+                    rule,
+                    timeout,
+                    code,
+                    reference,
+                })
+            }
+            Action::Remit(&batch::Remit { debit, via, credit, amount, code, reference, .. }) => {
+                Self::Send(SendTerms { debit, via, credit, amount, currency: currency?, code, reference })
+            }
+            Action::Resolve(&batch::Resolve { hold, amount, action, .. }) => {
+                let amount = if amount == Money(0) { None } else { Some((amount, currency?)) };
+                Self::Resolve { hold, action, amount }
+            }
+            Action::ResolveSent(&batch::ResolveSent { participant, sent, action, reason, .. }) => {
+                let reason = RejectReason::try_read_from_bytes(&[reason]).ok();
+                Self::ResolveSent { participant, sent, action, reason }
+            }
+            Action::Legs(&batch::Legs { code: 0, reference, .. }) if reference == [0; 16] => {
+                let mut legs = [TransferLeg::default(); MAX_LEGS];
+                for (at, leg) in operation.legs().iter().enumerate() {
+                    let amount = i64::try_from({ leg.amount }.0).ok()?;
+                    *legs.get_mut(at)? = TransferLeg { account: leg.account, amount };
+                }
+                Self::Legs { legs, currency: currency? }
+            }
+            _ => return None,
+        })
+    }
+
     /// MsgType (35).
     pub(crate) const fn msg_type(&self) -> &'static str {
         match self {
@@ -180,8 +203,7 @@ impl LedgerRequest {
     ) -> bool {
         let done = &report.executed;
         let is_money = |value: i128, currency: &Currency| {
-            done.currency == currency.code.as_bytes()
-                && done.amount == amount(value, currency.decimals).as_bytes()
+            (report.currency, done.amount) == (Some(currency.code), Some(Money(value)))
         };
         let is_account =
             |at: usize, name| number_of(name).is_none_or(|AccountId(number)| done.accounts[at] == number);
@@ -191,7 +213,7 @@ impl LedgerRequest {
             return is_type
                 && match self {
                     Self::Transfer(TransferTerms { rule: AmountRule::Exact, amount, .. })
-                    | Self::Send(SendTerms { amount, .. }) => done.amount == amount.to_string().as_bytes(),
+                    | Self::Send(SendTerms { amount, .. }) => done.amount == Some(*amount),
                     _ => true,
                 };
         }
@@ -274,73 +296,52 @@ fn write_own_fields(f: &mut Fields<'_>, code: u16, reference: [u8; 16]) {
     }
 }
 
-impl LedgerReport {
-    /// Reads a report. `None` for one that another follows, and for the expiry of a hold, which no request waits for.
-    fn read(message: &Message<'_>) -> Option<(ClOrdId, Self)> {
-        let get = |tag| message.get(tag).unwrap_or_default();
-        let number = |tag| message.u64(tag).ok();
-        let narrow = |tag| number(tag).and_then(|number| u32::try_from(number).ok()).unwrap_or(0);
-        let id = ClOrdId::encode(message.get(tags::LEDGER_REQ_ID)?).ok()?;
-        let event = Outbound(number(tags::EXEC_ID)?);
-        let result = match message.get(tags::LEDGER_RESULT)? {
-            b"0" if get(tags::LEG_NUMBER) != get(tags::LEG_COUNT) => return None,
-            b"0" => LedgerResult::Done,
-            b"1" => LedgerResult::Repeated,
-            _ => {
-                let reason = u8::try_from(number(tags::LEDGER_REJ_REASON)?).ok()?;
-                let leg = u8::try_from(narrow(tags::LEG_NUMBER)).unwrap_or(0);
-                LedgerResult::Rejected { reason: RejectReason::try_read_from_bytes(&[reason]).ok()?, leg }
-            }
-        };
-        let choice = [tags::HOLD_ACTION, tags::TRANSFER_MODE, tags::LEG_COUNT];
-        let executed = ExecutedFields {
-            msg_type: get(tags::REF_MSG_TYPE).into(),
-            accounts: [
-                narrow(tags::DEBIT_NUMBER).max(narrow(tags::ACCOUNT_NUMBER)),
-                narrow(tags::CREDIT_NUMBER),
-            ],
-            currency: get(tags::CURRENCY).into(),
-            amount: message.get(tags::TRANSFER_UNITS).unwrap_or(get(tags::TRANSFER_AMOUNT)).into(),
-            choice: choice.into_iter().find_map(|tag| message.get(tag)).unwrap_or_default().into(),
-            hold: get(tags::HOLD_ID).into(),
-        };
-        Some((id, Self { event, result, executed }))
-    }
-}
-
 impl FixClient {
     /// Handles the outcome of a request to the ledger. Returns false for any other message.
-    pub(super) fn handle_ledger_message(&self, message: &Message<'_>) -> bool {
+    pub(super) fn handle_ledger_message(&mut self, message: &Message<'_>) -> bool {
         let get = |tag| message.get(tag).unwrap_or_default();
+        let number = |tag| message.str(tag).ok()?.parse::<u64>().ok();
         let session = self.config.session;
         if message.msg_type() == msg_type::LEDGER_REPORT.as_bytes() {
-            if let Some((id, report)) = LedgerReport::read(message) {
-                self.ledger.resolve(session, id, LedgerOutcome::Reported(report));
+            let Some(report) = self.reports.read(message) else { return true };
+            if let Some((token, place)) = number(tags::BATCH_ID).zip(number(tags::OPERATION_NUMBER)) {
+                self.batches.handle_report(token, place, report);
+            } else if let Some(Ok(id)) = message.get(tags::LEDGER_REQ_ID).map(ClOrdId::encode) {
+                self.ledger.resolve(session, id, LedgerOutcome::Reported(Box::new(report)));
             }
             return true;
         }
-        let is_refusal = message.msg_type() == msg_type::BUSINESS_MESSAGE_REJECT.as_bytes()
-            && get(tags::REF_MSG_TYPE).starts_with(b"U");
-        if is_refusal && let Ok(id) = ClOrdId::encode(get(tags::BUSINESS_REJECT_REF_ID)) {
-            let reason = String::from_utf8_lossy(get(tags::TEXT)).into_owned();
-            let retryable = get(tags::BUSINESS_REJECT_REASON) != b"3";
+        if message.msg_type() != msg_type::BUSINESS_MESSAGE_REJECT.as_bytes()
+            || !get(tags::REF_MSG_TYPE).starts_with(b"U")
+        {
+            return false;
+        }
+        let reason = String::from_utf8_lossy(get(tags::TEXT)).into_owned();
+        let retryable = get(tags::BUSINESS_REJECT_REASON) != b"3";
+        if get(tags::REF_MSG_TYPE) == msg_type::LEDGER_BATCH_REQUEST.as_bytes() {
+            if let Some(token) = number(tags::BUSINESS_REJECT_REF_ID) {
+                self.batches.resolve(token, BatchOutcome::GatewayRejected { reason, retryable });
+            }
+        } else if let Ok(id) = ClOrdId::encode(get(tags::BUSINESS_REJECT_REF_ID)) {
             self.ledger.resolve(session, id, LedgerOutcome::GatewayRejected { reason, retryable });
         }
-        is_refusal
+        true
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fix::FieldTable;
+    use crate::router::report::ReportReader;
+    use crate::router::report::tests::with_message;
 
     fn name(text: &str) -> AccountName {
         AccountName::encode(text.as_bytes()).expect("short")
     }
 
     fn transfer(amount: i128) -> LedgerRequest {
-        let currency = Currency { code: CurrencyCode::new(b"USD").expect("short"), decimals: 2 };
+        let currency =
+            Currency { id: CurrencyId(1), code: CurrencyCode::new(b"USD").expect("short"), decimals: 2 };
         LedgerRequest::Transfer(TransferTerms {
             debit: name("alice"),
             credit: name("bob"),
@@ -355,9 +356,7 @@ mod tests {
     }
 
     fn report(text: &str) -> Option<LedgerReport> {
-        let bytes = format!("8=FIX.4.4|9=1|35=UX|{text}|10=000|").replace('|', "\x01");
-        let mut fields = FieldTable::new();
-        LedgerReport::read(&fields.parse(bytes.as_bytes())).map(|(_, report)| report)
+        with_message(&format!("35=UX|{text}"), |message| ReportReader::default().read(message))
     }
 
     #[test]
@@ -380,11 +379,5 @@ mod tests {
         let again = self::report("17=10|5001=t-1|372=UT|5015=1|5025=3|5026=1250").expect("complete");
         assert!(transfer(1250).was_executed_as(&again, number));
         assert!(!transfer(1251).was_executed_as(&again, number));
-    }
-
-    #[test]
-    fn only_the_last_leg_answers() {
-        let leg = |nth: u8| report(&format!("17=9|5001=t-1|372=UL|5015=0|5016=7|5022={nth}|5023=2"));
-        assert!(leg(1).is_none() && leg(2).is_some());
     }
 }

@@ -1,23 +1,28 @@
 //! Routes requests to the exchange. Each API key belongs to a FIX session, so its orders have the same
 //! admission, limits and permissions as any others, and the exchange needs no knowledge of HTTP.
 
+mod batch;
 mod ledger;
+mod operation;
+mod report;
 mod request;
 mod session;
 
-pub(crate) use ledger::{
-    Currency, LedgerOutcome, LedgerReport, LedgerRequest, LedgerResult, SendTerms, TransferTerms,
-};
+pub(crate) use batch::fits_batch;
+pub(crate) use ledger::{Currency, LedgerOutcome, LedgerRequest};
+pub(crate) use operation::OwnedOperation;
+pub(crate) use report::{LedgerReport, LedgerResult, ReportedBalance};
 pub(crate) use request::{CancelScope, FixRequest, RequestKind};
 pub(crate) use session::{SessionConfig, TlsTrust};
 
 use crate::pending::{PendingRequests, RequestOutcome};
+use batch::{Batch, BatchOutcome, PendingBatch};
 use node::Clock;
-use session::FixClient;
+use session::{FixClient, Submission};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout_at};
 use wire::terms::Side;
 use wire::{ClOrdId, SessionId, Symbol};
@@ -49,13 +54,13 @@ pub(crate) enum RequestError {
 /// The connection of one session.
 #[derive(Debug)]
 struct SessionHandle {
-    requests: mpsc::Sender<Vec<FixRequest>>,
+    requests: mpsc::Sender<Submission>,
     is_up: watch::Receiver<bool>,
 }
 
 impl SessionHandle {
-    /// Hands requests to the session once it is logged on. It sends them in this order, and over one connection.
-    async fn submit(&self, requests: Vec<FixRequest>, until: Instant) -> Result<(), RequestError> {
+    /// Hands requests to the session once it is logged on.
+    async fn submit(&self, requests: Submission, until: Instant) -> Result<(), RequestError> {
         let mut is_up = self.is_up.clone();
         if !timeout_at(until, is_up.wait_for(|up| *up)).await.is_ok_and(|up| up.is_ok()) {
             return Err(RequestError::Unreachable);
@@ -104,25 +109,73 @@ impl OrderRouter {
         session: SessionId,
         request: FixRequest,
     ) -> Result<RequestOutcome, RequestError> {
-        self.send(&self.pending, session, request, |outcome| *outcome == RequestOutcome::Lost).await
+        let session_handle = self.sessions.get(&session).ok_or(RequestError::Unreachable)?;
+        let until = Instant::now() + REQUEST_TIMEOUT;
+        let mut was_sent = false;
+        loop {
+            let mut pending_request =
+                self.pending.register(session, request.cl_ord_id).ok_or(RequestError::Duplicate)?;
+            let submitted = session_handle.submit(Submission::Requests(vec![request]), until).await;
+            // A lost request may have been executed, so the client must not be told that nothing was done.
+            submitted.map_err(|error| if was_sent { RequestError::Unknown } else { error })?;
+            was_sent = true;
+            match timeout_at(until, pending_request.outcome()).await {
+                Ok(Some(RequestOutcome::Lost)) => {}
+                Ok(Some(outcome)) => return Ok(outcome),
+                Ok(None) | Err(_) => return Err(RequestError::Unknown),
+            }
+        }
     }
 
-    /// The same for a request to the ledger.
-    ///
-    /// # Errors
-    /// The outcome is not known.
-    pub(crate) async fn request_ledger(
+    /// Sends operations in their order and in few batches, and returns the outcome of each. Batches that were lost with a gateway are
+    /// sent again in the same order: the exchange executes each id once.
+    pub(crate) async fn request_operations(
         &self,
         session: SessionId,
-        id: ClOrdId,
-        request: LedgerRequest,
-    ) -> Result<LedgerOutcome, RequestError> {
-        let request = ledger_request(id, request);
-        self.send(&self.ledger, session, request, |outcome| *outcome == LedgerOutcome::Lost).await
+        operations: &[OwnedOperation],
+    ) -> Vec<Result<LedgerOutcome, RequestError>> {
+        let Some(handle) = self.sessions.get(&session) else {
+            return vec![Err(RequestError::Unreachable); operations.len()];
+        };
+        let batches: Vec<_> = Batch::pack(operations).into_iter().map(Arc::new).collect();
+        let mut outcomes: Vec<_> = batches.iter().map(|_| Err(RequestError::Unreachable)).collect();
+        let until = Instant::now() + REQUEST_TIMEOUT;
+        let mut unanswered: Vec<usize> = (0..batches.len()).collect();
+        while !unanswered.is_empty() {
+            let prepare = |at: usize| {
+                let (outcome, answer) = oneshot::channel();
+                (PendingBatch { batch: Arc::clone(&batches[at]), outcome }, (at, answer))
+            };
+            let (pending, answers): (Vec<_>, Vec<_>) = unanswered.drain(..).map(prepare).unzip();
+            let submitted = handle.submit(Submission::Batches(pending), until).await;
+            for (at, answer) in answers {
+                outcomes[at] = match (submitted, &outcomes[at]) {
+                    // A lost batch may have been executed.
+                    (Err(_), Ok(BatchOutcome::Lost)) => continue,
+                    (Err(error), _) => Err(error),
+                    (Ok(()), _) => {
+                        timeout_at(until, answer).await.ok().and_then(Result::ok).ok_or(RequestError::Unknown)
+                    }
+                };
+                if outcomes[at] == Ok(BatchOutcome::Lost) {
+                    unanswered.push(at);
+                }
+            }
+        }
+        let of_each = |(outcome, batch): (_, Arc<Batch>)| match outcome {
+            Ok(BatchOutcome::Reported(reports)) => {
+                reports.into_iter().map(|report| Ok(LedgerOutcome::Reported(Box::new(report)))).collect()
+            }
+            Ok(BatchOutcome::GatewayRejected { reason, retryable }) => {
+                vec![Ok(LedgerOutcome::GatewayRejected { reason, retryable }); batch.len]
+            }
+            Ok(BatchOutcome::Lost) => vec![Err(RequestError::Unknown); batch.len],
+            Err(error) => vec![Err(error); batch.len],
+        };
+        outcomes.into_iter().zip(batches).flat_map(of_each).collect()
     }
 
-    /// Sends requests to the ledger in their order, without waiting in between, and returns the outcome of each. Those that were lost with a
-    /// gateway are sent again in the same order.
+    /// The same with one message for each request, as rules 3 to 5 need it.
     pub(crate) async fn request_ledger_in_order(
         &self,
         session: SessionId,
@@ -141,7 +194,7 @@ impl OrderRouter {
                 }
             }
             let sent = waiting.iter().map(|(at, _)| ledger_request(requests[*at].0, requests[*at].1));
-            if let Err(error) = handle.submit(sent.collect(), until).await {
+            if let Err(error) = handle.submit(Submission::Requests(sent.collect()), until).await {
                 for (at, _) in waiting {
                     // A lost request may have been executed.
                     if outcomes[at] != Err(RequestError::Unknown) {
@@ -162,31 +215,6 @@ impl OrderRouter {
             }
         }
         outcomes
-    }
-
-    async fn send<T>(
-        &self,
-        pending: &PendingRequests<T>,
-        session: SessionId,
-        request: FixRequest,
-        is_lost: impl Fn(&T) -> bool,
-    ) -> Result<T, RequestError> {
-        let session_handle = self.sessions.get(&session).ok_or(RequestError::Unreachable)?;
-        let until = Instant::now() + REQUEST_TIMEOUT;
-        let mut was_sent = false;
-        loop {
-            let mut pending_request =
-                pending.register(session, request.cl_ord_id).ok_or(RequestError::Duplicate)?;
-            let submitted = session_handle.submit(vec![request], until).await;
-            // A lost request may have been executed, so the client must not be told that nothing was done.
-            submitted.map_err(|error| if was_sent { RequestError::Unknown } else { error })?;
-            was_sent = true;
-            match timeout_at(until, pending_request.outcome()).await {
-                Ok(Some(outcome)) if is_lost(&outcome) => {}
-                Ok(Some(outcome)) => return Ok(outcome),
-                Ok(None) | Err(_) => return Err(RequestError::Unknown),
-            }
-        }
     }
 }
 
@@ -215,8 +243,17 @@ mod tests {
             let sent = inbox.recv().await.expect("the router sends");
             tell.send_replace(false);
             drop(tell);
-            for request in sent {
-                router.ledger.resolve(SESSION, request.cl_ord_id, LedgerOutcome::Lost);
+            match sent {
+                Submission::Requests(requests) => {
+                    for request in requests {
+                        router.ledger.resolve(SESSION, request.cl_ord_id, LedgerOutcome::Lost);
+                    }
+                }
+                Submission::Batches(batches) => {
+                    for batch in batches {
+                        batch.outcome.send(BatchOutcome::Lost).expect("the router waits");
+                    }
+                }
             }
         };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
@@ -226,10 +263,13 @@ mod tests {
     #[test]
     fn a_request_that_was_sent_is_never_answered_as_not_sent() {
         let id = ClOrdId::new(b"t-1").expect("short");
-        let open = LedgerRequest::Open(AccountName::encode(b"alice").expect("short"));
-        let alone =
-            after_the_last_gateway_is_lost(async |router| router.request_ledger(SESSION, id, open).await);
-        assert_eq!(alone, Err(RequestError::Unknown));
+        let name = AccountName::encode(b"alice").expect("short");
+        let operations = [OwnedOperation::new(&wire::batch::Open { name, id })];
+        let in_batch = after_the_last_gateway_is_lost(async |router| {
+            router.request_operations(SESSION, &operations).await
+        });
+        assert_eq!(in_batch, [Err(RequestError::Unknown)]);
+        let open = LedgerRequest::Open(name);
         let in_order = after_the_last_gateway_is_lost(async |router| {
             router.request_ledger_in_order(SESSION, &[(id, open), (id, open)]).await
         });

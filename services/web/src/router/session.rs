@@ -5,7 +5,9 @@
 //! request is blindly repeated, sequence numbers can start at 1 with every Logon, and a web node stores
 //! nothing on disk.
 
+use super::batch::{BatchOutcome, PendingBatch, SentBatches};
 use super::ledger::LedgerOutcome;
+use super::report::ReportReader;
 use super::request::{FixRequest, RequestKind};
 use crate::pending::{OrderReport, PendingRequests, RequestOutcome};
 use fix::tags::{self, msg_type};
@@ -78,14 +80,23 @@ pub(crate) struct SessionConfig {
     pub(crate) trust: Option<TlsTrust>,
 }
 
+/// Requests that are sent in this order, and over one connection.
+#[derive(Debug)]
+pub(super) enum Submission {
+    Requests(Vec<FixRequest>),
+    Batches(Vec<PendingBatch>),
+}
+
 /// A FIX session and its requests.
 pub(super) struct FixClient {
     pub(super) config: SessionConfig,
     pub(super) clock: Clock,
-    pub(super) requests: Receiver<Vec<FixRequest>>,
+    pub(super) requests: Receiver<Submission>,
     pub(super) pending: Arc<PendingRequests>,
     /// Requests to the ledger.
     pub(super) ledger: Arc<PendingRequests<LedgerOutcome>>,
+    pub(super) batches: SentBatches,
+    pub(super) reports: ReportReader,
     /// Whether the session is logged on.
     pub(super) is_up: Sender<bool>,
     /// The sent requests by MsgSeqNum (34), from the oldest unanswered one on.
@@ -118,7 +129,7 @@ impl FixClient {
     pub(super) fn new(
         config: SessionConfig,
         clock: Clock,
-        requests: Receiver<Vec<FixRequest>>,
+        requests: Receiver<Submission>,
         pending: Arc<PendingRequests>,
         is_up: Sender<bool>,
     ) -> Self {
@@ -129,6 +140,8 @@ impl FixClient {
             requests,
             pending,
             ledger,
+            batches: SentBatches::new(clock.now()),
+            reports: ReportReader::default(),
             is_up,
             sent: VecDeque::new(),
             reporting: None,
@@ -210,7 +223,7 @@ impl FixClient {
     /// When the gateway is probed, or given up.
     fn silence_deadline(&self, session: &Session<MemoryOutbox>) -> Option<Nanos> {
         let limit = if self.is_probed { PROBE_TIMEOUT } else { PROBE_AFTER };
-        let is_awaited = self.is_probed || !self.sent.is_empty();
+        let is_awaited = self.is_probed || self.has_unanswered();
         (session.is_logged_on() && is_awaited).then(|| self.silent_since.saturating_add(limit))
     }
 
@@ -228,7 +241,12 @@ impl FixClient {
         Ok(())
     }
 
+    fn has_unanswered(&self) -> bool {
+        !self.sent.is_empty() || !self.batches.is_empty()
+    }
+
     fn forget_answered(&mut self) {
+        self.batches.forget_abandoned();
         while self.sent.front().is_some_and(|(_, request)| !self.is_pending(request)) {
             self.sent.pop_front();
         }
@@ -251,14 +269,19 @@ impl FixClient {
     }
 
     /// Sends these requests and all others that wait, so that one write carries them.
-    fn send_waiting(&mut self, session: &mut Session<MemoryOutbox>, first: Vec<FixRequest>) {
+    fn send_waiting(&mut self, session: &mut Session<MemoryOutbox>, first: Submission) {
         self.forget_answered();
-        if self.sent.is_empty() && !self.is_probed {
+        if !self.has_unanswered() && !self.is_probed {
             self.restart_silence();
         }
         let mut next = Some(first);
-        while let Some(requests) = next {
-            requests.into_iter().for_each(|request| self.send(session, request));
+        while let Some(submission) = next {
+            match submission {
+                Submission::Requests(requests) => requests.into_iter().for_each(|it| self.send(session, it)),
+                Submission::Batches(batches) => {
+                    batches.into_iter().for_each(|it| self.send_batch(session, it));
+                }
+            }
             next = self.requests.try_recv().ok();
         }
     }
@@ -271,6 +294,13 @@ impl FixClient {
         let now = self.clock.now();
         let number = session.send(now, request.msg_type(), |fields| request.write(fields, now));
         self.sent.push_back((number, request));
+    }
+
+    fn send_batch(&mut self, session: &mut Session<MemoryOutbox>, pending: PendingBatch) {
+        let now = self.clock.now();
+        self.batches.send(pending, |batch, token| {
+            session.send(now, msg_type::LEDGER_BATCH_REQUEST, |fields| batch.write(token, fields))
+        });
     }
 
     /// Carries out the outputs of the session.
@@ -316,6 +346,7 @@ impl FixClient {
 
     /// Asks for the outcomes of all unanswered requests of the last connection.
     fn request_outcomes(&mut self, session: &mut Session<MemoryOutbox>) {
+        self.batches.lose_all();
         for (_, request) in std::mem::take(&mut self.sent) {
             if matches!(request.kind, RequestKind::Ledger(_)) {
                 // The exchange executes it once, however often it comes.
@@ -409,10 +440,13 @@ impl FixClient {
     }
 
     /// Handles a session-level Reject (3), which names a message by its number only.
-    fn handle_reject(&self, message: &Message<'_>) {
+    fn handle_reject(&mut self, message: &Message<'_>) {
         let number = message.u64(tags::REF_SEQ_NUM).ok();
         let reason = String::from_utf8_lossy(message.get(tags::TEXT).unwrap_or_default()).into_owned();
         tracing::error!(session = %self.config.comp_id, %reason, "a gateway took a request for malformed");
+        if let Some(token) = number.and_then(|number| self.batches.token_of(number)) {
+            return self.batches.resolve(token, BatchOutcome::GatewayRejected { reason, retryable: false });
+        }
         let Some((_, request)) = self.sent.iter().find(|(sent, _)| Some(*sent) == number) else { return };
         if matches!(request.kind, RequestKind::Ledger(_)) {
             let outcome = LedgerOutcome::GatewayRejected { reason, retryable: false };

@@ -124,7 +124,6 @@ impl Posting {
     }
 
     /// What the reason of a refusal does not say.
-    #[allow(dead_code, reason = "the writes use it next")]
     pub(crate) fn refusal_detail(&self) -> Option<RefusalDetail> {
         RefusalDetail::try_read_from_bytes(&[self.detail]).ok()
     }

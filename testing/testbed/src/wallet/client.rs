@@ -288,6 +288,13 @@ impl<'a> WalletClient<'a> {
         if self.random.random_range(0..8) == 0 {
             self.counts.repeated += 1;
             let again = self.request(cluster, "POST", path, body)?;
+            ensure!(!is_done || again.1["repeated"] == true, "{path} {body} is not marked: {again:?}");
+            let [answer, again] = [answer, again].map(|(status, body)| {
+                (
+                    status,
+                    ["Status", "Transaction_id", "amount", "code", "detail"].map(|name| body[name].clone()),
+                )
+            });
             ensure!(again == answer, "{path} {body} is answered with {answer:?}, and then with {again:?}");
             if body["amount"].is_string() {
                 let mut other = body.clone();

@@ -88,10 +88,8 @@ fn the_requests_of_a_bulk_are_executed_in_order_each_by_itself_and_once() {
     let answer = bulk(&client, &requests);
     assert_eq!(outcomes(&answer), expected, "{answer:?}");
     assert_eq!(answer.body["results"][1]["account"]["account"], "bob");
-    assert_eq!(
-        answer.body["results"][2]["executed"],
-        json!({ "Status": "success", "Transaction_id": "fund" })
-    );
+    let executed = &answer.body["results"][2]["executed"];
+    assert_eq!([&executed["Status"], &executed["Transaction_id"]], ["success", "fund"]);
     expected[..2].fill("200");
     assert_eq!(outcomes(&bulk(&client, &requests)), expected, "the same again");
     assert_eq!([available(&client, "alice"), available(&client, "bob")], ["0.000000", "100.000000"]);

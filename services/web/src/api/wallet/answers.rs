@@ -1,5 +1,6 @@
 //! The ledger in answers and channels.
 
+pub(super) use super::executed::Executed;
 use crate::api::account;
 use crate::api::problem::Code;
 use crate::app::App;
@@ -15,37 +16,6 @@ use wire::event::RejectReason;
 use wire::terms::{AccountStatus, Overdraft};
 use wire::{AccountId, AttachmentKind, ClOrdId, CurrencyId, Money, Nanos, ParticipantId};
 use zerocopy::TryFromBytes;
-
-/// A request that was executed, now or before.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct Executed {
-    /// `success`; for another cluster also `pending`, and `failed` if it has refused the money. A refusal here has another HTTP
-    /// status, and a `code`.
-    #[serde(rename = "Status")]
-    pub(crate) status: &'static str,
-    /// The id of the request.
-    #[serde(rename = "Transaction_id")]
-    pub(crate) transaction_id: String,
-    /// Why it has failed.
-    #[serde(rename = "Detail", skip_serializing_if = "Option::is_none")]
-    pub(crate) detail: Option<String>,
-}
-
-impl Executed {
-    pub(super) fn new(id: ClOrdId) -> Self {
-        Self { status: "success", transaction_id: id.to_string(), detail: None }
-    }
-
-    /// Money for another cluster, as it stands.
-    pub(super) fn sent(id: ClOrdId, transfer: &TransferView) -> Self {
-        let status = match transfer.status {
-            TransferStatus::Pending => "pending",
-            TransferStatus::Failed => "failed",
-            _ => "success",
-        };
-        Self { status, detail: transfer.detail.clone(), ..Self::new(id) }
-    }
-}
 
 /// What an account may do with its money.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]

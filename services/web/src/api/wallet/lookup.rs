@@ -19,15 +19,8 @@ pub(super) struct KnownTransfer {
 
 impl KnownTransfer {
     /// By which the engine recognises the request; `None` before rules 6.
-    #[allow(dead_code, reason = "the writes use it next")]
     pub(super) fn fingerprint(&self) -> Option<u64> {
         self.postings.first().map(|first| first.fingerprint).filter(|fingerprint| *fingerprint != 0)
-    }
-
-    /// The position of its chain in the log.
-    #[allow(dead_code, reason = "the writes use it next")]
-    pub(super) fn position(&self) -> Outbound {
-        self.postings.first().map_or(Outbound(0), |first| first.event)
     }
 
     /// The answer that shows it, with its metadata. It is an error if the request was no transfer.

@@ -1,11 +1,11 @@
 //! How recent a read must be, and the position of the log at which it is answered.
 
-use super::{requests, send};
+use super::{requests, submit};
 use crate::api::fields::Fields;
 use crate::api::guard::Trader;
 use crate::api::problem::{Code, Problem};
 use crate::app::App;
-use crate::router::LedgerRequest;
+use crate::router::OwnedOperation;
 use axum::http::HeaderName;
 use axum::response::{IntoResponse, Response};
 use std::collections::BTreeMap;
@@ -13,8 +13,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 use utoipa::IntoParams;
+use wire::batch::Resolve;
 use wire::terms::HoldAction;
-use wire::{ClOrdId, Nanos, Outbound, SessionId};
+use wire::{ClOrdId, Money, Nanos, Outbound, SessionId};
 
 /// The header with the position of the log that an answer shows.
 const SEQ: HeaderName = HeaderName::from_static("lockstep-seq");
@@ -130,6 +131,6 @@ pub(crate) async fn catch_up(app: &App, trader: Trader) -> Result<(), Problem> {
 /// Sends a request that the engine refuses, and returns the event of the refusal. No client can use an id of this kind.
 async fn probe(app: &App, trader: Trader) -> Result<Outbound, Problem> {
     let id = ClOrdId::of_repair(zerocopy::IntoBytes::as_bytes(&app.cl_ord_ids.next()));
-    let request = LedgerRequest::Resolve { hold: id, action: HoldAction::Void, amount: None };
-    Ok(send(app, trader, id, request).await?.event)
+    let void = Resolve { id, hold: id, amount: Money(0), action: HoldAction::Void, reserved: [0; 7] };
+    Ok(submit::send(app, trader, &OwnedOperation::new(&void)).await?.event)
 }

@@ -2,9 +2,12 @@
 
 use crate::api::problem::{Code, Problem};
 use crate::api::refusals;
+use crate::idempotency;
+use crate::state::ExchangeState;
 use axum::http::StatusCode;
-use wire::Nanos;
+use wire::batch::{Action, Operation, RefusalDetail};
 use wire::event::RejectReason;
+use wire::{AttachmentKind, Nanos};
 use zerocopy::TryFromBytes;
 
 /// The error for a request that the ledger refused.
@@ -25,6 +28,11 @@ pub(super) fn of(reason: RejectReason) -> Problem {
             refused(Code::AccountStatus, "an account is frozen or closed, or may only receive")
         }
         R::AccountMoved => moved(None),
+        R::AccountInUse => Problem::new(
+            StatusCode::CONFLICT,
+            Code::AccountInUse,
+            "the account has money or open holds: empty it before you close it",
+        ),
         R::UnknownCurrency => refused(Code::UnknownCurrency, "there is no such currency"),
         R::AlreadyDefined => {
             Problem::new(StatusCode::CONFLICT, Code::AccountExists, "this name is taken: choose another one")
@@ -55,6 +63,147 @@ pub(super) fn of(reason: RejectReason) -> Problem {
         }
         other => refusals::of(other, None),
     }
+}
+
+/// The same where the engine may have said more.
+pub(super) fn with_detail(reason: RejectReason, detail: Option<RefusalDetail>) -> Problem {
+    use {RefusalDetail as D, StatusCode as S};
+    let (status, code, text) = match detail {
+        Some(D::LinkedFailed) => {
+            let text = format!("another operation of its group was refused: {}", of(reason).detail);
+            return Problem::new(S::UNPROCESSABLE_ENTITY, Code::GroupFailed, text);
+        }
+        Some(D::InvalidChain) => (
+            S::UNPROCESSABLE_ENTITY,
+            Code::InvalidGroup,
+            "the group has an id twice, or a transfer to another cluster: nothing was done",
+        ),
+        Some(D::UpperBound) => (
+            S::UNPROCESSABLE_ENTITY,
+            Code::MaxBalanceExceeded,
+            "the account that receives would exceed its max_balance: send less, or have the limit raised",
+        ),
+        Some(D::NoCreditRight) => (
+            S::FORBIDDEN,
+            Code::CreditNotPermitted,
+            "this key's owner may not set a min_balance below zero: an operator allows it with `lockstep ledger-rights PARTICIPANT --credit`",
+        ),
+        Some(D::SetByOperator) => (
+            S::FORBIDDEN,
+            Code::StatusSetByOperator,
+            "an operator has set the status of this account: ask the exchange to change it",
+        ),
+        Some(D::TransitAccount) => (
+            S::FORBIDDEN,
+            Code::TransitAccount,
+            "the account that receives stands for another cluster: send money there with to_cluster",
+        ),
+        Some(D::ReservedName) => (
+            S::CONFLICT,
+            Code::ReservedName,
+            "names that begin with to- are reserved for the accounts of other clusters: choose another one",
+        ),
+        Some(D::LinkChanged) => (
+            S::CONFLICT,
+            Code::LinkChanged,
+            "the link to the other cluster is in another state than the request names: nothing was done, read it again",
+        ),
+        _ => return of(reason),
+    };
+    Problem::new(status, code, text)
+}
+
+/// The error for a refused operation, with the field at fault.
+pub(super) fn refused(
+    state: &ExchangeState,
+    operation: &Operation<'_>,
+    reason: RejectReason,
+    leg: u8,
+    detail: Option<RefusalDetail>,
+) -> Problem {
+    use RejectReason as R;
+    let problem = match reason {
+        _ if detail == Some(RefusalDetail::LinkedFailed) => return with_detail(reason, detail),
+        R::AccountMoved => moved(cluster_of_payer(state, operation, leg).as_deref()),
+        _ => with_detail(reason, detail),
+    };
+    if operation.attachments.get(AttachmentKind::Reverses).is_some() {
+        if reason == R::IdReused {
+            let text = "this transfer was reversed before, by a request with other fields";
+            return Problem::new(StatusCode::CONFLICT, Code::AlreadyReversed, text);
+        }
+        // The request has none of the fields below.
+        let text = format!("the money cannot be moved back: {}", problem.detail);
+        return problem.saying(text);
+    }
+    match (operation.action, reason, leg) {
+        (Action::Legs(_), _, 1..) => {
+            let text = format!("leg {leg}: {}", problem.detail);
+            problem.saying(text).of("legs")
+        }
+        (Action::Remit(_), _, 2) => unknown_cluster(),
+        (Action::Transfer(_) | Action::Remit(_), R::InsufficientFunds, _) => problem.of("amount"),
+        (Action::Transfer(_), _, _) if detail == Some(RefusalDetail::TransitAccount) => {
+            problem.of("to_account")
+        }
+        (Action::Transfer(_), R::AccountNotPermitted, _)
+        | (Action::Transfer(_) | Action::Remit(_), R::AccountMoved, _)
+        | (Action::Transfer(_) | Action::Remit(_), _, 1) => problem.of("from_account"),
+        (Action::Transfer(_), _, 2) => problem.of("to_account"),
+        (Action::Open(_), R::AlreadyDefined | R::OutOfRange, _) => problem.of("account"),
+        (Action::SetStatus(_) | Action::SetBounds(_) | Action::Describe(_), ..) => {
+            change_refused(problem, reason, detail)
+        }
+        _ => problem,
+    }
+}
+
+/// The error for a change of an account's status, limits or metadata.
+fn change_refused(problem: Problem, reason: RejectReason, detail: Option<RefusalDetail>) -> Problem {
+    use RejectReason as R;
+    let text = match (reason, detail) {
+        (_, Some(RefusalDetail::NoCreditRight)) => return problem.of("min_balance"),
+        (_, Some(_)) | (R::UnknownAccount | R::AccountInUse, _) => return problem.of("account"),
+        (R::OutOfRange, _) => {
+            return problem.saying(
+                "a limit is too large, max_balance is below zero, or the transaction_id begins with ~>",
+            );
+        }
+        (R::AccountNotPermitted, _) => "the account does not belong to this key's owner",
+        (R::NotPermitted, _) => {
+            "only an operator changes an account that trades, has moved, or stands for another cluster"
+        }
+        (R::AccountStatus, _) => "the account is closed for good",
+        _ => return problem,
+    };
+    problem.saying(text).of("account")
+}
+
+fn cluster_of_payer(state: &ExchangeState, operation: &Operation<'_>, leg: u8) -> Option<String> {
+    let payer = match operation.action {
+        Action::Transfer(terms) => terms.debit,
+        Action::Remit(terms) => terms.debit,
+        _ => operation.legs().get(usize::from(leg.max(1)) - 1)?.account,
+    };
+    state.wallet.accounts.moved_to(state.wallet.find(&state.ledger, payer)?)
+}
+
+/// The request needs a ledger batch.
+pub(super) fn needs_rules_6() -> Problem {
+    let detail = "groups, reversals, metadata, value dates, changes of accounts, and legs that are more than 6, above 2^63 units or have a code or reference need rules 6: an operator activates them with `lockstep rules 6`";
+    Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, detail)
+}
+
+/// The key may not change the status and limits of accounts.
+pub(super) fn not_a_manager() -> Problem {
+    let detail = "this key may not change the status or limits of accounts: that needs `manage_accounts = true` in the web node's file of keys";
+    Problem::new(StatusCode::FORBIDDEN, Code::NotPermitted, detail)
+}
+
+/// Another request with this id has no answer yet.
+pub(super) fn in_progress() -> Problem {
+    idempotency::in_progress()
+        .saying("a request with this transaction_id is in progress: wait for its answer")
 }
 
 /// The account that pays is in another cluster now.

@@ -279,7 +279,7 @@ pub(in crate::api) async fn postings(
     let after = Outbound(requests::position(&mut fields, "after")?.unwrap_or(0));
     let (limit, period) = (PageSize::limit(&mut fields)?, fields.period()?);
     let code = fields.number("code", 0..=u16::MAX.into())?;
-    let reference = fields.has("reference").then(|| requests::reference(&mut fields)).transpose()?;
+    let reference = requests::reference(&mut fields)?;
     let (name, freshness) = (fields.text("account")?, Freshness::read(&mut fields)?);
     fields.finish()?;
     freshness.wait(&app, trader).await?;

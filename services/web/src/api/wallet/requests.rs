@@ -1,125 +1,193 @@
-//! The fields of requests to the ledger. They are read one by one, so that each refusal names its own. The types describe
-//! them.
+//! Reads requests to the ledger. The fields are read one by one, so that each refusal names its own. `schemas` describes them.
 
+use super::{clusters, problems};
 use crate::api::fields::{Fields, whole};
+use crate::api::guard::Trader;
 use crate::api::problem::{Code, Problem};
+use crate::app::App;
 use crate::idempotency::{IDEMPOTENCY_KEY, IdempotencyKey};
-use crate::router::{Currency, LedgerRequest, SendTerms, TransferTerms};
+use crate::router::{Currency, OwnedOperation};
 use crate::state::ExchangeState;
 use axum::http::HeaderMap;
 use fix::decimal::DecimalError;
-use serde::Serialize;
-use utoipa::ToSchema;
-use wire::terms::{AmountRule, MAX_LEGS, TransferLeg, TransferMode};
-use wire::{AccountName, ClOrdId, Money};
+use wire::batch::{self, Leg, MAX_BATCH_LEGS, MAX_METADATA_LEN, NO_HIGHEST, NO_LOWEST, ValueDate};
+use wire::terms::{AccountStatus, AmountRule, HoldAction, TransferMode};
+use wire::{AccountName, AttachmentKind, ClOrdId, Money, Nanos};
+use zerocopy::IntoBytes;
 
-/// A new account.
-#[derive(Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct NewAccount {
-    /// Its name: up to 20 characters, a UUID, or another usual id. Digits alone are no name.
-    #[schema(pattern = "^[ -~]{1,45}$", example = "alice")]
-    account: String,
+const TRANSACTION_ID: &str = "transaction_id";
+
+/// The kinds of requests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    Open,
+    Transfer,
+    Legs,
+    Hold,
+    Post,
+    Void,
+    Reverse,
+    Status,
+    Limits,
+    Metadata,
+    PostSent,
 }
 
-/// A transfer between two accounts.
-#[derive(Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct BalanceTransfer {
-    /// The account that pays. It belongs to the key's owner.
-    #[schema(pattern = "^[ -~]{1,45}$", example = "alice")]
-    from_account: String,
-    /// The account that receives.
-    #[schema(pattern = "^[ -~]{1,45}$", example = "bob")]
-    to_account: String,
-    /// The cluster that has it, if that is another one.
-    #[schema(pattern = "^[ -~]{1,20}$", example = "frankfurt")]
-    to_cluster: Option<String>,
-    /// How much, above zero.
-    #[schema(pattern = r"^[0-9]{1,20}(\.[0-9]{1,18})?$", example = "12.50")]
-    amount: String,
-    /// Which money.
-    #[schema(example = "USD")]
-    currency: String,
-    /// The client's name for the request: up to 20 characters, a UUID, or another usual id. It is executed once.
-    #[schema(pattern = "^[ -~]{1,45}$", example = "01589980-2664-11ec-9621-0242ac130002")]
-    transaction_id: String,
-    /// Transfer what is available, if that is less. Not to another cluster.
-    up_to_available: Option<bool>,
-    /// A number for the client's own use.
-    #[schema(maximum = 65535)]
-    code: Option<u16>,
-    /// 16 bytes for the client's own use, as a UUID or in hexadecimal digits.
-    #[schema(pattern = "^([0-9a-fA-F]{32}|[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12})$")]
-    reference: Option<String>,
+/// The kinds by the names that they have in groups and bulks.
+pub(super) const KINDS: [(&str, Kind); 11] = [
+    ("open", Kind::Open),
+    ("transfer", Kind::Transfer),
+    ("legs", Kind::Legs),
+    ("hold", Kind::Hold),
+    ("post", Kind::Post),
+    ("void", Kind::Void),
+    ("reverse", Kind::Reverse),
+    ("status", Kind::Status),
+    ("limits", Kind::Limits),
+    ("metadata", Kind::Metadata),
+    ("post_sent", Kind::PostSent),
+];
+
+/// A request as it was read.
+pub(super) enum Request {
+    Ready(OwnedOperation),
+    EndHold(HoldEnd),
+    Reverse(Reversal),
 }
 
-/// Money to withhold for a transfer.
-#[derive(Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct NewHold {
-    /// The account that pays. It belongs to the key's owner.
-    #[schema(pattern = "^[ -~]{1,45}$", example = "alice")]
-    from_account: String,
-    /// The account that receives.
-    #[schema(pattern = "^[ -~]{1,45}$", example = "bob")]
-    to_account: String,
-    /// How much, above zero.
-    #[schema(pattern = r"^[0-9]{1,20}(\.[0-9]{1,18})?$", example = "12.50")]
-    amount: String,
-    /// Which money.
-    #[schema(example = "USD")]
-    currency: String,
-    /// The client's name for the request. It is executed once.
-    #[schema(pattern = "^[ -~]{1,45}$")]
-    transaction_id: String,
-    /// Withhold what is available, if that is less.
-    up_to_available: Option<bool>,
-    /// A number for the client's own use.
-    #[schema(maximum = 65535)]
-    code: Option<u16>,
-    /// 16 bytes for the client's own use, as a UUID or in hexadecimal digits.
-    #[schema(pattern = "^([0-9a-fA-F]{32}|[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12})$")]
-    reference: Option<String>,
-    /// Seconds after which the money is released; never without it.
-    #[schema(minimum = 1)]
-    timeout: Option<u32>,
+impl Request {
+    /// The id in its answer.
+    pub(super) fn shown_id(&self) -> ClOrdId {
+        match self {
+            Self::Ready(operation) => operation.id(),
+            Self::EndHold(end) if end.has_own_id => end.id,
+            Self::EndHold(end) => end.hold,
+            Self::Reverse(reversal) => ClOrdId::of_reversal(reversal.original),
+        }
+    }
 }
 
-/// A transfer between several accounts at once.
-#[derive(Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct LegsTransfer {
-    /// What each account receives. The amounts add up to zero.
-    #[schema(min_items = 2, max_items = 6)]
-    legs: Vec<Leg>,
-    /// Which money.
-    #[schema(example = "USD")]
-    currency: String,
-    /// The client's name for the request. It is executed once.
-    #[schema(pattern = "^[ -~]{1,45}$")]
-    transaction_id: String,
+/// A post or void.
+pub(super) struct HoldEnd {
+    pub(super) id: ClOrdId,
+    /// The client has named it, so another request that has ended the hold in the same way does not count as this one.
+    pub(super) has_own_id: bool,
+    pub(super) hold: ClOrdId,
+    pub(super) action: HoldAction,
+    /// Its decimals are those of the hold's currency.
+    pub(super) amount: Option<String>,
 }
 
-/// One account's part.
-#[derive(Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Leg {
-    /// The account. Those that pay belong to the key's owner.
-    #[schema(pattern = "^[ -~]{1,45}$")]
-    account: String,
-    /// What it receives; below zero: what it pays.
-    #[schema(pattern = r"^-?[0-9]{1,20}(\.[0-9]{1,18})?$", example = "-12.50")]
-    amount: String,
+/// A reversal. Without a code or reference it has that of the original.
+pub(super) struct Reversal {
+    pub(super) original: ClOrdId,
+    pub(super) code: Option<u16>,
+    pub(super) reference: Option<[u8; 16]>,
+    pub(super) details: Details,
 }
 
-/// How much of a hold is transferred.
-#[derive(Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct PostHold {
-    /// The amount; all of it without this field. The rest is released.
-    #[schema(pattern = r"^[0-9]{1,20}(\.[0-9]{1,18})?$")]
-    amount: Option<String>,
+/// What a client attaches to a transfer.
+pub(super) struct Details {
+    metadata: Vec<u8>,
+    value_date: Option<Nanos>,
+}
+
+impl Details {
+    fn read(fields: &mut Fields) -> Result<Self, Problem> {
+        Ok(Self { metadata: metadata(fields)?, value_date: fields.time("value_date")? })
+    }
+
+    pub(super) fn attach(&self, operation: OwnedOperation) -> OwnedOperation {
+        let operation = operation.with_bytes(AttachmentKind::Metadata, &self.metadata);
+        self.value_date.into_iter().fold(operation, |operation, at| operation.with(&ValueDate { at }))
+    }
+}
+
+/// A request of which only the kind and the client's id are read.
+pub(super) struct Unread {
+    pub(super) kind: Kind,
+    pub(super) id: Option<ClOrdId>,
+    fields: Fields,
+}
+
+impl Unread {
+    /// Reads the id from `transaction_id`, or from the header Idempotency-Key without that.
+    pub(super) fn new(kind: Kind, headers: &HeaderMap, mut fields: Fields) -> Result<Self, Problem> {
+        let (own, header) = match kind {
+            // Their ids follow from the request that they refer to.
+            Kind::Reverse | Kind::PostSent => (None, None),
+            // Without `hold_id`, `transaction_id` names the hold.
+            Kind::Post | Kind::Void if !fields.has("hold_id") => (None, None),
+            Kind::Post | Kind::Void if !fields.has(TRANSACTION_ID) => (None, None),
+            _ => {
+                let header = header_id(headers)?;
+                (fields.text(TRANSACTION_ID)?.map(|text| id(TRANSACTION_ID, &text)).transpose()?, header)
+            }
+        };
+        if own.zip(header).is_some_and(|(own, header)| own != header) {
+            let detail = "transaction_id differs from the Idempotency-Key: give one of them";
+            return Err(Problem::rule(TRANSACTION_ID, Code::InvalidField, detail));
+        }
+        Ok(Self { kind, id: own.or(header), fields })
+    }
+
+    /// An item of a list, which has one field with the name of its kind.
+    pub(super) fn of_item(
+        list: &'static str,
+        kinds: &[(&'static str, Kind)],
+        mut item: Fields,
+    ) -> Result<Self, Problem> {
+        let mut found = Vec::with_capacity(1);
+        for (name, kind) in kinds {
+            found.extend(item.object(name)?.map(|fields| (*kind, fields)));
+        }
+        item.finish()?;
+        let Some((kind, fields)) = found.pop().filter(|_| found.is_empty()) else {
+            let names: Vec<_> = kinds.iter().map(|(name, _)| *name).collect();
+            let detail = format!("give exactly one of {}", names.join(", "));
+            return Err(Problem::rule(list, Code::MalformedRequest, detail));
+        };
+        Self::new(kind, &HeaderMap::new(), fields)
+    }
+
+    /// Reads the other fields. A request that needs no id of the client and has none gets `spare`.
+    pub(super) fn read(self, app: &App, trader: Trader, spare: ClOrdId) -> Result<Request, Problem> {
+        let Self { kind, id: own, mut fields } = self;
+        let (id, required) = (own.unwrap_or(spare), || Fields::required(TRANSACTION_ID, own));
+        if matches!(kind, Kind::Status | Kind::Limits) && !app.keys.manages_accounts(trader.session) {
+            return Err(problems::not_a_manager());
+        }
+        let operation = match kind {
+            Kind::Open => {
+                let open = batch::Open { name: required_account(&mut fields, "account")?, id };
+                OwnedOperation::new(&open).with_bytes(AttachmentKind::Metadata, &metadata(&mut fields)?)
+            }
+            Kind::Transfer => return balance_transfer(&app.state(), required()?, fields).map(Request::Ready),
+            Kind::Hold => {
+                let (terms, details) = transfer(&app.state(), required()?, fields, TransferMode::Hold)?;
+                return Ok(Request::Ready(details.attach(OwnedOperation::new(&terms))));
+            }
+            Kind::Legs => return legs(&app.state(), required()?, fields).map(Request::Ready),
+            Kind::Post => return hold_end(id, own.is_some(), HoldAction::Post, fields),
+            Kind::Void => return hold_end(id, own.is_some(), HoldAction::Void, fields),
+            Kind::Reverse => return reversal(fields).map(Request::Reverse),
+            Kind::Status => status(id, &mut fields)?,
+            Kind::Limits => limits(&app.state(), id, &mut fields)?,
+            Kind::Metadata => {
+                let describe = batch::Describe { id, account: required_account(&mut fields, "account")? };
+                Fields::required("metadata", fields.has("metadata").then_some(()))?;
+                OwnedOperation::new(&describe).with_bytes(AttachmentKind::Metadata, &metadata(&mut fields)?)
+            }
+            Kind::PostSent => {
+                let credit_id = Fields::required("credit_id", fields.text("credit_id")?)?;
+                fields.finish()?;
+                let (id, request) = clusters::resolution(app, trader, &credit_id, HoldAction::Post, None)?;
+                return Ok(Request::Ready(super::operation_of(id, request)));
+            }
+        };
+        fields.finish()?;
+        Ok(Request::Ready(operation))
+    }
 }
 
 /// An id in an address or a field.
@@ -138,156 +206,202 @@ pub(super) fn header_id(headers: &HeaderMap) -> Result<Option<ClOrdId>, Problem>
     key.map(|key| id(IDEMPOTENCY_KEY, &key.text)).transpose()
 }
 
-/// The id of a request: `transaction_id`, or the header Idempotency-Key without that.
-pub(super) fn transaction_id(headers: &HeaderMap, fields: &mut Fields) -> Result<ClOrdId, Problem> {
-    const NAME: &str = "transaction_id";
-    let (header, text) = (header_id(headers)?, fields.text(NAME)?);
-    let own = text.map(|text| id(NAME, &text)).transpose()?;
-    match (own, header) {
-        (Some(own), Some(header)) if own != header => {
-            let detail = "transaction_id differs from the Idempotency-Key: give one of them";
-            Err(Problem::rule(NAME, Code::InvalidField, detail))
-        }
-        (own, header) => Fields::required(NAME, own.or(header)),
-    }
+fn required_account(fields: &mut Fields, name: &'static str) -> Result<AccountName, Problem> {
+    account(name, &Fields::required(name, fields.text(name)?)?)
+}
+
+/// The id of the earlier request that this field names.
+fn earlier_id(fields: &mut Fields, name: &'static str) -> Result<ClOrdId, Problem> {
+    id(name, &Fields::required(name, fields.text(name)?)?).map_err(|_| problems::unknown_transfer())
 }
 
 fn currency(state: &ExchangeState, fields: &mut Fields) -> Result<Currency, Problem> {
     let code = Fields::required("currency", fields.text("currency")?)?;
-    let (_, known) = state.ledger.find_currency(&code).ok_or_else(|| {
+    let (id, known) = state.ledger.find_currency(&code).ok_or_else(|| {
         Problem::rule("currency", Code::UnknownCurrency, format!("{code:?} is no currency here"))
     })?;
-    Ok(Currency { code: known.code, decimals: known.decimals })
+    Ok(Currency { id, code: known.code, decimals: known.decimals })
 }
 
-/// An amount with the decimals of its currency. Surplus digits are refused, never rounded.
+/// An amount other than zero.
 pub(super) fn amount(text: &str, currency: Currency, is_signed: bool) -> Result<Money, Problem> {
-    let Currency { code, decimals } = currency;
+    match money("amount", text, currency, is_signed)? {
+        Money(0) => Err(Problem::rule("amount", Code::InvalidField, "amount must not be zero")),
+        amount => Ok(amount),
+    }
+}
+
+/// Money with the decimals of its currency. Surplus digits are refused, never rounded.
+fn money(name: &'static str, text: &str, currency: Currency, is_signed: bool) -> Result<Money, Problem> {
+    let Currency { code, decimals, .. } = currency;
     let digits = if is_signed { text.strip_prefix('-').unwrap_or(text) } else { text };
     let is_plain = digits.split('.').all(|part| !part.is_empty() && part.bytes().all(|b| b.is_ascii_digit()));
-    if !is_plain {
-        return Err(Problem::field("amount", "amount must be a decimal text, as in \"12.50\""));
-    }
-    match fix::amount::parse(text.as_bytes(), decimals) {
-        Ok(0) => Err(Problem::rule("amount", Code::InvalidField, "amount must not be zero")),
-        Ok(amount) => Ok(Money(amount)),
-        Err(DecimalError::TooManyDecimals) => {
+    let parsed =
+        if is_plain { fix::amount::parse(text.as_bytes(), decimals) } else { Err(DecimalError::Junk) };
+    parsed.map(Money).map_err(|error| match error {
+        DecimalError::TooManyDecimals => {
             let detail =
-                format!("amount has more than the {decimals} digits behind the point that {code} has");
-            Err(Problem::rule("amount", Code::TooManyDecimals, detail))
+                format!("{name} has more than the {decimals} digits behind the point that {code} has");
+            Problem::rule(name, Code::TooManyDecimals, detail)
         }
-        Err(DecimalError::Junk) => {
-            Err(Problem::field("amount", "amount must be a decimal text, as in \"12.50\""))
-        }
-        Err(DecimalError::Overflow) => {
-            Err(Problem::rule("amount", Code::InvalidField, "amount is too large"))
-        }
-    }
-}
-
-/// Reads the name of a new account.
-pub(super) fn new_account(mut fields: Fields) -> Result<AccountName, Problem> {
-    let name = Fields::required("account", fields.text("account")?)?;
-    fields.finish()?;
-    account("account", &name)
-}
-
-/// Reads a transfer between two accounts, of which the second may be in another cluster.
-pub(super) fn balance_transfer(state: &ExchangeState, mut fields: Fields) -> Result<LedgerRequest, Problem> {
-    match fields.text("to_cluster")? {
-        Some(cluster) => to_cluster(state, &cluster, fields),
-        None => transfer(state, fields, TransferMode::Immediate),
-    }
-}
-
-/// Reads a transfer between two accounts, or a hold.
-pub(super) fn transfer(
-    state: &ExchangeState,
-    fields: Fields,
-    mode: TransferMode,
-) -> Result<LedgerRequest, Problem> {
-    transfer_terms(state, fields, mode).map(LedgerRequest::Transfer)
-}
-
-fn transfer_terms(
-    state: &ExchangeState,
-    mut fields: Fields,
-    mode: TransferMode,
-) -> Result<TransferTerms, Problem> {
-    let name = |fields: &mut Fields, field: &'static str| {
-        account(field, &Fields::required(field, fields.text(field)?)?)
-    };
-    let (debit, credit) = (name(&mut fields, "from_account")?, name(&mut fields, "to_account")?);
-    let text = Fields::required("amount", fields.text("amount")?)?;
-    let currency = currency(state, &mut fields)?;
-    let rule = if fields.flag("up_to_available")? { AmountRule::UpToAvailable } else { AmountRule::Exact };
-    let code = fields.number("code", 0..=u64::from(u16::MAX))?.unwrap_or(0);
-    let reference = reference(&mut fields)?;
-    let timeout = match mode {
-        TransferMode::Hold => fields.number("timeout", 1..=u64::from(u32::MAX))?.unwrap_or(0),
-        TransferMode::Immediate => 0,
-    };
-    fields.finish()?;
-    Ok(TransferTerms {
-        debit,
-        credit,
-        amount: amount(&text, currency, false)?,
-        currency,
-        mode,
-        rule,
-        timeout: u32::try_from(timeout).unwrap_or(u32::MAX),
-        code: u16::try_from(code).unwrap_or(u16::MAX),
-        reference,
+        DecimalError::Junk => Problem::field(name, format!("{name} must be a decimal text, as in \"12.50\"")),
+        DecimalError::Overflow => Problem::rule(name, Code::InvalidField, format!("{name} is too large")),
     })
 }
 
-/// Reads a transfer to another cluster.
-fn to_cluster(state: &ExchangeState, cluster: &str, mut fields: Fields) -> Result<LedgerRequest, Problem> {
+/// Metadata as JSON with sorted keys, so that equal requests have equal bytes. Empty if there is none.
+fn metadata(fields: &mut Fields) -> Result<Vec<u8>, Problem> {
+    let Some(entries) = fields.strings("metadata")?.filter(|entries| !entries.is_empty()) else {
+        return Ok(Vec::new());
+    };
+    let bytes = serde_json::to_vec(&entries).expect("strings");
+    if bytes.len() > MAX_METADATA_LEN {
+        let detail = format!("metadata has {} bytes as JSON: shorten it to {MAX_METADATA_LEN}", bytes.len());
+        return Err(Problem::rule("metadata", Code::InvalidField, detail));
+    }
+    Ok(bytes)
+}
+
+pub(super) fn code(fields: &mut Fields) -> Result<Option<u16>, Problem> {
+    Ok(fields.number("code", 0..=u64::from(u16::MAX))?.and_then(|code| u16::try_from(code).ok()))
+}
+
+pub(super) fn reference(fields: &mut Fields) -> Result<Option<[u8; 16]>, Problem> {
+    let wrong = || Problem::field("reference", "reference must be a UUID, or 32 hexadecimal digits");
+    fields
+        .text("reference")?
+        .map(|text| wire::hexadecimal(&text.replace('-', "")).ok_or_else(wrong))
+        .transpose()
+}
+
+/// Reads a transfer between two accounts, of which the second may be in another cluster.
+fn balance_transfer(
+    state: &ExchangeState,
+    id: ClOrdId,
+    mut fields: Fields,
+) -> Result<OwnedOperation, Problem> {
     const NAME: &str = "to_cluster";
+    let Some(cluster) = fields.text(NAME)? else {
+        let (terms, details) = transfer(state, id, fields, TransferMode::Immediate)?;
+        return Ok(details.attach(OwnedOperation::new(&terms)));
+    };
     if cluster == state.wallet.sent.cluster() {
         let detail = format!("this is the cluster {cluster}: leave to_cluster out");
         return Err(Problem::rule(NAME, Code::InvalidField, detail));
     }
-    let via = AccountName::of_cluster(cluster)
+    let via = AccountName::of_cluster(&cluster)
         .map_err(|error| Problem::rule(NAME, Code::InvalidField, format!("{NAME} {error}")))?;
     if fields.flag("up_to_available")? {
         let detail = "a transfer to another cluster has an exact amount: leave up_to_available out";
         return Err(Problem::rule("up_to_available", Code::InvalidField, detail));
     }
-    let terms = transfer_terms(state, fields, TransferMode::Immediate)?;
-    let TransferTerms { debit, credit, amount, currency, code, reference, .. } = terms;
-    Ok(LedgerRequest::Send(SendTerms { debit, via, credit, amount, currency, code, reference }))
+    let (terms, details) = transfer(state, id, fields, TransferMode::Immediate)?;
+    let batch::Transfer { debit, credit, amount, currency, code, reference, .. } = terms;
+    let remit = batch::Remit { id, debit, via, credit, amount, currency, code, reserved: [0; 4], reference };
+    Ok(details.attach(OwnedOperation::new(&remit)))
 }
 
-pub(super) fn reference(fields: &mut Fields) -> Result<[u8; 16], Problem> {
-    let Some(text) = fields.text("reference")? else { return Ok([0; 16]) };
-    let wrong = || Problem::field("reference", "reference must be a UUID, or 32 hexadecimal digits");
-    wire::hexadecimal(&text.replace('-', "")).ok_or_else(wrong)
+/// Reads a transfer between two accounts, or a hold.
+fn transfer(
+    state: &ExchangeState,
+    id: ClOrdId,
+    mut fields: Fields,
+    mode: TransferMode,
+) -> Result<(batch::Transfer, Details), Problem> {
+    let debit = required_account(&mut fields, "from_account")?;
+    let credit = required_account(&mut fields, "to_account")?;
+    let text = Fields::required("amount", fields.text("amount")?)?;
+    let currency = currency(state, &mut fields)?;
+    let rule = if fields.flag("up_to_available")? { AmountRule::UpToAvailable } else { AmountRule::Exact };
+    let (code, reference) = (code(&mut fields)?.unwrap_or(0), reference(&mut fields)?.unwrap_or_default());
+    let timeout = match mode {
+        TransferMode::Hold => fields.number("timeout", 1..=u64::from(u32::MAX))?.unwrap_or(0),
+        TransferMode::Immediate => 0,
+    };
+    let details = Details::read(&mut fields)?;
+    fields.finish()?;
+    let terms = batch::Transfer {
+        id,
+        debit,
+        credit,
+        amount: amount(&text, currency, false)?,
+        currency: currency.id,
+        code,
+        mode,
+        rule,
+        reserved: [0; 2],
+        timeout: u32::try_from(timeout).unwrap_or(u32::MAX),
+        reference,
+    };
+    Ok((terms, details))
 }
 
 /// Reads a transfer between several accounts.
-pub(super) fn legs(state: &ExchangeState, mut fields: Fields) -> Result<LedgerRequest, Problem> {
+fn legs(state: &ExchangeState, id: ClOrdId, mut fields: Fields) -> Result<OwnedOperation, Problem> {
     let currency = currency(state, &mut fields)?;
-    let items = fields.objects("legs", &(2..=MAX_LEGS))?;
+    let items = fields.objects("legs", &(2..=MAX_BATCH_LEGS))?;
+    let (code, reference) = (code(&mut fields)?.unwrap_or(0), reference(&mut fields)?.unwrap_or_default());
+    let details = Details::read(&mut fields)?;
     fields.finish()?;
-    let (mut legs, mut sum) = ([TransferLeg::default(); MAX_LEGS], 0);
-    for (leg, mut item) in legs.iter_mut().zip(items) {
-        let name = Fields::required("account", item.text("account")?)?;
+    let leg = |mut item: Fields| {
+        let account = required_account(&mut item, "account")?;
         let text = Fields::required("amount", item.text("amount")?)?;
         item.finish()?;
-        let Money(value) = amount(&text, currency, true)?;
-        sum += value;
-        let too_large = |_| Problem::rule("amount", Code::InvalidField, "amount is too large for a leg");
-        *leg = TransferLeg {
-            account: account("account", &name)?,
-            amount: i64::try_from(value).map_err(too_large)?,
-        };
+        Ok(Leg { account, amount: amount(&text, currency, true)? })
+    };
+    let legs = items.into_iter().map(leg).collect::<Result<Vec<_>, Problem>>()?;
+    let sum = legs.iter().try_fold(0_i128, |sum, leg| sum.checked_add({ leg.amount }.0));
+    if sum.ok_or_else(|| Problem::rule("amount", Code::InvalidField, "amount is too large"))? != 0 {
+        return Err(Problem::rule("legs", Code::Unbalanced, "the amounts of the legs must add up to zero"));
     }
-    if sum != 0 {
-        let detail = "the amounts of the legs must add up to zero";
-        return Err(Problem::rule("legs", Code::Unbalanced, detail));
+    let operation = OwnedOperation::new(&batch::Legs { id, currency: currency.id, code, reference });
+    Ok(details.attach(operation.with_bytes(AttachmentKind::Legs, legs.as_bytes())))
+}
+
+fn hold_end(
+    id: ClOrdId,
+    has_own_id: bool,
+    action: HoldAction,
+    mut fields: Fields,
+) -> Result<Request, Problem> {
+    let name = if fields.has("hold_id") { "hold_id" } else { TRANSACTION_ID };
+    let hold = earlier_id(&mut fields, name);
+    let amount = if action == HoldAction::Post { fields.text("amount")? } else { None };
+    // The other one of the two may be null.
+    fields.text("hold_id").and(fields.text(TRANSACTION_ID))?;
+    fields.finish()?;
+    Ok(Request::EndHold(HoldEnd { id, has_own_id, hold: hold?, action, amount }))
+}
+
+fn reversal(mut fields: Fields) -> Result<Reversal, Problem> {
+    let original = earlier_id(&mut fields, TRANSACTION_ID);
+    let (code, reference, details) =
+        (code(&mut fields)?, reference(&mut fields)?, Details::read(&mut fields)?);
+    fields.finish()?;
+    Ok(Reversal { original: original?, code, reference, details })
+}
+
+fn status(id: ClOrdId, fields: &mut Fields) -> Result<OwnedOperation, Problem> {
+    use AccountStatus::{Closed, Frozen, Open, ReceiveOnly};
+    let account = required_account(fields, "account")?;
+    let words = [("open", Open), ("receive_only", ReceiveOnly), ("frozen", Frozen), ("closed", Closed)];
+    let status = Fields::required("status", fields.word("status", &words)?)?;
+    Ok(OwnedOperation::new(&batch::SetStatus { id, account, status }))
+}
+
+fn limits(state: &ExchangeState, id: ClOrdId, fields: &mut Fields) -> Result<OwnedOperation, Problem> {
+    let (account, currency) = (required_account(fields, "account")?, currency(state, fields)?);
+    let mut bound =
+        |name, none| fields.text(name)?.map_or(Ok(none), |text| money(name, &text, currency, true));
+    let (lowest, highest) = (bound("min_balance", NO_LOWEST)?, bound("max_balance", NO_HIGHEST)?);
+    if lowest > highest {
+        return Err(Problem::rule(
+            "min_balance",
+            Code::InvalidField,
+            "min_balance must not be above max_balance",
+        ));
     }
-    Ok(LedgerRequest::Legs { legs, currency })
+    Ok(OwnedOperation::new(&batch::SetBounds { id, account, currency: currency.id, lowest, highest }))
 }
 
 /// The position in the log in a field.
@@ -299,11 +413,12 @@ pub(super) fn position(fields: &mut Fields, name: &'static str) -> Result<Option
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wire::CurrencyCode;
+    use wire::{CurrencyCode, CurrencyId};
 
     #[test]
     fn an_amount_is_taken_exactly_or_refused_with_its_reason() {
-        let usd = Currency { code: CurrencyCode::new(b"USD").expect("short"), decimals: 2 };
+        let usd =
+            Currency { id: CurrencyId(1), code: CurrencyCode::new(b"USD").expect("short"), decimals: 2 };
         for (text, value) in [("12.50", 1250), ("12.5", 1250), ("0012", 1200), ("12.500", 1250)] {
             assert_eq!(amount(text, usd, false).ok(), Some(Money(value)), "{text}");
         }

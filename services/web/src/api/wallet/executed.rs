@@ -1,0 +1,148 @@
+//! The answers to requests that change the ledger.
+
+use super::answers::{TransferStatus, TransferView, WalletAccount};
+use crate::json::amount;
+use crate::router::{LedgerReport, LedgerResult, ReportedBalance};
+use crate::state::ExchangeState;
+use serde::Serialize;
+use utoipa::openapi::{ObjectBuilder, RefOr, Schema, Type};
+use utoipa::{PartialSchema, ToSchema};
+use wire::{ClOrdId, Money};
+
+/// A request that was executed, now or before.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct Executed {
+    /// `success`; for another cluster also `pending`, and `failed` if it has refused the money. A refusal here has another HTTP
+    /// status, and a `code`.
+    #[serde(rename = "Status")]
+    pub(crate) status: &'static str,
+    /// The id of the request. For a post or void without a `transaction_id` of its own: that of the hold.
+    #[serde(rename = "Transaction_id")]
+    pub(crate) transaction_id: String,
+    /// Why it has failed.
+    #[serde(rename = "Detail", skip_serializing_if = "Option::is_none")]
+    pub(crate) detail: Option<String>,
+    /// The position in the log from which reads show its effect.
+    pub(crate) seq: u64,
+    /// It was executed before, and not again.
+    pub(crate) repeated: bool,
+    /// What was moved or withheld. Of legs: the sum that was received.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    amount: Option<String>,
+    /// The currency of `amount` and `balances`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    currency: Option<String>,
+    /// The balances right after it, of those of its accounts that belong to the key's owner.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    balances: Vec<ResultingBalance>,
+}
+
+/// The balance of an account after a request.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct ResultingBalance {
+    /// The account.
+    account: String,
+    /// What can be spent.
+    available: String,
+    /// What is withheld. Absent for the `to_account` of a transfer or hold, where it does not change.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    withheld: Option<String>,
+}
+
+impl Executed {
+    /// Transitional, until clusters.rs uses [`Executed::of`].
+    pub(super) fn new(id: ClOrdId) -> Self {
+        let (transaction_id, balances) = (id.to_string(), Vec::new());
+        Self {
+            status: "success",
+            transaction_id,
+            detail: None,
+            seq: 0,
+            repeated: false,
+            amount: None,
+            currency: None,
+            balances,
+        }
+    }
+
+    /// The answer with this report.
+    pub(super) fn of(state: &ExchangeState, id: ClOrdId, report: &LedgerReport) -> Self {
+        let currency = report.currency.and_then(|code| state.ledger.find_currency(&code.to_string()));
+        let text = |value: Money| currency.map(|(_, currency)| amount(value.0, currency.decimals));
+        let balance = |balance: &ReportedBalance| {
+            // An account whose opening has not arrived here has no name yet.
+            state.wallet.owner_of(&state.ledger, balance.account)?;
+            Some(ResultingBalance {
+                account: state.wallet.name(balance.account),
+                available: text(balance.available)?,
+                withheld: balance.withheld.and_then(text),
+            })
+        };
+        Self {
+            status: "success",
+            transaction_id: id.to_string(),
+            detail: None,
+            seq: report.position.0,
+            repeated: report.result != LedgerResult::Done,
+            amount: report.amount.and_then(text),
+            currency: currency.map(|(_, currency)| currency.code.to_string()),
+            balances: report.balances.iter().filter_map(balance).collect(),
+        }
+    }
+
+    /// Adds what has become of money for another cluster. It is pending unless more is known.
+    pub(super) fn sent(self, transfer: Option<TransferView>) -> Self {
+        let status = match transfer.as_ref().map(|transfer| transfer.status) {
+            None | Some(TransferStatus::Pending) => "pending",
+            Some(TransferStatus::Failed) => "failed",
+            Some(_) => "success",
+        };
+        Self { status, detail: transfer.and_then(|transfer| transfer.detail), ..self }
+    }
+}
+
+/// An account that was opened, now or before.
+#[derive(Serialize)]
+pub(crate) struct OpenedAccount {
+    #[serde(flatten)]
+    pub(super) account: WalletAccount,
+    pub(super) seq: u64,
+    pub(super) repeated: bool,
+}
+
+/// One object with all fields. The derived schema would be an `allOf`, which not every generator of clients reads.
+impl PartialSchema for OpenedAccount {
+    fn schema() -> RefOr<Schema> {
+        let RefOr::T(Schema::Object(account)) = WalletAccount::schema() else {
+            unreachable!("it is a struct")
+        };
+        let field = |kind: Type, text| ObjectBuilder::new().schema_type(kind).description(Some(text));
+        ObjectBuilder::from(account)
+            .description(Some("An account that was opened, now or before."))
+            .property("seq", field(Type::Integer, "A position in the log at which it exists."))
+            .property("repeated", field(Type::Boolean, "It was opened before."))
+            .required("seq")
+            .required("repeated")
+            .into()
+    }
+}
+
+impl ToSchema for OpenedAccount {}
+
+/// A group that was executed, now or before.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct ExecutedGroup {
+    /// The position in the log from which reads show all its effects. Before it they show none.
+    seq: u64,
+    /// It was executed before, and not again.
+    repeated: bool,
+    /// One for each operation.
+    results: Vec<Executed>,
+}
+
+impl ExecutedGroup {
+    pub(super) fn of(results: Vec<Executed>) -> Self {
+        let seq = results.iter().map(|result| result.seq).max().unwrap_or(0);
+        Self { seq, repeated: results.iter().any(|result| result.repeated), results }
+    }
+}

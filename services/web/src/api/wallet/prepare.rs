@@ -1,0 +1,145 @@
+//! Turns requests into operations. Posts and reversals need an earlier request for that.
+
+use super::lookup::find_transfer;
+use super::requests::{self, HoldEnd, Request, Reversal};
+use super::{problems, submit};
+use crate::api::guard::Trader;
+use crate::api::problem::{Code, Problem};
+use crate::app::App;
+use crate::router::OwnedOperation;
+use crate::wallet::{Posting, PostingKind};
+use axum::http::StatusCode;
+use wire::batch::{self, Action, Leg, Reverses};
+use wire::event::RejectReason;
+use wire::terms::{AmountRule, HoldAction, TransferMode};
+use wire::{AccountId, AccountName, AttachmentKind, ClOrdId, CurrencyId, Money};
+use zerocopy::IntoBytes;
+
+/// The operation of a request. `before` are the operations before it in its group.
+pub(super) fn operation(
+    app: &App,
+    trader: Trader,
+    request: &Request,
+    before: &[OwnedOperation],
+) -> Result<OwnedOperation, Problem> {
+    match request {
+        Request::Ready(operation) => Ok(operation.clone()),
+        Request::EndHold(end) => end_hold(app, trader, end, before),
+        Request::Reverse(reversal) => reverse(app, trader, reversal),
+    }
+}
+
+/// Whether a refusal by [`operation`] may only be due to events that have not arrived here.
+pub(super) fn may_be_outdated(problem: &Problem) -> bool {
+    matches!(problem.code, Code::UnknownTransfer | Code::NotReversible)
+}
+
+/// The posting of a hold, and that of its end.
+pub(super) fn find_hold(
+    app: &App,
+    trader: Trader,
+    id: ClOrdId,
+) -> Result<(Posting, Option<Posting>), Problem> {
+    let known = find_transfer(app, trader, id)?.ok_or_else(problems::unknown_transfer)?;
+    let Some(held) = known.postings.first().filter(|posting| posting.kind == PostingKind::Hold) else {
+        let detail = "this transaction_id is that of no hold";
+        return Err(Problem::new(StatusCode::CONFLICT, Code::HoldFinished, detail));
+    };
+    Ok((*held, known.end))
+}
+
+/// The engine knows every open hold, so this node needs it only for the currency of an amount.
+fn end_hold(
+    app: &App,
+    trader: Trader,
+    end: &HoldEnd,
+    before: &[OwnedOperation],
+) -> Result<OwnedOperation, Problem> {
+    let HoldEnd { id, hold, action, .. } = *end;
+    let mut amount = Money(0);
+    if let Some(text) = &end.amount {
+        let in_group = before.iter().find_map(|operation| match operation.get().action {
+            Action::Transfer(held) if held.id == hold => Some((held.currency, held.amount)),
+            _ => None,
+        });
+        let (currency, whole): (CurrencyId, Money) = match in_group {
+            Some(found) => found,
+            None => {
+                find_hold(app, trader, hold).map(|(held, _)| (held.currency, Money(-{ held.amount }.0)))?
+            }
+        };
+        let currency = submit::currency(&app.state(), currency);
+        let currency = currency.ok_or_else(|| problems::of(RejectReason::UnknownCurrency))?;
+        amount = requests::amount(text, currency, false)?;
+        if amount > whole {
+            return Err(Problem::rule("amount", Code::InvalidField, "amount is above what is withheld"));
+        }
+    }
+    Ok(OwnedOperation::new(&batch::Resolve { id, hold, amount, action, reserved: [0; 7] }))
+}
+
+/// The posting that has ended a hold, if it did what this operation asks for. `None` while the hold is open here.
+pub(super) fn same_end(
+    app: &App,
+    trader: Trader,
+    asked: &batch::Resolve,
+) -> Result<Option<Posting>, Problem> {
+    let (held, Some(end)) = find_hold(app, trader, asked.hold)? else { return Ok(None) };
+    let paid = if { asked.amount } == Money(0) { held.amount } else { Money(-{ asked.amount }.0) };
+    let is_same = match asked.action {
+        HoldAction::Post => (end.kind, end.amount) == (PostingKind::Post, paid),
+        _ => end.kind == PostingKind::Void,
+    };
+    if is_same { Ok(Some(end)) } else { Err(problems::unknown_hold()) }
+}
+
+/// Builds the transfer that moves back what the original has moved.
+fn reverse(app: &App, trader: Trader, reversal: &Reversal) -> Result<OwnedOperation, Problem> {
+    let known = find_transfer(app, trader, reversal.original)?.ok_or_else(problems::unknown_transfer)?;
+    let first = known.postings.first().ok_or_else(problems::unknown_transfer)?;
+    let posted = known.end.filter(|end| end.kind == PostingKind::Post);
+    let state = app.state();
+    let name = |account: AccountId| -> Result<AccountName, Problem> {
+        let name = state.wallet.accounts.name(account);
+        name.map_or_else(|| requests::account("account", &account.to_string()), Ok)
+    };
+    let (id, currency) = (ClOrdId::of_reversal(reversal.original), first.currency);
+    let (code, reference) =
+        (reversal.code.unwrap_or(first.code), reversal.reference.unwrap_or(first.reference));
+    let transfer = |debit: &Posting| {
+        Ok::<_, Problem>(OwnedOperation::new(&batch::Transfer {
+            id,
+            debit: name(debit.other)?,
+            credit: name(debit.account)?,
+            amount: Money(-{ debit.amount }.0),
+            currency,
+            code,
+            mode: TransferMode::Immediate,
+            rule: AmountRule::Exact,
+            reserved: [0; 2],
+            timeout: 0,
+            reference,
+        }))
+    };
+    let refuse = |why: &str| Err(Problem::new(StatusCode::CONFLICT, Code::NotReversible, why));
+    let operation = match (first.kind, posted) {
+        (PostingKind::Transfer, _) => transfer(first)?,
+        (PostingKind::Hold, Some(posted)) => transfer(&posted)?,
+        (PostingKind::Leg | PostingKind::ForeignLeg, _) => {
+            let leg = |posting: &Posting| {
+                Ok(Leg { account: name(posting.account)?, amount: Money(-{ posting.amount }.0) })
+            };
+            let legs = known.postings.iter().map(leg).collect::<Result<Vec<_>, Problem>>()?;
+            OwnedOperation::new(&batch::Legs { id, currency, code, reference })
+                .with_bytes(AttachmentKind::Legs, legs.as_bytes())
+        }
+        (PostingKind::Hold, None) => return refuse("this hold was not posted: void it if it is still open"),
+        // With two ids the same money could be moved back twice.
+        (PostingKind::Post, _) => return refuse("this is the id of a post: reverse the hold, under its id"),
+        (PostingKind::Sent, _) => {
+            return refuse("this money went to another cluster: send it back from there");
+        }
+        _ => return refuse("this request has moved no money, so there is nothing to reverse"),
+    };
+    Ok(reversal.details.attach(operation.with(&Reverses { original: reversal.original })))
+}

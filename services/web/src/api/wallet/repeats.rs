@@ -1,0 +1,170 @@
+//! A request that comes again: whether it equals the first one with its id, and what that one's answer was.
+
+use super::lookup::KnownTransfer;
+use super::owner_of;
+use crate::api::guard::Trader;
+use crate::app::App;
+use crate::history::LogKey;
+use crate::router::{LedgerReport, LedgerResult, ReportedBalance};
+use crate::state::ExchangeState;
+use crate::wallet::{Posting, PostingKind, postings_after};
+use wire::batch::{self, Action, Leg, Operation};
+use wire::event::RejectReason;
+use wire::terms::{AmountRule, HoldAction, TransferMode};
+use wire::{AttachmentKind, Money, Nanos, Outbound};
+use zerocopy::TryFromBytes;
+
+/// Whether an operation with this fingerprint is the request that has used its id. `known` is what the complete history has of that one.
+pub(super) fn is_same(
+    state: &ExchangeState,
+    operation: &Operation<'_>,
+    fingerprint: Option<u64>,
+    known: Option<&KnownTransfer>,
+) -> bool {
+    if let Some((stored, present)) = known.and_then(KnownTransfer::fingerprint).zip(fingerprint) {
+        return stored == present;
+    }
+    // Requests before rules 6 had neither chains nor these attachments.
+    let compared = [AttachmentKind::Metadata, AttachmentKind::ValueDate, AttachmentKind::Reverses];
+    if operation.is_linked || compared.iter().any(|kind| operation.attachments.get(*kind).is_some()) {
+        return false;
+    }
+    match (known, operation.action) {
+        (Some(known), _) => could_have_caused(state, operation, &known.postings),
+        // An opening left no posting.
+        (None, Action::Open(open)) => state.wallet.find(&state.ledger, open.name).is_some(),
+        (None, _) => false,
+    }
+}
+
+/// Compares an operation with postings that have no fingerprint, in all that they show.
+fn could_have_caused(state: &ExchangeState, operation: &Operation<'_>, postings: &[Posting]) -> bool {
+    let Some(first) = postings.first() else { return false };
+    let paid = Money(-{ first.amount }.0);
+    let is_account = |name, account| state.wallet.find(&state.ledger, name) == Some(account);
+    let has_terms = |currency, code, reference| {
+        (first.currency, first.code, first.reference) == (currency, code, reference)
+    };
+    match operation.action {
+        // Only the reason was kept. The answer is a refusal either way.
+        _ if first.kind == PostingKind::Refused => true,
+        Action::Transfer(terms) => {
+            let timeout = Nanos(u64::from(terms.timeout) * Nanos::SECOND.0);
+            let expires = if timeout == Nanos(0) { Nanos(0) } else { { first.at }.saturating_add(timeout) };
+            let kind = match terms.mode {
+                TransferMode::Immediate => PostingKind::Transfer,
+                TransferMode::Hold => PostingKind::Hold,
+            };
+            is_amount(terms, paid, first.available)
+                && (first.kind, first.expires) == (kind, expires)
+                && has_terms(terms.currency, terms.code, terms.reference)
+                && is_account(terms.debit, first.account)
+                && is_account(terms.credit, first.other)
+        }
+        Action::Legs(terms) => {
+            let is_leg = |(posting, leg): (&Posting, &Leg)| {
+                ({ leg.amount } == { posting.amount }) && is_account(leg.account, posting.account)
+            };
+            has_terms(terms.currency, terms.code, terms.reference)
+                && postings.len() == operation.legs().len()
+                && postings.iter().zip(operation.legs()).all(is_leg)
+        }
+        Action::Remit(terms) => {
+            (paid, first.account_there()) == (terms.amount, Some(terms.credit))
+                && has_terms(terms.currency, terms.code, terms.reference)
+                && is_account(terms.debit, first.account)
+                && is_account(terms.via, first.other)
+        }
+        Action::Resolve(terms) => {
+            let is_end = match terms.action {
+                HoldAction::Post => {
+                    first.kind == PostingKind::Post && [Money(0), paid].contains(&{ terms.amount })
+                }
+                _ => first.kind == PostingKind::Void,
+            };
+            is_end && first.hold == terms.hold
+        }
+        _ => false,
+    }
+}
+
+/// Whether a transfer would have moved `paid`, and left `available`.
+fn is_amount(terms: &batch::Transfer, paid: Money, available: Money) -> bool {
+    let asked = terms.amount;
+    match terms.rule {
+        AmountRule::Exact => paid == asked,
+        // It moves less only if that empties the account, and never takes it below zero.
+        AmountRule::UpToAvailable => {
+            paid == asked && available >= Money(0) || paid < asked && available == Money(0)
+        }
+    }
+}
+
+/// Makes a report say what the postings of the first request say.
+pub(super) fn fill(app: &App, trader: Trader, postings: &[Posting], report: &mut LedgerReport) {
+    let Some((first, last)) = postings.first().zip(postings.last()) else { return };
+    (report.position, report.result, report.detail) = (last.event, LedgerResult::Repeated, None);
+    if first.kind == PostingKind::Refused {
+        let reason = RejectReason::try_read_from_bytes(&[first.reason]).unwrap_or(RejectReason::IdReused);
+        (report.result, report.detail) =
+            (LedgerResult::Rejected { reason, leg: first.leg }, first.refusal_detail());
+        return;
+    }
+    if first.kind == PostingKind::Executed {
+        return;
+    }
+    let Some(currency) = app.state().ledger.currency(first.currency).copied() else { return };
+    let amounts = postings.iter().map(|posting| { posting.amount }.0);
+    let amount = match first.kind {
+        PostingKind::Leg | PostingKind::ForeignLeg => amounts.filter(|amount| *amount > 0).sum(),
+        PostingKind::Void => 0,
+        _ => { first.amount }.0.abs(),
+    };
+    let own =
+        postings.iter().filter(|posting| posting.kind.changes_account()).map(|posting| ReportedBalance {
+            account: posting.account,
+            available: posting.available,
+            withheld: Some(posting.withheld),
+        });
+    (report.currency, report.amount) = (Some(currency.code), Some(Money(amount)));
+    report.balances = own.chain(receiver(app, trader, first)).collect();
+}
+
+/// The balance of the receiver after the payer's posting, if it is an own account.
+fn receiver(app: &App, trader: Trader, debit: &Posting) -> Option<ReportedBalance> {
+    if !matches!(debit.kind, PostingKind::Transfer | PostingKind::Post) {
+        return None;
+    }
+    let log = {
+        let state = app.state();
+        state.history.log(LogKey::Postings(owner_of(&state, trader)))
+    };
+    let at_position = postings_after(&log, Outbound({ debit.event }.0.saturating_sub(1)), 1).ok()?.postings;
+    let is_credit = |posting: &&Posting| {
+        (posting.account, posting.id, posting.hold) == (debit.other, debit.id, debit.hold)
+    };
+    let credit = at_position.iter().find(is_credit)?;
+    Some(ReportedBalance { account: credit.account, available: credit.available, withheld: None })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn up_to_available_equals_an_old_transfer_only_if_it_would_have_moved_the_same() {
+        let mut bytes = [0; size_of::<batch::Transfer>()];
+        bytes[std::mem::offset_of!(batch::Transfer, mode)] = TransferMode::Immediate as u8;
+        bytes[std::mem::offset_of!(batch::Transfer, rule)] = AmountRule::UpToAvailable as u8;
+        let up_to = batch::Transfer::try_read_from_bytes(&bytes).expect("valid");
+        for (before, paid, asked) in
+            (-3..8).flat_map(|a| (1..8).flat_map(move |b| (1..8).map(move |c| (a, b, c))))
+        {
+            let terms = batch::Transfer { amount: Money(asked), ..up_to };
+            let found = is_amount(&terms, Money(paid), Money(before - paid));
+            assert_eq!(found, asked.min(before) == paid, "{asked} of {before}, and {paid} was paid");
+            let exact = batch::Transfer { rule: AmountRule::Exact, ..terms };
+            assert_eq!(is_amount(&exact, Money(paid), Money(before - paid)), asked == paid);
+        }
+    }
+}

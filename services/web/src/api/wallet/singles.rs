@@ -1,0 +1,275 @@
+//! The endpoints that change the ledger with one request.
+
+use super::executed::{Executed, OpenedAccount};
+use super::requests::{self, Kind, Unread};
+use super::schemas::{self, WriteErrors};
+use super::writes::{self, Answer, Write};
+use crate::api::fields::Fields;
+use crate::api::guard::Trader;
+use crate::api::problem::Problem;
+use crate::app::App;
+use axum::body::Bytes;
+use axum::extract::{Path, State};
+use axum::http::HeaderMap;
+use std::sync::Arc;
+
+async fn execute(
+    app: &App,
+    trader: Trader,
+    kind: Kind,
+    headers: &HeaderMap,
+    fields: Fields,
+) -> Result<Answer, Problem> {
+    let request = Unread::new(kind, headers, fields)?.read(app, trader, app.cl_ord_ids.next())?;
+    writes::execute_one(app, trader, Write::Single(request)).await
+}
+
+/// The fields of a body that may be left out.
+fn optional_body(body: &[u8]) -> Result<Fields, Problem> {
+    if matches!(body.trim_ascii(), b"" | b"null") { Fields::of_query(None) } else { Fields::of_body(body) }
+}
+
+/// Posts or voids a hold.
+async fn end_hold(
+    app: &App,
+    trader: Trader,
+    kind: Kind,
+    headers: &HeaderMap,
+    hold: String,
+    body: &[u8],
+) -> Result<Answer, Problem> {
+    // A hold ends once even without an id, so a key that cannot be one is no error: clients send that of the hold, too.
+    let key = requests::header_id(headers).ok().flatten().filter(|key| key.text().as_str() != hold);
+    let request = Unread::new(kind, headers, optional_body(body)?.with("hold_id", hold)?)?;
+    let request = request.read(app, trader, key.unwrap_or_else(|| app.cl_ord_ids.next()))?;
+    writes::execute_one(app, trader, Write::Single(request)).await
+}
+
+/// Opens an account.
+#[utoipa::path(
+    post, path = "/v1/wallet/accounts", tag = "wallet", operation_id = "openWalletAccount", request_body = schemas::NewAccount,
+    responses(
+        (status = 200, description = "this key's owner has it already", body = OpenedAccount),
+        (status = 201, description = "it was opened", body = OpenedAccount),
+        WriteErrors,
+        (status = 409, description = "the name is taken", body = Problem, content_type = "application/problem+json"),
+    ),
+    security(("key" = []))
+)]
+pub(in crate::api) async fn open(
+    State(app): State<Arc<App>>,
+    trader: Trader,
+    headers: HeaderMap,
+    body: Bytes,
+) -> Result<Answer, Problem> {
+    execute(&app, trader, Kind::Open, &headers, Fields::of_body(&body)?).await
+}
+
+/// Transfers money from one account to another, here or in another cluster.
+#[utoipa::path(
+    post, path = "/v1/wallet/balance_transfer", tag = "wallet", operation_id = "transferBalance", request_body = schemas::BalanceTransfer,
+    params(
+        ("Idempotency-Key" = Option<String>, Header, description = "the id of the request, if `transaction_id` is left out", pattern = "^[!-~]{1,128}$"),
+    ),
+    responses(
+        (status = 200, description = "it was executed, now or before; or the other cluster has refused it (`failed`)", body = Executed),
+        (status = 202, description = "the money is in flight to the other cluster (`pending`)", body = Executed),
+        WriteErrors,
+    ),
+    security(("key" = []))
+)]
+pub(in crate::api) async fn balance_transfer(
+    State(app): State<Arc<App>>,
+    trader: Trader,
+    headers: HeaderMap,
+    body: Bytes,
+) -> Result<Answer, Problem> {
+    execute(&app, trader, Kind::Transfer, &headers, Fields::of_body(&body)?).await
+}
+
+/// Transfers money between several accounts at once.
+#[utoipa::path(
+    post, path = "/v1/wallet/transfers", tag = "wallet", operation_id = "transferLegs", request_body = schemas::LegsTransfer,
+    params(
+        ("Idempotency-Key" = Option<String>, Header, description = "the id of the request, if `transaction_id` is left out", pattern = "^[!-~]{1,128}$"),
+    ),
+    responses(
+        (status = 200, description = "it was executed, now or before", body = Executed),
+        WriteErrors,
+    ),
+    security(("key" = []))
+)]
+pub(in crate::api) async fn transfer_legs(
+    State(app): State<Arc<App>>,
+    trader: Trader,
+    headers: HeaderMap,
+    body: Bytes,
+) -> Result<Answer, Problem> {
+    execute(&app, trader, Kind::Legs, &headers, Fields::of_body(&body)?).await
+}
+
+/// Withholds money for a transfer.
+#[utoipa::path(
+    post, path = "/v1/wallet/holds", tag = "wallet", operation_id = "holdBalance", request_body = schemas::NewHold,
+    params(
+        ("Idempotency-Key" = Option<String>, Header, description = "the id of the request, if `transaction_id` is left out", pattern = "^[!-~]{1,128}$"),
+    ),
+    responses(
+        (status = 200, description = "it was executed, now or before", body = Executed),
+        WriteErrors,
+    ),
+    security(("key" = []))
+)]
+pub(in crate::api) async fn hold(
+    State(app): State<Arc<App>>,
+    trader: Trader,
+    headers: HeaderMap,
+    body: Bytes,
+) -> Result<Answer, Problem> {
+    execute(&app, trader, Kind::Hold, &headers, Fields::of_body(&body)?).await
+}
+
+/// Transfers withheld money, or a part of it.
+#[utoipa::path(
+    post, path = "/v1/wallet/holds/{transaction_id}/post", tag = "wallet", operation_id = "postHold", request_body = Option<schemas::PostHold>,
+    params(
+        ("transaction_id" = String, Path, description = "the id of the hold"),
+        ("Idempotency-Key" = Option<String>, Header, description = "the id of the request, if `transaction_id` is left out", pattern = "^[!-~]{1,128}$"),
+    ),
+    responses(
+        (status = 200, description = "it was posted with this amount, now or before", body = Executed),
+        (status = 404, description = "no hold of this key's owner", body = Problem, content_type = "application/problem+json"),
+        WriteErrors,
+        (status = 409, description = "it was voided, has expired, or was posted with another amount or under another id", body = Problem, content_type = "application/problem+json"),
+    ),
+    security(("key" = []))
+)]
+pub(in crate::api) async fn post_hold(
+    State(app): State<Arc<App>>,
+    trader: Trader,
+    Path(hold): Path<String>,
+    headers: HeaderMap,
+    body: Bytes,
+) -> Result<Answer, Problem> {
+    end_hold(&app, trader, Kind::Post, &headers, hold, &body).await
+}
+
+/// Releases withheld money.
+#[utoipa::path(
+    post, path = "/v1/wallet/holds/{transaction_id}/void", tag = "wallet", operation_id = "voidHold", request_body = Option<schemas::VoidHold>,
+    params(
+        ("transaction_id" = String, Path, description = "the id of the hold"),
+        ("Idempotency-Key" = Option<String>, Header, description = "the id of the request, if `transaction_id` is left out", pattern = "^[!-~]{1,128}$"),
+    ),
+    responses(
+        (status = 200, description = "it was voided, now or before", body = Executed),
+        (status = 404, description = "no hold of this key's owner", body = Problem, content_type = "application/problem+json"),
+        WriteErrors,
+        (status = 409, description = "it was posted, has expired, or was voided under another id", body = Problem, content_type = "application/problem+json"),
+    ),
+    security(("key" = []))
+)]
+pub(in crate::api) async fn void_hold(
+    State(app): State<Arc<App>>,
+    trader: Trader,
+    Path(hold): Path<String>,
+    headers: HeaderMap,
+    body: Bytes,
+) -> Result<Answer, Problem> {
+    end_hold(&app, trader, Kind::Void, &headers, hold, &body).await
+}
+
+/// Moves back what a transfer or a posted hold has moved. This happens once.
+#[utoipa::path(
+    post, path = "/v1/wallet/transfers/{transaction_id}/reverse", tag = "wallet", operation_id = "reverseTransfer", request_body = Option<schemas::NewReversal>,
+    params(
+        ("transaction_id" = String, Path, description = "the id of the original"),
+    ),
+    responses(
+        (status = 200, description = "it was reversed, now or before", body = Executed),
+        (status = 404, description = "this key's owner has sent no request with this id", body = Problem, content_type = "application/problem+json"),
+        WriteErrors,
+        (status = 409, description = "it has moved no money here, or was reversed by another request", body = Problem, content_type = "application/problem+json"),
+    ),
+    security(("key" = []))
+)]
+pub(in crate::api) async fn reverse(
+    State(app): State<Arc<App>>,
+    trader: Trader,
+    Path(original): Path<String>,
+    headers: HeaderMap,
+    body: Bytes,
+) -> Result<Answer, Problem> {
+    execute(&app, trader, Kind::Reverse, &headers, optional_body(&body)?.with("transaction_id", original)?)
+        .await
+}
+
+/// Freezes, reopens or closes an account. The key needs `manage_accounts`.
+#[utoipa::path(
+    post, path = "/v1/wallet/accounts/{account}/status", tag = "wallet", operation_id = "setWalletAccountStatus", request_body = schemas::NewStatus,
+    params(
+        ("account" = String, Path, description = "its name"),
+        ("Idempotency-Key" = Option<String>, Header, description = "the id of the request, if `transaction_id` is left out", pattern = "^[!-~]{1,128}$"),
+    ),
+    responses(
+        (status = 200, description = "it was executed, now or before", body = Executed),
+        WriteErrors,
+        (status = 409, description = "it has money or open holds, so it cannot be closed", body = Problem, content_type = "application/problem+json"),
+    ),
+    security(("key" = []))
+)]
+pub(in crate::api) async fn set_status(
+    State(app): State<Arc<App>>,
+    trader: Trader,
+    Path(account): Path<String>,
+    headers: HeaderMap,
+    body: Bytes,
+) -> Result<Answer, Problem> {
+    execute(&app, trader, Kind::Status, &headers, Fields::of_body(&body)?.with("account", account)?).await
+}
+
+/// Replaces the limits of a balance. The key needs `manage_accounts`.
+#[utoipa::path(
+    post, path = "/v1/wallet/accounts/{account}/limits", tag = "wallet", operation_id = "setWalletAccountLimits", request_body = schemas::NewLimits,
+    params(
+        ("account" = String, Path, description = "its name"),
+        ("Idempotency-Key" = Option<String>, Header, description = "the id of the request, if `transaction_id` is left out", pattern = "^[!-~]{1,128}$"),
+    ),
+    responses(
+        (status = 200, description = "it was executed, now or before", body = Executed),
+        WriteErrors,
+    ),
+    security(("key" = []))
+)]
+pub(in crate::api) async fn set_limits(
+    State(app): State<Arc<App>>,
+    trader: Trader,
+    Path(account): Path<String>,
+    headers: HeaderMap,
+    body: Bytes,
+) -> Result<Answer, Problem> {
+    execute(&app, trader, Kind::Limits, &headers, Fields::of_body(&body)?.with("account", account)?).await
+}
+
+/// Replaces the metadata of an account.
+#[utoipa::path(
+    post, path = "/v1/wallet/accounts/{account}/metadata", tag = "wallet", operation_id = "setWalletAccountMetadata", request_body = schemas::NewMetadata,
+    params(
+        ("account" = String, Path, description = "its name"),
+        ("Idempotency-Key" = Option<String>, Header, description = "the id of the request, if `transaction_id` is left out", pattern = "^[!-~]{1,128}$"),
+    ),
+    responses(
+        (status = 200, description = "it was executed, now or before", body = Executed),
+        WriteErrors,
+    ),
+    security(("key" = []))
+)]
+pub(in crate::api) async fn set_metadata(
+    State(app): State<Arc<App>>,
+    trader: Trader,
+    Path(account): Path<String>,
+    headers: HeaderMap,
+    body: Bytes,
+) -> Result<Answer, Problem> {
+    execute(&app, trader, Kind::Metadata, &headers, Fields::of_body(&body)?.with("account", account)?).await
+}

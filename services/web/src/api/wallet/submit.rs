@@ -1,0 +1,264 @@
+//! Sends operations to the exchange, and turns their reports into results.
+
+use super::lookup::find_transfer;
+use super::{problems, repeats};
+use crate::answered::AnsweredOrders;
+use crate::api::guard::Trader;
+use crate::api::problem::{Code, Problem};
+use crate::api::trading::unanswered;
+use crate::app::App;
+use crate::router::{
+    Currency, LedgerOutcome, LedgerReport, LedgerRequest, LedgerResult, OrderRouter, OwnedOperation,
+    RequestError,
+};
+use crate::state::ExchangeState;
+use axum::http::StatusCode;
+use std::slice;
+use wire::batch::{Action, RefusalDetail};
+use wire::event::RejectReason;
+use wire::{CurrencyId, Nanos};
+
+/// Sends operations in their order, and returns the report of each. A refusal by the engine is a report.
+pub(super) async fn submit(
+    app: &App,
+    trader: Trader,
+    operations: &[OwnedOperation],
+) -> Vec<Result<LedgerReport, Problem>> {
+    let Some(router) = &app.router else {
+        let detail = "no transfers are taken here";
+        let problem = Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail);
+        return vec![Err(problem); operations.len()];
+    };
+    if !app.state().has_rules_6() {
+        return submit_as_messages(app, router, trader, operations).await;
+    }
+    let outcomes = router.request_operations(trader.session, operations).await;
+    outcomes.into_iter().map(|outcome| report_of(app, outcome)).collect()
+}
+
+/// The same under rules 3 to 5, which have no batches.
+async fn submit_as_messages(
+    app: &App,
+    router: &OrderRouter,
+    trader: Trader,
+    operations: &[OwnedOperation],
+) -> Vec<Result<LedgerReport, Problem>> {
+    let chains = operations.split_inclusive(|operation| !operation.get().is_linked);
+    let requests = chains.flat_map(|chain| match chain {
+        [alone] => {
+            vec![LedgerRequest::of(&alone.get(), currency_of(app, trader, alone)).map(|it| (alone.id(), it))]
+        }
+        _ => vec![None; chain.len()],
+    });
+    let requests: Vec<_> = requests.collect();
+    let sent: Vec<_> = requests.iter().copied().flatten().collect();
+    let mut outcomes = router.request_ledger_in_order(trader.session, &sent).await.into_iter();
+    let result = |request: Option<(_, LedgerRequest)>| {
+        let (_, request) = request.ok_or_else(problems::needs_rules_6)?;
+        let report = report_of(app, outcomes.next().unwrap_or(Err(RequestError::Unknown)))?;
+        let state = app.state();
+        let is_answer = matches!(report.result, LedgerResult::Rejected { .. })
+            || request.was_executed_as(&report, |name| state.wallet.find(&state.ledger, name));
+        // Otherwise the report is that of an earlier request, whose client did not wait for it.
+        if is_answer { Ok(report) } else { Err(problems::reused()) }
+    };
+    requests.into_iter().map(result).collect()
+}
+
+/// The currency that an operation names.
+fn named_currency(operation: &OwnedOperation) -> Option<CurrencyId> {
+    match operation.get().action {
+        Action::Transfer(body) => Some(body.currency),
+        Action::Legs(body) => Some(body.currency),
+        Action::Remit(body) => Some(body.currency),
+        _ => None,
+    }
+}
+
+/// The currency of an operation's amounts, as far as it is known here.
+fn currency_of(app: &App, trader: Trader, operation: &OwnedOperation) -> Option<Currency> {
+    let id = match operation.get().action {
+        Action::Resolve(body) => super::prepare::find_hold(app, trader, body.hold).ok()?.0.currency,
+        _ => named_currency(operation)?,
+    };
+    currency(&app.state(), id)
+}
+
+/// The currency with this number.
+pub(super) fn currency(state: &ExchangeState, id: CurrencyId) -> Option<Currency> {
+    state.ledger.currency(id).map(|known| Currency { id, code: known.code, decimals: known.decimals })
+}
+
+/// The exchange's report, or why there is none.
+fn report_of(app: &App, outcome: Result<LedgerOutcome, RequestError>) -> Result<LedgerReport, Problem> {
+    let outcome = outcome.map_err(|error| match error {
+        RequestError::Duplicate => problems::in_progress(),
+        RequestError::Unknown => unanswered(error).saying(
+            "the exchange has not answered in time, and may have done it all the same: ask again with the same transaction_id",
+        ),
+        _ => unanswered(error),
+    })?;
+    let report = match outcome {
+        LedgerOutcome::Reported(report) => *report,
+        LedgerOutcome::GatewayRejected { reason, retryable: true } => {
+            let problem = Problem::new(StatusCode::TOO_MANY_REQUESTS, Code::ExchangeBusy, reason);
+            return Err(problem.later(Nanos::SECOND));
+        }
+        LedgerOutcome::GatewayRejected { reason, retryable: false } => {
+            return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, reason));
+        }
+        LedgerOutcome::Lost => return Err(unanswered(RequestError::Unknown)),
+    };
+    // Reads after this answer include its effect (read your writes).
+    app.answered.record_event(report.event);
+    Ok(report)
+}
+
+/// Sends one operation.
+pub(super) async fn send(
+    app: &App,
+    trader: Trader,
+    operation: &OwnedOperation,
+) -> Result<LedgerReport, Problem> {
+    submit(app, trader, slice::from_ref(operation)).await.pop().expect("one result for each operation")
+}
+
+/// Executes one operation. A refusal is an error.
+pub(super) async fn execute(
+    app: &App,
+    trader: Trader,
+    operation: &OwnedOperation,
+) -> Result<LedgerReport, Problem> {
+    check(app, trader, operation, send(app, trader, operation).await?).await
+}
+
+/// Passes on the report of an operation that is not linked, if it was executed.
+pub(super) async fn check(
+    app: &App,
+    trader: Trader,
+    operation: &OwnedOperation,
+    report: LedgerReport,
+) -> Result<LedgerReport, Problem> {
+    let checker = Checker::after(app, trader, [(operation, &report)]).await;
+    let mut reports =
+        checker.check(slice::from_ref(operation), vec![report]).map_err(|fault| fault.problem)?;
+    Ok(reports.pop().expect("one report for each operation"))
+}
+
+/// Why a chain was not executed.
+pub(super) struct Fault {
+    /// The place of the operation at fault, from 0, if it is one of them.
+    pub(super) place: Option<usize>,
+    pub(super) problem: Problem,
+}
+
+impl From<Problem> for Fault {
+    fn from(problem: Problem) -> Self {
+        Self { place: None, problem }
+    }
+}
+
+/// Completes reports from this node's state.
+#[derive(Clone, Copy)]
+pub(super) struct Checker<'a> {
+    pub(super) app: &'a App,
+    pub(super) trader: Trader,
+    /// The state has the events of the reports.
+    has_events: bool,
+}
+
+impl<'a> Checker<'a> {
+    /// Waits once for the events of these reports, if any answer needs them.
+    pub(super) async fn after<'r>(
+        app: &'a App,
+        trader: Trader,
+        reports: impl IntoIterator<Item = (&'r OwnedOperation, &'r LedgerReport)>,
+    ) -> Self {
+        let reads_state = {
+            let state = app.state();
+            reports.into_iter().any(|(operation, report)| reads_state(&state, operation, report))
+        };
+        Self { app, trader, has_events: reads_state && AnsweredOrders::arrived(app).await }
+    }
+
+    /// Fails unless the state has every request up to the reported ones. Before that, a missing one proves nothing.
+    pub(super) fn require_events(self) -> Result<(), Problem> {
+        if self.has_events {
+            return Ok(());
+        }
+        let then = "it is not known here what was done before; ask again later";
+        Err(Problem::not_current(&self.app.progress, self.app.clock.now(), then))
+    }
+
+    /// Passes on the reports of a chain if it was executed, now or before.
+    pub(super) fn check(
+        self,
+        chain: &[OwnedOperation],
+        mut reports: Vec<LedgerReport>,
+    ) -> Result<Vec<LedgerReport>, Fault> {
+        for (operation, report) in chain.iter().zip(&mut reports) {
+            self.recall(operation, report)?;
+        }
+        let refusals = reports.iter().enumerate().filter_map(|(place, report)| match report.result {
+            LedgerResult::Rejected { reason, leg } => Some((place, reason, leg, report.detail)),
+            _ => None,
+        });
+        let at_fault = refusals.min_by_key(|(.., detail)| *detail == Some(RefusalDetail::LinkedFailed));
+        let Some((place, reason, leg, detail)) = at_fault else { return Ok(reports) };
+        let problem = problems::refused(&self.app.state(), &chain[place].get(), reason, leg, detail);
+        Err(Fault { place: (detail != Some(RefusalDetail::LinkedFailed)).then_some(place), problem })
+    }
+
+    /// Replaces the report of a used id by what the postings say of its first use.
+    fn recall(self, operation: &OwnedOperation, report: &mut LedgerReport) -> Result<(), Problem> {
+        let find = || find_transfer(self.app, self.trader, operation.id());
+        match report.result {
+            // The engine has compared the requests, so the answer is right without the postings too.
+            LedgerResult::Repeated => {
+                let currency = named_currency(operation).and_then(|id| currency(&self.app.state(), id));
+                report.currency = currency.map(|currency| currency.code);
+                if let Ok(Some(known)) = find() {
+                    repeats::fill(self.app, self.trader, &known.postings, report);
+                }
+            }
+            // The engine has forgotten what it did with the id.
+            LedgerResult::Rejected { reason: RejectReason::DuplicateClOrdId, .. } => {
+                self.require_events()?;
+                let known = find()?;
+                if known.is_none() && report.detail == Some(RefusalDetail::LinkedFailed) {
+                    // The used id is that of another operation of the chain.
+                } else if !repeats::is_same(
+                    &self.app.state(),
+                    &operation.get(),
+                    report.fingerprint,
+                    known.as_ref(),
+                ) {
+                    report.result = LedgerResult::Rejected { reason: RejectReason::IdReused, leg: 0 };
+                    report.detail = None;
+                } else if let Some(known) = known {
+                    repeats::fill(self.app, self.trader, &known.postings, report);
+                } else {
+                    (report.result, report.detail) = (LedgerResult::Repeated, None);
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}
+
+/// Whether the answer needs more than the report.
+fn reads_state(state: &ExchangeState, operation: &OwnedOperation, report: &LedgerReport) -> bool {
+    use RejectReason::{AccountMoved, AlreadyDefined, DuplicateClOrdId, UnknownHold};
+    match report.result {
+        LedgerResult::Done => {
+            let mut accounts = report.balances.iter().map(|balance| balance.account);
+            matches!(operation.get().action, Action::Open(_))
+                || accounts.any(|account| state.wallet.owner_of(&state.ledger, account).is_none())
+        }
+        LedgerResult::Repeated => true,
+        LedgerResult::Rejected { reason, .. } => {
+            matches!(reason, AccountMoved | AlreadyDefined | DuplicateClOrdId | UnknownHold)
+        }
+    }
+}

@@ -1,0 +1,275 @@
+//! Executes the requests of one HTTP request in their order, and answers each.
+
+use super::answers::{TransferView, WalletAccount};
+use super::executed::{Executed, ExecutedGroup, OpenedAccount};
+use super::lookup::find_transfer;
+use super::position::catch_up;
+use super::requests::Request;
+use super::submit::{Checker, Fault, submit};
+use super::{clusters, find_own_account, prepare, problems, repeats};
+use crate::answered::AnsweredOrders;
+use crate::api::guard::Trader;
+use crate::api::json;
+use crate::api::problem::{Code, Problem};
+use crate::app::App;
+use crate::router::{LedgerReport, LedgerResult, OwnedOperation, fits_batch};
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use std::slice;
+use wire::batch::{Action, MAX_OPERATIONS_LEN};
+use wire::event::RejectReason;
+use wire::{AccountName, ClOrdId, Nanos};
+
+/// After this time no further requests are sent, so that the answer does not wait for one timeout after the other.
+const SEND_WITHIN: Nanos = Nanos(5 * Nanos::SECOND.0);
+
+/// What succeeds or fails as a whole.
+pub(super) enum Write {
+    Single(Request),
+    Group(Vec<Request>),
+}
+
+impl Write {
+    pub(super) fn requests(&self) -> &[Request] {
+        match self {
+            Self::Single(request) => slice::from_ref(request),
+            Self::Group(requests) => requests,
+        }
+    }
+
+    /// The error for a fault in it.
+    fn problem(&self, fault: Fault) -> Problem {
+        match (self, fault.place) {
+            (Self::Group(_), Some(place)) => fault.problem.in_operation(place + 1),
+            _ => fault.problem,
+        }
+    }
+}
+
+/// The answer to a write that was executed, now or before.
+pub(in crate::api) enum Answer {
+    Opened(OpenedAccount),
+    Executed(Executed),
+    Group(ExecutedGroup),
+}
+
+impl Answer {
+    pub(super) fn status(&self) -> StatusCode {
+        match self {
+            Self::Opened(opened) if !opened.repeated => StatusCode::CREATED,
+            Self::Executed(executed) if executed.status == "pending" => StatusCode::ACCEPTED,
+            _ => StatusCode::OK,
+        }
+    }
+}
+
+impl IntoResponse for Answer {
+    fn into_response(self) -> Response {
+        let body = match &self {
+            Self::Opened(opened) => json(opened),
+            Self::Executed(executed) => json(executed),
+            Self::Group(group) => json(group),
+        };
+        (self.status(), body).into_response()
+    }
+}
+
+/// Executes one write.
+pub(super) async fn execute_one(app: &App, trader: Trader, write: Write) -> Result<Answer, Problem> {
+    execute_in_order(app, trader, &[Ok(write)]).await.pop().expect("one answer for each write")
+}
+
+/// Executes writes in their order. Those that could not be read keep their errors.
+pub(super) async fn execute_in_order(
+    app: &App,
+    trader: Trader,
+    writes: &[Result<Write, Problem>],
+) -> Vec<Result<Answer, Problem>> {
+    let unanswered = |write: &Result<_, Problem>| Err(write.as_ref().err().cloned().unwrap_or_else(not_sent));
+    let answers = writes.iter().map(unanswered).collect();
+    let mut run = Run { app, trader, answers, queued: Vec::new(), has_caught_up: false };
+    let until = app.clock.now().saturating_add(SEND_WITHIN);
+    for (place, write) in writes.iter().enumerate().take_while(|_| app.clock.now() < until) {
+        if let Ok(write) = write {
+            run.add(place, write).await;
+        }
+    }
+    run.flush().await;
+    run.answers
+}
+
+fn not_sent() -> Problem {
+    let detail = "the requests before it in the bulk have taken too long; this one was not sent";
+    Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail)
+}
+
+/// Writes that are being executed.
+struct Run<'a> {
+    app: &'a App,
+    trader: Trader,
+    answers: Vec<Result<Answer, Problem>>,
+    /// Those that are sent together, with their places and operations.
+    queued: Vec<(usize, &'a Write, Vec<OwnedOperation>)>,
+    /// The state has what other web nodes had acknowledged when the run began.
+    has_caught_up: bool,
+}
+
+impl<'a> Run<'a> {
+    async fn add(&mut self, place: usize, write: &'a Write) {
+        let is_outdated = |chain: &Result<_, Fault>| {
+            chain.as_ref().is_err_and(|fault| prepare::may_be_outdated(&fault.problem))
+        };
+        let mut chain = self.chain(write);
+        if is_outdated(&chain) {
+            // The request that it refers to may be earlier in this run, or from another web node.
+            self.flush().await;
+            chain = self.catch_up().await.map_err(Fault::from).and_then(|()| self.chain(write));
+        }
+        match chain {
+            Ok(chain) => match self.ended_before(write, &chain) {
+                Some(answer) => self.answers[place] = answer,
+                None => self.queued.push((place, write, chain)),
+            },
+            Err(fault) => self.answers[place] = Err(write.problem(fault)),
+        }
+    }
+
+    async fn catch_up(&mut self) -> Result<(), Problem> {
+        if !self.has_caught_up || !AnsweredOrders::arrived(self.app).await {
+            catch_up(self.app, self.trader).await?;
+            self.has_caught_up = true;
+        }
+        Ok(())
+    }
+
+    /// The operations of a write, linked.
+    fn chain(&self, write: &Write) -> Result<Vec<OwnedOperation>, Fault> {
+        let requests = write.requests();
+        let mut chain = Vec::with_capacity(requests.len());
+        for (place, request) in requests.iter().enumerate() {
+            let operation = prepare::operation(self.app, self.trader, request, &chain)
+                .map_err(|problem| Fault { place: Some(place), problem })?;
+            chain.push(if place + 1 < requests.len() { operation.linked() } else { operation });
+        }
+        if chain.len() > 1 && !fits_batch(&chain) {
+            let detail = format!(
+                "the operations of a group take at most {MAX_OPERATIONS_LEN} bytes, a transfer 117 and its metadata: divide it, or use legs"
+            );
+            return Err(Problem::rule("operations", Code::InvalidGroup, detail).into());
+        }
+        Ok(chain)
+    }
+
+    /// The answer to a post or void without an id of its own, if its hold is known to have ended. A hold ends once, so the request is
+    /// a repetition if it asks for the same.
+    fn ended_before(&self, write: &Write, chain: &[OwnedOperation]) -> Option<Result<Answer, Problem>> {
+        let (Write::Single(Request::EndHold(end)), [operation]) = (write, chain) else { return None };
+        let Action::Resolve(asked) = operation.get().action else { return None };
+        match prepare::same_end(self.app, self.trader, asked) {
+            _ if end.has_own_id => None,
+            Ok(posting) => {
+                let mut report = LedgerReport::default();
+                repeats::fill(self.app, self.trader, &[posting?], &mut report);
+                Some(Ok(Answer::Executed(Executed::of(&self.app.state(), end.hold, &report))))
+            }
+            Err(problem) => (problem.code == Code::HoldFinished).then_some(Err(problem)),
+        }
+    }
+
+    /// Sends the queued writes, and answers them.
+    async fn flush(&mut self) {
+        let queued = std::mem::take(&mut self.queued);
+        let operations: Vec<_> = queued.iter().flat_map(|(.., chain)| chain).cloned().collect();
+        let results = submit(self.app, self.trader, &operations).await;
+        let reported = operations.iter().zip(&results);
+        let reported: Vec<_> =
+            reported.filter_map(|(sent, result)| Some((sent, result.as_ref().ok()?))).collect();
+        let checker = Checker::after(self.app, self.trader, reported).await;
+        let mut results = results.into_iter();
+        for (place, write, chain) in queued {
+            let results: Vec<_> = results.by_ref().take(chain.len()).collect();
+            let reports = results.into_iter().collect::<Result<_, _>>();
+            self.answers[place] = reports.and_then(|reports| self.answer(checker, write, &chain, reports));
+        }
+    }
+
+    fn answer(
+        &self,
+        checker: Checker<'_>,
+        write: &Write,
+        chain: &[OwnedOperation],
+        reports: Vec<LedgerReport>,
+    ) -> Result<Answer, Problem> {
+        let (position, result) = (reports[0].position, reports[0].result);
+        let checked = checker.check(chain, reports).map_err(|fault| write.problem(fault));
+        let request = match write {
+            Write::Single(request) => request,
+            Write::Group(requests) => {
+                let (reports, state) = (checked?, self.app.state());
+                let executed =
+                    |(request, report): (&Request, _)| Executed::of(&state, request.shown_id(), report);
+                return Ok(Answer::Group(ExecutedGroup::of(
+                    requests.iter().zip(&reports).map(executed).collect(),
+                )));
+            }
+        };
+        let (id, checked) = (request.shown_id(), checked.map(|mut reports| reports.swap_remove(0)));
+        let executed = |report| Executed::of(&self.app.state(), id, &report);
+        let executed = match (chain[0].get().action, checked) {
+            (Action::Open(open), checked) => {
+                let seq = checked.as_ref().map_or(position, |report| report.position).0;
+                let account = self.opened(checker, open.name, checked.err())?;
+                return Ok(Answer::Opened(OpenedAccount {
+                    account,
+                    seq,
+                    repeated: result != LedgerResult::Done,
+                }));
+            }
+            (Action::Resolve(asked), Err(problem)) if problem.code == Code::HoldFinished => {
+                checker.require_events()?;
+                // This tells an unknown hold from one that has ended.
+                prepare::same_end(self.app, self.trader, asked)?;
+                return self.ended_before(write, chain).unwrap_or(Err(problem));
+            }
+            (Action::Remit(_), checked) => {
+                let executed = executed(checked?);
+                let transfer = if executed.repeated { self.sent_before(id)? } else { None };
+                executed.sent(transfer)
+            }
+            (Action::ResolveSent(_), checked) => clusters::resolved(id, checked)?,
+            (_, checked) => executed(checked?),
+        };
+        Ok(Answer::Executed(executed))
+    }
+
+    /// The account after the request to open it. That its owner has it already is no error.
+    fn opened(
+        &self,
+        checker: Checker<'_>,
+        name: AccountName,
+        refusal: Option<Problem>,
+    ) -> Result<WalletAccount, Problem> {
+        let is_taken = |problem: &Problem| matches!(problem.code, Code::AccountExists | Code::ReservedName);
+        if let Some(problem) = refusal.as_ref().filter(|problem| !is_taken(problem)) {
+            return Err(problem.clone());
+        }
+        let state = self.app.state();
+        if let Ok(account) = find_own_account(&state, self.trader, name) {
+            return Ok(WalletAccount::of(&state, account));
+        }
+        drop(state);
+        let then = "the account was opened: ask for it later";
+        checker.require_events().map_err(|problem| match refusal {
+            Some(_) => problem,
+            None => Problem::not_current(&self.app.progress, self.app.clock.now(), then),
+        })?;
+        Err(refusal.unwrap_or_else(|| problems::of(RejectReason::AlreadyDefined).of("account")))
+    }
+
+    /// What has become of money for another cluster, if its event is here.
+    fn sent_before(&self, id: ClOrdId) -> Result<Option<TransferView>, Problem> {
+        let known = find_transfer(self.app, self.trader, id)?;
+        let state = self.app.state();
+        Ok(known.and_then(|known| TransferView::of(&state, &known.postings, known.end.as_ref())))
+    }
+}

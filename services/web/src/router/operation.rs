@@ -1,0 +1,62 @@
+//! An operation on the ledger that owns its bytes.
+
+use wire::attachment::Attachment;
+use wire::batch::{Action, ActionBody, ActionKind, Operation};
+use wire::{AttachmentBuffer, AttachmentKind, ClOrdId};
+
+/// An operation with its attachments.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct OwnedOperation {
+    kind: ActionKind,
+    body: Vec<u8>,
+    attachments: AttachmentBuffer,
+    is_linked: bool,
+}
+
+impl OwnedOperation {
+    /// An operation that is not linked and has no attachments.
+    pub(crate) fn new<B: ActionBody>(body: &B) -> Self {
+        let body = body.as_bytes().to_vec();
+        Self { kind: B::KIND, body, attachments: AttachmentBuffer::default(), is_linked: false }
+    }
+
+    /// A copy of an operation.
+    #[allow(dead_code, reason = "for the repair of links")]
+    pub(crate) fn of(operation: &Operation<'_>) -> Self {
+        let mut attachments = AttachmentBuffer::default();
+        attachments.set(operation.attachments);
+        let (kind, body) = (operation.action.kind(), operation.action.bytes().to_vec());
+        Self { kind, body, attachments, is_linked: operation.is_linked }
+    }
+
+    /// Adds an attachment of a kind that is not there yet.
+    #[must_use]
+    pub(crate) fn with<T: Attachment>(mut self, value: &T) -> Self {
+        self.attachments.add(value);
+        self
+    }
+
+    /// The same for bytes, of which there may be up to 65,535. Empty ones are left out.
+    #[must_use]
+    pub(crate) fn with_bytes(mut self, kind: AttachmentKind, value: &[u8]) -> Self {
+        self.attachments.add_bytes(kind, value);
+        self
+    }
+
+    /// Makes it succeed or fail together with the next operation.
+    #[must_use]
+    pub(crate) fn linked(self) -> Self {
+        Self { is_linked: true, ..self }
+    }
+
+    /// The id of the request.
+    pub(crate) fn id(&self) -> ClOrdId {
+        self.get().id()
+    }
+
+    /// The operation, read in place.
+    pub(crate) fn get(&self) -> Operation<'_> {
+        let action = Action::read(self.kind as u8, &self.body).expect("these are the bytes of a body");
+        Operation { is_linked: self.is_linked, ..Operation::new(action, self.attachments.get()) }
+    }
+}

@@ -1,0 +1,192 @@
+//! LedgerReport (UX): what the ledger has decided about an operation.
+
+use fix::Message;
+use fix::tags;
+use wire::batch::{HistoryId, RefusalDetail};
+use wire::event::RejectReason;
+use wire::{AccountId, CurrencyCode, Money, Outbound, Seq};
+use zerocopy::TryFromBytes;
+
+/// The answer to one operation.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct LedgerReport {
+    /// Its last event.
+    pub(crate) event: Outbound,
+    /// The position from which reads show its effect.
+    pub(crate) position: Outbound,
+    pub(crate) result: LedgerResult,
+    /// What the reason of a refusal does not say.
+    pub(crate) detail: Option<RefusalDetail>,
+    /// The engine's hash of this request. Rules 6.
+    pub(crate) fingerprint: Option<u64>,
+    /// This cluster's history, if the operation has a partner.
+    pub(crate) history: Option<HistoryId>,
+    /// The earlier command with this id, if it is a repetition or repeats a refusal.
+    pub(crate) first: Option<Seq>,
+    /// What was moved or withheld. Of legs: the sum that was received.
+    pub(crate) amount: Option<Money>,
+    /// The currency of the amount and the balances. A repetition does not name it.
+    pub(crate) currency: Option<CurrencyCode>,
+    /// The balances of the sender's own accounts after it.
+    pub(crate) balances: Vec<ReportedBalance>,
+    /// By which the report of a single message is matched.
+    pub(super) executed: ExecutedFields,
+}
+
+/// The decision of the ledger.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum LedgerResult {
+    #[default]
+    Done,
+    /// It was executed before, and not again.
+    Repeated,
+    Rejected {
+        reason: RejectReason,
+        leg: u8,
+    },
+}
+
+/// A balance after an operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ReportedBalance {
+    pub(crate) account: AccountId,
+    pub(crate) available: Money,
+    /// The report does not have it for the receiver of a transfer, where it has not changed.
+    pub(crate) withheld: Option<Money>,
+}
+
+/// The fields by which one request is told from another one with the same id, where there is no token.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct ExecutedFields {
+    pub(super) msg_type: Vec<u8>,
+    /// Those that pay and receive, or that of the last leg, or the one that was opened.
+    pub(super) accounts: [u32; 2],
+    /// TransferAmount of the last message.
+    pub(super) amount: Option<Money>,
+    /// TransferMode, HoldAction or LegCount.
+    pub(super) choice: Vec<u8>,
+    pub(super) hold: Vec<u8>,
+}
+
+/// Joins the reports of legs, which arrive one after the other.
+#[derive(Debug, Default)]
+pub(super) struct ReportReader {
+    earlier_legs: Option<LedgerReport>,
+}
+
+impl ReportReader {
+    /// Reads a message. `None` for one that another follows, and for one that cannot be read.
+    pub(super) fn read(&mut self, message: &Message<'_>) -> Option<LedgerReport> {
+        let mut report = read_message(message)?;
+        let Ok(count) = message.u64(tags::LEG_COUNT) else { return Some(report) };
+        let leg = message.u64(tags::LEG_NUMBER).ok()?;
+        report.amount = report.amount.max(Some(Money(0)));
+        if let Some(mut earlier) = self.earlier_legs.take().filter(|_| leg > 1) {
+            earlier.balances.append(&mut report.balances);
+            report.balances = earlier.balances;
+            report.amount = earlier.amount.zip(report.amount).map(|(a, b)| Money(a.0.saturating_add(b.0)));
+        }
+        if leg == count {
+            return Some(report);
+        }
+        self.earlier_legs = Some(report);
+        None
+    }
+}
+
+fn read_message(message: &Message<'_>) -> Option<LedgerReport> {
+    let get = |tag| message.get(tag).unwrap_or_default();
+    let number = |tag| message.u64(tag).ok();
+    let narrow = |tag| number(tag).and_then(|number| u32::try_from(number).ok()).unwrap_or(0);
+    let byte = |tag| number(tag).and_then(|number| u8::try_from(number).ok());
+    let hash = |tag| message.str(tag).ok()?.parse::<u64>().ok();
+    // The gateway writes all decimals of the currency.
+    let money = |tag| message.str(tag).ok()?.replacen('.', "", 1).parse().ok().map(Money);
+    let event = Outbound(number(tags::EXEC_ID)?);
+    let result = match message.get(tags::LEDGER_RESULT)? {
+        b"0" => LedgerResult::Done,
+        b"1" => LedgerResult::Repeated,
+        _ => LedgerResult::Rejected {
+            reason: RejectReason::try_read_from_bytes(&[byte(tags::LEDGER_REJ_REASON)?]).ok()?,
+            leg: byte(tags::LEG_NUMBER).unwrap_or(0),
+        },
+    };
+    let accounts =
+        [narrow(tags::DEBIT_NUMBER).max(narrow(tags::ACCOUNT_NUMBER)), narrow(tags::CREDIT_NUMBER)];
+    let balance = |account, available, withheld| {
+        Some(ReportedBalance { account: AccountId(account), available: money(available)?, withheld })
+    };
+    let balances = [
+        balance(accounts[0], tags::AVAILABLE_BALANCE, money(tags::WITHHELD_BALANCE)),
+        balance(accounts[1], tags::CREDIT_AVAILABLE, None),
+    ];
+    let amount = money(tags::TRANSFER_UNITS).or_else(|| money(tags::TRANSFER_AMOUNT));
+    let choice = [tags::HOLD_ACTION, tags::TRANSFER_MODE, tags::LEG_COUNT];
+    Some(LedgerReport {
+        event,
+        position: number(tags::LOG_POSITION).map_or(event, Outbound),
+        result,
+        detail: byte(tags::LEDGER_REJ_DETAIL)
+            .and_then(|code| RefusalDetail::try_read_from_bytes(&[code]).ok()),
+        fingerprint: hash(tags::REQUEST_HASH),
+        history: hash(tags::HISTORY_ID).map(|chain| HistoryId { chain }),
+        first: number(tags::FIRST_REQUEST).map(Seq),
+        amount,
+        currency: message.get(tags::CURRENCY).and_then(|code| CurrencyCode::new(code).ok()),
+        balances: balances.into_iter().flatten().collect(),
+        executed: ExecutedFields {
+            msg_type: get(tags::REF_MSG_TYPE).into(),
+            accounts,
+            amount,
+            choice: choice.into_iter().find_map(|tag| message.get(tag)).unwrap_or_default().into(),
+            hold: get(tags::HOLD_ID).into(),
+        },
+    })
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+    use fix::FieldTable;
+
+    /// Hands a message with these fields to a function.
+    pub(in crate::router) fn with_message<T>(fields: &str, read: impl FnOnce(&Message<'_>) -> T) -> T {
+        let bytes = format!("8=FIX.4.4|9=1|{fields}|10=000|").replace('|', "\x01");
+        read(&FieldTable::new().parse(bytes.as_bytes()))
+    }
+
+    #[test]
+    fn the_reports_of_legs_are_one_answer() {
+        let mut reader = ReportReader::default();
+        let mut leg = |nth: u8, more: &str| {
+            let fields =
+                format!("35=UX|17={}|5015=0|5016={nth}|15=USD|{more}|5022={nth}|5023=3|5032=10", 9 + nth);
+            with_message(&fields, |message| reader.read(message))
+        };
+        // These are left over from a lost connection.
+        assert_eq!((leg(1, "5005=-9.00|5019=0.00|5020=0.00"), leg(2, "5005=8.00")), (None, None));
+        assert_eq!((leg(1, "5005=-3.00|5019=-0.50|5020=1.00"), leg(2, "5005=2.75")), (None, None));
+        let report = leg(3, "5005=0.25|5019=0.25|5020=0.00").expect("the last leg");
+        assert_eq!(
+            (report.event, report.position, report.amount),
+            (Outbound(12), Outbound(10), Some(Money(300)))
+        );
+        let balance = |account, available, withheld| ReportedBalance {
+            account: AccountId(account),
+            available: Money(available),
+            withheld: Some(Money(withheld)),
+        };
+        assert_eq!(report.balances, [balance(1, -50, 100), balance(3, 25, 0)]);
+    }
+
+    #[test]
+    fn a_refusal_has_its_detail_and_hashes_of_all_64_bits() {
+        let (reason, most) = (RejectReason::OutOfRange, u64::MAX);
+        let fields = format!("35=UX|17=9|5015=8|5022=2|5024={}|5034=3|5033={most}|5036={most}", reason as u8);
+        let report =
+            with_message(&fields, |message| ReportReader::default().read(message)).expect("complete");
+        assert_eq!(report.result, LedgerResult::Rejected { reason, leg: 2 });
+        assert_eq!(report.detail, Some(RefusalDetail::UpperBound));
+        assert_eq!((report.fingerprint, report.history), (Some(most), Some(HistoryId { chain: most })));
+    }
+}

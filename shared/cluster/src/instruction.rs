@@ -5,7 +5,8 @@ use crate::quorum_loss::RecoveryOrder;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use wire::{
-    Attachments, Command, CommandKind, FrameError, Nanos, NodeId, OperatorName, Position, ReasonText, Rules,
+    Attachments, Command, CommandKind, ExtraCommandKind, FrameError, Nanos, NodeId, OperatorName, Position,
+    ReasonText, Rules,
 };
 
 /// The maximum validity of an instruction. It leaves enough time for the signature of a second operator.
@@ -101,7 +102,10 @@ impl AdminCommand {
     /// # Errors
     /// As [`AdminCommand::command`].
     pub fn since(&self) -> Result<Rules, FrameError> {
-        let since = self.any_command()?.since();
+        let since = match self.any_command()? {
+            wire::AnyCommand::Base(Command::DefineCurrency(body)) if body.decimals > 12 => Rules(6),
+            command => command.since(),
+        };
         Ok(if self.parts().1.is_empty() { since } else { since.max(Rules::ATTACHMENTS_SINCE) })
     }
 }
@@ -133,7 +137,7 @@ impl NodeOperation {
 pub enum OperatorPermission {
     /// Instruments, trading phases, trades, and orders of participants.
     Market,
-    /// Money, shares, limits.
+    /// Money, shares, limits, and rights in the ledger.
     Money,
     /// Participants, accounts, sessions.
     Members,
@@ -160,13 +164,12 @@ impl OperatorRequest {
     #[must_use]
     pub fn required_permission(&self) -> Option<OperatorPermission> {
         match self {
-            Self::Command(order) if order.kind == wire::ExtraCommandKind::ResetTime as u8 => {
-                Some(OperatorPermission::Recovery)
-            }
-            Self::Command(order) if order.kind == wire::ExtraCommandKind::SetReference as u8 => {
-                Some(OperatorPermission::Market)
-            }
-            Self::Command(order) => permission_for(CommandKind::of(order.kind)?),
+            Self::Command(order) => match ExtraCommandKind::of(order.kind) {
+                Some(ExtraCommandKind::ResetTime) => Some(OperatorPermission::Recovery),
+                Some(ExtraCommandKind::SetReference) => Some(OperatorPermission::Market),
+                Some(ExtraCommandKind::SetLedgerRights) => Some(OperatorPermission::Money),
+                _ => permission_for(CommandKind::of(order.kind)?),
+            },
             Self::Node(_) => Some(OperatorPermission::Nodes),
             Self::Recover(_) | Self::Quarantine(_) => Some(OperatorPermission::Recovery),
         }
@@ -341,6 +344,11 @@ mod tests {
         for kind in CommandKind::ALL {
             let order = OperatorRequest::Command(AdminCommand { kind: *kind as u8, body: Vec::new() });
             assert_eq!(order.required_permission().is_some(), kind.from_operator(), "{kind:?}");
+        }
+        for kind in ExtraCommandKind::ALL {
+            let order = OperatorRequest::Command(AdminCommand { kind: *kind as u8, body: Vec::new() });
+            let is_of_clients = *kind == ExtraCommandKind::LedgerBatch;
+            assert_eq!(order.required_permission().is_none(), is_of_clients, "{kind:?}");
         }
         let rules = AdminCommand::of(&RulesVersion { rules: Rules(2), reserved: [0; 4] });
         assert_eq!(OperatorRequest::Command(rules).required_permission(), Some(OperatorPermission::Nodes));

@@ -38,6 +38,7 @@ pub struct StatusPublisher<S = DatagramSocket> {
     /// The health of this process, if the process is this node alone.
     health: Option<&'static Health>,
     attested: Option<Position>,
+    active_rules: Option<Rules>,
     limits: Vec<LimitUsage>,
     disk_usage: Option<Arc<DiskUsage>>,
     last_supplement: Option<Supplement>,
@@ -88,6 +89,7 @@ impl<S: Socket> StatusPublisher<S> {
             sender,
             health: None,
             attested: None,
+            active_rules: None,
             limits: Vec::new(),
             disk_usage: None,
             last_supplement: None,
@@ -126,6 +128,7 @@ impl<S: Socket> StatusPublisher<S> {
                 let clock_offset_ms = health.clock_offset().map(|offset| offset.0 / 1_000_000);
                 let log_ahead_s = health.log_ahead().0 / Nanos::SECOND.0;
                 let known = Supplement {
+                    active_rules: self.active_rules,
                     attested,
                     votes,
                     limits,
@@ -144,6 +147,11 @@ impl<S: Socket> StatusPublisher<S> {
     /// reports it.
     pub fn set_attested(&mut self, attested: Option<Position>) {
         self.attested = attested;
+    }
+
+    /// Sets the rules under which this engine executes commands, for the next supplement.
+    pub fn set_active_rules(&mut self, rules: Rules) {
+        self.active_rules = Some(rules);
     }
 
     /// Sets how full the limits of this engine are, for the next supplement and for the metrics.
@@ -284,6 +292,9 @@ pub struct Supplement {
     pub version: String,
     /// The latest version of the exchange's rules that its program knows.
     pub rules: Rules,
+    /// An engine: the rules under which it executes commands. Releases that know at most rules 5 do not report them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub active_rules: Option<Rules>,
     /// What keeps the node from its work though it runs, in words for the operator.
     pub problems: Vec<String>,
     /// An engine: the last position at which another one had the same digest.
@@ -313,6 +324,7 @@ impl Supplement {
             process,
             version: env!("CARGO_PKG_VERSION").to_owned(),
             rules: KNOWN_RULES,
+            active_rules: None,
             problems: problems.collect(),
             attested: None,
             votes: None,

@@ -13,6 +13,8 @@ use wire::{CurrencyId, InstrumentId, ParticipantId, Price, Qty, Symbol};
 const MAX_VALUE: u64 = 1 << 40;
 /// The most decimals of a price.
 const MAX_DECIMALS: u8 = 12;
+/// How many more decimals than prices and quantities a currency may have: the value of the largest order must fit 128 bits.
+const MAX_SURPLUS_DECIMALS: u8 = 12;
 /// The most that quantities may count, in the smallest unit.
 pub(super) const MAX_QUANTITY: u64 = 1 << 60;
 /// The highest fee, in millionths of the value: all of it.
@@ -125,6 +127,14 @@ fn currency(raw: &raw::Instrument, currencies: &[CurrencyEntry]) -> Result<Curre
             "price_decimals ({}) and quantity_decimals ({}) need a currency with {needed} decimals, so that every trade \
              can be paid exactly: {code} has {}. Use fewer of them, or another currency",
             raw.price_decimals, raw.quantity_decimals, currency.decimals
+        ));
+    }
+    let least = currency.decimals.saturating_sub(MAX_SURPLUS_DECIMALS);
+    if needed < least {
+        return Err(format!(
+            "price_decimals and quantity_decimals must add up to at least {least}, since {code} has {} decimals. Use more of them, \
+             with a larger tick or lot",
+            currency.decimals
         ));
     }
     Ok(currency.id)

@@ -20,7 +20,7 @@ use wire::{
 };
 
 /// The most decimals of a currency.
-const MAX_DECIMALS: u8 = 12;
+const MAX_DECIMALS: u8 = 18;
 /// The largest amount of money, in units: sums of amounts stay far below the limit of an `i128`.
 const MAX_AMOUNT: i128 = 1_000_000_000_000_000_000_000_000_000_000;
 

@@ -208,6 +208,7 @@ section!(Web {
     tls: Option<Spanned<Tls>> = None,
     gateway_ca: Option<PathBuf> = None,
     gateway_name: Option<String> = None,
+    webhooks: Option<PathBuf> = None,
     demo: bool = false,
 });
 section!(Faults {

@@ -2,9 +2,9 @@
 
 use crate::policies::{CommissionEntry, PayOutEntry, Policies, VerificationEntry};
 use crate::shop_webhooks::addresses::{MOST_ADDRESSES, ShopAddress};
-use crate::shop_webhooks::signature::Signer;
 use crate::staff::access::StaffEntry;
 use anyhow::Context;
+use http_common::webhooks::Signer;
 use node::configuration::Tls;
 use serde::Deserialize;
 use std::collections::BTreeMap;

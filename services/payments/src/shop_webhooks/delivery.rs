@@ -3,11 +3,11 @@
 
 use super::addresses::ShopAddress;
 use super::events::{self, DueDelivery, Outcome};
-use super::signature::Signer;
 use crate::database::{Connection, DatabaseError};
 use crate::executor::App;
 use crate::provider::Response;
 use crate::time::Time;
+use http_common::webhooks::Signer;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
@@ -101,15 +101,7 @@ async fn serve(app: Arc<App>, url: String, signer: Arc<Signer>) {
 
 async fn send(app: &App, url: String, signer: &Signer, delivery: DueDelivery) -> Result<(), DatabaseError> {
     let DueDelivery { event, content, attempts } = delivery;
-    let now = app.now();
-    let (seconds, signature) = (now.seconds().to_string(), signer.sign(&event, now, &content));
-    let headers = [
-        ("content-type", "application/json"),
-        ("webhook-id", event.as_str()),
-        ("webhook-timestamp", seconds.as_str()),
-        ("webhook-signature", signature.as_str()),
-    ];
-    let answer = app.http.send("POST", &url, &headers, content).await;
+    let answer = signer.post(&app.http, &url, &event, app.now().seconds(), content).await;
     let now = app.now();
     let (outcome, text) = outcome_of(&answer, &event, attempts + 1, now);
     if outcome == Outcome::Stopped {

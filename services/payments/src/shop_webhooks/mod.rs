@@ -1,7 +1,6 @@
 //! Webhooks to shops, as Standard Webhooks describes them: an event for each payment order and each refund that has ended.
 //!
 //! - `events`: what a change of a checkout means for its shop; stored in the same transaction
-//! - `signature`: the headers, signed with one key or, during its rotation, with two
 //! - `delivery`: sends each event to the addresses of its shop until it is taken
 //!
 //! An event never changes, and its id stays the same however often it is sent: shops recognise a repetition by it.
@@ -9,4 +8,3 @@
 pub mod addresses;
 pub mod delivery;
 pub mod events;
-pub mod signature;

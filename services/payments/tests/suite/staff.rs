@@ -6,9 +6,8 @@ mod money_out;
 use crate::support::world::free_address;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use http_common::webhooks::Signer;
 use payments::database::{Connection, Value};
-use payments::shop_webhooks::signature::Signer;
-use payments::time::Time;
 use serde_json::{Value as Json, json};
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -409,7 +408,7 @@ fn a_shop_gets_signed_webhooks_until_it_takes_them_and_again_by_hand() {
         };
         let body = request.split_once("\r\n\r\n").unwrap().1.to_owned();
         let (id, seconds) = (header("webhook-id"), header("webhook-timestamp"));
-        let time = Time(seconds.parse::<i64>().unwrap() * 1000);
+        let time = seconds.parse().unwrap();
         // Either key verifies it.
         let signatures = secrets
             .each_ref()

@@ -1,0 +1,155 @@
+//! Standard Webhooks: requests that are signed with HMAC-SHA256 over id, time and body, and the URLs that may receive them.
+
+use crate::client::{HttpClient, Response};
+use axum::http::Uri;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use ring::hmac;
+use std::net::IpAddr;
+
+/// How a secret begins. The rest is its key in Base64.
+const PREFIX: &str = "whsec_";
+/// Bytes of a key.
+const KEY_LENGTHS: std::ops::RangeInclusive<usize> = 24..=64;
+
+/// The keys of a receiver: one, or two during a rotation.
+#[derive(Clone, Debug)]
+pub struct Signer(Vec<hmac::Key>);
+
+impl Signer {
+    /// Reads secrets such as `whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw`.
+    ///
+    /// # Errors
+    /// One of them is none. The message does not show it.
+    pub fn new(secrets: &[String]) -> Result<Self, String> {
+        let key = |secret: &String| {
+            let key = secret.trim().strip_prefix(PREFIX).and_then(|text| STANDARD.decode(text).ok());
+            let key = key.filter(|key| KEY_LENGTHS.contains(&key.len()));
+            key.map(|key| hmac::Key::new(hmac::HMAC_SHA256, &key))
+        };
+        let keys: Option<Vec<_>> = secrets.iter().map(key).collect();
+        keys.filter(|keys| !keys.is_empty()).map(Self).ok_or_else(|| {
+            format!("needs one or two secrets: \"{PREFIX}\" and 24 to 64 bytes in Base64, as `openssl rand -base64 32` makes them")
+        })
+    }
+
+    /// The value of `webhook-signature`: a signature of each key.
+    #[must_use]
+    pub fn sign(&self, id: &str, unix_seconds: i64, body: &str) -> String {
+        let text = format!("{id}.{unix_seconds}.{body}");
+        let sign = |key| format!("v1,{}", STANDARD.encode(hmac::sign(key, text.as_bytes())));
+        self.0.iter().map(sign).collect::<Vec<_>>().join(" ")
+    }
+
+    /// Sends one attempt of a message with a JSON body. The id is the same in every attempt; the time is that of this one.
+    ///
+    /// # Errors
+    /// As [`HttpClient::send`].
+    pub async fn post(
+        &self,
+        client: &HttpClient,
+        url: &str,
+        id: &str,
+        unix_seconds: i64,
+        body: String,
+    ) -> Result<Response, String> {
+        let (seconds, signature) = (unix_seconds.to_string(), self.sign(id, unix_seconds, &body));
+        let headers = [
+            ("content-type", "application/json"),
+            ("webhook-id", id),
+            ("webhook-timestamp", seconds.as_str()),
+            ("webhook-signature", signature.as_str()),
+        ];
+        client.send("POST", url, &headers, body).await
+    }
+}
+
+/// Checks a receiver's URL without using the network. It must have TLS, unless it is on this host and that is allowed.
+///
+/// # Errors
+/// Why webhooks cannot be sent there.
+pub fn check_url(url: &str, allows_loopback: bool) -> Result<(), String> {
+    let uri: Uri = url.parse().map_err(|_| "is no address such as https://shop.example.com/hook")?;
+    let authority = uri.authority().ok_or("needs a host, as in https://shop.example.com/hook")?;
+    if authority.as_str().contains('@') {
+        return Err(
+            "holds a user or password, which would be logged: the signature proves the sender".to_owned()
+        );
+    }
+    let host =
+        uri.host().unwrap_or_default().trim_matches(['[', ']']).trim_end_matches('.').to_ascii_lowercase();
+    let ip = host.parse::<IpAddr>().map(|ip| ip.to_canonical());
+    let is_loopback = match ip {
+        Ok(ip) => ip.is_loopback(),
+        Err(_) => host == "localhost" || host.ends_with(".localhost"),
+    };
+    if is_loopback {
+        return if allows_loopback {
+            Ok(())
+        } else {
+            Err("is on this host: set loopback = true to allow it".to_owned())
+        };
+    }
+    if uri.scheme_str() != Some("https") {
+        return Err("must begin with https://, since webhooks have customers' payments".to_owned());
+    }
+    let is_local = match ip {
+        Ok(IpAddr::V4(ip)) => {
+            ip.is_link_local() || ip.is_unspecified() || ip.is_multicast() || ip.is_broadcast()
+        }
+        Ok(IpAddr::V6(ip)) => ip.is_unicast_link_local() || ip.is_unspecified() || ip.is_multicast(),
+        Err(_) => false,
+    };
+    if is_local { Err("is no address of a receiver".to_owned()) } else { Ok(()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_signature_is_that_of_the_specification() {
+        // The example of the specification's reference libraries.
+        let secret = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw".to_owned();
+        let signer = Signer::new(std::slice::from_ref(&secret)).expect("a secret");
+        let signature = signer.sign("msg_p5jXN8AQM9LWM0D4loKWxJek", 1_614_265_330, r#"{"test": 2432232314}"#);
+        assert_eq!(signature, "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=");
+        let other = format!("{PREFIX}{}", STANDARD.encode([7; 32]));
+        let both = Signer::new(&[other, secret]).expect("two secrets");
+        let both = both.sign("msg_p5jXN8AQM9LWM0D4loKWxJek", 1_614_265_330, r#"{"test": 2432232314}"#);
+        assert!(both.starts_with("v1,") && both.ends_with(&format!(" {signature}")), "{both}");
+        for bad in ["", "whsec_", "whsec_c2hvcnQ=", "MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"] {
+            assert!(Signer::new(&[bad.to_owned()]).is_err(), "{bad}");
+        }
+        assert!(Signer::new(&[]).is_err());
+    }
+
+    #[test]
+    fn events_go_to_encrypted_addresses_or_to_this_host_if_it_is_allowed() {
+        let check = |url: &str, loopback| check_url(url, loopback).is_ok();
+        for url in ["https://shop.example.com/hook", "https://10.1.2.3:8443/", "https://[2001:db8::1]/hook"] {
+            assert!(check(url, false) && check(url, true), "{url}");
+        }
+        for url in [
+            "http://127.0.0.1:9000/hook",
+            "https://localhost/",
+            "http://[::1]:80/x",
+            "http://[::ffff:127.0.0.1]/",
+        ] {
+            assert!(check(url, true) && !check(url, false), "{url}");
+        }
+        for url in [
+            "",
+            "shop",
+            "/hook",
+            "ftp://shop.example.com/",
+            "http://shop.example.com/",
+            "https://user:word@shop.example.com/",
+            "https://0.0.0.0/",
+            "https://[fe80::1]/",
+            "https://224.0.0.1/",
+        ] {
+            assert!(!check(url, true), "{url}");
+        }
+    }
+}

@@ -93,6 +93,17 @@ impl Amount {
         }
     }
 
+    /// Reads an amount of the wallet, whose currencies may have up to 18 decimals. Digits beyond millionths are cut off, so that a tiny
+    /// transfer from any account cannot make a balance unreadable.
+    ///
+    /// # Errors
+    /// The text is no decimal number, or too large.
+    pub fn parse_truncated(text: &str) -> Result<Self, AmountError> {
+        let end = text.find('.').map_or(text.len(), |point| point + 1 + usize::from(FRACTION_DIGITS));
+        let kept = text.split_at_checked(end).filter(|(_, rest)| rest.bytes().all(|b| b.is_ascii_digit()));
+        Self::parse(kept.map_or(text, |(kept, _)| kept))
+    }
+
     /// Reads an amount that can be paid in this currency: above zero, without surplus digits.
     ///
     /// # Errors

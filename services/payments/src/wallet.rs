@@ -255,7 +255,7 @@ fn known_transfer(body: &Value) -> Option<KnownTransfer> {
         _ => return None,
     };
     let leg = |leg: &Value| {
-        let amount = Amount::parse(leg.get("amount")?.as_str()?).ok()?;
+        let amount = Amount::parse_truncated(leg.get("amount")?.as_str()?).ok()?;
         Some((leg.get("account")?.as_str()?.to_owned(), amount))
     };
     let legs = body.get("legs")?.as_array()?.iter().map(leg).collect::<Option<_>>()?;
@@ -331,7 +331,7 @@ impl Wallet for HttpWallet {
                 let is_it = |balance: &&Value| balance["currency"].as_str() == Some(currency.code());
                 let balance = balances.and_then(|balances| balances.iter().find(is_it));
                 let text = balance.and_then(|balance| balance["available"].as_str());
-                text.and_then(|text| Amount::parse(text).ok()).unwrap_or_default()
+                text.and_then(|text| Amount::parse_truncated(text).ok()).unwrap_or_default()
             }))
         })
     }

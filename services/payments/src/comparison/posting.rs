@@ -34,7 +34,7 @@ impl Posting {
         let code = text("currency").ok_or_else(|| invalid("currency"))?;
         // A cluster may have assets outside ISO 4217, and any account can send them here.
         let Some(currency) = Currency::from_code(code) else { return Ok(None) };
-        let amount = text("amount").and_then(|text| Amount::parse(text).ok());
+        let amount = text("amount").and_then(|text| Amount::parse_truncated(text).ok());
         Ok(Some(Self {
             position,
             account: account.to_owned(),
@@ -106,7 +106,8 @@ pub(super) fn balances(account: &str, answer: &Json) -> Result<Vec<(Currency, Am
     for balance in balances {
         let text = |name: &str| balance.get(name).and_then(Json::as_str);
         let Some(currency) = text("currency").and_then(Currency::from_code) else { continue };
-        let amount = |name: &str| text(name).map_or(Some(Amount::ZERO), |text| Amount::parse(text).ok());
+        let amount =
+            |name: &str| text(name).map_or(Some(Amount::ZERO), |text| Amount::parse_truncated(text).ok());
         let Some((available, withheld)) = amount("available").zip(amount("withheld")) else {
             return Err(format!("the wallet shows no valid balance of {account}: {balance}"));
         };
@@ -128,6 +129,20 @@ mod tests {
             currency: Currency::from_code("EUR").unwrap(),
             checkout: None,
         }
+    }
+
+    #[test]
+    fn amounts_with_18_decimals_do_not_stop_the_comparison() {
+        let (euro, dust) = (Currency::from_code("EUR").unwrap(), "12.500000000000000001");
+        let answer = serde_json::json!({"balances": [
+            {"currency": "ETH", "available": "1000000.000000000000000001", "withheld": "0.000000000000000000"},
+            {"currency": "EUR", "available": dust, "withheld": "0.250000000000000000"},
+        ]});
+        assert_eq!(balances("fees", &answer), Ok(vec![(euro, Amount::parse("12.75").unwrap())]));
+        let posting = serde_json::json!({"account": "fees", "seq": 7, "currency": "EUR", "amount": dust});
+        let read = Posting::read(&posting, &["fees".to_owned()]).unwrap().unwrap();
+        assert_eq!(read.amount, Amount::parse("12.5").unwrap());
+        assert!(Amount::parse_truncated("12.5000000x").is_err());
     }
 
     #[test]

@@ -4,6 +4,7 @@ use super::Utc;
 use std::fmt;
 use wire::attachment::{Amount, CancelAfter, LastPrice, NamedOrder, ShortSale};
 use wire::auction::{Call, Corridor, PriceControls};
+use wire::text::Printable;
 use wire::{AttachmentKind, Attachments};
 
 /// Each attachment after a semicolon.
@@ -35,13 +36,16 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     if let Some(Call { extensions, ends, .. }) = attached.value() {
         write!(f, "; the call ends at {}, extensions {extensions}", Utc(ends))?;
     }
-    attached.value().map_or(Ok(()), |LastPrice(price)| write!(f, "; last price {price}"))
+    if let Some(LastPrice(price)) = attached.value() {
+        write!(f, "; last price {price}")?;
+    }
+    super::batches::attachments(f, attached)
 }
 
 fn fields(f: &mut fmt::Formatter<'_>, title: &str, bytes: &[u8]) -> fmt::Result {
     write!(f, "; {title}")?;
     let mut fields = bytes.split(|byte| *byte == 1).filter(|field| !field.is_empty());
-    fields.try_for_each(|field| write!(f, " {}", field.escape_ascii()))
+    fields.try_for_each(|field| write!(f, " {}", Printable(field)))
 }
 
 fn price_controls(f: &mut fmt::Formatter<'_>, controls: PriceControls) -> fmt::Result {

@@ -1,10 +1,10 @@
 //! Commands as text.
 
-use super::shared;
 use super::tables::{
     account_status, hold_action, logout, overdraft, permission, phase, preposition, reject, side, trading,
     transfer, transfer_mode, verification,
 };
+use super::{batches, shared};
 use std::fmt;
 use wire::command::{AmountRule, CancelWhen, CommitStart, MassScope, Presence, ResetSeqNums, SnapshotReason};
 use wire::extension::{ChangeIdCheck, IdCheck};
@@ -91,7 +91,7 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt:
             let order = *body;
             write!(
                 f,
-                "new order: session {} message {} {}, as \"{}\", account {}",
+                "new order: session {} message {} {}, as {:?}, account {}",
                 { order.session },
                 { order.client_seq },
                 shared::terms(order.terms),
@@ -101,7 +101,7 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt:
         }
         Command::CancelOrder(body) => write!(
             f,
-            "cancel order: session {} message {} asks as \"{}\" to cancel \"{}\" ({} instrument {})",
+            "cancel order: session {} message {} asks as {:?} to cancel {:?} ({} instrument {})",
             { body.session },
             { body.client_seq },
             body.cl_ord_id,
@@ -113,7 +113,7 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt:
             let order = *body;
             write!(
                 f,
-                "replace order: session {} message {} makes \"{}\" into \"{}\": {}",
+                "replace order: session {} message {} makes {:?} into {:?}: {}",
                 { order.session },
                 { order.client_seq },
                 order.orig_cl_ord_id,
@@ -123,7 +123,7 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt:
         }
         Command::MassCancel(body) => write!(
             f,
-            "mass cancel: session {} message {} asks as \"{}\" to cancel {}",
+            "mass cancel: session {} message {} asks as {:?} to cancel {}",
             { body.session },
             { body.client_seq },
             body.cl_ord_id,
@@ -136,7 +136,7 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt:
             };
             write!(
                 f,
-                "status request: session {} message {} asks for \"{}\" ({} {instrument})",
+                "status request: session {} message {} asks for {:?} ({} {instrument})",
                 { body.session },
                 { body.client_seq },
                 body.cl_ord_id,
@@ -146,7 +146,7 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt:
         }
         Command::MassStatusRequest(body) => write!(
             f,
-            "mass status request: session {} message {} asks as \"{}\" for {}",
+            "mass status request: session {} message {} asks as {:?} for {}",
             { body.session },
             { body.client_seq },
             body.request,
@@ -180,7 +180,7 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt:
             write!(f, "define currency: {}", shared::currency(body.currency, body.code, body.decimals))
         }
         Command::DefineParticipant(body) => {
-            write!(f, "define participant: {} \"{}\"", { body.participant }, body.name)
+            write!(f, "define participant: {} {:?}", { body.participant }, body.name)
         }
         Command::DefineAccount(body) => {
             write!(f, "define account: {} of participant {}", { body.account }, { body.participant })
@@ -190,12 +190,12 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt:
         }
         Command::MoveMoney(body) => write!(
             f,
-            "move money: {} {} of currency {} {} account {}{}",
+            "move money: {} {} of currency {} {} {}{}",
             transfer(body.direction),
             { body.amount },
             { body.currency },
             preposition(body.direction),
-            { body.account },
+            account(body.account),
             shared::operator(body.act)
         ),
         Command::MoveShares(body) => write!(
@@ -236,7 +236,7 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt:
         ),
         Command::CancelFor(body) => write!(
             f,
-            "cancel for session {}: \"{}\"{}",
+            "cancel for session {}: {:?}{}",
             { body.session },
             body.cl_ord_id,
             shared::operator(body.act)
@@ -272,11 +272,11 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt:
             write!(f, "reset session: {}{}", { body.session }, shared::operator(body.act))
         }
         Command::NameSession(body) => {
-            write!(f, "name session: {} \"{}\"", { body.session }, body.comp_id)
+            write!(f, "name session: {} {:?}", { body.session }, body.comp_id)
         }
         Command::OpenAccount(body) => write!(
             f,
-            "open account: session {} \"{}\", request \"{}\"",
+            "open account: session {} {:?}, request {:?}",
             { body.session },
             body.name,
             body.request
@@ -284,7 +284,7 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt:
         Command::TransferMoney(body) => {
             write!(
                 f,
-                "{}: session {} \"{}\", {} of currency {} from \"{}\" to \"{}\"",
+                "{}: session {} {:?}, {} of currency {} from {:?} to {:?}",
                 transfer_mode(body.mode),
                 { body.session },
                 body.id,
@@ -303,7 +303,7 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt:
         }
         Command::ResolveHold(body) => {
             let (session, amount) = (body.session, body.amount);
-            write!(f, "resolve hold: session {session} \"{}\", \"{}\" is ", body.id, body.hold)?;
+            write!(f, "resolve hold: session {session} {:?}, {:?} is ", body.id, body.hold)?;
             match amount {
                 Money(0) => f.write_str(hold_action(body.action)),
                 _ => write!(f, "{}, {amount} of it", hold_action(body.action)),
@@ -311,12 +311,12 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt:
         }
         Command::TransferLegs(body) => {
             let (session, currency) = (body.session, body.currency);
-            write!(f, "transfer legs: session {session} \"{}\", currency {currency}:", body.id)?;
-            body.legs().try_for_each(|(account, amount)| write!(f, " \"{account}\" {:+}", amount.0))
+            write!(f, "transfer legs: session {session} {:?}, currency {currency}:", body.id)?;
+            body.legs().try_for_each(|(account, amount)| write!(f, " {account:?} {:+}", amount.0))
         }
         Command::SendMoney(body) => write!(
             f,
-            "send money: session {} \"{}\", {} of currency {} from \"{}\" by \"{}\" to \"{}\" of another cluster",
+            "send money: session {} {:?}, {} of currency {} from {:?} by {:?} to {:?} of another cluster",
             { body.session },
             body.id,
             { body.amount },
@@ -327,7 +327,7 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt:
         ),
         Command::ResolveSent(body) => write!(
             f,
-            "resolve sent money: session {} \"{}\", \"{}\" of participant {} is {}",
+            "resolve sent money: session {} {:?}, {:?} of participant {} is {}",
             { body.session },
             body.id,
             body.sent,
@@ -343,15 +343,15 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt:
         ),
         Command::MoveAccount(body) => write!(
             f,
-            "move account: account {} by \"{}\" to another cluster{}",
-            { body.account },
+            "move account: {} by {:?} to another cluster{}",
+            account(body.account),
             body.via,
             shared::operator(body.act)
         ),
         Command::SetAccountStatus(body) => write!(
             f,
-            "set account status: account {} {}{}{}",
-            { body.account },
+            "set account status: {} {}{}{}",
+            account(body.account),
             account_status(body.status),
             overdraft(body.overdraft),
             shared::operator(body.act)
@@ -372,7 +372,7 @@ pub(super) fn extension(f: &mut fmt::Formatter<'_>, extension: CommandExtension<
     match extension {
         CommandExtension::PossibleResend => f.write_str(", may have been sent before"),
         CommandExtension::Refused(refusal) => {
-            write!(f, ", refused by the gateway, {}: \"{}\"", reject(refusal.reason), refusal.text)
+            write!(f, ", refused by the gateway, {}: {:?}", reject(refusal.reason), refusal.text)
         }
         CommandExtension::Checked { ids, possible_resend } => {
             let ChangeIdCheck { own: IdCheck { checked, known }, original } = ids;
@@ -385,11 +385,13 @@ pub(super) fn extension(f: &mut fmt::Formatter<'_>, extension: CommandExtension<
             }
             f.write_str(if possible_resend { ", may have been sent before" } else { "" })
         }
-        CommandExtension::LedgerId(check) => match check.first() {
-            Some(first) => write!(f, ", first used by command {first}"),
-            None => write!(f, ", unused up to command {}", check.checked()),
-        },
+        CommandExtension::LedgerId(check) => batches::id_check(f, check),
     }
+}
+
+/// The account of an operator's command. Number 0 stands for a name in the attachments.
+fn account(number: AccountId) -> String {
+    if number == AccountId(0) { "the named account".to_owned() } else { format!("account {number}") }
 }
 
 /// The number that the scope of a client's request refers to.
@@ -412,6 +414,22 @@ pub(super) fn any_command(f: &mut fmt::Formatter<'_>, any: &AnyCommand<'_>) -> f
             let (instrument, price) = (body.instrument, body.price);
             write!(f, "set reference price: instrument {instrument} at {price}{}", shared::operator(body.act))
         }
+        AnyCommand::Extra(ExtraCommand::LedgerBatch(body)) => {
+            write!(
+                f,
+                "ledger batch: session {} message {}, token {}",
+                { body.session },
+                { body.client_seq },
+                { body.token }
+            )
+        }
+        AnyCommand::Extra(ExtraCommand::SetLedgerRights(body)) => write!(
+            f,
+            "set ledger rights: participant {} has {}{}",
+            { body.participant },
+            batches::rights(body.rights),
+            shared::operator(body.act)
+        ),
         AnyCommand::Extra(other) => write!(f, "{other:?}"),
     }
 }

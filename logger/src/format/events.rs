@@ -71,12 +71,12 @@ pub(super) fn happening(f: &mut fmt::Formatter<'_>, happening: &EventData<'_>) -
             write!(f, "cancelled, {}", cancel(body.reason))?;
             let request: ClOrdId = body.request;
             if !request.is_empty() {
-                write!(f, " by \"{request}\"")?;
+                write!(f, " by {request:?}")?;
             }
             write!(f, ": {}", shared::order(body.order))
         }
         EventData::Replaced(body) => {
-            write!(f, "replaced \"{}\": {}", body.orig_cl_ord_id, shared::order(body.order))
+            write!(f, "replaced {:?}: {}", body.orig_cl_ord_id, shared::order(body.order))
         }
         EventData::CancelRejected(body) => {
             let request = match body.response_to {
@@ -85,7 +85,7 @@ pub(super) fn happening(f: &mut fmt::Formatter<'_>, happening: &EventData<'_>) -
             };
             write!(
                 f,
-                "{request} rejected, {}: request \"{}\" for \"{}\" on instrument {}, order {} is {}",
+                "{request} rejected, {}: request {:?} for {:?} on instrument {}, order {} is {}",
                 reject(body.reason),
                 body.request,
                 body.orig_cl_ord_id,
@@ -97,13 +97,13 @@ pub(super) fn happening(f: &mut fmt::Formatter<'_>, happening: &EventData<'_>) -
         EventData::Triggered(body) => write!(f, "triggered: {}", shared::order(body.order)),
         EventData::Restated(body) => write!(f, "restated: {}", shared::order(body.order)),
         EventData::StatusReported(body) => {
-            write!(f, "status, asked for \"{}\": {}", body.asked, shared::order(body.order))?;
+            write!(f, "status, asked for {:?}: {}", body.asked, shared::order(body.order))?;
             shared::request(f, body.request)
         }
         EventData::DoneReported(body) => {
             write!(
                 f,
-                "status, asked for \"{}\": order {} \"{}\" is {}, {} filled",
+                "status, asked for {:?}: order {} {:?} is {}, {} filled",
                 body.asked,
                 { body.order },
                 body.cl_ord_id,
@@ -113,12 +113,12 @@ pub(super) fn happening(f: &mut fmt::Formatter<'_>, happening: &EventData<'_>) -
             shared::request(f, body.request)
         }
         EventData::StatusRejected(body) => {
-            write!(f, "status rejected, {}: asked for \"{}\"", reject(body.reason), body.asked)?;
+            write!(f, "status rejected, {}: asked for {:?}", reject(body.reason), body.asked)?;
             shared::request(f, body.request)
         }
         EventData::MassStatusReported(body) => write!(
             f,
-            "mass status, {} of {} for \"{}\": {}",
+            "mass status, {} of {} for {:?}: {}",
             { body.nth },
             { body.total },
             body.request,
@@ -126,7 +126,7 @@ pub(super) fn happening(f: &mut fmt::Formatter<'_>, happening: &EventData<'_>) -
         ),
         EventData::MassStatusRejected(body) => write!(
             f,
-            "mass status rejected, {}: request \"{}\" ({})",
+            "mass status rejected, {}: request {:?} ({})",
             reject(body.reason),
             body.request,
             scope(body.scope)
@@ -139,14 +139,14 @@ pub(super) fn happening(f: &mut fmt::Formatter<'_>, happening: &EventData<'_>) -
         }
         EventData::MassCancelled(body) => write!(
             f,
-            "mass cancelled: {} orders ({}) by \"{}\"",
+            "mass cancelled: {} orders ({}) by {:?}",
             { body.count },
             scope(body.scope),
             body.request
         ),
         EventData::MassCancelRejected(body) => write!(
             f,
-            "mass cancel rejected, {}: request \"{}\" ({})",
+            "mass cancel rejected, {}: request {:?} ({})",
             reject(body.reason),
             body.request,
             scope(body.scope)
@@ -180,7 +180,7 @@ pub(super) fn happening(f: &mut fmt::Formatter<'_>, happening: &EventData<'_>) -
             write!(f, "currency defined: {}", shared::currency(body.currency, body.code, body.decimals))
         }
         EventData::ParticipantDefined(body) => {
-            write!(f, "participant defined: {} \"{}\"", { body.participant }, body.name)
+            write!(f, "participant defined: {} {:?}", { body.participant }, body.name)
         }
         EventData::AccountDefined(body) => {
             write!(f, "account defined: {} of participant {}", { body.account }, { body.participant })
@@ -252,20 +252,20 @@ pub(super) fn happening(f: &mut fmt::Formatter<'_>, happening: &EventData<'_>) -
             write!(f, "session reset: numbers start over{}", shared::operator(body.act))
         }
         EventData::SessionNamed(body) => {
-            write!(f, "session named: {} \"{}\"", { body.session }, body.comp_id)
+            write!(f, "session named: {} {:?}", { body.session }, body.comp_id)
         }
         EventData::TradingDayBegan(body) => {
             write!(f, "trading day began: {}", super::Utc(body.since))
         }
         EventData::AccountOpened(body) => {
-            write!(f, "account opened: {} \"{}\" of participant {}", { body.account }, body.name, {
+            write!(f, "account opened: {} {:?} of participant {}", { body.account }, body.name, {
                 body.participant
             })
         }
         EventData::MoneyTransferred(body) => {
             write!(
                 f,
-                "{}: \"{}\", {} of currency {} from account {} (available {}, withheld {}) to account {} (available {})",
+                "{}: {:?}, {} of currency {} from account {} (available {}, withheld {}) to account {} (available {})",
                 match body.mode {
                     TransferMode::Immediate => "money transferred",
                     TransferMode::Hold => "money withheld",
@@ -286,7 +286,7 @@ pub(super) fn happening(f: &mut fmt::Formatter<'_>, happening: &EventData<'_>) -
         }
         EventData::HoldResolved(body) => write!(
             f,
-            "hold {}: \"{}\", {} moved, {} released, from account {} (available {}, withheld {}) to account {} (available {})",
+            "hold {}: {:?}, {} moved, {} released, from account {} (available {}, withheld {}) to account {} (available {})",
             hold_action(body.action),
             body.hold,
             { body.posted },
@@ -299,7 +299,7 @@ pub(super) fn happening(f: &mut fmt::Formatter<'_>, happening: &EventData<'_>) -
         ),
         EventData::LegPosted(body) => write!(
             f,
-            "leg posted: \"{}\" {} of {}, account {} {:+} of currency {} (available {}, withheld {})",
+            "leg posted: {:?} {} of {}, account {} {:+} of currency {} (available {}, withheld {})",
             body.id,
             body.nth,
             body.total,
@@ -310,7 +310,10 @@ pub(super) fn happening(f: &mut fmt::Formatter<'_>, happening: &EventData<'_>) -
             { body.withheld }
         ),
         EventData::TransferRejected(body) => {
-            write!(f, "transfer rejected, {}: \"{}\"", reject(body.reason), body.id)?;
+            write!(f, "transfer rejected, {}: {:?}", reject(body.reason), body.id)?;
+            if let Some(detail) = body.detail() {
+                write!(f, ", {}", super::batches::refusal_detail(detail))?;
+            }
             if body.leg != 0 {
                 write!(f, ", leg {}", body.leg)?;
             }
@@ -321,14 +324,14 @@ pub(super) fn happening(f: &mut fmt::Formatter<'_>, happening: &EventData<'_>) -
         }
         EventData::TransferRepeated(body) => write!(
             f,
-            "transfer repeated: \"{}\" was executed as command {}, amount {}",
+            "transfer repeated: {:?} was executed as command {}, amount {}",
             body.id,
             { body.first },
             { body.amount }
         ),
         EventData::MoneySent(body) => write!(
             f,
-            "money sent: \"{}\" of participant {}, {} of currency {} from account {} (available {}, withheld {}) by account {} to \"{}\" of another cluster",
+            "money sent: {:?} of participant {}, {} of currency {} from account {} (available {}, withheld {}) by account {} to {:?} of another cluster",
             body.id,
             { body.participant },
             { body.amount },
@@ -341,7 +344,7 @@ pub(super) fn happening(f: &mut fmt::Formatter<'_>, happening: &EventData<'_>) -
         ),
         EventData::SentResolved(body) => write!(
             f,
-            "sent money {}: \"{}\" of participant {}, {}, as \"{}\" asked",
+            "sent money {}: {:?} of participant {}, {}, as {:?} asked",
             hold_action(body.action),
             body.sent,
             { body.participant },
@@ -400,8 +403,8 @@ pub(super) fn extension(f: &mut fmt::Formatter<'_>, extension: EventExtension<'_
             f.write_str("; the order of that name")?;
             state(f, order)
         }
-        EventExtension::Text(text) => write!(f, ": \"{text}\""),
-        EventExtension::MovedTo(cluster) => write!(f, ", by \"{cluster}\""),
+        EventExtension::Text(text) => write!(f, ": {text:?}"),
+        EventExtension::MovedTo(cluster) => write!(f, ", by {cluster:?}"),
         EventExtension::Ended(ended) => write!(f, "; it named order {}", { ended.order }),
         EventExtension::Execution(change) => {
             match change.told_by {

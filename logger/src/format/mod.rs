@@ -1,9 +1,10 @@
 //! Frames, commands and events as text, one line each, for `lockstep log dump` and the console.
 //!
 //! Prices and quantities are shown in stored units, since the number of decimals is only known from the instrument's
-//! definition.
+//! definition. Strings are in double quotes, with a backslash before a quote or backslash in them.
 
 mod attachments;
+mod batches;
 mod commands;
 mod events;
 mod shared;
@@ -12,7 +13,8 @@ mod utc;
 
 use journal::Stream;
 use std::fmt::{self, Display, Write};
-use wire::{Command, CommandKind, Event, Frame, OPERATORS};
+use wire::batch::Action;
+use wire::{Command, CommandKind, Event, EventData, ExtraCommandKind, Frame, OPERATORS};
 
 pub use utc::Utc;
 
@@ -79,6 +81,7 @@ fn frame(f: &mut fmt::Formatter<'_>, frame: &Frame<'_>) -> fmt::Result {
     let header = *frame.header();
     let role = match CommandKind::of(header.kind) {
         _ if { header.source } == OPERATORS => "operators",
+        None if header.kind == ExtraCommandKind::LedgerBatch as u8 => "gateway",
         Some(kind) if kind.from_gateway() => "gateway",
         Some(kind) if (kind as u8) < 0x10 => "sequencer",
         _ => "node",
@@ -117,6 +120,15 @@ fn event(f: &mut fmt::Formatter<'_>, event: &Event<'_>) -> fmt::Result {
     }
     f.write_str(": ")?;
     match event.data() {
+        // A participant has caused it: its `act` is empty, and the attachments show the operation.
+        Ok(EventData::AccountStatusChanged(body)) if Action::of_event(event.attachments()).is_some() => {
+            write!(
+                f,
+                "account changed: account {} {}",
+                { body.account },
+                tables::account_status(body.status)
+            )?;
+        }
         Ok(happening) => events::happening(f, &happening)?,
         Err(error) => return write!(f, "unreadable: {error}"),
     }

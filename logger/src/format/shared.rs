@@ -49,7 +49,7 @@ pub(super) fn order(order: OrderView) -> impl Display {
     FormatWith(move |f| {
         write!(
             f,
-            "order {} \"{}\" {}, account {}; {}, filled {}, open {}, notional {}",
+            "order {} {:?} {}, account {}; {}, filled {}, open {}, notional {}",
             { order.order },
             order.cl_ord_id,
             terms(order.terms),
@@ -67,7 +67,7 @@ pub(super) fn trade(trade: TradeSide) -> impl Display {
     FormatWith(move |f| {
         write!(
             f,
-            "trade {} of order {} \"{}\" {} {} of instrument {} at {}, account {}, fee {}",
+            "trade {} of order {} {:?} {} {} of instrument {} at {}, account {}, fee {}",
             { trade.trade },
             { trade.order },
             trade.cl_ord_id,
@@ -102,7 +102,7 @@ pub(super) fn instrument(terms: InstrumentTerms) -> impl Display {
     FormatWith(move |f| {
         write!(
             f,
-            "instrument {} \"{}\", {} price decimals, tick {}, lot {}, {}, {}, {}",
+            "instrument {} {:?}, {} price decimals, tick {}, lot {}, {}, {}, {}",
             { terms.instrument },
             { terms.symbol },
             terms.price_decimals,
@@ -168,7 +168,7 @@ pub(super) fn lead(lead: LeadMarketMaker) -> impl Display {
 }
 
 pub(super) fn currency(currency: CurrencyId, code: CurrencyCode, decimals: u8) -> impl Display {
-    FormatWith(move |f| write!(f, "{currency} \"{code}\", {decimals} decimals"))
+    FormatWith(move |f| write!(f, "{currency} {code:?}, {decimals} decimals"))
 }
 
 /// The limits that are set.
@@ -201,10 +201,10 @@ pub(super) fn scope(scope: MassScope, subject: u32) -> impl Display {
 
 /// The client's identifier of a request, if it has one.
 pub(super) fn request(f: &mut fmt::Formatter<'_>, request: ClOrdId) -> fmt::Result {
-    if request.is_empty() { Ok(()) } else { write!(f, ", as \"{request}\"") }
+    if request.is_empty() { Ok(()) } else { write!(f, ", as {request:?}") }
 }
 
 /// The operator and the reason.
 pub(super) fn operator(act: OperatorAction) -> impl Display {
-    FormatWith(move |f| write!(f, ", by \"{}\": \"{}\"", act.by, act.why))
+    FormatWith(move |f| write!(f, ", by {:?}: {:?}", act.by, act.why))
 }

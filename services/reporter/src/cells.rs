@@ -11,7 +11,7 @@ use wire::{
     TradeId,
 };
 
-/// The decimals of a column of amounts: the most that any price or currency can have.
+/// The decimals of a column of amounts: the most that a price can have. A currency can have more.
 const DIGITS: u8 = 12;
 /// The largest value of a column with 38 digits.
 const MAX_UNITS: i128 = 10_i128.pow(38) - 1;
@@ -76,9 +76,12 @@ impl Amount {
         self.in_column().0.checked_div(qty.0.into()).map(Self::of_column)
     }
 
-    /// Adds a fee to the fees of an order. They fit a column: they have a currency's decimals, and are at most the order's value.
+    /// Adds a fee to the fees of an order, with every digit.
     pub(crate) fn add_fee(&mut self, fee: Self) {
-        *self = Self::of_column(self.in_column().0 + fee.in_column().0);
+        let decimals = self.decimals.max(fee.decimals);
+        let units =
+            |amount: Self| amount.units.saturating_mul(10_i128.pow((decimals - amount.decimals).into()));
+        *self = Self::scaled(units(*self).saturating_add(units(fee)), decimals);
     }
 }
 
@@ -107,6 +110,22 @@ impl Cell for Amount {
         column.amount(units);
         if !is_exact {
             column.note_exact(self);
+        }
+    }
+}
+
+/// A client's metadata. FIX clients can send any bytes, and readers refuse a file with invalid UTF-8.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Metadata<'a>(pub(crate) &'a [u8]);
+
+impl Cell for Metadata<'_> {
+    const KIND: ColumnType = ColumnType::Text;
+
+    fn append_to(&self, column: &mut Column) {
+        let text = String::from_utf8_lossy(self.0);
+        column.unicode(&text);
+        if text.as_bytes() != self.0 {
+            column.note_exact(&self.0.iter().map(|byte| format!("{byte:02x}")).collect::<String>());
         }
     }
 }
@@ -167,7 +186,7 @@ macro_rules! texts {
     )*};
 }
 
-texts!(Symbol, CurrencyCode, ParticipantName, OperatorName, ReasonText, &'static str);
+texts!(Symbol, CurrencyCode, ParticipantName, OperatorName, ReasonText, &str);
 
 macro_rules! long_texts {
     ($($name:ty),*) => {$(
@@ -241,6 +260,16 @@ mod tests {
         }
         assert_eq!(Amount::value(Notional(10), 0).by(Qty(3)), Some(Amount::of_column(3_333_333_333_333)));
         assert_eq!(Amount::of_column(1).by(Qty(0)), None);
+    }
+
+    #[test]
+    fn fees_with_18_decimals_are_added_with_every_digit() {
+        let mut fees = Amount::ZERO;
+        fees.add_fee(Amount::money(Money(1_000_001), 18));
+        fees.add_fee(Amount::money(Money(999_998), 18));
+        assert_eq!(fees.to_string(), "0.000000000001999999");
+        fees.add_fee(Amount::money(Money(1), 18));
+        assert_eq!(fees, Amount::of_column(2));
     }
 
     #[test]

@@ -4,18 +4,21 @@ use crate::cells::Amount;
 use crate::days::TradingDay;
 use crate::parts::{FileRows, Folder, GrowingFile, PartWriter, StoreProgress, Table};
 use crate::record_builder::{Entry, RecordBuilder};
-use crate::records::{EndReason, OrderOutcome, Queue, Trade, TradeAction};
+use crate::records::{EndReason, Movement, OrderOutcome, Queue, Trade, TradeAction, Transfer};
 use crate::reporter::Reporter;
 use persist::{Malformed, Persist, Reader, persist, persist_enum, write_map};
 use wire::OrderId;
 
-/// The version of the reporter's state. It rises with every change of what is written here, in `records` and in `orders`.
+/// The version of the reporter's state. It rises with every change here, in `records` and in `orders` that makes earlier states unreadable.
 pub(crate) const VERSION: u32 = 1;
 
 persist_enum!(TradeAction { Trade = 1, Correction = 2, Bust = 3 });
 persist_enum!(OrderOutcome { Filled = 1, Cancelled = 2, Expired = 3, Refused = 4 });
 persist_enum!(Queue { Book = 1, Stops = 2, Close = 3 });
 persist_enum!(Table { Trades = 1, Orders = 2, Transfers = 3 });
+/// Stands before rows of `transfers` that have details, where those of earlier releases have [`Table::Transfers`].
+const DETAILED_TRANSFERS: u8 = 4;
+
 persist!(Entry { entered, fees });
 persist!(Folder { table, day, symbol });
 persist!(TradingDay { date, begin, end });
@@ -58,6 +61,16 @@ impl Persist for EndReason {
     }
 }
 
+impl Persist for Transfer {
+    fn save(&self, to: &mut Vec<u8>) {
+        (self.movement, self.details.as_deref().cloned()).save(to);
+    }
+
+    fn load(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        Ok(Self { movement: from.read()?, details: from.read::<Option<_>>()?.map(Box::new) })
+    }
+}
+
 impl Persist for FileRows {
     fn save(&self, to: &mut Vec<u8>) {
         match self {
@@ -70,17 +83,24 @@ impl Persist for FileRows {
                 rows.save(to);
             }
             Self::Transfers(rows) => {
-                Table::Transfers.save(to);
+                DETAILED_TRANSFERS.save(to);
                 rows.save(to);
             }
         }
     }
 
     fn load(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        match from.read::<Table>()? {
+        let tag = from.take(1)?;
+        if tag == [DETAILED_TRANSFERS] {
+            return from.read().map(Self::Transfers);
+        }
+        match Reader::new(tag).read::<Table>()? {
             Table::Trades => from.read().map(Self::Trades),
             Table::Orders => from.read().map(Self::Orders),
-            Table::Transfers => from.read().map(Self::Transfers),
+            Table::Transfers => {
+                let rows = from.read::<Vec<Movement>>()?.into_iter();
+                Ok(Self::Transfers(rows.map(|movement| Transfer { movement, details: None }).collect()))
+            }
         }
     }
 }
@@ -162,6 +182,7 @@ impl Reporter {
     pub fn save(&self, to: &mut Vec<u8>) {
         self.record_builder.save(to);
         self.parts.save(to);
+        self.record_builder.transfers.save(to);
     }
 
     /// Reads the state into a reporter that knows the files of the store and has applied no event.
@@ -171,7 +192,34 @@ impl Reporter {
     pub fn restore(&mut self, from: &mut Reader<'_>) -> anyhow::Result<()> {
         self.record_builder.restore(from)?;
         self.parts.restore(from)?;
+        // Earlier releases end here.
+        if !from.is_empty() {
+            self.record_builder.transfers = from.read()?;
+        }
         from.finish()?;
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_transfers_in_a_checkpoint_of_an_earlier_release_are_read() {
+        // One row: time and account; no participant, name, currency and symbol; the amount; no operator and reason; event, frame and
+        // epoch; no other account and id.
+        let mut bytes = vec![3];
+        (1_u64, 5_u64, 7_u32).save(&mut bytes);
+        ([false; 4], 12_i128, [false; 2]).save(&mut bytes);
+        ((9_u64, 8_u64, wire::Epoch(1)), [false; 2]).save(&mut bytes);
+        let mut from = Reader::new(&bytes);
+        let FileRows::Transfers(rows) = from.read().unwrap() else { panic!("another table") };
+        from.finish().unwrap();
+        let [Transfer { movement, details: None }] = &rows[..] else { panic!("{rows:?}") };
+        assert_eq!(
+            (movement.account.0, movement.amount, movement.log.event.0),
+            (7, Amount::of_column(12), 9)
+        );
     }
 }

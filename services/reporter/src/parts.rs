@@ -182,7 +182,7 @@ impl FileRows {
         match (self, record) {
             (Self::Trades(rows), Record::Trade(row)) => rows.push(*row),
             (Self::Orders(rows), Record::Order(row)) => rows.push(*row),
-            (Self::Transfers(rows), Record::Transfer(row)) => rows.push(*row),
+            (Self::Transfers(rows), Record::Transfer(row)) => rows.push(row.clone()),
             _ => unreachable!("a file has the records of its table"),
         }
     }

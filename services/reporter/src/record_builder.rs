@@ -2,10 +2,12 @@
 
 use crate::cells::Amount;
 use crate::records::{
-    EndReason, LogReference, Order, OrderOutcome, Party, Record, Trade, TradeAction, Transfer,
+    EndReason, LogReference, Movement, Order, OrderOutcome, Party, Record, Trade, TradeAction, Transfer,
 };
 use hashbrown::HashMap;
-use orders::{Execution, Inconsistent, OrderManager, Outcome, TrackedOrder};
+use orders::{
+    Execution, Inconsistent, OrderManager, Outcome, TrackedOrder, TransferDetails, TransferTracker,
+};
 use rustc_hash::FxBuildHasher;
 use std::collections::{BTreeMap, VecDeque};
 use wire::event::{EventHeader, OrderStatus, OrderView, Rejected, TradeSide};
@@ -41,6 +43,7 @@ pub struct RecordBuilder {
     /// The first account that a client has opened, and the owners of all such accounts, whose numbers have no gaps.
     pub(crate) opened: (AccountId, Vec<ParticipantId>),
     pub(crate) sessions: BTreeMap<SessionId, ParticipantId>,
+    pub(crate) transfers: TransferTracker,
 }
 
 /// Why an event cannot be joined to earlier ones.
@@ -79,6 +82,7 @@ impl RecordBuilder {
             accounts: BTreeMap::new(),
             opened: (AccountId(0), Vec::new()),
             sessions: BTreeMap::new(),
+            transfers: TransferTracker::default(),
         }
     }
 
@@ -365,6 +369,11 @@ impl RecordBuilder {
     /// Applies events about neither orders nor trades.
     fn apply_other(&mut self, event: &Event<'_>, out: &mut dyn FnMut(Record<'_>)) {
         let header = event.header();
+        let details =
+            Some(self.transfers.apply(event)).filter(|details| *details != TransferDetails::default());
+        let mut row = |movement| {
+            out(Record::Transfer(&Transfer { movement, details: details.clone().map(Box::new) }));
+        };
         match event.data() {
             Ok(EventData::Rejected(Rejected { order, reason, .. })) => {
                 let reason = Some(EndReason::Refused(*reason));
@@ -397,18 +406,25 @@ impl RecordBuilder {
                     if body.direction == Way::Deposit { body.amount } else { Money(-{ body.amount }.0) };
                 let (done_by, done_why) = operator(&{ body.act });
                 if let Some(transfer) = self.money(header, body.account, body.currency, amount) {
-                    out(Record::Transfer(&Transfer { done_by, done_why, ..transfer }));
+                    row(Movement { done_by, done_why, ..transfer });
                 }
             }
             Ok(EventData::MoneyTransferred(body)) if body.mode != TransferMode::Hold => {
-                self.moved(header, [body.debit, body.credit], body.currency, body.amount, body.id, out);
+                self.moved(header, [body.debit, body.credit], body.currency, body.amount, body.id, &mut row);
             }
             Ok(EventData::HoldResolved(body)) if { body.posted } != Money(0) => {
-                self.moved(header, [body.debit, body.credit], body.currency, body.posted, body.hold, out);
+                self.moved(
+                    header,
+                    [body.debit, body.credit],
+                    body.currency,
+                    body.posted,
+                    body.hold,
+                    &mut row,
+                );
             }
             Ok(EventData::LegPosted(body)) => {
                 if let Some(transfer) = self.money(header, body.account, body.currency, body.amount) {
-                    out(Record::Transfer(&Transfer { client_transfer: Some(body.id), ..transfer }));
+                    row(Movement { client_transfer: Some(body.id), ..transfer });
                 }
             }
             Ok(EventData::SharesMoved(body)) => {
@@ -421,7 +437,7 @@ impl RecordBuilder {
                 let amount = if body.direction == Way::Deposit { amount } else { -amount };
                 let (done_by, done_why) = operator(&{ body.act });
                 let transfer = self.transfer(header, body.account, amount);
-                out(Record::Transfer(&Transfer { symbol: Some(symbol), done_by, done_why, ..transfer }));
+                row(Movement { symbol: Some(symbol), done_by, done_why, ..transfer });
             }
             _ => {}
         }
@@ -435,12 +451,12 @@ impl RecordBuilder {
         currency: CurrencyId,
         amount: Money,
         id: ClOrdId,
-        out: &mut dyn FnMut(Record<'_>),
+        row: &mut dyn FnMut(Movement),
     ) {
         for (account, other, amount) in [(debit, credit, Money(-amount.0)), (credit, debit, amount)] {
             if let Some(transfer) = self.money(header, account, currency, amount) {
                 let (other_account, client_transfer) = (Some(other), Some(id));
-                out(Record::Transfer(&Transfer { other_account, client_transfer, ..transfer }));
+                row(Movement { other_account, client_transfer, ..transfer });
             }
         }
     }
@@ -452,15 +468,15 @@ impl RecordBuilder {
         account: AccountId,
         currency: CurrencyId,
         amount: Money,
-    ) -> Option<Transfer> {
+    ) -> Option<Movement> {
         let (currency, decimals) = self.currencies.get(&currency).copied()?;
         let transfer = self.transfer(header, account, Amount::money(amount, decimals));
-        Some(Transfer { currency: Some(currency), ..transfer })
+        Some(Movement { currency: Some(currency), ..transfer })
     }
 
-    fn transfer(&self, header: &EventHeader, account: AccountId, amount: Amount) -> Transfer {
+    fn transfer(&self, header: &EventHeader, account: AccountId, amount: Amount) -> Movement {
         let (participant, name) = self.owner(account);
-        Transfer {
+        Movement {
             time: header.timestamp,
             account,
             participant,

@@ -1,8 +1,10 @@
 //! The rows of all tables. `docs/REPORTS.md` explains the columns to readers. Column names are derived from
 //! fields, and some cell values from variant names, so both are part of the released format.
 
-use crate::cells::Amount;
-use crate::table::{Cell, Column, ColumnType, rows};
+use crate::cells::{Amount, Metadata};
+use crate::table::{Cell, Column, ColumnSchema, ColumnType, Row, rows};
+use orders::TransferDetails;
+use std::slice::IterMut;
 use wire::event::{CancelReason, Liquidity, RejectReason};
 use wire::terms::{Checks, OrderType, SelfTrade, Side, TimeInForce};
 use wire::{
@@ -224,8 +226,8 @@ rows! {
         quantity_decimals: Option<u32>,
     }
 
-    /// A row of `transfers`: money or shares that an account has received or given away without a trade.
-    Transfer {
+    /// Money or shares that an account has received or given away without a trade.
+    Movement {
         /// The time of the transfer.
         time: Nanos,
         /// The account.
@@ -345,6 +347,41 @@ rows! {
         log: StatePosition,
         /// Digits behind the point of its quantities, which are in the smallest unit; none for whole numbers.
         quantity_decimals: Option<u32>,
+    }
+}
+
+/// A row of `transfers`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Transfer {
+    /// What the account has received or given away.
+    pub movement: Movement,
+    /// The optional parts of the request. Boxed, since most rows have none.
+    pub details: Option<Box<TransferDetails>>,
+}
+
+impl Row for Transfer {
+    fn schema(name: &str, to: &mut Vec<ColumnSchema>) {
+        Movement::schema(name, to);
+        <Option<u32>>::schema("code", to);
+        <Option<&str>>::schema("reference", to);
+        <Option<Nanos>>::schema("value_date", to);
+        <Option<ClOrdId>>::schema("reverses", to);
+        <Option<Metadata<'_>>>::schema("metadata", to);
+        <Option<ParticipantId>>::schema("rebooked_for", to);
+        <Option<ClOrdId>>::schema("movement_id", to);
+    }
+
+    fn append_to_columns(&self, to: &mut IterMut<'_, Column>) {
+        let none = TransferDetails::default();
+        let details = self.details.as_deref().unwrap_or(&none);
+        self.movement.append_to_columns(to);
+        details.code.map(u32::from).append_to_columns(to);
+        details.reference_text().as_deref().append_to_columns(to);
+        details.value_date.append_to_columns(to);
+        details.reverses.append_to_columns(to);
+        details.metadata.as_ref().map(|bytes| Metadata(&bytes.0)).append_to_columns(to);
+        details.rebooked_for.append_to_columns(to);
+        details.movement_id.append_to_columns(to);
     }
 }
 

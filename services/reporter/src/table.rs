@@ -13,7 +13,7 @@ pub enum ColumnType {
     Number,
     /// A price, a value or money: digits before the point, and twelve behind it.
     Amount,
-    /// Printable ASCII.
+    /// UTF-8.
     Text,
     /// A point in time in UTC, in nanoseconds.
     Time,
@@ -116,6 +116,12 @@ impl Column {
     pub(crate) fn text(&mut self, text: &[u8]) {
         let Values::Texts { bytes, ends } = &mut self.values else { self.mismatch() };
         bytes.extend(text.iter().map(|byte| if (b' '..=b'~').contains(byte) { *byte } else { b'?' }));
+        ends.push(bytes.len());
+    }
+
+    pub(crate) fn unicode(&mut self, text: &str) {
+        let Values::Texts { bytes, ends } = &mut self.values else { self.mismatch() };
+        bytes.extend_from_slice(text.as_bytes());
         ends.push(bytes.len());
     }
 }

@@ -8,6 +8,8 @@
 //! - [`Books`]: the books, the stop orders and the orders that wait for the closing auction, order by order,
 //!   in the queues in which the engine has them.
 //!
+//! [`TransferTracker`] does a smaller job for the ledger: it finds the code, reference and metadata of the money that an event moves.
+//!
 //! # Invariants
 //!
 //! - The crate does no I/O and reads no clock.
@@ -43,6 +45,7 @@ mod manager;
 mod order_table;
 mod outcome;
 mod rulebook;
+mod transfers;
 
 pub use book::auction::Uncrossing;
 pub use books::{Books, LevelView, RestingOrder};
@@ -52,6 +55,7 @@ pub use manager::OrderManager;
 pub use order_table::{State, TrackedOrder};
 pub use outcome::{Fault, Inconsistent, Outcome, Part, Touched};
 pub use rulebook::{OrderQueue, keeps_priority};
+pub use transfers::{TransferDetails, TransferTracker};
 
 /// The former name of [`OrderQueue`].
 #[deprecated(note = "renamed to `OrderQueue`")]

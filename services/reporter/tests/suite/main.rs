@@ -8,3 +8,4 @@ mod expected;
 mod history;
 mod process_kills;
 mod queries;
+mod transfers;

@@ -28,7 +28,7 @@ use wire::{
 
 const DOCUMENT: &str = include_str!("../../../../docs/REPORTS.md");
 const CAROL: SessionId = SessionId(3);
-const NO_DUCKDB: &str = "skipped: python3 has no package `duckdb` (pip install duckdb)";
+pub(crate) const NO_DUCKDB: &str = "skipped: python3 has no package `duckdb` (pip install duckdb)";
 
 /// Runs queries in the current directory and prints the rows of each.
 const ASK: &str = "
@@ -44,7 +44,7 @@ print(json.dumps(answers, default=text))
 ";
 
 /// The query of the document with this name.
-fn query(name: &str) -> &'static str {
+pub(crate) fn query(name: &str) -> &'static str {
     let blocks = DOCUMENT.split("```sql\n").skip(1).map(|rest| rest.split("```").next().unwrap());
     let mut found = blocks.filter(|block| block.starts_with(&format!("-- {name}\n")));
     let query = found.next().unwrap_or_else(|| panic!("the document has no query \"{name}\""));
@@ -53,12 +53,12 @@ fn query(name: &str) -> &'static str {
 }
 
 /// The Python that has DuckDB, if it does.
-fn python() -> Option<PathBuf> {
+pub(crate) fn python() -> Option<PathBuf> {
     let tried = Command::new("python3").args(["-c", "import duckdb"]).stderr(Stdio::null()).status();
     tried.is_ok_and(|status| status.success()).then(|| "python3".into())
 }
 
-fn ask(python: &Path, directory: &Path, queries: &[String]) -> Vec<Value> {
+pub(crate) fn ask(python: &Path, directory: &Path, queries: &[String]) -> Vec<Value> {
     let mut process = Command::new(python)
         .args(["-c", ASK])
         .current_dir(directory)
@@ -73,7 +73,7 @@ fn ask(python: &Path, directory: &Path, queries: &[String]) -> Vec<Value> {
 }
 
 /// Some columns of an answer as text, without zeros at the end of decimals.
-fn columns(answer: &Value, columns: &[usize]) -> Vec<Vec<String>> {
+pub(crate) fn columns(answer: &Value, columns: &[usize]) -> Vec<Vec<String>> {
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let short = |value: &Value| match text(value) {
         number if number.contains('.') && number.ends_with('0') => {
@@ -110,7 +110,7 @@ fn scenario() -> Vec<OwnedCommand> {
 }
 
 /// Writes the reports of a history as the node does.
-fn write(history: &ExchangeHistory, directory: &Path) {
+pub(crate) fn write(history: &ExchangeHistory, directory: &Path) {
     let store = Store::open(&Destination::Directory(directory.join("reports"))).unwrap();
     let settings = Settings { cluster: 7, open_orders: 1 << 10, trades: 1 << 10, rows: 400 };
     let mut reporter = Reporter::new(&settings, store.progress(7).unwrap());

@@ -6,11 +6,11 @@ use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;
 use test_exchange::pair::{Draw, Generator, OwnedCommand, Pair, WORLD};
-use test_exchange::support::{GATEWAY, INCARNATION};
+use test_exchange::support::{GATEWAY, INCARNATION, Log};
 use wire::calendar::Date;
 use wire::command::RulesVersion;
 use wire::event::{self, PublishingEngine};
-use wire::{Nanos, Rules};
+use wire::{Attachments, MAX_FRAME_LEN, Nanos, Rules, frame};
 
 /// The day on which it begins.
 pub const FIRST: Date = Date { year: 2026, month: 12, day: 19 };
@@ -40,6 +40,17 @@ impl ExchangeHistory {
             self.pair.apply(GATEWAY, INCARNATION, &command).expect("engine and model agree");
             self.apply();
         }
+    }
+
+    /// Applies an encoded command of rules 6, which the model need not know.
+    pub fn execute_with(&mut self, kind: u8, body: &[u8], attached: Attachments<'_>) {
+        let mut frame = [0; MAX_FRAME_LEN];
+        let length = frame::write_any(&mut frame, Log::origin(GATEWAY, INCARNATION), kind, body);
+        let mut frame = frame[..length].to_vec();
+        frame::attach(&mut frame, attached);
+        let frame = self.pair.venue.log.stamp_frame(frame);
+        self.pair.venue.apply(&frame);
+        self.apply();
     }
 
     /// Lets some hours pass.

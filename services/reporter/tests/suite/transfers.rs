@@ -1,0 +1,202 @@
+//! The details of transfers in the reports, and money with 18 decimals.
+
+use crate::history::ExchangeHistory;
+use crate::queries::{NO_DUCKDB, ask, columns, python, query, write};
+use follower::View as _;
+use persist::Reader;
+use reporter::parts::StoreProgress;
+use reporter::{Reporter, Settings};
+use serde_json::json;
+use test_exchange::support::{
+    ALICE, BOB, account_name, cl_ord_id, hold, order, resolve, transfer, with_terms,
+};
+use wire::batch::{self, Action, BatchWriter, Leg, MovementId, Operation, Reverses, ValueDate};
+use wire::command::{
+    DefineCurrency, DefineInstrument, MoveMoney, MoveShares, NewOrder, OperatorAction, RulesVersion,
+    TransferMoney,
+};
+use wire::extra::LedgerBatch;
+use wire::terms::{Checks, HoldAction, InstrumentTerms, Side, Transfer};
+use wire::{
+    AccountId, AttachmentBuffer, AttachmentKind, ClOrdId, Command, CommandKind, CurrencyCode, CurrencyId,
+    Event, ExtraCommandKind, InstrumentId, Money, Nanos, Price, Qty, Rules, Symbol,
+};
+use zerocopy::IntoBytes;
+
+const METADATA: &str = r#"{"for":"café"}"#;
+const REFERENCE: &str = "00000000000000000000000000000abc";
+const ETH: CurrencyId = CurrencyId(3);
+
+fn activate(history: &mut ExchangeHistory, rules: u32) {
+    history.execute_with(
+        CommandKind::RulesVersion as u8,
+        RulesVersion { rules: Rules(rules), reserved: [0; 4] }.as_bytes(),
+        wire::Attachments::NONE,
+    );
+}
+
+fn send(history: &mut ExchangeHistory, action: Action<'_>, details: &AttachmentBuffer) {
+    let (mut writer, mut attached) = (BatchWriter::default(), AttachmentBuffer::default());
+    writer.push(&Operation::new(action, details.get()));
+    writer.attach_to(&mut attached);
+    let body = LedgerBatch { session: ALICE, client_seq: 9, token: 1 };
+    history.execute_with(ExtraCommandKind::LedgerBatch as u8, body.as_bytes(), attached.get());
+}
+
+fn send_as_operation(history: &mut ExchangeHistory, command: Command<'_>, details: &AttachmentBuffer) {
+    send(history, Action::of_command(&command).unwrap(), details);
+}
+
+/// Two holds are open at its end: one from before rules 6, whose post has no label, and one with a value date and metadata.
+fn history_with_open_holds() -> (ExchangeHistory, AttachmentBuffer) {
+    let mut history = ExchangeHistory::new();
+    let labelled = |id| TransferMoney {
+        code: 7,
+        reference: 0xabc_u128.to_be_bytes(),
+        ..hold(transfer(ALICE, id, "1", "3", 100), 0)
+    };
+    history.execute([RulesVersion { rules: Rules(5), reserved: [0; 4] }.into(), labelled("old").into()]);
+    activate(&mut history, 6);
+    let mut described = AttachmentBuffer::of(&ValueDate { at: Nanos(86_400 * Nanos::SECOND.0) });
+    described.add_bytes(AttachmentKind::Metadata, METADATA.as_bytes());
+    send_as_operation(&mut history, Command::TransferMoney(&labelled("new")), &described);
+    (history, described)
+}
+
+#[test]
+fn the_details_of_a_request_are_in_the_rows_of_its_legs_and_of_its_post() {
+    let Some(python) = python() else { return println!("{NO_DUCKDB}") };
+    let (mut history, mut described) = history_with_open_holds();
+    let none = AttachmentBuffer::default();
+    for (id, hold) in [("p1", "old"), ("p2", "new")] {
+        send_as_operation(
+            &mut history,
+            Command::ResolveHold(&resolve(ALICE, id, hold, HoldAction::Post, 0)),
+            &none,
+        );
+    }
+    let legs = [("1", -5), ("3", 5)]
+        .map(|(account, amount)| Leg { account: account_name(account), amount: Money(amount) });
+    described.add_bytes(AttachmentKind::Legs, legs.as_bytes());
+    let (id, reference) = (cl_ord_id(r#"o'legs""#), 0xabc_u128.to_be_bytes());
+    send(
+        &mut history,
+        Action::Legs(&batch::Legs { id, currency: CurrencyId(1), code: 7, reference }),
+        &described,
+    );
+    let mut reverses = AttachmentBuffer::of(&Reverses { original: id });
+    reverses.add_bytes(AttachmentKind::Metadata, b"\xff!");
+    let reversal = TransferMoney { id: ClOrdId::of_reversal(id), ..transfer(ALICE, "-", "2", "3", 5) };
+    send_as_operation(&mut history, Command::TransferMoney(&reversal), &reverses);
+    (0..3).for_each(|_| history.pause());
+    activate(&mut history, 6);
+    let directory = tempfile::tempdir().unwrap();
+    write(&history, directory.path());
+
+    let select = "SELECT client_transfer, code, reference, epoch(value_date)::INT, metadata, reverses, exact \
+                  FROM 'reports/transfers/*/*.parquet' WHERE client_transfer IS NOT NULL AND account = 3 ORDER BY log_event";
+    assert_eq!(
+        ask(&python, directory.path(), &[select.to_owned()])[0],
+        json!([
+            ["old", 7, REFERENCE, null, null, null, null],
+            ["new", 7, REFERENCE, 86_400, METADATA, null, null],
+            [id.to_string(), 7, REFERENCE, 86_400, METADATA, null, null],
+            [
+                reversal.id.to_string(),
+                null,
+                null,
+                null,
+                "\u{fffd}!",
+                id.to_string(),
+                r#"{"metadata":"ff21"}"#
+            ],
+        ])
+    );
+}
+
+#[test]
+fn a_checkpoint_has_the_details_of_open_holds() {
+    let (mut history, _) = history_with_open_holds();
+    let saved_at = history.events.len();
+    let post = resolve(ALICE, "post", "new", HoldAction::Post, 0);
+    send_as_operation(&mut history, Command::ResolveHold(&post), &AttachmentBuffer::default());
+    let new = || {
+        Reporter::new(
+            &Settings { cluster: 7, open_orders: 64, trades: 64, rows: 400 },
+            StoreProgress::default(),
+        )
+    };
+    let state_after = |reporter: &mut Reporter, events: &[Vec<u8>]| {
+        events.iter().for_each(|bytes| reporter.handle(&Event::read(bytes).unwrap()).unwrap());
+        let mut state = Vec::new();
+        reporter.save(&mut state);
+        state
+    };
+    let (mut running, mut restored) = (new(), new());
+    restored.restore(&mut Reader::new(&state_after(&mut running, &history.events[..saved_at]))).unwrap();
+    let state = state_after(&mut restored, &history.events[saved_at..]);
+    assert_eq!(state, state_after(&mut running, &history.events[saved_at..]));
+    assert_eq!(
+        state.windows(METADATA.len()).filter(|bytes| *bytes == METADATA.as_bytes()).count(),
+        2,
+        "in both rows of the post"
+    );
+}
+
+#[test]
+fn money_with_18_decimals_is_reconciled_to_the_last_digit() {
+    let Some(python) = python() else { return println!("{NO_DUCKDB}") };
+    let mut history = ExchangeHistory::new();
+    activate(&mut history, 6);
+    let mut run = |kind: CommandKind, body: &[u8], attached: &AttachmentBuffer| {
+        history.execute_with(kind as u8, body, attached.get());
+    };
+    let (none, act, direction) = (AttachmentBuffer::default(), OperatorAction::default(), Transfer::Deposit);
+    let (instrument, code) = (InstrumentId(5), CurrencyCode::new(b"ETH").unwrap());
+    run(
+        CommandKind::DefineCurrency,
+        DefineCurrency { currency: ETH, decimals: 18, reserved: [0; 5], code }.as_bytes(),
+        &none,
+    );
+    let plain = InstrumentTerms::plain(instrument, Symbol::new(b"GAS").unwrap(), 9, Price(1), Qty(1));
+    let terms = InstrumentTerms { checks: Checks::Funds, currency: ETH, taker_fee: 2_507, ..plain };
+    run(CommandKind::DefineInstrument, DefineInstrument { terms }.as_bytes(), &none);
+    let deposit = MoveMoney {
+        account: AccountId(3),
+        currency: ETH,
+        direction,
+        reserved: 0,
+        amount: Money(10_i128.pow(24) + 1),
+        act,
+    };
+    run(
+        CommandKind::MoveMoney,
+        deposit.as_bytes(),
+        &AttachmentBuffer::of(&MovementId { id: cl_ord_id("wire-17") }),
+    );
+    let shares =
+        MoveShares { account: AccountId(1), instrument, direction, reserved: [0; 7], qty: Qty(10), act };
+    run(CommandKind::MoveShares, shares.as_bytes(), &none);
+    for (account, session, side, qty) in [(1, ALICE, Side::Sell, 9), (3, BOB, Side::Buy, 7)] {
+        let order = with_terms(order(session, &format!("o{account}"), side, qty, 1_001), |terms| {
+            terms.instrument = instrument;
+        });
+        run(CommandKind::NewOrder, NewOrder { account: AccountId(account), ..order }.as_bytes(), &none);
+    }
+    (0..3).for_each(|_| history.pause());
+    activate(&mut history, 6);
+    let directory = tempfile::tempdir().unwrap();
+    write(&history, directory.path());
+
+    let queries = [
+        query("tables"),
+        query("settings"),
+        query("reconcile money"),
+        "SELECT movement_id, precise(amount, exact, 'amount') FROM transfers WHERE currency = 'ETH'",
+        "SELECT precise(fees, exact, 'fees') FROM orders WHERE side = 'buy'",
+    ];
+    let answers = ask(&python, directory.path(), &queries.map(str::to_owned));
+    assert_eq!(answers[2], json!([]));
+    assert_eq!(columns(&answers[3], &[0, 1]), [["wire-17", "1000000.000000000000000001"]]);
+    assert_eq!(columns(&answers[4], &[0]), [["0.000000017566549"]]);
+}

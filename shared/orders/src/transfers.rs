@@ -1,0 +1,110 @@
+//! What the client has said about the money that an event moves. The event itself often lacks it: only the first leg of a transfer has
+//! the value date and the metadata, and the post of a hold has at most the hold's code and reference.
+
+use persist::{Bytes, persist};
+use std::collections::BTreeMap;
+use wire::batch::{Label, MovementId, Rebook, Reverses, ValueDate};
+use wire::terms::TransferMode;
+use wire::{AccountId, AttachmentKind, Attachments, ClOrdId, Event, EventData, Nanos, ParticipantId};
+
+/// The optional parts of a request that moves money.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TransferDetails {
+    /// The client's code.
+    pub code: Option<u16>,
+    /// The client's reference.
+    pub reference: Option<u128>,
+    /// The time for which it counts in the client's books.
+    pub value_date: Option<Nanos>,
+    /// The id of the transfer that it reverses.
+    pub reverses: Option<ClOrdId>,
+    /// The client's metadata: any bytes, and a JSON object if the request came over HTTP.
+    pub metadata: Option<Bytes>,
+    /// The participant whose lost request a repair has booked again. The request's id is that participant's.
+    pub rebooked_for: Option<ParticipantId>,
+    /// The id of an operator's deposit or withdrawal.
+    pub movement_id: Option<ClOrdId>,
+}
+
+persist!(TransferDetails { code, reference, value_date, reverses, metadata, rebooked_for, movement_id });
+
+impl TransferDetails {
+    fn read(attached: Attachments<'_>, label: Option<Label>) -> Self {
+        let Label { code, reference } = label.or_else(|| attached.value()).unwrap_or_default();
+        Self {
+            code: Some(code).filter(|code| *code != 0),
+            reference: Some(u128::from_be_bytes(reference)).filter(|reference| *reference != 0),
+            value_date: attached.value().map(|ValueDate { at }| at),
+            reverses: attached.value().map(|Reverses { original }| original),
+            metadata: attached.get(AttachmentKind::Metadata).map(|bytes| Bytes(bytes.to_vec())),
+            rebooked_for: attached.value().map(|Rebook { participant, .. }| participant),
+            movement_id: attached.value().map(|MovementId { id }| id),
+        }
+    }
+
+    /// The reference as the HTTP API shows it: 32 hexadecimal digits.
+    #[must_use]
+    pub fn reference_text(&self) -> Option<String> {
+        self.reference.map(|reference| format!("{reference:032x}"))
+    }
+}
+
+/// Remembers the details of open holds, and those of a transfer until its last leg.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TransferTracker {
+    /// By the debit account and the id. Holds without details are left out.
+    holds: BTreeMap<(AccountId, ClOrdId), TransferDetails>,
+    legs: TransferDetails,
+}
+
+impl TransferTracker {
+    /// Applies the next event that is no drop copy, and returns the details of its money. The post of a hold has those of the hold, with
+    /// its own metadata if it has any. If the tracker has not seen the hold, the details are those of the event.
+    pub fn apply(&mut self, event: &Event<'_>) -> TransferDetails {
+        let attached = event.attachments();
+        match event.data() {
+            Ok(EventData::MoneyMoved(_)) => TransferDetails::read(attached, None),
+            Ok(EventData::MoneyTransferred(body)) => {
+                let details = TransferDetails::read(
+                    attached,
+                    Some(Label { code: body.code, reference: body.reference }),
+                );
+                if body.mode == TransferMode::Hold {
+                    self.open_hold((body.debit, body.id), &details);
+                }
+                details
+            }
+            Ok(EventData::MoneySent(body)) => {
+                let details = TransferDetails::read(
+                    attached,
+                    Some(Label { code: body.code, reference: body.reference }),
+                );
+                self.open_hold((body.debit, body.id), &details);
+                details
+            }
+            Ok(EventData::HoldResolved(body)) => {
+                let own = TransferDetails::read(attached, None);
+                match self.holds.remove(&(body.debit, body.hold)) {
+                    Some(hold) => TransferDetails { metadata: own.metadata.or(hold.metadata), ..hold },
+                    None => own,
+                }
+            }
+            Ok(EventData::LegPosted(body)) => {
+                if body.nth == 1 {
+                    self.legs = TransferDetails::read(attached, None);
+                }
+                if body.nth == body.total { std::mem::take(&mut self.legs) } else { self.legs.clone() }
+            }
+            _ => TransferDetails::default(),
+        }
+    }
+
+    fn open_hold(&mut self, key: (AccountId, ClOrdId), details: &TransferDetails) {
+        if *details != TransferDetails::default() {
+            self.holds.insert(key, details.clone());
+        }
+    }
+}
+
+persist!(TransferTracker { holds, legs });

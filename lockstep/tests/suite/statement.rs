@@ -1,13 +1,17 @@
 //! `lockstep statement` as a process: the postings of an account add up, and name their frames.
 
 use crate::log::Log;
-use serde_json::Value;
+use cluster::AdminCommand;
+use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
+use wire::batch::{self, Action, BatchWriter, Leg, Operation, Reverses, ValueDate};
 use wire::command::*;
+use wire::extra::LedgerBatch;
 use wire::{
-    AccountId, AccountName, ClOrdId, CurrencyCode, CurrencyId, InstrumentId, Money, OperatorName,
-    ParticipantId, ParticipantName, Price, Qty, ReasonText, Rules, SessionId, Symbol,
+    AccountId, AccountName, AttachmentBuffer, AttachmentKind, ClOrdId, CurrencyCode, CurrencyId,
+    InstrumentId, Money, Nanos, OperatorName, ParticipantId, ParticipantName, Price, Qty, ReasonText, Rules,
+    SessionId, Symbol,
 };
 
 const USD: CurrencyId = CurrencyId(1);
@@ -47,6 +51,13 @@ fn transfer(
 
 /// Two participants, each with a trading account, deposit, trade, and send each other money.
 fn bank(directory: &Path) -> PathBuf {
+    let (mut bank, log) = open_bank(directory);
+    bank.journal.sync_now().unwrap();
+    log
+}
+
+/// The same log, which can be continued.
+fn open_bank(directory: &Path) -> (Log, PathBuf) {
     let (mut bank, log) = Log::create(directory);
     let act =
         OperatorAction { by: OperatorName::new(b"anna").unwrap(), why: ReasonText::new(b"wire 17").unwrap() };
@@ -107,8 +118,7 @@ fn bank(directory: &Path) -> PathBuf {
     bank.push(&order(second, "s", Side::Sell));
     bank.push(&order(first, "b", Side::Buy));
     bank.push(&BustTrade { trade: wire::TradeId(1), act });
-    bank.journal.sync_now().unwrap();
-    log
+    (bank, log)
 }
 
 fn statement(arguments: &[&str]) -> Output {
@@ -176,4 +186,102 @@ fn an_unknown_account_is_refused_by_name() {
         let error = String::from_utf8(output.stderr).unwrap();
         assert!(!output.status.success() && error.contains(&format!("no account \"{account}\"")), "{error}");
     }
+}
+
+/// A transfer of a batch.
+fn operation(text: &str, [debit, credit]: [&str; 2], cents: i128) -> batch::Transfer {
+    batch::Transfer {
+        id: id(text),
+        debit: name(debit),
+        credit: name(credit),
+        amount: Money(cents),
+        currency: USD,
+        code: 0,
+        mode: TransferMode::Immediate,
+        rule: AmountRule::Exact,
+        reserved: [0; 2],
+        timeout: 0,
+        reference: [0; 16],
+    }
+}
+
+fn push_batch(log: &mut Log, operations: &[(Action<'_>, &AttachmentBuffer)]) {
+    let (mut writer, mut attached) = (BatchWriter::default(), AttachmentBuffer::default());
+    operations.iter().for_each(|(action, details)| writer.push(&Operation::new(*action, details.get())));
+    writer.attach_to(&mut attached);
+    let body = LedgerBatch { session: SessionId(1), client_seq: 9, token: 1 };
+    log.push_command(&AdminCommand::of_extra(&body).with(attached.get()));
+}
+
+#[test]
+fn each_transfer_of_a_batch_is_a_posting_with_its_details() {
+    let directory = tempfile::tempdir().unwrap();
+    let (mut bank, log) = open_bank(directory.path());
+    bank.push(&RulesVersion { rules: Rules(6), reserved: [0; 4] });
+    let none = AttachmentBuffer::default();
+    let mut described = AttachmentBuffer::of(&ValueDate { at: Nanos(86_400 * Nanos::SECOND.0) });
+    described.add_bytes(AttachmentKind::Metadata, r#"{"for":"café"}"#.as_bytes());
+    // They cancel out, so the frame does not change the balance.
+    let there = operation(r#"it's "\"#, ["1", "alice"], 500);
+    let back = batch::Transfer { id: ClOrdId::of_reversal(there.id), ..operation("-", ["alice", "1"], 500) };
+    let reverses = AttachmentBuffer::of(&Reverses { original: there.id });
+    push_batch(&mut bank, &[(Action::Transfer(&there), &none), (Action::Transfer(&back), &reverses)]);
+    let reference = 0xabc_u128.to_be_bytes();
+    let hold = batch::Transfer {
+        mode: TransferMode::Hold,
+        code: 7,
+        reference,
+        ..operation("h2", ["alice", "2"], 300)
+    };
+    push_batch(&mut bank, &[(Action::Transfer(&hold), &described)]);
+    let post = batch::Resolve {
+        id: id("p2"),
+        hold: hold.id,
+        amount: Money(0),
+        action: HoldAction::Post,
+        reserved: [0; 7],
+    };
+    let mut with_legs = described.clone();
+    let legs = [("1", -100), ("alice", 100)]
+        .map(|(account, cents)| Leg { account: name(account), amount: Money(cents) });
+    with_legs.add_bytes(AttachmentKind::Legs, zerocopy::IntoBytes::as_bytes(&legs));
+    let legs = batch::Legs { id: id("l"), currency: USD, code: 7, reference };
+    push_batch(&mut bank, &[(Action::Resolve(&post), &none), (Action::Legs(&legs), &with_legs)]);
+    bank.journal.sync_now().unwrap();
+
+    let alice = document(&["alice", "USD", log.to_str().unwrap()]);
+    assert_eq!(
+        postings(&alice)[2..],
+        [
+            ["5.00", "285.00", r#"transfer it's "\ from 1"#],
+            ["-5.00", "280.00", &format!("transfer {} to 1", back.id)],
+            ["-3.00", "277.00", "held transfer h2 to 2"],
+            ["1.00", "278.00", "leg 2 of 2 of transfer l"],
+        ]
+    );
+    assert_eq!(alice["postings"][3]["reverses"], alice["postings"][2]["transaction_id"]);
+    for posting in &alice["postings"].as_array().unwrap()[4..] {
+        assert_eq!(
+            json!(["code", "reference", "value_date", "metadata"].map(|field| &posting[field])),
+            json!([7, format!("{:032x}", 0xabc), "1970-01-02T00:00:00.000000000Z", { "for": "café" }])
+        );
+    }
+    assert_eq!(alice["closing"]["balance"], "278.00");
+}
+
+#[test]
+fn postings_are_written_before_the_log_is_read_to_its_end() {
+    const TRANSFERS: usize = 2_000;
+    let directory = tempfile::tempdir().unwrap();
+    let (mut bank, log) = open_bank(directory.path());
+    for nth in 0..TRANSFERS {
+        bank.push(&transfer(SessionId(1), &format!("n{nth}"), ["1", "alice"], 1, TransferMode::Immediate));
+    }
+    // No engine executes this frame, so a statement that is written at the end has no line at all.
+    bank.push(&RulesVersion { rules: Rules(u32::MAX), reserved: [0; 4] });
+    bank.journal.sync_now().unwrap();
+    let output = statement(&["alice", "USD", log.to_str().unwrap()]);
+    let text = String::from_utf8(output.stdout).unwrap();
+    assert_eq!(text.matches("transfer n").count(), TRANSFERS);
+    assert!(!output.status.success() && !text.contains("closing balance"));
 }

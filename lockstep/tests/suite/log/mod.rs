@@ -1,5 +1,6 @@
 //! A log that a test writes, frame by frame.
 
+use cluster::AdminCommand;
 use journal::{Journal, Options, Stream};
 use std::path::{Path, PathBuf};
 use wire::frame::{self, Origin};
@@ -28,6 +29,11 @@ impl Log {
 
     /// Appends a frame, whose stamp is its number in nanoseconds.
     pub(crate) fn push<B: CommandBody>(&mut self, body: &B) {
+        self.push_command(&AdminCommand::of(body));
+    }
+
+    /// The same for an encoded command of any kind, with its attachments.
+    pub(crate) fn push_command(&mut self, command: &AdminCommand) {
         let mut to = [0; MAX_FRAME_LEN];
         let origin = Origin {
             source: NodeId(1),
@@ -35,10 +41,13 @@ impl Log {
             source_seq: SourceSeq(0),
             received: Nanos(0),
         };
-        let length = frame::write(&mut to, origin, body);
+        let (body, attachments) = command.parts();
+        let length = frame::write_any(&mut to, origin, command.kind, body);
+        let mut bytes = to[..length].to_vec();
+        frame::attach(&mut bytes, attachments);
         let stamp = Nanos(self.last.seq.0 + 1);
-        self.last = frame::stamp(&mut to[..length], self.last, Epoch(1), stamp);
+        self.last = frame::stamp(&mut bytes, self.last, Epoch(1), stamp);
         self.places.push(self.last);
-        self.journal.append(&to[..length]).unwrap();
+        self.journal.append(&bytes).unwrap();
     }
 }

@@ -1,0 +1,145 @@
+//! `lockstep statement`: the past of one balance, posting by posting, for an auditor. Each posting names its place in the log, whose
+//! frames are checked and executed again on the way. Postings are written as they are found, so memory does not grow with their number.
+
+mod output;
+mod postings;
+
+use crate::at::{Time, restore_snapshot};
+use crate::replay::{Span, execute, fresh};
+use anyhow::{Context, ensure};
+use engine::exchange::limits::MAX_CURRENCIES;
+use engine::{Exchange, Limits, Replica, limits_of};
+use node::Configuration;
+use output::{Balance, StatementWriter};
+use postings::PostingFinder;
+use std::io::{BufWriter, Write};
+use std::ops::ControlFlow;
+use std::path::PathBuf;
+use wire::{AccountId, AccountName, CurrencyId, Nanos, Seq};
+
+/// The options of the command.
+#[derive(Clone, Debug, clap::Args)]
+pub struct StatementArgs {
+    /// The account: its name, or the number of a trading account.
+    #[arg(value_name = "ACCOUNT", value_parser = account_name)]
+    account: AccountName,
+    /// The currency, such as USD.
+    #[arg(value_name = "CURRENCY")]
+    currency: String,
+    /// The directory of a log, such as data/logger-1/log. It is only read.
+    #[arg(value_name = "DIR")]
+    log: PathBuf,
+    /// The first moment, in UTC, as in 2026-12-19T14:30:00Z; by default the beginning of the log.
+    #[arg(long, value_name = "TIME")]
+    from: Option<Time>,
+    /// The last moment; by default the end of the log.
+    #[arg(long, value_name = "TIME")]
+    to: Option<Time>,
+    /// Begin with the newest snapshot before the first moment. That is quicker, and proves nothing about the time before.
+    #[arg(long, requires = "from")]
+    from_snapshot: bool,
+    /// The cluster's configuration, for the engine's limits; by default these have their default values.
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// Print one JSON document.
+    #[arg(long)]
+    json: bool,
+}
+
+fn account_name(text: &str) -> Result<AccountName, String> {
+    AccountName::encode(text.as_bytes()).map_err(|error| error.to_string())
+}
+
+impl StatementArgs {
+    /// Runs the command.
+    ///
+    /// # Errors
+    /// The log cannot be executed, or has no such account or currency.
+    pub fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
+        let limits = match &self.config {
+            Some(config) => limits_of(&Configuration::load(config)?),
+            None => Limits::default(),
+        };
+        let from = self.from.map_or(Nanos(0), |time| time.0);
+        let to = self.to.map_or(Nanos(u64::MAX), |time| time.0);
+        ensure!(from <= to, "--from is after --to");
+        let snapshot = if self.from_snapshot { restore_snapshot(&self.log, from, limits)? } else { None };
+        let mut replica = match snapshot {
+            Some(replica) => replica,
+            None => fresh(limits)?,
+        };
+        let mut out = BufWriter::new(out);
+        self.write(&mut replica, (from, to), &mut out)?;
+        Ok(out.flush()?)
+    }
+
+    /// Executes the log up to the last moment, and writes each posting when it is found.
+    fn write(
+        &self,
+        replica: &mut Replica<Exchange>,
+        (from, to): (Nanos, Nanos),
+        out: &mut dyn Write,
+    ) -> anyhow::Result<()> {
+        let begun_at = replica.position();
+        let mut found = self.find(replica.machine());
+        let balance_in = |exchange: &Exchange, found: Option<(AccountId, CurrencyId)>| {
+            found.map(|(account, currency)| exchange.cash(account, currency)).unwrap_or_default()
+        };
+        let mut last = Balance { after: begun_at, cash: balance_in(replica.machine(), found) };
+        let (mut opening, mut finder) = (None, PostingFinder::default());
+        let mut writer = StatementWriter::new(self, out);
+        let [before, until] =
+            [Nanos(from.0.saturating_sub(1)), to].map(|time| crate::at::moment_in(&self.log, time));
+        // A snapshot may be followed by no frame of this time.
+        let mut closed_at = replica.stream_state().timestamp();
+        execute(replica, Span { log: &self.log, until: Seq(u64::MAX) }, |replica| {
+            let (exchange, at) = (replica.machine(), replica.position());
+            let time = replica.stream_state().timestamp();
+            if !until.includes(at.seq, time) {
+                return Ok(ControlFlow::Break(()));
+            }
+            if found.is_none() {
+                found = self.find(exchange);
+            }
+            if (from == Nanos(0) || !before.includes(at.seq, time)) && opening.is_none() {
+                opening = Some(last);
+            }
+            let now = Balance { after: at, cash: balance_in(exchange, found) };
+            if let Some(balance) = found {
+                // Also before the period, whose holds may be posted in it.
+                let postings = finder.postings(replica, balance, now.total() - last.total())?;
+                if let Some(opening) = opening.filter(|_| !postings.is_empty()) {
+                    writer.begin(opening, decimals(exchange, balance.1))?;
+                    let mut total = last.total();
+                    for posting in &postings {
+                        total += posting.amount;
+                        writer.posting(at, time, posting, total)?;
+                    }
+                }
+            }
+            (last, closed_at) = (now, time);
+            Ok(ControlFlow::Continue(()))
+        })?;
+        let (_, currency) = found.with_context(|| {
+            format!("the log has no account {:?} until then, or no currency {}", self.account, self.currency)
+        })?;
+        writer.begin(opening.unwrap_or(last), decimals(replica.machine(), currency))?;
+        Ok(writer.finish(last, closed_at, begun_at, replica)?)
+    }
+
+    /// The account and the currency, once both exist.
+    fn find(&self, exchange: &Exchange) -> Option<(AccountId, CurrencyId)> {
+        let account = exchange.account(&self.account)?;
+        let has_code = |id: &CurrencyId| {
+            exchange
+                .currency(*id)
+                .is_some_and(|(code, _)| self.currency.eq_ignore_ascii_case(&code.to_string()))
+        };
+        let currency = (0..=u16::MAX).map(CurrencyId).take(MAX_CURRENCIES as usize).find(has_code)?;
+        Some((account, currency))
+    }
+}
+
+fn decimals(exchange: &Exchange, currency: CurrencyId) -> u8 {
+    exchange.currency(currency).map_or(0, |(_, decimals)| decimals)
+}

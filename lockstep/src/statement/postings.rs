@@ -1,0 +1,131 @@
+//! The postings of one frame, and their causes.
+
+use crate::at::document::decimal;
+use anyhow::Context;
+use engine::{Exchange, Replica};
+use orders::{TransferDetails, TransferTracker};
+use wire::event::TradeSide;
+use wire::terms::{OperatorAction, Side, Transfer, TransferMode};
+use wire::{AccountId, ClOrdId, CurrencyId, Event, EventData};
+
+/// A change of the sum of a balance.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Posting {
+    pub(super) amount: i128,
+    pub(super) causes: Vec<String>,
+    /// The client's id of the transfer.
+    pub(super) transaction_id: Option<ClOrdId>,
+    pub(super) details: TransferDetails,
+}
+
+/// Finds the postings of one balance, frame by frame.
+#[derive(Debug, Default)]
+pub(super) struct PostingFinder {
+    transfers: TransferTracker,
+}
+
+impl PostingFinder {
+    /// The postings of the last frame, which has changed the balance by `change`. Each transfer has its own, since those of a batch can
+    /// cancel out. The trades of a frame share one.
+    pub(super) fn postings(
+        &mut self,
+        replica: &Replica<Exchange>,
+        (account, currency): (AccountId, CurrencyId),
+        change: i128,
+    ) -> anyhow::Result<Vec<Posting>> {
+        let exchange = replica.machine();
+        let (mut postings, mut trades) = (Vec::new(), Posting { amount: change, ..Posting::default() });
+        for bytes in replica.events() {
+            let event = Event::read_verified(bytes).context("an event of this build")?;
+            if event.header().copied().is_some() {
+                continue;
+            }
+            let data = event.data()?;
+            if !concerns(&data, account, currency) {
+                trades.causes.extend(trade(exchange, &data, account));
+                continue;
+            }
+            let details = self.transfers.apply(&event);
+            if let Some((amount, cause, transaction_id)) = movement(exchange, &data, account) {
+                trades.amount -= amount;
+                postings.push(Posting { amount, causes: vec![cause], transaction_id, details });
+            }
+        }
+        postings.extend(Some(trades).filter(|trades| trades.amount != 0));
+        Ok(postings)
+    }
+}
+
+/// Whether a ledger event can matter for this balance. The tracker gets no others, so that it remembers only the holds of this account.
+fn concerns(data: &EventData<'_>, account: AccountId, currency: CurrencyId) -> bool {
+    let (accounts, of) = match data {
+        EventData::MoneyMoved(body) => ([body.account; 2], body.currency),
+        EventData::MoneyTransferred(body) => ([body.debit, body.credit], body.currency),
+        EventData::MoneySent(body) => ([body.debit, body.via], body.currency),
+        EventData::HoldResolved(body) => ([body.debit, body.credit], body.currency),
+        // The first leg has the details of all.
+        EventData::LegPosted(body) => ([account; 2], body.currency),
+        _ => return false,
+    };
+    of == currency && accounts.contains(&account)
+}
+
+/// Amount, cause and id of a ledger event that changes the sum of the account's balance.
+fn movement(
+    exchange: &Exchange,
+    data: &EventData<'_>,
+    account: AccountId,
+) -> Option<(i128, String, Option<ClOrdId>)> {
+    let transferred = |what: &str, id: ClOrdId, [debit, credit]: [AccountId; 2], amount: i128| {
+        let (amount, way, other) =
+            if debit == account { (-amount, "to", credit) } else { (amount, "from", debit) };
+        let other = exchange.account_name(other).map_or_else(|| other.to_string(), |name| name.to_string());
+        Some((amount, format!("{what} {id} {way} {other}"), Some(id)))
+    };
+    match data {
+        EventData::MoneyMoved(body) => {
+            let (sign, what) =
+                if body.direction == Transfer::Deposit { (1, "deposit") } else { (-1, "withdrawal") };
+            Some((sign * { body.amount }.0, format!("{what}{}", operator(body.act)), None))
+        }
+        EventData::MoneyTransferred(body) if body.mode != TransferMode::Hold => {
+            transferred("transfer", body.id, [body.debit, body.credit], { body.amount }.0)
+        }
+        EventData::HoldResolved(body) if { body.posted }.0 != 0 => {
+            transferred("held transfer", body.hold, [body.debit, body.credit], { body.posted }.0)
+        }
+        EventData::LegPosted(body) if { body.account } == account => {
+            let cause = format!("leg {} of {} of transfer {}", body.nth, body.total, body.id);
+            Some(({ body.amount }.0, cause, Some(body.id)))
+        }
+        _ => None,
+    }
+}
+
+/// A trade of the account, or its change, in words.
+fn trade(exchange: &Exchange, data: &EventData<'_>, account: AccountId) -> Option<String> {
+    let changed = |side: &TradeSide, what: &str, act: OperatorAction| {
+        ({ side.account } == account).then(|| format!("trade {} was {what}{}", { side.trade }, operator(act)))
+    };
+    match data {
+        EventData::Filled(body) if { body.order.account } == account => {
+            let terms = body.order.terms;
+            let known = exchange.instrument(terms.instrument)?.terms;
+            let way = if terms.side == Side::Buy { "bought" } else { "sold" };
+            let quantity = decimal({ body.last_qty }.0, known.quantity_decimals());
+            let price = decimal({ body.last_price }.0, known.price_decimals);
+            Some(format!("trade {}: {way} {quantity} {} at {price}", { body.trade }, { known.symbol }))
+        }
+        EventData::TradeBusted(body) => changed(&{ body.trade }, "busted", body.act),
+        EventData::TradeCorrected(body) => changed(&{ body.trade }, "corrected", body.act),
+        _ => None,
+    }
+}
+
+fn operator(act: OperatorAction) -> String {
+    match (act.by.is_empty(), act.why.is_empty()) {
+        (true, _) => String::new(),
+        (false, true) => format!(" by {}", act.by),
+        (false, false) => format!(" by {}: {}", act.by, act.why),
+    }
+}

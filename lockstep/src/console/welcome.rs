@@ -23,9 +23,7 @@ impl Welcome {
         let scheme = if configuration.web.tls.is_some() { "https" } else { "http" };
         let instrument = configuration.instruments.first();
         let mut text = "\nLockstep is up.\n".to_owned();
-        if instrument.is_some() {
-            let _ = writeln!(text, "  page  {scheme}://{api}/#token={token}");
-        }
+        let _ = writeln!(text, "  page  {scheme}://{api}/#token={token}");
         let _ = writeln!(text, "  HTTP  {scheme}://{api}/v1, described at /v1/openapi.json");
         let mut variables = format!("export API={scheme}://{api} TOKEN={token}");
         let fix = configuration.nodes.iter().find_map(|node| node.listeners.fix);
@@ -37,16 +35,17 @@ impl Welcome {
         }
         let _ = writeln!(text, "\nTry this next, in a second terminal in this folder:\n  {variables}");
         let post = |path: &str, body: &str| {
+            let body = body.replace('\'', "'\\''");
             format!("  curl $API/v1/{path} -H \"Authorization: Bearer $TOKEN\" -d '{body}'\n")
         };
         if let Some(instrument) = instrument {
             let named = config.to_string_lossy().replace('\'', "'\\''");
             let option = if named == "cluster.toml" { String::new() } else { format!(" --config '{named}'") };
             let _ = writeln!(text, "  lockstep load{option} --deep --rate 200 --seconds 2");
-            let symbol = { instrument.symbol };
+            let symbol = serde_json::Value::from({ instrument.symbol }.to_string());
             text += &post(
                 "order",
-                &format!(r#"{{"symbol":"{symbol}","side":"buy","orderType":"market","quantity":"1"}}"#),
+                &format!(r#"{{"symbol":{symbol},"side":"buy","orderType":"market","quantity":"1"}}"#),
             );
         }
         let session = configuration.sessions.iter().find(|session| session.comp_id == comp_id);

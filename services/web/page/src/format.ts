@@ -37,6 +37,13 @@ export function typedDecimal(typed: string): string {
 export const money = (value: string | number, currency: string | null) =>
   `${(Math.abs(Number(value)) < 1 ? fractions : cents).format(Number(value))} ${currency ?? ''}`.trim();
 
+/** An amount with every digit that matters. It stays a string, since numbers have 15 digits and currencies up to 18 decimals. */
+export function exactMoney(text: string, currency: string): string {
+  const [whole = '0', fraction = ''] = text.split('.');
+  const shown = fraction.slice(0, 2) + fraction.slice(2).replace(/0+$/, '');
+  return `${whole.replace(/\B(?=(\d{3})+$)/g, ',')}${shown && `.${shown}`} ${currency}`;
+}
+
 export const clock = (time: number) => new Date(time).toLocaleTimeString('en-GB');
 
 export function duration(micros: number): string {

@@ -40,10 +40,12 @@ let press = (_symbol: string) => {};
 const account = new Account(stream, () => {
   ticket?.update();
   orders?.update();
+  wallet?.update();
   chart.showOwn(account.open, account.fills);
 });
 const ticket = trading ? new Ticket(account) : undefined;
 const orders = trading ? new Orders(account) : undefined;
+const wallet = trading ? new Wallet(stream, account) : undefined;
 const ticker = new TickerLine(stream);
 const chart = new Chart(stream);
 const book = new Book(
@@ -57,10 +59,7 @@ stream.subscribe<Message & { phases: { symbol: string; phase: string }[] }>({ su
   showPhase();
 });
 new Cluster(stream, phases);
-if (trading) {
-  new Wallet(stream, account);
-  account.begin();
-}
+if (trading) account.begin();
 
 function showPhase() {
   if (!shown) return;
@@ -87,12 +86,16 @@ function show(instrument: Instrument) {
   ];
 }
 
-/** Until there are instruments: the node may still be catching up. */
+/** Asks until there are instruments. A node that is catching up does not answer; a cluster without any is a wallet until it gets one. */
 async function begin() {
   const result = await request<{ instruments: Instrument[] }>('GET', '/v1/marketdata/instruments').catch(() => undefined);
   instruments = result?.instruments ?? [];
   const start = instruments[0];
-  if (!start) return void setTimeout(begin, 500);
+  if (result) {
+    document.body.classList.toggle('wallet-only', !start);
+    wallet?.fillPage(!start);
+  }
+  if (!start) return void setTimeout(begin, result ? 2_000 : 500);
   const names = instruments.map(({ symbol }) => [symbol, symbol] as const);
   press = choices(find('#symbols'), names, (symbol) => show(instruments.find((known) => known.symbol === symbol) ?? start));
   orders?.show(instruments);

@@ -1,9 +1,9 @@
-// The dialog with the user's accounts of money, in which money is transferred.
+// The user's accounts of money, and transfers: a dialog beside the market, or the page itself if the cluster has no instruments.
 
 import type { Account } from './account';
 import { request, requestUntilAnswered, RequestError, showOutcome, type Balance } from './api';
 import { find, make } from './dom';
-import { clock, money, typedDecimal } from './format';
+import { clock, exactMoney, typedDecimal } from './format';
 import type { Message, Stream } from './stream';
 
 interface WalletAccount {
@@ -26,9 +26,11 @@ interface PostingUpdate extends Message {
 }
 
 /** The most changes that are shown. */
-const SHOWN = 5;
+const SHOWN = 8;
 /** The most accounts that are listed. */
 const LISTED = 50;
+/** Milliseconds between two requests for the accounts, so that a busy wallet does not use up the key's rate. */
+const RELOAD_AFTER = 250;
 
 const WORDS: Record<string, string> = {
   deposit: 'paid in',
@@ -44,10 +46,21 @@ function inWords({ type, amount, other_account: other }: Posting): string {
   return [WORDS[type] ?? usual, other ?? undefined].filter(Boolean).join(' ');
 }
 
+function balanceLine({ available, withheld, currency }: Balance): HTMLElement {
+  const held = Number(withheld) === 0 ? undefined : make('small', {}, ` + ${exactMoney(withheld, currency)} on hold`);
+  return make('div', {}, exactMoney(available, currency), held);
+}
+
 export class Wallet {
   private accounts: WalletAccount[] = [];
   private changes: Posting[] = [];
   private unsubscribe = () => {};
+  /** The token whose accounts are followed. */
+  private token?: string;
+  private isLoading = false;
+  private isOutdated = false;
+  private readonly parts = find('#wallet-parts');
+  private readonly panel = find('#wallet-panel');
   private readonly dialog = find<HTMLDialogElement>('#wallet');
   private readonly transfer = find<HTMLFormElement>('#transfer-form');
   private readonly opening = find<HTMLFormElement>('#account-form');
@@ -58,7 +71,7 @@ export class Wallet {
   ) {
     find('#wallet-open').addEventListener('click', () => this.open());
     find('#wallet-close').addEventListener('click', () => this.dialog.close());
-    this.dialog.addEventListener('close', () => this.unsubscribe());
+    this.dialog.addEventListener('close', () => this.update());
     for (const [form, send] of [[this.transfer, () => this.send()], [this.opening, () => this.add()]] as const) {
       form.addEventListener('submit', (event) => {
         event.preventDefault();
@@ -67,33 +80,69 @@ export class Wallet {
     }
   }
 
-  private open() {
-    for (const answer of this.dialog.querySelectorAll('.answer')) answer.textContent = '';
-    this.dialog.showModal();
-    this.unsubscribe = this.stream.subscribe<PostingUpdate>({ subscribe: 'postings', token: this.account.token }, ({ postings }) => {
+  /** Shows the wallet on the page, with the form to sign in, or moves both back. */
+  fillPage(fills: boolean) {
+    if (this.panel.hidden !== fills) return;
+    this.panel.hidden = !fills;
+    (fills ? this.panel : this.dialog).append(this.parts);
+    if (fills) this.panel.append(find('#login'));
+    else find('#ticket').after(find('#login'));
+    this.update();
+  }
+
+  /** Follows the accounts of the user while they are visible. */
+  update() {
+    const token = this.dialog.open || !this.panel.hidden ? this.account.token : undefined;
+    this.parts.hidden = !token;
+    if (token === this.token) return;
+    this.token = token;
+    this.unsubscribe();
+    this.unsubscribe = () => {};
+    this.changes = [];
+    if (!token) return;
+    this.unsubscribe = this.stream.subscribe<PostingUpdate>({ subscribe: 'postings', token }, ({ postings }) => {
       this.changes = [...postings.reverse(), ...this.changes].slice(0, SHOWN);
       void this.load();
     });
     void this.load();
   }
 
-  /** Trading accounts go by their numbers. */
+  private open() {
+    for (const answer of this.dialog.querySelectorAll('.answer')) answer.textContent = '';
+    this.parts.hidden = false;
+    this.dialog.showModal();
+    this.update();
+  }
+
+  /** Requests the accounts. Changes that come meanwhile cause one further request. Trading accounts go by their numbers. */
   private async load() {
-    const [trading, opened] = await Promise.all([
-      request<{ accounts: { id: string; balances: Balance[] }[] }>('GET', '/v1/account').catch(() => undefined),
-      request<{ accounts: WalletAccount[] }>('GET', `/v1/wallet/accounts?limit=${LISTED}`).catch(() => undefined),
-    ]);
-    if (!trading || !opened) return;
-    this.accounts = [...trading.accounts.map(({ id, balances }) => ({ account: id, balances })), ...opened.accounts];
-    this.show();
+    this.isOutdated = true;
+    if (this.isLoading) return;
+    this.isLoading = true;
+    while (this.isOutdated && this.token) {
+      this.isOutdated = false;
+      const [trading, opened] = await Promise.all([
+        request<{ accounts: { id: string; balances: Balance[] }[] }>('GET', '/v1/account').catch(() => undefined),
+        request<{ accounts: WalletAccount[] }>('GET', `/v1/wallet/accounts?limit=${LISTED}`).catch(() => undefined),
+      ]);
+      if (trading && opened) {
+        this.accounts = [...trading.accounts.map(({ id, balances }) => ({ account: id, balances })), ...opened.accounts];
+        this.show();
+      } else {
+        this.isOutdated = true;
+      }
+      if (this.isOutdated) await new Promise((resolve) => setTimeout(resolve, RELOAD_AFTER));
+    }
+    this.isLoading = false;
   }
 
   private show() {
     const { accounts, changes } = this;
     find('#wallet-accounts').replaceChildren(
-      ...accounts.flatMap(({ account, balances }, at) => {
-        const amounts = balances.filter(({ available }) => Number(available) !== 0).map(({ available, currency }) => money(available, currency));
-        return [make('dt', {}, at === 0 ? `${account} (trading)` : account), make('dd', {}, amounts.join(', ') || 'empty')];
+      ...accounts.flatMap(({ account, balances }) => {
+        const amounts = balances.filter(({ available, withheld }) => Number(available) !== 0 || Number(withheld) !== 0).map(balanceLine);
+        const isTrading = /^\d+$/.test(account) && this.panel.hidden;
+        return [make('dt', {}, isTrading ? `${account} (trading)` : account), make('dd', {}, ...(amounts.length > 0 ? amounts : ['empty']))];
       }),
     );
     const currencies = [...new Set(accounts.flatMap(({ balances }) => balances.map(({ currency }) => currency)))];
@@ -107,7 +156,7 @@ export class Wallet {
           {},
           make('time', {}, clock(change.time)),
           make('span', {}, `${change.account} ${inWords(change)}`),
-          make('span', {}, money(change.amount, change.currency)),
+          make('span', {}, exactMoney(change.amount, change.currency)),
         ),
       ),
     );
@@ -127,7 +176,7 @@ export class Wallet {
     body.amount = typedDecimal(body.amount ?? '');
     const sent = await this.submit(this.transfer, '#transfer-answer', async () => {
       await requestUntilAnswered('POST', '/v1/wallet/balance_transfer', body);
-      return `${money(body.amount ?? '', body.currency ?? '')} sent to ${body.to_account}.`;
+      return `${exactMoney(body.amount ?? '', body.currency ?? '')} sent to ${body.to_account}.`;
     });
     if (sent) (this.transfer.elements.namedItem('amount') as HTMLInputElement).value = '';
   }

@@ -8,10 +8,10 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 
-const LOCKSTEP = process.env.LOCKSTEP ?? fileURLToPath(new URL('../../../../target/debug/lockstep', import.meta.url));
+export const LOCKSTEP = process.env.LOCKSTEP ?? fileURLToPath(new URL('../../../../target/debug/lockstep', import.meta.url));
 
-/** The address of the page, with the token, as the demo prints it. */
-async function addressOf(demo: ChildProcess): Promise<string> {
+/** The address of the page, with the token, as the demo or `lockstep up` prints it. */
+export async function addressOf(demo: ChildProcess): Promise<string> {
   for await (const line of createInterface({ input: demo.stdout! })) {
     const address = /http:\/\/\S+#token=\S+/.exec(line)?.[0];
     if (address) return address;

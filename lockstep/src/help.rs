@@ -31,6 +31,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
             "participant",
             "account",
             "move-account",
+            "ledger-rights",
             "reset-session",
             "define",
             "bands",

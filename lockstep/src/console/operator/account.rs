@@ -1,13 +1,48 @@
-//! `lockstep account` and `lockstep move-account`: what an account of the ledger may do with its money, and in which cluster it is.
+//! `lockstep account`, `move-account` and `ledger-rights`: what accounts and participants may do in the ledger, and in which cluster an
+//! account is.
 
 use super::commands::ToCommands;
 use anyhow::{anyhow, ensure};
 use clap::ValueEnum;
 use cluster::AdminCommand;
 use node::Configuration;
+use std::str::FromStr;
+use wire::batch::{LedgerRights, NamedAccount};
 use wire::command::{MoveAccount, SetAccountStatus};
+use wire::extra::SetLedgerRights;
 use wire::terms::{AccountStatus, OperatorAction, Overdraft};
-use wire::{AccountId, AccountName};
+use wire::{AccountId, AccountName, AttachmentBuffer, ParticipantId};
+
+/// An account on the command line. Digits are a number, since no name consists of digits alone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Account {
+    Number(AccountId),
+    Name(AccountName),
+}
+
+impl FromStr for Account {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit()) {
+            return text
+                .parse()
+                .map(|number| Self::Number(AccountId(number)))
+                .map_err(|_| "no account has such a large number".to_owned());
+        }
+        AccountName::encode(text.as_bytes()).map(Self::Name).map_err(|error| format!("the name {error}"))
+    }
+}
+
+impl Account {
+    /// The number for the body of a command, and the attachments that name the account instead.
+    pub(super) fn in_command(self) -> (AccountId, AttachmentBuffer) {
+        match self {
+            Self::Number(number) => (number, AttachmentBuffer::default()),
+            Self::Name(name) => (AccountId(0), AttachmentBuffer::of(&NamedAccount { name })),
+        }
+    }
+}
 
 /// The status of an account on the command line.
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -36,8 +71,8 @@ impl From<StatusName> for AccountStatus {
 /// The arguments of `lockstep account`.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct AccountArgs {
-    /// The account's number, as its owner sees it (`number` in `GET /v1/wallet/accounts/NAME`).
-    account: u32,
+    /// The account's name (rules 6), or its number (`number` in `GET /v1/wallet/accounts/NAME`).
+    account: Account,
     /// Its status from then on.
     #[arg(value_enum)]
     status: StatusName,
@@ -49,16 +84,19 @@ pub(crate) struct AccountArgs {
 impl ToCommands for AccountArgs {
     fn commands(&self, _: &Configuration, act: OperatorAction) -> anyhow::Result<Vec<AdminCommand>> {
         let overdraft = if self.overdraft { Overdraft::Allowed } else { Overdraft::Refused };
-        let (account, status) = (AccountId(self.account), self.status.into());
-        Ok(vec![AdminCommand::of(&SetAccountStatus { account, status, overdraft, reserved: [0; 2], act })])
+        let ((account, named), status) = (self.account.in_command(), self.status.into());
+        Ok(vec![
+            AdminCommand::of(&SetAccountStatus { account, status, overdraft, reserved: [0; 2], act })
+                .with(named.get()),
+        ])
     }
 }
 
 /// The arguments of `lockstep move-account`.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct MoveAccountArgs {
-    /// The account's number, as its owner sees it (`number` in `GET /v1/wallet/accounts/NAME`).
-    account: u32,
+    /// The account's name (rules 6), or its number (`number` in `GET /v1/wallet/accounts/NAME`).
+    account: Account,
     /// The name of the other cluster. Its owner has opened an account of the same name there.
     cluster: String,
 }
@@ -73,6 +111,29 @@ impl ToCommands for MoveAccountArgs {
         ensure!(*cluster != configuration.name, "the account is in the cluster {cluster} already");
         let via =
             AccountName::of_cluster(cluster).map_err(|error| anyhow!("the name of the cluster {error}"))?;
-        Ok(vec![AdminCommand::of(&MoveAccount { account: AccountId(*account), via, act })])
+        let (account, named) = account.in_command();
+        Ok(vec![AdminCommand::of(&MoveAccount { account, via, act }).with(named.get())])
+    }
+}
+
+/// The arguments of `lockstep ledger-rights`.
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct LedgerRightsArgs {
+    /// The number of the participant.
+    participant: u32,
+    /// It may give its accounts credit limits, and so pay out money that nobody has deposited.
+    #[arg(long)]
+    credit: bool,
+    /// It may open transit accounts, whose names begin with `to-`. For the participant of the coordinators.
+    #[arg(long)]
+    coordinate: bool,
+}
+
+impl ToCommands for LedgerRightsArgs {
+    fn commands(&self, _: &Configuration, act: OperatorAction) -> anyhow::Result<Vec<AdminCommand>> {
+        let bit = |is_granted, bit| if is_granted { bit } else { 0 };
+        let bits = bit(self.credit, LedgerRights::CREDIT) | bit(self.coordinate, LedgerRights::COORDINATE);
+        let (participant, rights) = (ParticipantId(self.participant), LedgerRights { bits });
+        Ok(vec![AdminCommand::of_extra(&SetLedgerRights { participant, rights, reserved: [0; 3], act })])
     }
 }

@@ -1,7 +1,7 @@
 //! `lockstep approve`: a second operator approves the instruction of another one.
 
-use super::{ClusterArgs, InstructionClient, confirm, key};
-use anyhow::{Context, bail, ensure};
+use super::{ClusterArgs, InstructionClient, checks, confirm, describe, key};
+use anyhow::{Context, ensure};
 use cluster::{Instruction, OperatorRequest, SignedInstruction, control};
 use std::fs::{self, File};
 use std::io::Write;
@@ -59,12 +59,7 @@ pub(crate) fn approve(args: &ApproveArgs) -> anyhow::Result<()> {
     key::sign(&mut signed, args.by, &args.key)?;
     match what {
         OperatorRequest::Command(order) => {
-            super::commands::check_rules(
-                super::commands::required_rules(&order.any_command()?).max(order.since()?),
-                &mut client,
-                &mut out,
-            )?;
-            super::commands::check_command(order, &client)?;
+            checks::check(std::slice::from_ref(order), &mut client, &mut out)?;
             client.send_command(&signed, &mut out)
         }
         OperatorRequest::Node(staffing) => super::nodes::submit(&mut client, *staffing, &signed, &mut out),
@@ -80,12 +75,8 @@ pub(crate) fn approve(args: &ApproveArgs) -> anyhow::Result<()> {
 /// Describes an instruction.
 fn in_words(what: &OperatorRequest, client: &InstructionClient) -> anyhow::Result<String> {
     Ok(match what {
-        OperatorRequest::Command(order) => match order.any_command() {
-            Ok(command) => {
-                logger::format_any_command(&command) + &logger::format_attachments(order.parts().1)
-            }
-            Err(error) => bail!("this console does not know the command: {error}"),
-        },
+        OperatorRequest::Command(order) => describe::command(order, client.configuration())
+            .context("this console does not know the command")?,
         OperatorRequest::Node(staffing) => super::nodes::in_words(*staffing, &client.monitor),
         OperatorRequest::Recover(recovery) => {
             let logger = |survivor: &cluster::SurvivingLogger| {

@@ -1,14 +1,15 @@
 //! Sends an instruction until the supervisors have decided about it, and shows the result.
 
+use super::describe;
 use anyhow::{Context, bail, ensure};
 use archive::HistoryClient;
 use cluster::status::Detail;
 use cluster::{EngineMode, LeaderHeartbeat, Message, Role, SignedInstruction};
-use node::{Configuration, Shutdown};
+use node::{Configuration, Shutdown, Supplement};
 use std::io::Write;
 use std::time::Duration;
 use watch::monitor::ClusterMonitor;
-use wire::{Event, EventKind, Frame, Nanos, OPERATORS, Outbound, Position, Seq, prelude};
+use wire::{Event, Frame, Nanos, OPERATORS, Outbound, Position, Rules, Seq, prelude};
 
 /// How often an instruction is repeated until it is answered.
 const REPEAT_INTERVAL: Nanos = Nanos::from_millis(100);
@@ -126,7 +127,7 @@ impl InstructionClient {
             )?;
             return Ok(());
         };
-        writeln!(out, "{}", logger::format_frame(&frame))?;
+        writeln!(out, "{}", describe::frame(&frame, self.configuration())?)?;
         let seq = Frame::read(&frame).context("a logger's frame cannot be read")?.position().seq;
         let events = loop {
             self.receive("its events", &mut |_| {})?;
@@ -136,14 +137,17 @@ impl InstructionClient {
                 break events;
             }
         };
-        let mut refused = false;
-        for event in events {
-            writeln!(out, "{}", logger::format_event(&event))?;
-            let read = Event::read(&event).context("an event cannot be read")?;
-            refused |= read.header().kind == EventKind::AdministrationRefused as u8;
-        }
-        ensure!(!refused, "the exchange refuses it: nothing was changed");
-        Ok(())
+        describe::result(&frame, &events, self.configuration(), out)
+    }
+
+    /// The supplement of the hot engine, once it has sent one.
+    pub(super) fn hot_supplement(&self) -> Option<&Supplement> {
+        super::limits::hot_engine(&self.monitor.board, self.configuration())
+    }
+
+    /// The rules under which the cluster runs; `None` until the hot engine has reported them.
+    pub(super) fn active_rules(&self) -> Option<Rules> {
+        self.hot_supplement()?.active_rules
     }
 
     /// The last command and the last event of the hot engine.

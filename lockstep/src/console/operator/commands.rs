@@ -1,8 +1,9 @@
 //! The commands of the log that only operators give.
 
-use super::account::{AccountArgs, MoveAccountArgs};
+use super::account::{AccountArgs, LedgerRightsArgs, MoveAccountArgs};
+use super::deposit::TransferArgs;
 use super::limits::{LimitsArgs, RaiseLimitArgs};
-use super::{ClusterArgs, Identity, InstructionClient};
+use super::{ClusterArgs, Identity, InstructionClient, checks, describe};
 use anyhow::{Context, anyhow, bail, ensure};
 use clap::ValueEnum;
 use cluster::{AdminCommand, OperatorRequest};
@@ -11,8 +12,8 @@ use node::{Configuration, FoundingCommand};
 use std::io::Write;
 use wire::auction::PriceControls;
 use wire::command::{
-    BustTrade, CancelFor, CorrectTrade, EndDay, MassCancelFor, MoveMoney, MoveShares, ResetSession,
-    RulesVersion, SetBands, SetLead, SetPhase, SetTrading, SetVerification,
+    BustTrade, CancelFor, CorrectTrade, EndDay, MassCancelFor, ResetSession, RulesVersion, SetBands, SetLead,
+    SetPhase, SetTrading, SetVerification,
 };
 use wire::extra::SetReference;
 use wire::frame::{FRAME_HEADER_LEN, Origin};
@@ -20,8 +21,8 @@ use wire::terms::{
     Bands, InstrumentTerms, MAX_PRICE, MassScope, OperatorAction, Phase, Trading, Transfer, Verification,
 };
 use wire::{
-    AccountId, AnyCommand, AttachmentBuffer, ClOrdId, Command, InstrumentId, MAX_FRAME_LEN, Money, Nanos,
-    ParticipantId, Price, Qty, Rules, SessionId, TradeId,
+    AttachmentBuffer, ClOrdId, InstrumentId, MAX_FRAME_LEN, ParticipantId, Price, Qty, Rules, SessionId,
+    TradeId,
 };
 
 /// The arguments of a command, with the operator's identity.
@@ -42,9 +43,9 @@ pub(crate) enum ExchangeCommand {
     Halt(WithIdentity<HaltArgs>),
     /// Sets the trading phase of an instrument, or of all.
     Phase(WithIdentity<PhaseArgs>),
-    /// Deposits money or shares into an account.
+    /// Deposits money or shares into an account. With the same `--id` a deposit of money is executed once.
     Deposit(WithIdentity<TransferArgs>),
-    /// Withdraws money or shares from an account.
+    /// Withdraws money or shares from an account. With the same `--id` a withdrawal of money is executed once.
     Withdraw(WithIdentity<TransferArgs>),
     /// Busts a trade.
     Bust(WithIdentity<BustArgs>),
@@ -58,6 +59,8 @@ pub(crate) enum ExchangeCommand {
     Account(WithIdentity<AccountArgs>),
     /// Moves an account of the ledger to another cluster, and shows what is still here. Can be repeated at any time.
     MoveAccount(WithIdentity<MoveAccountArgs>),
+    /// Sets a participant's rights in the ledger: credit limits and transit accounts. Rights that are not named are revoked.
+    LedgerRights(WithIdentity<LedgerRightsArgs>),
     /// Shows how full the limits of the exchange are. With an account: sets its limits and permissions to those of the configuration.
     Limits(LimitsArgs),
     /// Raises a limit of the exchange while it runs. It cannot be lowered again.
@@ -84,9 +87,11 @@ impl ExchangeCommand {
         match self {
             Self::Halt(args) => args.run(),
             Self::Phase(args) => args.run(),
-            Self::Deposit(args) => args.submit(|amount, to, act| amount.transfer(Transfer::Deposit, to, act)),
+            Self::Deposit(args) => {
+                args.submit(|what, client, identity| what.commands(Transfer::Deposit, client, identity))
+            }
             Self::Withdraw(args) => {
-                args.submit(|amount, to, act| amount.transfer(Transfer::Withdrawal, to, act))
+                args.submit(|what, client, identity| what.commands(Transfer::Withdrawal, client, identity))
             }
             Self::Bust(args) => args.run(),
             Self::Correct(args) => args.run(),
@@ -94,6 +99,7 @@ impl ExchangeCommand {
             Self::Participant(args) => args.run(),
             Self::Account(args) => args.run(),
             Self::MoveAccount(args) => args.run(),
+            Self::LedgerRights(args) => args.run(),
             Self::Limits(args) => args.run(),
             Self::RaiseLimit(args) => args.run(),
             Self::Bands(args) => args.run(),
@@ -102,9 +108,9 @@ impl ExchangeCommand {
             Self::ResetSession(args) => args.run(),
             Self::EndDay(args) => args.run(),
             Self::Rules(args) => args.run(),
-            Self::ResetTime(args) => {
-                args.submit(|_, _, act| Ok(vec![AdminCommand::of_extra(&wire::extra::ResetTime { act })]))
-            }
+            Self::ResetTime(args) => args.submit(|_, _, identity| {
+                Ok(vec![AdminCommand::of_extra(&wire::extra::ResetTime { act: identity.act() })])
+            }),
         }
     }
 }
@@ -121,7 +127,7 @@ pub(crate) trait ToCommands: clap::Args {
 
 impl<T: ToCommands> WithIdentity<T> {
     pub(super) fn run(&self) -> anyhow::Result<()> {
-        self.submit(T::commands)
+        self.submit(|what, client, identity| what.commands(client.configuration(), identity.act()))
     }
 }
 
@@ -132,30 +138,21 @@ impl<T: clap::Args> WithIdentity<T> {
 
     fn submit(
         &self,
-        commands: impl FnOnce(&T, &Configuration, OperatorAction) -> anyhow::Result<Vec<AdminCommand>>,
+        commands: impl FnOnce(&T, &mut InstructionClient, &Identity) -> anyhow::Result<Vec<AdminCommand>>,
     ) -> anyhow::Result<()> {
         let Self { what, identity, target } = self;
         let mut client = InstructionClient::open(target)?;
-        let commands = commands(what, client.configuration(), identity.act())?;
+        let commands = commands(what, &mut client, identity)?;
         ensure!(
             commands.len() == 1 || identity.hand_over.is_none(),
             "these are {} orders: hand them over one at a time",
             commands.len()
         );
         let mut out = launcher::stdout();
-        let mut needed = Rules(1);
         for order in &commands {
-            let command = order.any_command()?;
-            needed = needed.max(required_rules(&command)).max(order.since()?);
-            writeln!(
-                out,
-                "{}{}",
-                logger::format_any_command(&command),
-                logger::format_attachments(order.parts().1)
-            )?;
+            writeln!(out, "{}", describe::command(order, client.configuration())?)?;
         }
-        check_rules(needed, &mut client, &mut out)?;
-        commands.iter().try_for_each(|order| check_command(order, &client))?;
+        checks::check(&commands, &mut client, &mut out)?;
         if !identity.confirm("Order this?")? {
             return Ok(());
         }
@@ -169,68 +166,6 @@ impl<T: clap::Args> WithIdentity<T> {
         }
         Ok(())
     }
-}
-
-/// The rules that all nodes must know before the command may be logged.
-pub(super) fn required_rules(command: &AnyCommand<'_>) -> Rules {
-    match command {
-        AnyCommand::Base(Command::RulesVersion(body)) => body.rules,
-        other => other.since(),
-    }
-}
-
-/// Refuses a command by what the nodes have reported during [`check_rules`].
-pub(super) fn check_command(order: &AdminCommand, client: &InstructionClient) -> anyhow::Result<()> {
-    match order.any_command()? {
-        AnyCommand::Base(Command::RaiseLimit(body)) => RaiseLimitArgs::of(body).check(client),
-        AnyCommand::Extra(wire::ExtraCommand::ResetTime(_)) => {
-            let board = &client.monitor.board;
-            let ahead = client
-                .configuration()
-                .nodes
-                .iter()
-                .filter_map(|node| board.supplement(node.id))
-                .map(|found| found.log_ahead_s)
-                .max();
-            let ahead = ahead.filter(|ahead| *ahead > 0);
-            let ahead = ahead.context("no leading sequencer reports that the log is ahead of its clock: correct the hosts' clocks first")?;
-            let effect = "What has expired stays so, and instruments keep their phases until the next step of the calendar.";
-            Ok(writeln!(launcher::stdout(), "The time of the log goes back by {ahead} s. {effect}")?)
-        }
-        _ => Ok(()),
-    }
-}
-
-/// How long to receive status messages before the nodes' rules are checked: each node reports them once a second.
-const STATUS_TIME: Nanos = Nanos::from_millis(2_500);
-
-/// An error if a running node does not know these rules: it would stop at the command.
-pub(super) fn check_rules(
-    rules: Rules,
-    client: &mut InstructionClient,
-    out: &mut impl Write,
-) -> anyhow::Result<()> {
-    if rules <= Rules(1) {
-        return Ok(());
-    }
-    let until = client.monitor.now().saturating_add(STATUS_TIME);
-    while client.monitor.now() < until {
-        client.receive("the nodes to say which rules they know", &mut |_| {})?;
-    }
-    let (without, silent) = client.monitor.board.without_rules(rules, client.monitor.now());
-    ensure!(
-        without.is_empty(),
-        "some nodes do not know rules {rules}, and would stop at them: {}. Nothing was changed: upgrade these nodes first",
-        without.join("; ")
-    );
-    if !silent.is_empty() {
-        writeln!(
-            out,
-            "Not heard: {}. Start them with a release that knows rules {rules}.",
-            silent.join(", ")
-        )?;
-    }
-    Ok(())
 }
 
 /// An instrument, or all.
@@ -254,7 +189,10 @@ impl Instruments {
     }
 }
 
-fn instrument<'a>(configuration: &'a Configuration, symbol: &str) -> anyhow::Result<&'a InstrumentTerms> {
+pub(super) fn instrument<'a>(
+    configuration: &'a Configuration,
+    symbol: &str,
+) -> anyhow::Result<&'a InstrumentTerms> {
     let found =
         configuration.instruments.iter().find(|terms| { terms.symbol }.as_bytes() == symbol.as_bytes());
     found.with_context(|| format!("{} lists no instrument \"{symbol}\"", configuration.path.display()))
@@ -320,43 +258,6 @@ impl ToCommands for PhaseArgs {
     ) -> anyhow::Result<Vec<AdminCommand>> {
         let (instrument, phase) = (self.instruments.id(configuration)?, self.phase.into());
         Ok(vec![AdminCommand::of(&SetPhase { instrument, phase, reserved: [0; 3], act })])
-    }
-}
-
-/// The arguments of `lockstep deposit` and `lockstep withdraw`.
-#[derive(Clone, Debug, clap::Args)]
-pub(crate) struct TransferArgs {
-    /// The account's number.
-    account: u32,
-    /// The amount: money such as 1250.50, or a number of shares.
-    amount: String,
-    /// The currency's code, or the instrument's symbol.
-    of: String,
-}
-
-impl TransferArgs {
-    fn transfer(
-        &self,
-        direction: Transfer,
-        configuration: &Configuration,
-        act: OperatorAction,
-    ) -> anyhow::Result<Vec<AdminCommand>> {
-        let account = AccountId(self.account);
-        let parse = |decimals| parse_scaled(&self.amount, decimals).map_err(|why| anyhow!("amount: {why}"));
-        let code = self.of.as_bytes();
-        if let Some(currency) = configuration.currencies.iter().find(|entry| entry.code.as_bytes() == code) {
-            let amount = Money(parse(currency.decimals)?);
-            let body = MoveMoney { account, currency: currency.id, direction, reserved: 0, amount, act };
-            return Ok(vec![AdminCommand::of(&body)]);
-        }
-        let shown = configuration.path.display();
-        let terms = instrument(configuration, &self.of)
-            .with_context(|| format!("{shown} lists no currency \"{}\" either", self.of))?;
-        let units = parse(terms.quantity_decimals())?;
-        let qty = Qty(u64::try_from(units).context("amount: there are not so many shares")?);
-        let instrument = terms.instrument;
-        let body = MoveShares { account, instrument, direction, reserved: [0; 7], qty, act };
-        Ok(vec![AdminCommand::of(&body)])
     }
 }
 

@@ -105,7 +105,10 @@ fn engines<'a>(
 }
 
 /// The report of the hot engine.
-fn hot_engine<'a>(board: &'a StatusBoard, configuration: &Configuration) -> Option<&'a Supplement> {
+pub(super) fn hot_engine<'a>(
+    board: &'a StatusBoard,
+    configuration: &Configuration,
+) -> Option<&'a Supplement> {
     let hot = configuration.nodes_of(Role::Engine).find(|node| {
         let status = board.status(node.id);
         status.is_some_and(|status| matches!(status.detail, Detail::Engine { mode: EngineMode::Hot, .. }))

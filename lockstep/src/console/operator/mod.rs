@@ -5,15 +5,21 @@
 //! | [`key`] | an operator's key, and signatures with it |
 //! | [`client`] | sends an instruction until the supervisors have decided, and shows the result |
 //! | [`commands`] | the commands of the log that only operators give |
-//! | [`account`] | what an account of the ledger may do, and in which cluster it is |
+//! | [`checks`] | whether the cluster can execute a command |
+//! | [`describe`] | commands and their results as text |
+//! | [`deposit`] | deposits and withdrawals |
+//! | [`account`] | what accounts and participants may do in the ledger, and in which cluster an account is |
 //! | [`limits`] | the limits of the exchange, and those of an account |
 //! | [`nodes`] | which nodes work |
 //! | [`approve`] | a second operator approves an instruction |
 
 mod account;
 mod approve;
+mod checks;
 mod client;
 mod commands;
+mod deposit;
+mod describe;
 mod key;
 mod limits;
 mod nodes;

@@ -88,6 +88,9 @@ fn operators_with_permission_move_money_halt_trading_and_drain_nodes_and_the_log
     assert!(refused.contains("the exchange refuses it"), "{refused}");
     let refused = ben.fails(&config, &["deposit", "1", "1", "USD"]);
     assert!(refused.contains("\"ben\" may not do that") && refused.contains("\"money\""), "{refused}");
+    let refused = ben.fails(&config, &["ledger-rights", "1", "--credit"]);
+    assert!(refused.contains("\"ben\" may not do that") && refused.contains("\"money\""), "{refused}");
+    anna.succeeds(&config, &["ledger-rights", "1", "--credit"]);
     let path = config.to_str().unwrap();
     let unsigned =
         lockstep(&["deposit", "1", "1", "USD", "--by", "anna", "--why", "a test", "--config", path, "--yes"]);

@@ -1,0 +1,90 @@
+//! What the console checks before it sends a command: that the cluster's rules and nodes can execute it.
+
+use super::InstructionClient;
+use super::limits::RaiseLimitArgs;
+use anyhow::{Context, bail, ensure};
+use cluster::AdminCommand;
+use std::io::Write;
+use wire::{AnyCommand, Command, ExtraCommand, Nanos, Rules};
+
+/// How long to receive status messages before the nodes' rules are checked: each node reports them once a second.
+const STATUS_TIME: Nanos = Nanos::from_millis(2_500);
+
+/// An error if the cluster cannot execute one of these commands.
+pub(super) fn check(
+    commands: &[AdminCommand],
+    client: &mut InstructionClient,
+    out: &mut impl Write,
+) -> anyhow::Result<()> {
+    let (mut needed, mut activated, mut needs_all_reports) = (Rules(1), Rules(1), false);
+    for order in commands {
+        needed = needed.max(order.since()?);
+        match order.any_command()? {
+            AnyCommand::Base(Command::RulesVersion(body)) => {
+                (activated, needs_all_reports) = (body.rules, true)
+            }
+            AnyCommand::Base(Command::RaiseLimit(_)) | AnyCommand::Extra(ExtraCommand::ResetTime(_)) => {
+                needs_all_reports = true
+            }
+            _ => {}
+        }
+    }
+    let rules = needed.max(activated);
+    if rules > Rules(1) {
+        let until = client.monitor.now().saturating_add(STATUS_TIME);
+        let is_enough =
+            |client: &InstructionClient| !needs_all_reports && client.active_rules() >= Some(needed);
+        while client.monitor.now() < until && !is_enough(client) {
+            client.receive("the nodes to say which rules they know", &mut |_| {})?;
+        }
+        if !is_enough(client) {
+            check_nodes(rules, client, out)?;
+        }
+        if let Some(active) = client.active_rules().filter(|active| *active < needed) {
+            bail!(
+                "this needs rules {needed}, and the cluster runs rules {active}. Nothing was changed: run `lockstep rules {needed}` first"
+            );
+        }
+    }
+    commands.iter().try_for_each(|order| check_command(order, client))
+}
+
+/// An error if a running node does not know these rules: it would stop at the command.
+fn check_nodes(rules: Rules, client: &InstructionClient, out: &mut impl Write) -> anyhow::Result<()> {
+    let (without, silent) = client.monitor.board.without_rules(rules, client.monitor.now());
+    ensure!(
+        without.is_empty(),
+        "some nodes do not know rules {rules}, and would stop at them: {}. Nothing was changed: upgrade these nodes first, then run `lockstep rules {rules}`",
+        without.join("; ")
+    );
+    if !silent.is_empty() {
+        writeln!(
+            out,
+            "Not heard: {}. Start them with a release that knows rules {rules}.",
+            silent.join(", ")
+        )?;
+    }
+    Ok(())
+}
+
+/// Refuses a command by what the nodes have reported.
+fn check_command(order: &AdminCommand, client: &InstructionClient) -> anyhow::Result<()> {
+    match order.any_command()? {
+        AnyCommand::Base(Command::RaiseLimit(body)) => RaiseLimitArgs::of(body).check(client),
+        AnyCommand::Extra(ExtraCommand::ResetTime(_)) => {
+            let board = &client.monitor.board;
+            let ahead = client
+                .configuration()
+                .nodes
+                .iter()
+                .filter_map(|node| board.supplement(node.id))
+                .map(|found| found.log_ahead_s)
+                .max();
+            let ahead = ahead.filter(|ahead| *ahead > 0);
+            let ahead = ahead.context("no leading sequencer reports that the log is ahead of its clock: correct the hosts' clocks first")?;
+            let effect = "What has expired stays so, and instruments keep their phases until the next step of the calendar.";
+            Ok(writeln!(launcher::stdout(), "The time of the log goes back by {ahead} s. {effect}")?)
+        }
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,88 @@
+//! `lockstep deposit` and `lockstep withdraw`.
+
+use super::account::Account;
+use super::commands::instrument;
+use super::{Identity, InstructionClient};
+use anyhow::{Context, anyhow, bail, ensure};
+use cluster::AdminCommand;
+use node::quantity::parse_scaled;
+use std::io::Write;
+use wire::batch::MovementId;
+use wire::command::{MoveMoney, MoveShares};
+use wire::terms::Transfer;
+use wire::{ClOrdId, Money, Nanos, Qty, Rules};
+
+/// How long an instruction for another operator waits for the cluster's rules. It can be written while the cluster is down.
+const HAND_OVER_WAIT: Nanos = Nanos::from_millis(2_500);
+
+/// The arguments of both commands.
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct TransferArgs {
+    /// The account's number, or its name (rules 6).
+    account: Account,
+    /// The amount: money such as 1250.50, or a number of shares.
+    amount: String,
+    /// The currency's code, or the instrument's symbol.
+    of: String,
+    /// An id for money, such as the bank's reference (rules 6). The command is executed once under it, so it can be repeated when its
+    /// outcome is unknown. By default an id is generated and printed.
+    #[arg(long, value_name = "ID", value_parser = id)]
+    id: Option<ClOrdId>,
+}
+
+fn id(text: &str) -> Result<ClOrdId, String> {
+    ClOrdId::encode(text.as_bytes()).map_err(|error| format!("the id {error}"))
+}
+
+impl TransferArgs {
+    pub(super) fn commands(
+        &self,
+        direction: Transfer,
+        client: &mut InstructionClient,
+        identity: &Identity,
+    ) -> anyhow::Result<Vec<AdminCommand>> {
+        let (configuration, act) = (client.configuration(), identity.act());
+        let parse = |decimals| parse_scaled(&self.amount, decimals).map_err(|why| anyhow!("amount: {why}"));
+        let code = self.of.as_bytes();
+        if let Some(currency) = configuration.currencies.iter().find(|entry| entry.code.as_bytes() == code) {
+            let (amount, (account, mut attached)) =
+                (Money(parse(currency.decimals)?), self.account.in_command());
+            let body = MoveMoney { account, currency: currency.id, direction, reserved: 0, amount, act };
+            if let Some(id) = self.id.map_or_else(|| generate_id(client, identity), |id| Ok(Some(id)))? {
+                attached.add(&MovementId { id });
+            }
+            return Ok(vec![AdminCommand::of(&body).with(attached.get())]);
+        }
+        let shown = configuration.path.display();
+        let terms = instrument(configuration, &self.of)
+            .with_context(|| format!("{shown} lists no currency \"{}\" either", self.of))?;
+        let Account::Number(account) = self.account else {
+            bail!("account: only trading accounts have shares; give the account's number");
+        };
+        ensure!(self.id.is_none(), "--id is for money only: leave it out for shares");
+        let units = parse(terms.quantity_decimals())?;
+        let qty = Qty(u64::try_from(units).context("amount: there are not so many shares")?);
+        let instrument = terms.instrument;
+        let body = MoveShares { account, instrument, direction, reserved: [0; 7], qty, act };
+        Ok(vec![AdminCommand::of(&body)])
+    }
+}
+
+/// A new id; `None` if the cluster's rules have no such ids. It is printed before anything is sent, since the console may die after that.
+fn generate_id(client: &mut InstructionClient, identity: &Identity) -> anyhow::Result<Option<ClOrdId>> {
+    let until = identity.hand_over.as_ref().map(|_| client.monitor.now().saturating_add(HAND_OVER_WAIT));
+    while client.hot_supplement().is_none() && until.is_none_or(|until| client.monitor.now() < until) {
+        client.receive("an engine that is hot", &mut |_| {})?;
+    }
+    let mut out = launcher::stdout();
+    if !client.active_rules().is_some_and(Rules::has_ledger_batches) {
+        writeln!(
+            out,
+            "This command has no id, which needs a running cluster and `lockstep rules 6`: a repetition is executed again."
+        )?;
+        return Ok(None);
+    }
+    let id = id(&format!("{:020x}", rand::random::<u128>() >> 48)).map_err(anyhow::Error::msg)?;
+    writeln!(out, "If the outcome is unknown, repeat this command with --id {id}")?;
+    Ok(Some(id))
+}

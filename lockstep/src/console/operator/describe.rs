@@ -1,0 +1,110 @@
+//! Operators' commands and their results as text. The log's format has money in its smallest units; here it has its decimals and its
+//! currency, as the operator has typed it.
+
+use anyhow::{Context, bail};
+use cluster::AdminCommand;
+use node::Configuration;
+use std::io::Write;
+use wire::batch::{MovementId, NamedAccount};
+use wire::event::RejectReason;
+use wire::terms::Transfer;
+use wire::{AccountId, AnyCommand, Attachments, Command, CurrencyId, Event, EventData, Frame, Money};
+
+/// An amount such as "12.50 USD".
+fn money(amount: Money, currency: CurrencyId, configuration: &Configuration) -> String {
+    match configuration.currencies.iter().find(|entry| entry.id == currency) {
+        Some(entry) => format!("{} {}", fix::amount::format(amount.0, entry.decimals), entry.code),
+        None => format!("{amount} units of currency {currency}"),
+    }
+}
+
+/// The account as the command with these attachments names it.
+fn account(number: AccountId, attached: Attachments<'_>) -> String {
+    attached
+        .value()
+        .map_or_else(|| format!("account {number}"), |NamedAccount { name }| format!("account {name:?}"))
+}
+
+/// A deposit or withdrawal; `None` for other commands.
+fn movement(
+    command: &AnyCommand<'_>,
+    attached: Attachments<'_>,
+    configuration: &Configuration,
+) -> Option<String> {
+    let AnyCommand::Base(Command::MoveMoney(body)) = command else { return None };
+    let (verb, preposition) =
+        if body.direction == Transfer::Deposit { ("deposit", "into") } else { ("withdraw", "from") };
+    let (amount, account) =
+        (money(body.amount, body.currency, configuration), account(body.account, attached));
+    let id = attached.value().map_or_else(String::new, |MovementId { id }| format!(", id {id:?}"));
+    Some(format!(
+        "move money: {verb} {amount} {preposition} {account}{id}, by {:?}: {:?}",
+        body.act.by, body.act.why
+    ))
+}
+
+/// A command that is not sent yet.
+pub(super) fn command(order: &AdminCommand, configuration: &Configuration) -> anyhow::Result<String> {
+    let (command, attached) = (order.any_command()?, order.parts().1);
+    Ok(movement(&command, attached, configuration)
+        .unwrap_or_else(|| logger::format_any_command(&command) + &logger::format_attachments(attached)))
+}
+
+/// The committed frame of a command.
+pub(super) fn frame(bytes: &[u8], configuration: &Configuration) -> anyhow::Result<String> {
+    let frame = Frame::read(bytes).context("a logger's frame cannot be read")?;
+    Ok(match movement(&frame.any_command()?, frame.attachments(), configuration) {
+        Some(text) => format!("{} {}: {text}", frame.position(), logger::Utc(frame.header().timestamp)),
+        None => logger::format_frame(bytes),
+    })
+}
+
+/// Prints the events of a frame. An error if the exchange has refused the command; a repeated deposit or withdrawal is none.
+pub(super) fn result(
+    frame: &[u8],
+    events: &[Vec<u8>],
+    configuration: &Configuration,
+    out: &mut impl Write,
+) -> anyhow::Result<()> {
+    let attached = Frame::read(frame).context("a logger's frame cannot be read")?.attachments();
+    let id = attached.value().map(|MovementId { id }| id);
+    let mut refusal = None;
+    for bytes in events {
+        let event = Event::read(bytes).context("an event cannot be read")?;
+        let balance = |available, withheld, currency| {
+            let money = |amount| money(amount, currency, configuration);
+            format!("{} available and {} withheld", money(available), money(withheld))
+        };
+        let line = match (event.data(), id) {
+            (Ok(EventData::MoneyMoved(body)), _) => format!(
+                "money moved: {} {}; {} has {}",
+                money(body.amount, body.currency, configuration),
+                if body.direction == Transfer::Deposit { "deposited" } else { "withdrawn" },
+                account(body.account, attached),
+                balance(body.available, body.withheld, body.currency)
+            ),
+            (Ok(EventData::AccountMoved(body)), _) if { body.currency } != CurrencyId(0) => {
+                let left = balance(body.available, body.withheld, body.currency);
+                format!("{}\n  still here: {left}", logger::format_event(bytes))
+            }
+            (Ok(EventData::AdministrationRefused(body)), Some(id))
+                if body.reason == RejectReason::DuplicateClOrdId =>
+            {
+                format!("This was done before under the id {id:?}, and is not executed again.")
+            }
+            (Ok(EventData::AdministrationRefused(body)), _) => {
+                refusal = Some(body.reason);
+                logger::format_event(bytes)
+            }
+            _ => logger::format_event(bytes),
+        };
+        writeln!(out, "{line}")?;
+    }
+    match (refusal, id) {
+        (None, _) => Ok(()),
+        (Some(RejectReason::IdReused), Some(id)) => bail!(
+            "the exchange refuses it, since another deposit or withdrawal has the id {id:?}: nothing was changed. Choose another --id"
+        ),
+        (Some(_), _) => bail!("the exchange refuses it: nothing was changed"),
+    }
+}

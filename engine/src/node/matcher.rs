@@ -459,6 +459,7 @@ impl<T: Transport> Duty for MatcherAgent<T> {
             let attested = report.attested.position().filter(|_| report.generation == self.generation);
             self.status_publisher.set_attested(attested);
             self.status_publisher.set_client_order_ids(self.replica.machine().names_needed() as u64);
+            self.status_publisher.set_active_rules(self.replica.stream_state().rules());
             let limits = self.replica.machine().limit_usage();
             self.status_publisher.set_limits(limits.map(|LimitUsage { limit, used, value }| {
                 node::LimitUsage { name: limit.name().into(), used, value }

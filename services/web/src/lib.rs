@@ -19,6 +19,7 @@
 //! - `deadlines`: dead man's switches
 //! - `api`: routes, fields, responses, errors and the OpenAPI description
 //! - `feed`: channels and WebSocket connections
+//! - `webhooks`: postings, sent to the URLs of participants
 //! - `serve`, `keys`: connection limits, rate limits and API keys
 //! - `json`, `intervals`, `ticker`, `auction`: the JSON representation of orders, trades, prices and auctions
 //!
@@ -55,6 +56,7 @@ mod router;
 mod state;
 mod ticker;
 mod wallet;
+mod webhooks;
 
 pub use crate::node::run;
 pub use api::openapi;

@@ -113,7 +113,13 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     if let Some(address) = node.listeners.api {
         listen(&private, address, api::private(&app(keys, router)), "api")?;
     }
-    let answering = [start_server(public, "public", shutdown)?, start_server(private, "private", shutdown)?];
+    let mut answering =
+        vec![start_server(public, "public", shutdown)?, start_server(private, "private", shutdown)?];
+    if let Some(file) = &configuration.web.webhooks {
+        let sending = runtime()?;
+        crate::webhooks::start(file, &configuration.data_of(node), &app(ApiKeys::default(), None), &sending)?;
+        answering.push(start_server(sending, "webhooks", shutdown)?);
+    }
     let (watcher, watcher_state) =
         (started.clone(), (Arc::clone(&channels), Arc::clone(&latency), progress.clone()));
     let watching = spawn_essential("cluster", shutdown, move |_| {

@@ -21,10 +21,10 @@ pub(super) fn check(
         needed = needed.max(order.since()?);
         match order.any_command()? {
             AnyCommand::Base(Command::RulesVersion(body)) => {
-                (activated, needs_all_reports) = (body.rules, true)
+                (activated, needs_all_reports) = (body.rules, true);
             }
             AnyCommand::Base(Command::RaiseLimit(_)) | AnyCommand::Extra(ExtraCommand::ResetTime(_)) => {
-                needs_all_reports = true
+                needs_all_reports = true;
             }
             _ => {}
         }

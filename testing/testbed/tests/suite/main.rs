@@ -26,6 +26,7 @@ mod host_faults;
 mod host_names;
 mod lab;
 mod leadership;
+mod ledger_console;
 mod load;
 mod manual;
 mod many_instruments;
@@ -58,6 +59,7 @@ mod web_api;
 mod web_bots;
 mod web_deadlines;
 mod web_market;
+mod webhooks;
 mod wrong_clocks;
 #[cfg(lockstep_planted)]
 mod wrong_engine;

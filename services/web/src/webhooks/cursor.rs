@@ -1,0 +1,39 @@
+//! The last position that a receiver has confirmed. Its file is not synced: an older or lost cursor only causes duplicates.
+
+use crate::history::LogView;
+use crate::wallet::Posting;
+use std::io;
+use std::path::Path;
+use wire::{Nanos, Outbound};
+
+/// A position with its time. A cluster that has lost history uses positions again, but at later times.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Cursor {
+    pub(super) position: Outbound,
+    pub(super) at: Nanos,
+}
+
+impl Cursor {
+    /// `None` if there is no such file, or it is damaged.
+    pub(super) fn read(path: &Path) -> Option<Self> {
+        let text = std::fs::read_to_string(path).ok()?;
+        let (position, at) = text.strip_suffix('\n')?.split_once(' ')?;
+        Some(Self { position: Outbound(position.parse().ok()?), at: Nanos(at.parse().ok()?) })
+    }
+
+    pub(super) fn write(self, path: &Path) -> io::Result<()> {
+        let new = path.with_extension("new");
+        std::fs::write(&new, format!("{} {}\n", self.position.0, self.at.0))?;
+        std::fs::rename(new, path)
+    }
+
+    /// The position after which the receiver lacks postings of this log: the cursor's own, or the last one before a loss of history.
+    pub(super) fn resume_in(self, log: &LogView<Posting>) -> io::Result<Outbound> {
+        let confirmed =
+            log.partition_point(&|posting| { posting.event } > self.position || { posting.at } > self.at)?;
+        let Some(last) = confirmed.checked_sub(1) else { return Ok(Outbound(0)) };
+        // An error while the node is still fetching that part of its history. What retention has removed is none.
+        log.range(last, 0)?;
+        Ok(log.get(last)?.map_or(self.position, |posting| posting.event))
+    }
+}

@@ -1,0 +1,151 @@
+//! Sends the postings of a participant to one receiver: position by position, and each until the receiver confirms it.
+
+use super::cursor::Cursor;
+use super::receivers::Receiver;
+use crate::api::wallet::answers::{PostingView, posting_views};
+use crate::app::App;
+use crate::feed::Topic;
+use crate::history::{LogKey, LogView};
+use crate::wallet::{Posting, postings_after};
+use http_common::client::HttpClient;
+use serde_json::json;
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Notify;
+use wire::{Nanos, Outbound};
+
+/// About as many postings are read at once. The cursor is stored after them, so a killed node repeats no more.
+const PAGE_LEN: usize = 100;
+const FIRST_RETRY: Duration = Duration::from_secs(1);
+const LONGEST_RETRY: Duration = Duration::from_secs(300);
+/// How often to look for postings without a notification. A node that is catching up sends none.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+pub(super) struct Delivery {
+    pub(super) app: Arc<App>,
+    pub(super) client: HttpClient,
+    pub(super) receiver: Receiver,
+    /// The file of the cursor.
+    pub(super) path: PathBuf,
+}
+
+impl Delivery {
+    /// Delivers for as long as the node runs.
+    pub(super) async fn run(self) {
+        let wakeup = Arc::<Notify>::default();
+        self.app.channels.channel(Topic::Postings(self.receiver.participant)).subscribe(&wakeup);
+        // Before that, the cursor could be ahead of this node without any loss of history.
+        while !self.app.progress.is_current(self.app.clock.now()) {
+            tokio::time::sleep(POLL_INTERVAL / 10).await;
+        }
+        let (mut after, mut failures) = (None, 0);
+        loop {
+            match self.send_page(&mut after).await {
+                Ok(true) => failures = 0,
+                Ok(false) => _ = tokio::time::timeout(POLL_INTERVAL, wakeup.notified()).await,
+                Err(error) => {
+                    tracing::warn!(webhook = self.receiver.name, %error, "the webhook waits, since its postings cannot be read");
+                    tokio::time::sleep(retry_delay(failures, None)).await;
+                    failures += 1;
+                }
+            }
+        }
+    }
+
+    fn log(&self) -> LogView<Posting> {
+        self.app.state().history.log(LogKey::Postings(self.receiver.participant))
+    }
+
+    /// Sends the next postings, and advances `after`, which is unknown at first. Returns whether there were any.
+    async fn send_page(&self, after: &mut Option<Outbound>) -> io::Result<bool> {
+        let after = match after {
+            Some(after) => after,
+            unknown => {
+                let resumed =
+                    Cursor::read(&self.path).map(|cursor| cursor.resume_in(&self.log())).transpose()?;
+                unknown.insert(resumed.unwrap_or(self.receiver.after))
+            }
+        };
+        let page = postings_after(&self.log(), *after, PAGE_LEN)?;
+        let mut confirmed = None;
+        for postings in page.postings.chunk_by(|one, next| { one.event } == { next.event }) {
+            let cursor = Cursor { position: postings[0].event, at: postings[0].at };
+            // Refusals are in the log too, and have no view.
+            let views = posting_views(&self.app, postings)?;
+            if !views.is_empty() {
+                self.deliver(cursor, &views, &mut confirmed).await;
+            }
+            (*after, confirmed) = (cursor.position, Some(cursor));
+        }
+        self.store(&mut confirmed);
+        // Other receivers share this thread, and a page of refusals awaits nothing.
+        tokio::task::yield_now().await;
+        Ok(!page.postings.is_empty())
+    }
+
+    /// Sends the postings of one position until the receiver confirms them. `unstored` is the cursor before them.
+    async fn deliver(&self, cursor: Cursor, postings: &[PostingView], unstored: &mut Option<Cursor>) {
+        let (Receiver { name, participant, url, signer, .. }, cluster) =
+            (&self.receiver, &self.app.configuration.name);
+        let (seq, at) = (cursor.position.0, cursor.at.0);
+        // The same at every web node, and another one if the position is used again after a loss of history.
+        let hash = blake3::hash(format!("{cluster} {participant} {seq} {at}").as_bytes());
+        let id = format!("msg_{}", &hash.to_hex()[..32]);
+        let time = jiff::Timestamp::from_nanosecond(at.into())
+            .expect("64 bits of nanoseconds end before the year 9999");
+        let data =
+            json!({ "cluster": cluster, "participant": participant.0, "seq": seq, "postings": postings });
+        let body =
+            json!({ "type": "wallet.postings", "timestamp": time.to_string(), "data": data }).to_string();
+        for failures in 0.. {
+            let now = (self.app.clock.now().0 / Nanos::SECOND.0).cast_signed();
+            let (problem, retry_after) = match signer.post(&self.client, url, &id, now, body.clone()).await {
+                Ok(response) if (200..300).contains(&response.status) => {
+                    if failures > 0 {
+                        tracing::info!(webhook = name, seq, failures, "the webhook is delivered again");
+                    }
+                    return;
+                }
+                Ok(response) => (format!("status {}", response.status), response.retry_after),
+                Err(reason) => (reason, None),
+            };
+            self.store(unstored);
+            let delay = retry_delay(failures, retry_after);
+            tracing::warn!(
+                webhook = name,
+                seq,
+                "the webhook has failed, and is retried in {delay:?}: {problem}"
+            );
+            tokio::time::sleep(delay).await;
+        }
+    }
+
+    fn store(&self, cursor: &mut Option<Cursor>) {
+        if let Some(Err(error)) = cursor.take().map(|cursor| cursor.write(&self.path)) {
+            tracing::warn!(file = %self.path.display(), %error, "the cursor of a webhook cannot be stored: a restart repeats more postings");
+        }
+    }
+}
+
+/// Doubles with each earlier failure. A receiver can ask for more, up to the same limit.
+fn retry_delay(failures: u32, retry_after: Option<Duration>) -> Duration {
+    FIRST_RETRY
+        .saturating_mul(2_u32.saturating_pow(failures))
+        .max(retry_after.unwrap_or_default())
+        .min(LONGEST_RETRY)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retries_slow_down_to_a_limit() {
+        let seconds =
+            |failures, asked: Option<u64>| retry_delay(failures, asked.map(Duration::from_secs)).as_secs();
+        assert_eq!([0, 1, 8, 9, u32::MAX].map(|failures| seconds(failures, None)), [1, 2, 256, 300, 300]);
+        assert_eq!([0, 30, u64::MAX].map(|asked| seconds(0, Some(asked))), [1, 30, 300]);
+    }
+}

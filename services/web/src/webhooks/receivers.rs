@@ -1,0 +1,95 @@
+//! The file that `webhooks` in the section `[web]` names. Errors name the receiver, but never show its secrets or its URL.
+
+use anyhow::{anyhow, ensure};
+use http_common::webhooks::{Signer, check_url};
+use node::Configuration;
+use serde::Deserialize;
+use std::collections::BTreeMap;
+use wire::{Outbound, ParticipantId};
+
+/// Each receiver needs a connection, which counts against the node's spare descriptors.
+const MAX_RECEIVERS: usize = 500;
+const MAX_NAME_LEN: usize = 64;
+
+/// A URL that gets the postings of a participant.
+#[derive(Debug)]
+pub(super) struct Receiver {
+    /// Its name in the node's log, and in the name of its cursor's file.
+    pub(super) name: String,
+    pub(super) participant: ParticipantId,
+    pub(super) url: String,
+    pub(super) signer: Signer,
+    /// Postings up to this position are not sent by a node without a cursor.
+    pub(super) after: Outbound,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Entry {
+    participant: u32,
+    url: String,
+    secrets: Vec<String>,
+    #[serde(default)]
+    after: u64,
+    #[serde(default)]
+    loopback: bool,
+}
+
+pub(super) fn parse(text: &str, configuration: &Configuration) -> anyhow::Result<Vec<Receiver>> {
+    // The parser's own message would show the text.
+    let entries: BTreeMap<String, Entry> = toml::from_str(text).map_err(|error| {
+        let line = text.bytes().take(error.span().map_or(0, |span| span.start)).filter(|byte| *byte == b'\n').count() + 1;
+        anyhow!(
+            "line {line}: a webhook is a table [NAME] with participant = NUMBER, url = \"URL\", secrets = [\"SECRET\"], and optionally \
+             after = POSITION and loopback = true"
+        )
+    })?;
+    ensure!(
+        entries.len() <= MAX_RECEIVERS,
+        "there are {} webhooks, and at most {MAX_RECEIVERS} are allowed",
+        entries.len()
+    );
+    let receiver = |(name, entry): (String, Entry)| {
+        let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_'));
+        ensure!(
+            is_plain && (1..=MAX_NAME_LEN).contains(&name.len()),
+            "webhook {name:?}: a name has 1 to {MAX_NAME_LEN} letters, digits, hyphens and underscores"
+        );
+        let participant = ParticipantId(entry.participant);
+        ensure!(
+            configuration.participants.iter().any(|known| known.id == participant),
+            "webhook {name:?}: no [[participant]] has the id {participant}"
+        );
+        check_url(&entry.url, entry.loopback).map_err(|reason| anyhow!("webhook {name:?}: url {reason}"))?;
+        let signer = Signer::new(&entry.secrets).map_err(|reason| anyhow!("webhook {name:?} {reason}"))?;
+        Ok(Receiver { name, participant, url: entry.url, signer, after: Outbound(entry.after) })
+    };
+    entries.into_iter().map(receiver).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::path::Path;
+
+    const VALID: &str = "[books]\nparticipant = 1\nurl = \"http://127.0.0.1:9000/hunter2\"\nloopback = true\n\
+                         secrets = [\"whsec_hunter2r8GKYqrTwjUPD8ILPZIo2LaLa\"]\n";
+
+    #[test]
+    fn an_invalid_webhook_is_rejected_by_name_and_without_its_secrets() {
+        let configuration =
+            Configuration::load(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../cluster.toml")).unwrap();
+        assert_eq!(parse(VALID, &configuration).unwrap()[0].participant, ParticipantId(1));
+        for (valid, invalid, expected) in [
+            ("[books]", "[\"../books\"]", "a name has 1 to 64"),
+            ("participant = 1", "participant = 999", "\"books\": no [[participant]] has the id 999"),
+            ("loopback = true", "", "\"books\": url is on this host: set loopback = true"),
+            ("whsec_", "", "\"books\" needs one or two secrets"),
+            ("secrets", "secret", "line 5: a webhook is a table"),
+            ("[\"whsec_", "[whsec_", "line 5: a webhook is a table"),
+        ] {
+            let error = parse(&VALID.replace(valid, invalid), &configuration).unwrap_err().to_string();
+            assert!(error.contains(expected) && !error.contains("hunter2"), "{expected:?} is not in {error}");
+        }
+    }
+}

@@ -1,280 +1,259 @@
-//! Compares the books of all clusters, transfer by transfer: what one has posted, the other has credited, and what is credited is
-//! posted or still on its way. It can be done while money moves.
+//! Reads the books of two clusters, and compares them. It can be done while money moves. All I/O is behind [`Clusters`].
 
-use crate::configuration::Configuration;
-use crate::core::{Action, Answer, PAGE_LEN};
-use crate::http::HttpClient;
-use crate::service::WebNodes;
-use crate::web_node::{HttpRequest, read_list};
-use anyhow::{Context, bail};
-use fix::amount::shortest;
-use serde_json::Value;
-use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
-use wire::AccountName;
+use crate::book::{Book, Comparison};
+use crate::core::{Action, Answer, ClusterId};
+use crate::fence::{PairState, Stop, View};
+use transit::{EntryKind, Listed, Outcome, PartnerListing, PartnerPoll, Poll, Position, Token};
+use wire::Nanos;
 
-/// The id of a credit, with amount and currency.
-type Transfers = BTreeMap<String, (String, String)>;
+/// How often a request is sent. A failover, or a web node that catches up, takes some seconds.
+const ATTEMPTS: usize = 40;
+/// The pause between two attempts.
+const PAUSE: Nanos = Nanos::from_millis(250);
+/// How often a comparison or repair starts again because a cluster has failed over or was restored meanwhile.
+const RESTARTS: usize = 5;
 
-/// What the accounts of one cluster say about the others.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Book {
-    /// The name of the cluster.
-    pub cluster: String,
-    /// What it has posted, by the cluster that has received it.
-    pub posted: BTreeMap<String, Transfers>,
-    /// What it has credited, by the cluster that has sent it.
-    pub credited: BTreeMap<String, Transfers>,
-    /// What is on its way from here: the ids of the credits.
-    pub open: BTreeSet<String>,
-    /// The last position that was read.
-    position: u64,
+/// The clusters of the configuration, for a comparison or a repair.
+pub trait Clusters {
+    /// Sends one request.
+    fn ask(&self, cluster: ClusterId, action: &Action) -> impl Future<Output = Answer>;
+    /// Waits.
+    fn pause(&self, time: Nanos) -> impl Future<Output = ()>;
+    /// A random number.
+    fn random(&self) -> u64;
+    /// Shows a line to the operator.
+    fn report(&self, line: String);
 }
 
-impl Book {
-    /// Adds a posting in an account of another cluster.
-    pub fn add(&mut self, posting: &Value) -> Option<()> {
-        let text = |name: &str| posting[name].as_str();
-        self.position = self.position.max(posting["seq"].as_u64()?);
-        let other = AccountName::encode(text("account")?.as_bytes()).ok()?.cluster()?;
-        let amount = text("amount")?;
-        let (transfers, amount) = match (text("type")?, amount.strip_prefix('-')) {
-            ("post", None) => (&mut self.posted, amount),
-            ("transfer", Some(amount)) => (&mut self.credited, amount),
-            _ => return None,
-        };
-        let id = text("transaction_id")?.to_owned();
-        transfers.entry(other).or_default().insert(id, (amount.to_owned(), text("currency")?.to_owned()));
-        Some(())
-    }
+/// Why a comparison or a repair has not come to its end.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Error {
+    /// A cluster does not answer.
+    #[error("{cluster} does not answer: {problem}")]
+    Unanswered {
+        /// Its name, or its place in the configuration.
+        cluster: String,
+        /// The last error.
+        problem: String,
+    },
+    /// A cluster has begun another history, so what was read from it may be lost.
+    #[error("{0} keeps failing over: try again when it is stable")]
+    HistoryChanged(String),
+    /// A cluster is below rules 6.
+    #[error("{0} is below rules 6: run `lockstep rules 6` there")]
+    OldRules(String),
+    /// A transit account is missing.
+    #[error(
+        "{cluster} has no account to-{other} that this key owns and that may go below zero: open it as docs/SITES.md says"
+    )]
+    NoTransitAccount {
+        /// The cluster that lacks it.
+        cluster: String,
+        /// The cluster that it would stand for.
+        other: String,
+    },
+    /// Another repair has stopped the pair since.
+    #[error("another repair has taken over: let it finish, or run this one again")]
+    TakenOver,
+    /// A step of a repair is rejected.
+    #[error("{cluster} rejects {what}: {reason}")]
+    Rejected {
+        /// The cluster.
+        cluster: String,
+        /// The step.
+        what: String,
+        /// Why.
+        reason: String,
+    },
 }
 
-/// A contradiction between two clusters.
+/// A cluster of the configuration that has answered.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Difference {
-    /// The id of the credit.
-    pub id: String,
-    /// The cluster that has sent the money.
-    pub from: String,
-    /// The cluster that was to receive it.
-    pub to: String,
-    /// Amount and currency.
-    pub money: String,
-    /// What is wrong.
-    pub kind: DifferenceKind,
+pub struct Named {
+    /// Its place in the configuration.
+    pub id: ClusterId,
+    /// Its name.
+    pub name: String,
 }
 
-/// What is wrong with a transfer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DifferenceKind {
-    /// It was posted, and the other cluster has not credited it.
-    Lost,
-    /// It was credited, and is neither posted nor on its way.
-    Made,
-    /// Another amount was credited than posted.
-    OtherAmount,
-}
+impl Named {
+    /// Asks a cluster for its name.
+    ///
+    /// # Errors
+    /// It does not answer.
+    pub async fn ask(clusters: &impl Clusters, id: ClusterId) -> Result<Self, Error> {
+        let unnamed = Self { id, name: format!("the {}. [[cluster]]", id.0 + 1) };
+        let name =
+            |answer| Ok(if let Answer::Listing(listing) = answer { Some(listing.cluster) } else { None });
+        Ok(Self { id, name: unnamed.request(clusters, &Action::Poll(Poll::default()), name).await? })
+    }
 
-impl fmt::Display for Difference {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { id, from, to, money, kind } = self;
-        let kind = match kind {
-            DifferenceKind::Lost => "is posted, but not credited there",
-            DifferenceKind::Made => "is credited there, but neither posted nor on its way here",
-            DifferenceKind::OtherAmount => "is credited with another amount than was posted",
-        };
-        write!(f, "{from} to {to}: {money} {kind} (id {id})")
+    /// Repeats a request until `accept` returns a value for its answer.
+    async fn request<T>(
+        &self,
+        clusters: &impl Clusters,
+        action: &Action,
+        accept: impl Fn(Answer) -> Result<Option<T>, Error>,
+    ) -> Result<T, Error> {
+        let mut last = String::new();
+        for _ in 0..ATTEMPTS {
+            let mut pause = PAUSE;
+            last = match clusters.ask(self.id, action).await {
+                Answer::Unanswered { wait, problem } => {
+                    pause = pause.max(wait);
+                    problem
+                }
+                Answer::Step(transit::StepResult { outcome: Outcome::Later(problem), .. }) => problem,
+                answer => match accept(answer)? {
+                    Some(value) => return Ok(value),
+                    None => "its web node is behind, or lacks history".to_owned(),
+                },
+            };
+            clusters.pause(pause).await;
+        }
+        Err(Error::Unanswered { cluster: self.name.clone(), problem: last })
     }
 }
 
-/// The result of a comparison.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Comparison {
-    /// Transfers that both sides have.
-    pub agreed: usize,
-    /// Transfers that are credited, and on their way to be posted.
-    pub in_flight: usize,
-    /// Transfers that are not credited yet.
-    pub waiting: usize,
-    /// The contradictions.
-    pub differences: Vec<Difference>,
+/// Two clusters and their books. All that is read from a cluster is of one history, and no read is older than an earlier answer.
+pub(crate) struct Pair<'a, C> {
+    pub(crate) clusters: &'a C,
+    pub(crate) sides: [&'a Named; 2],
+    /// The latest answer of each side.
+    pub(crate) positions: [std::cell::Cell<Option<Position>>; 2],
+    /// The last entry that was read from each side.
+    listed: [u64; 2],
+    /// The transfers from each side.
+    pub(crate) books: [Book; 2],
 }
 
-fn money((amount, currency): &(String, String)) -> String {
-    format!("{amount} {currency}")
-}
-
-/// Compares what was posted `before` with the credits that were read after it, and these with what is open or posted since.
-#[must_use]
-pub fn compare(before: &[Book], credits: &[Book], since: &[Book]) -> Comparison {
-    let mut result = Comparison::default();
-    let none = Transfers::new();
-    let pairs = before.iter().zip(since).flat_map(|pair| credits.iter().map(move |to| (pair, to)));
-    for ((sender, later), to) in pairs.filter(|((sender, _), to)| sender.cluster != to.cluster) {
-        let credited = to.credited.get(&sender.cluster).unwrap_or(&none);
-        let difference = |id: &String, transfer, kind| {
-            let (from, to) = (sender.cluster.clone(), to.cluster.clone());
-            Difference { id: id.clone(), from, to, money: money(transfer), kind }
-        };
-        for (id, posted) in sender.posted.get(&to.cluster).unwrap_or(&none) {
-            let kind = match credited.get(id) {
-                None => DifferenceKind::Lost,
-                Some(credit) if (shortest(&credit.0), &credit.1) != (shortest(&posted.0), &posted.1) => {
-                    DifferenceKind::OtherAmount
-                }
-                Some(_) => {
-                    result.agreed += 1;
-                    continue;
-                }
-            };
-            result.differences.push(difference(id, posted, kind));
+/// Runs an attempt again as long as it ends because a history has changed.
+pub(crate) async fn in_one_history<T>(attempt: impl AsyncFn() -> Result<T, Error>) -> Result<T, Error> {
+    for _ in 0..RESTARTS {
+        match attempt().await {
+            Err(Error::HistoryChanged(_)) => {}
+            result => return result,
         }
-        let posted = later.posted.get(&to.cluster).unwrap_or(&none);
-        for (id, credit) in credited.iter().filter(|(id, _)| !posted.contains_key(*id)) {
-            if later.open.contains(id) {
-                result.in_flight += 1;
-            } else {
-                result.differences.push(difference(id, credit, DifferenceKind::Made));
+    }
+    attempt().await
+}
+
+impl<'a, C: Clusters> Pair<'a, C> {
+    pub(crate) fn new(clusters: &'a C, sides @ [first, second]: [&'a Named; 2]) -> Self {
+        let books = [Book::new(&first.name, &second.name), Book::new(&second.name, &first.name)];
+        Self { clusters, sides, positions: Default::default(), listed: [0; 2], books }
+    }
+
+    pub(crate) fn position(&self, side: usize) -> Position {
+        self.positions[side].get().unwrap_or_default()
+    }
+
+    /// Records the position of an answer. Returns whether no earlier answer had a later one.
+    fn observe(&self, side: usize, position: Position) -> Result<bool, Error> {
+        let known = self.positions[side].get().unwrap_or(position);
+        if known.history != position.history {
+            return Err(Error::HistoryChanged(self.sides[side].name.clone()));
+        }
+        self.positions[side].set(Some(Position { seq: known.seq.max(position.seq), ..known }));
+        Ok(position.seq >= known.seq)
+    }
+
+    /// Sends a step until its outcome is known.
+    pub(crate) async fn execute(&self, side: usize, action: &Action) -> Result<Outcome, Error> {
+        let accept = |answer| {
+            let Answer::Step(result) = answer else { return Ok(None) };
+            result.position.map(|position| self.observe(side, position)).transpose()?;
+            Ok(Some(result.outcome))
+        };
+        self.sides[side].request(self.clusters, action, accept).await
+    }
+
+    pub(crate) async fn poll(
+        &self,
+        side: usize,
+        after: Option<u64>,
+        relies_on: Option<Position>,
+    ) -> Result<PartnerListing, Error> {
+        let partner =
+            PartnerPoll { cluster: self.sides[1 - side].name.clone(), after, coordinator: None, relies_on };
+        let accept = |answer| {
+            let Answer::Listing(mut listing) = answer else { return Ok(None) };
+            let is_current = self.observe(side, listing.position)?;
+            // The credit of a transfer that is left out, or listed without its request, would seem to lack a debit.
+            let is_whole = |page: &PartnerListing| page.unreadable == 0 && page.sent.iter().all(|it| it.request.is_whole());
+            Ok(listing.partners.pop().filter(|page| is_current && is_whole(page)))
+        };
+        self.sides[side].request(self.clusters, &Action::Poll(Poll { partners: vec![partner] }), accept).await
+    }
+
+    /// Reads the entries that were added since the last time. The sides take turns, so that most entries are settled soon.
+    pub(crate) async fn read_entries(&mut self) -> Result<(), Error> {
+        let mut has_more = [true; 2];
+        while has_more.contains(&true) {
+            for (side, _) in has_more.into_iter().enumerate().filter(|(_, has_more)| *has_more) {
+                let action =
+                    Action::Entries { cluster: self.sides[1 - side].name.clone(), after: self.listed[side] };
+                let accept = |answer| {
+                    let Answer::Entries(page) = answer else { return Ok(None) };
+                    Ok(self.observe(side, page.position)?.then_some(page))
+                };
+                let page = self.sides[side].request(self.clusters, &action, accept).await?;
+                (self.listed[side], has_more[side]) = (page.listed, page.has_more);
+                for entry in page.entries {
+                    self.books[if entry.kind == EntryKind::Credited { 1 - side } else { side }].add(entry);
+                }
             }
         }
+        Ok(())
     }
-    result.waiting = since.iter().map(|book| book.open.len()).sum::<usize>().saturating_sub(result.in_flight);
-    result
+
+    pub(crate) async fn read_open(&mut self) -> Result<(), Error> {
+        for side in 0..2 {
+            let (mut open, mut after): (Vec<Listed>, _) = (Vec::new(), Some(0));
+            while after.is_some() {
+                let page = self.poll(side, after, None).await?;
+                after = page.has_more.then_some(page.listed);
+                open.extend(page.sent);
+            }
+            self.books[side].set_open(open);
+        }
+        Ok(())
+    }
+
+    /// Why coordinators carry nothing between the two, if they do not.
+    async fn stop(&self) -> Result<Option<Stop>, Error> {
+        let links = [self.poll(0, None, None).await?.link, self.poll(1, None, None).await?.link];
+        let mut views = [View::default(); 2];
+        for (side, view) in views.iter_mut().enumerate() {
+            let relied_on = links[1 - side].map(|link| link.position).filter(|it| it.history != Token(0));
+            let has_position = self.poll(side, None, relied_on).await?.has_position;
+            let checked = relied_on.map(|position| (position, has_position));
+            *view = View { position: self.position(side), link: links[side], checked };
+        }
+        Ok(if let PairState::Stopped(stop) = PairState::of(views) { Some(stop) } else { None })
+    }
 }
 
-/// Reads the books of all clusters and compares them.
+/// Compares the books of two clusters, adds what it finds to `result`, and returns why their transfers are stopped, if they are.
 ///
 /// # Errors
-/// A web node does not answer.
-pub fn run(configuration: &Configuration) -> anyhow::Result<Comparison> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .context("cannot start a runtime")?;
-    let http = HttpClient::new().context("cannot read the certificates of this host")?;
-    let clusters: Vec<_> = configuration.clusters.iter().cloned().map(WebNodes::new).collect();
-    runtime.block_on(async {
-        let mut books = vec![Book::default(); clusters.len()];
-        read_open(&http, &clusters, &mut books).await?;
-        // The order matters while money moves: see `compare`.
-        read_postings(&http, &clusters, &mut books).await?;
-        let before = books.clone();
-        read_postings(&http, &clusters, &mut books).await?;
-        let credits = books.clone();
-        read_open(&http, &clusters, &mut books).await?;
-        read_postings(&http, &clusters, &mut books).await?;
-        Ok(compare(&before, &credits, &books))
+/// A cluster does not answer.
+pub async fn compare(
+    clusters: &impl Clusters,
+    sides: [&Named; 2],
+    result: &mut Comparison,
+) -> Result<Option<Stop>, Error> {
+    let (pair, unsettled, stop) = in_one_history(async || {
+        let mut pair = Pair::new(clusters, sides);
+        pair.read_entries().await?;
+        let unsettled = pair.books.each_ref().map(Book::unsettled);
+        // What was posted by now is credited in the next read. What was credited is open now, or posted in the next read.
+        pair.read_open().await?;
+        pair.read_entries().await?;
+        let stop = pair.stop().await?;
+        Ok((pair, unsettled, stop))
     })
-}
-
-/// Reads the postings that were added since the last time.
-async fn read_postings(http: &HttpClient, clusters: &[WebNodes], books: &mut [Book]) -> anyhow::Result<()> {
-    for (cluster, book) in clusters.iter().zip(books) {
-        loop {
-            let path = format!("/v1/wallet/postings?after={}&limit={PAGE_LEN}", book.position);
-            let page = get(http, cluster, path).await?;
-            page["postings"].as_array().into_iter().flatten().for_each(|posting| _ = book.add(posting));
-            if page["next"].is_null() {
-                break;
-            }
-        }
-    }
-    Ok(())
-}
-
-/// Reads the names of the clusters, and what is on its way from them.
-async fn read_open(http: &HttpClient, clusters: &[WebNodes], books: &mut [Book]) -> anyhow::Result<()> {
-    for (cluster, book) in clusters.iter().zip(books) {
-        book.open.clear();
-        let mut after = 0;
-        loop {
-            let page = get(http, cluster, HttpRequest::of(&Action::List { after }).path).await?;
-            let answer = read_list(&page);
-            let Some(Answer::Sent { cluster, transfers }) = answer else {
-                bail!("{page} is no list of transfers")
-            };
-            book.cluster = cluster;
-            after = transfers.last().map_or(after, |last| last.seq);
-            let is_last = transfers.len() < PAGE_LEN;
-            book.open.extend(transfers.into_iter().map(|transfer| transfer.credit_id));
-            if is_last {
-                break;
-            }
-        }
-    }
-    Ok(())
-}
-
-async fn get(http: &HttpClient, cluster: &WebNodes, path: String) -> anyhow::Result<Value> {
-    /// A node that catches up answers within seconds.
-    const ATTEMPTS: usize = 20;
-    let request = HttpRequest { method: "GET", path, body: Value::Null };
-    let mut last = String::new();
-    for _ in 0..ATTEMPTS {
-        match cluster.send(http, &request).await {
-            Ok(response) if response.status == 200 => return Ok(response.body),
-            Ok(response) => {
-                last =
-                    format!("{} {}", response.status, response.body["detail"].as_str().unwrap_or_default());
-            }
-            Err(error) => last = error,
-        }
-        tokio::time::sleep(std::time::Duration::from_millis(250)).await;
-    }
-    bail!("{} is answered with {last}", request.path)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use serde_json::json;
-
-    fn posting(account: &str, kind: &str, id: &str, amount: &str) -> Value {
-        json!({"seq": 5, "account": account, "type": kind, "transaction_id": id, "amount": amount, "currency": "USD"})
-    }
-
-    fn book(cluster: &str, open: &[&str], postings: &[Value]) -> Book {
-        let open = open.iter().map(|id| (*id).to_owned()).collect();
-        let mut book = Book { cluster: cluster.to_owned(), open, ..Book::default() };
-        postings.iter().for_each(|posting| _ = book.add(posting));
-        book
-    }
-
-    #[test]
-    fn every_transfer_that_only_one_side_has_is_found() {
-        let london = book(
-            "london",
-            &["on-its-way", "not-there-yet"],
-            &[
-                posting("to-paris", "post", "good", "5.00"),
-                posting("to-paris", "post", "lost", "6.00"),
-                posting("to-paris", "post", "other", "7.00"),
-                posting("to-paris", "deposit", "", "100"),
-            ],
-        );
-        let paris = book(
-            "paris",
-            &[],
-            &[
-                posting("to-london", "transfer", "good", "-5.0000"),
-                posting("to-london", "transfer", "on-its-way", "-1"),
-                posting("to-london", "transfer", "made", "-2"),
-                posting("to-london", "transfer", "other", "-7.01"),
-            ],
-        );
-        let books = [london, paris];
-        let Comparison { agreed, in_flight, waiting, differences } = compare(&books, &books, &books);
-        assert_eq!((agreed, in_flight, waiting), (1, 1, 1));
-        let found: Vec<_> = differences.iter().map(|found| (found.id.as_str(), found.kind)).collect();
-        let expected = [
-            ("lost", DifferenceKind::Lost),
-            ("other", DifferenceKind::OtherAmount),
-            ("made", DifferenceKind::Made),
-        ];
-        assert_eq!(found, expected);
-        assert_eq!(
-            differences[2].to_string(),
-            "london to paris: 2 USD is credited there, but neither posted nor on its way here (id made)"
-        );
-    }
+    .await?;
+    pair.books.iter().zip(&unsettled).for_each(|(book, unsettled)| book.compare(unsettled, result));
+    Ok(stop)
 }

@@ -16,6 +16,7 @@ use anyhow::{Context, ensure};
 use serde::Deserialize;
 use std::fmt;
 use std::path::Path;
+use transit::MAX_PARTNERS;
 
 /// The configuration.
 #[derive(Clone, Debug)]
@@ -79,6 +80,7 @@ impl Configuration {
             "money is carried between two [[cluster]] or more: {} found",
             file.cluster.len()
         );
+        ensure!(file.cluster.len() <= MAX_PARTNERS, "there can be {MAX_PARTNERS} [[cluster]] at most");
         let clusters = (1..).zip(file.cluster).map(|(nth, entry)| {
             let urls: Vec<String> =
                 entry.urls.iter().map(|url| url.trim().trim_end_matches('/').to_owned()).collect();

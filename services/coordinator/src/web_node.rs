@@ -1,231 +1,191 @@
-//! The coordinator's requests as those of a web node (docs/API.md), and what its answers mean.
+//! The requests of coordinators and repairs as those of a web node (docs/API.md), and what its responses mean.
 
-use crate::core::{Action, Answer, Credit, PAGE_LEN, SentTransfer};
-use crate::http::Response;
+use crate::core::{Action, Answer, Request};
+use crate::http::{HttpRequest, Response, WebNodes};
+use crate::unfenced;
+use futures_util::future::join_all;
+use serde::Serialize;
 use serde_json::{Value, json};
-use wire::{ClOrdId, Nanos};
+use std::collections::BTreeMap;
+use transit::{Instruction, Listing, MAX_STEPS, Poll, Step, StepResult, StepResults};
+use wire::Nanos;
 
-/// An HTTP request.
-#[derive(Clone, Debug, PartialEq)]
-pub struct HttpRequest {
-    /// The method.
-    pub method: &'static str,
-    /// The path, with its query.
-    pub path: String,
-    /// The body; null for none.
-    pub body: Value,
-}
-
-impl HttpRequest {
-    /// The request for an action.
-    #[must_use]
-    pub fn of(action: &Action) -> Self {
-        let request = |method, path, body| Self { method, path, body };
-        match action {
-            Action::List { after } => {
-                request("GET", format!("/v1/wallet/sent?after={after}&limit={PAGE_LEN}"), Value::Null)
+/// Groups the requests that can be sent as one. No group is empty.
+pub(crate) fn batches(requests: impl Iterator<Item = Request>) -> Vec<Vec<Request>> {
+    let (mut batches, mut open) = (Vec::new(), BTreeMap::<_, Vec<Request>>::new());
+    for request in requests {
+        let is_fenced = match &request.action {
+            Action::Step(_) => true,
+            Action::Unfenced(Instruction { step: Step::Credit { .. } | Step::Post { .. }, .. }) => false,
+            _ => {
+                batches.push(vec![request]);
+                continue;
             }
-            Action::Credit { id, credit } => {
-                let Credit { from_account, to_account, amount, currency, is_forwarded } = credit;
-                let mut body = json!({
-                    "from_account": from_account, "to_account": to_account, "amount": amount, "currency": currency,
-                    "transaction_id": id,
-                });
-                if *is_forwarded {
-                    body["code"] = FORWARDED_CODE.into();
-                }
-                request("POST", "/v1/wallet/balance_transfer".to_owned(), body)
+        };
+        let batch = open.entry((request.cluster, is_fenced)).or_default();
+        if batch.len() == MAX_STEPS {
+            batches.push(std::mem::take(batch));
+        }
+        batch.push(request);
+    }
+    batches.extend(open.into_values());
+    batches
+}
+
+/// Sends one of those groups, and returns an answer for each of its actions.
+pub(crate) async fn ask_all(web_nodes: &WebNodes, actions: &[&Action]) -> Vec<Answer> {
+    let instructions = actions.iter().filter_map(|action| match action {
+        Action::Step(instruction) | Action::Unfenced(instruction) => Some(instruction),
+        Action::Poll(_) | Action::Entries { .. } => None,
+    });
+    let instructions: Vec<_> = instructions.collect();
+    let together = match actions {
+        [Action::Step(_), _, ..] => send_steps(web_nodes, &instructions).await,
+        [Action::Unfenced(_), _, ..] => send_bulk(web_nodes, &instructions).await,
+        _ => Ok(None),
+    };
+    match together {
+        Ok(Some(answers)) => answers,
+        Ok(None) => join_all(actions.iter().map(|action| ask(web_nodes, action))).await,
+        Err(unanswered) => vec![unanswered; actions.len()],
+    }
+}
+
+/// Sends one action.
+pub(crate) async fn ask(web_nodes: &WebNodes, action: &Action) -> Answer {
+    let answer = match action {
+        Action::Poll(poll) => send_poll(web_nodes, poll).await,
+        Action::Step(instruction) => {
+            let answers = send_steps(web_nodes, &[instruction]).await;
+            answers.map(|answers| {
+                answers
+                    .into_iter()
+                    .flatten()
+                    .next()
+                    .unwrap_or_else(|| Answer::none("a web node returns no result"))
+            })
+        }
+        Action::Unfenced(instruction) => match unfenced::request(instruction) {
+            Some(request) => {
+                send(web_nodes, &request).await.map(|response| unfenced_answer(instruction, &response))
             }
-            Action::Cancel { id } => request("DELETE", format!("/v1/wallet/transfers/{id}"), Value::Null),
-            Action::Post { id } => request("POST", format!("/v1/wallet/sent/{id}/post"), Value::Null),
-            Action::Void { id, refusal } => {
-                let body = refusal.as_ref().map_or(Value::Null, |refusal| json!({ "refusal": refusal }));
-                request("POST", format!("/v1/wallet/sent/{id}/void"), body)
-            }
+            None => Err(Answer::none("the name of a cluster is too long for a transit account")),
+        },
+        Action::Entries { cluster, after } => {
+            let query: String = cluster.bytes().map(|byte| format!("%{byte:02X}")).collect();
+            let path = format!("/v1/wallet/links/entries?cluster={query}&after={after}");
+            let response = send(web_nodes, &HttpRequest { method: "GET", path, body: Value::Null }).await;
+            response.and_then(read).map(Answer::Entries)
         }
-    }
-}
-
-/// The action as a request of a bulk, if it is one of the two that every transfer needs.
-#[must_use]
-pub fn bulk_entry(action: &Action) -> Option<Value> {
-    match action {
-        Action::Credit { .. } => Some(json!({ "transfer": HttpRequest::of(action).body })),
-        Action::Post { id } => Some(json!({ "post_sent": { "credit_id": id } })),
-        Action::List { .. } | Action::Cancel { .. } | Action::Void { .. } => None,
-    }
-}
-
-/// The request for several of these.
-#[must_use]
-pub fn bulk_request(entries: Vec<Value>) -> HttpRequest {
-    let body = Value::from_iter([("requests", Value::Array(entries))]);
-    HttpRequest { method: "POST", path: "/v1/wallet/bulk".to_owned(), body }
-}
-
-/// The responses that the requests of a bulk would have had alone. `None` if they must be sent alone: web nodes of earlier releases
-/// take no bulks, and a key with a low rate only small ones.
-#[must_use]
-pub fn split_bulk(mut response: Response, requests: usize) -> Option<Vec<Response>> {
-    if matches!(response.status, 401 | 429 | 500..) {
-        return Some(vec![response; requests]);
-    }
-    let results = response.body.get_mut("results")?.as_array_mut()?;
-    let alone = |result: &mut Value| {
-        let status = u16::try_from(result["status"].as_u64()?).ok()?;
-        let body = result.get_mut(if status < 400 { "executed" } else { "error" })?.take();
-        Some(Response { status, retry_after: None, body })
     };
-    let responses: Vec<_> = results.iter_mut().map(alone).collect::<Option<_>>()?;
-    (response.status == 200 && responses.len() == requests).then_some(responses)
+    answer.unwrap_or_else(|unanswered| unanswered)
 }
 
-/// The `code` of credits with which the money of a moved account arrives (docs/LEDGER.md, section 7).
-const FORWARDED_CODE: u16 = 1;
-
-/// The codes of refusals that concern the credit itself, so that trying again does not help. After any other one the same request is
-/// sent again: the exchange is busy, behind or stopped, or a person must mend something.
-const REFUSALS: [&str; 12] = [
-    "accountStatus",
-    "insufficientFunds",
-    "invalidField",
-    "missingField",
-    "notPermitted",
-    "rejected",
-    "tooManyDecimals",
-    "transactionIdReused",
-    "unbalanced",
-    "unknownAccount",
-    "unknownCurrency",
-    "accountExists",
-];
-
-/// What an answer means.
-#[must_use]
-pub fn read_answer(action: &Action, response: &Response) -> Answer {
-    let Response { status, retry_after, body } = response;
-    let code = body["code"].as_str().unwrap_or_default();
-    let wait = Nanos(retry_after.unwrap_or(0).saturating_mul(Nanos::SECOND.0));
-    let answer = match (action, status) {
-        (Action::List { .. }, 200) => read_list(body),
-        (Action::Credit { .. }, 200) if body["Status"] == "success" => Some(Answer::Done),
-        (Action::Credit { .. }, 400 | 403 | 409 | 422) if REFUSALS.contains(&code) => {
-            Some(Answer::Refused(code.to_owned()))
-        }
-        (Action::Cancel { .. }, 200) => read_outcome(body),
-        (Action::Post { .. } | Action::Void { .. }, 200) => Some(Answer::Done),
-        (Action::Post { .. } | Action::Void { .. }, 409) if code == "holdFinished" => Some(Answer::Finished),
-        _ => None,
-    };
-    answer.unwrap_or(Answer::Unanswered { wait })
+async fn send(web_nodes: &WebNodes, request: &HttpRequest) -> Result<Response, Answer> {
+    web_nodes.send(request).await.map_err(Answer::none)
 }
 
-fn text(value: &Value, name: &str) -> Option<String> {
-    value[name].as_str().map(str::to_owned)
+fn post(path: &str, body: &impl Serialize) -> HttpRequest {
+    HttpRequest { method: "POST", path: path.to_owned(), body: json!(body) }
 }
 
-/// The answer to a list.
-pub(crate) fn read_list(body: &Value) -> Option<Answer> {
-    let transfer = |sent: &Value| {
-        Some(SentTransfer {
-            credit_id: text(sent, "credit_id")?,
-            to_cluster: text(sent, "to_cluster")?,
-            to_account: text(sent, "to_account")?,
-            amount: text(sent, "amount")?,
-            currency: text(sent, "currency")?,
-            seq: sent["seq"].as_u64()?,
-            is_forwarded: ClOrdId::encode(text(sent, "transaction_id")?.as_bytes()).ok()?.is_forwarded(),
-        })
-    };
-    let transfers = body["sent"].as_array()?.iter().map(transfer).collect::<Option<Vec<_>>>()?;
-    Some(Answer::Sent { cluster: text(body, "cluster")?, transfers })
+fn unanswered(response: &Response) -> Answer {
+    let wait = Nanos(response.retry_after.unwrap_or(0).saturating_mul(Nanos::SECOND.0));
+    Answer::Unanswered { wait, problem: response.problem() }
 }
 
-/// The answer to a cancel: the request as it stands.
-fn read_outcome(body: &Value) -> Option<Answer> {
-    match body["status"].as_str()? {
-        // An id that was unused until then has no reason of its own.
-        "refused" => {
-            Some(Answer::Cancelled { refusal: text(body, "refusal").filter(|code| code != "holdFinished") })
-        }
-        "done" => {
-            let legs = body["legs"].as_array()?;
-            let [debit, credit] = legs.as_slice() else { return None };
-            Some(Answer::Executed(Credit {
-                from_account: text(debit, "account")?,
-                to_account: text(credit, "account")?,
-                amount: text(credit, "amount")?,
-                currency: text(body, "currency")?,
-                is_forwarded: body["code"] == FORWARDED_CODE,
-            }))
-        }
-        _ => None,
+fn read<T: serde::de::DeserializeOwned>(response: Response) -> Result<T, Answer> {
+    if response.status != 200 {
+        return Err(unanswered(&response));
     }
+    serde_json::from_value(response.body)
+        .map_err(|error| Answer::none(format!("a web node's answer cannot be read: {error}")))
+}
+
+async fn send_poll(web_nodes: &WebNodes, poll: &Poll) -> Result<Answer, Answer> {
+    let response = send(web_nodes, &post("/v1/wallet/links/poll", poll)).await?;
+    let listing = if response.status == 404 {
+        // A web node of an earlier release.
+        let response = send(web_nodes, &unfenced::list_request(poll)).await?;
+        unfenced::listing(poll, &response.body).ok_or_else(|| unanswered(&response))?
+    } else {
+        read_listing(response)?
+    };
+    let unreadable: u64 = listing.partners.iter().map(|partner| partner.unreadable).sum();
+    if unreadable > 0 {
+        tracing::error!(
+            cluster = listing.cluster,
+            unreadable,
+            "listed transfers cannot be read, and stay open: the web node still fetches its history, or is of a later release"
+        );
+    }
+    Ok(Answer::Listing(listing))
+}
+
+/// A transfer that cannot be read is counted and left out.
+fn read_listing(mut response: Response) -> Result<Listing, Answer> {
+    let partners = response.body.get_mut("partners").and_then(Value::as_array_mut).into_iter().flatten();
+    let take =
+        |partner: &mut Value| partner.get_mut("sent").and_then(Value::as_array_mut).map(std::mem::take);
+    let pages: Vec<_> = partners.map(take).map(Option::unwrap_or_default).collect();
+    let mut listing: Listing = read(response)?;
+    for (partner, page) in listing.partners.iter_mut().zip(pages) {
+        let listed = page.len();
+        partner.sent = page.into_iter().filter_map(|sent| serde_json::from_value(sent).ok()).collect();
+        partner.unreadable += (listed - partner.sent.len()) as u64;
+    }
+    Ok(listing)
+}
+
+/// `None` if they must be sent alone: a key with a low rate may send only few at once.
+async fn send_steps(web_nodes: &WebNodes, steps: &[&Instruction]) -> Result<Option<Vec<Answer>>, Answer> {
+    let response = send(web_nodes, &post("/v1/wallet/links/steps", &json!({ "steps": steps }))).await?;
+    if steps.len() > 1 && matches!(response.status, 413 | 422) {
+        return Ok(None);
+    }
+    let StepResults { results } = read(response)?;
+    Ok((results.len() == steps.len()).then(|| results.into_iter().map(Answer::Step).collect()))
+}
+
+async fn send_bulk(web_nodes: &WebNodes, steps: &[&Instruction]) -> Result<Option<Vec<Answer>>, Answer> {
+    let Some(entries) = steps.iter().map(|step| unfenced::bulk_entry(step)).collect() else {
+        return Ok(None);
+    };
+    let responses =
+        unfenced::split_bulk(send(web_nodes, &unfenced::bulk_request(entries)).await?, steps.len());
+    Ok(responses.map(|all| steps.iter().zip(&all).map(|(step, it)| unfenced_answer(step, it)).collect()))
+}
+
+fn unfenced_answer(instruction: &Instruction, response: &Response) -> Answer {
+    let outcome = unfenced::outcome(instruction, response);
+    outcome
+        .map_or_else(|| unanswered(response), |outcome| Answer::Step(StepResult { outcome, position: None }))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn answer(action: &Action, status: u16, body: Value) -> Answer {
-        read_answer(action, &Response { status, retry_after: Some(2), body })
-    }
+    use transit::{Amount, Listed, PartnerListing, Remittance};
+    use wire::ClOrdId;
 
     #[test]
-    fn only_a_refusal_of_the_credit_itself_ends_the_attempts() {
-        let credit = Credit {
-            from_account: "to-london".into(),
-            to_account: "bob".into(),
-            amount: "1".into(),
-            currency: "USD".into(),
-            is_forwarded: false,
+    fn an_unreadable_transfer_hides_no_other() {
+        let credit_id = ClOrdId::new(b"00ff").expect("short");
+        let of = |seq| Listed {
+            credit_id,
+            seq,
+            amount: Amount::default(),
+            request: Remittance::default(),
+            is_repair: false,
         };
-        let credit = Action::Credit { id: "00".into(), credit };
-        assert_eq!(answer(&credit, 200, json!({"Status": "success"})), Answer::Done);
-        let refused = answer(&credit, 422, json!({"code": "unknownAccount"}));
-        assert_eq!(refused, Answer::Refused("unknownAccount".into()));
-        let later = Answer::Unanswered { wait: Nanos(2 * Nanos::SECOND.0) };
-        for (status, body) in [
-            (200, json!({"Status": "pending"})),
-            (200, json!("<html>")),
-            (401, json!({"code": "unauthorized"})),
-            (403, json!({"code": "tradingStopped"})),
-            (403, Value::Null),
-            (404, json!({"code": "notFound"})),
-            (409, json!({"code": "requestInProgress"})),
-            (422, json!({"code": "somethingNew"})),
-            (503, json!({"code": "notCurrent"})),
-            (504, json!({"code": "outcomeUnknown"})),
-        ] {
-            assert_eq!(answer(&credit, status, body.clone()), later, "{status} {body}");
-        }
-    }
-
-    #[test]
-    fn a_refused_bulk_is_never_taken_for_refusals_of_its_credits() {
-        let split = |status, body| split_bulk(Response { status, retry_after: Some(2), body }, 2);
-        for (status, code) in [(404, "notFound"), (413, "bodyTooLarge"), (422, "invalidField")] {
-            assert_eq!(split(status, json!({ "status": status, "code": code })), None, "{status}");
-        }
-        let done = json!({ "status": 200, "executed": { "Status": "success" } });
-        assert_eq!(split(200, json!({ "results": [done] })), None, "an answer is missing");
-        let busy = split(429, json!({ "code": "tooManyRequests" })).expect("each has to wait");
-        assert_eq!(busy.iter().map(|one| one.retry_after).collect::<Vec<_>>(), [Some(2); 2]);
-        let refused = json!({ "status": 422, "error": { "code": "unknownAccount" } });
-        let alone = split(200, json!({ "results": [done, refused] })).expect("both are answered");
-        assert_eq!((alone[0].status, &alone[0].body["Status"]), (200, &json!("success")));
-        assert_eq!((alone[1].status, &alone[1].body["code"]), (422, &json!("unknownAccount")));
-    }
-
-    #[test]
-    fn a_cancel_says_whether_the_credit_was_executed() {
-        let cancel = Action::Cancel { id: "00".into() };
-        let refused = |refusal: &str| answer(&cancel, 200, json!({"status": "refused", "refusal": refusal}));
-        assert_eq!(refused("holdFinished"), Answer::Cancelled { refusal: None });
-        assert_eq!(refused("accountStatus"), Answer::Cancelled { refusal: Some("accountStatus".into()) });
-        let legs = json!([{"account": "to-london", "amount": "-1.50"}, {"account": "bob", "amount": "1.50"}]);
-        let done = answer(&cancel, 200, json!({"status": "done", "currency": "USD", "legs": legs}));
-        assert!(matches!(done, Answer::Executed(Credit { to_account, .. }) if to_account == "bob"));
-        assert!(matches!(answer(&cancel, 200, json!({"status": "held"})), Answer::Unanswered { .. }));
+        let partner =
+            PartnerListing { sent: vec![of(1), of(2), of(3)], listed: 3, ..PartnerListing::default() };
+        let mut body = json!(Listing { partners: vec![partner], ..Listing::default() });
+        body["partners"][0]["sent"][1]["request"] = "of a later release".into();
+        let listing = read_listing(Response { status: 200, retry_after: None, body }).expect("a listing");
+        assert_eq!(
+            (&listing.partners[0].sent[..], listing.partners[0].listed, listing.partners[0].unreadable),
+            (&[of(1), of(3)][..], 3, 1)
+        );
     }
 }

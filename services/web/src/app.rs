@@ -32,6 +32,8 @@ pub(crate) struct App {
     pub(crate) router: Option<OrderRouter>,
     pub(crate) answered: AnsweredOrders,
     pub(crate) probes: crate::api::wallet::position::Probes,
+    /// The coordinators that have polled lately.
+    pub(crate) shares: Mutex<transit::Shares>,
     /// The changes of orders that are in progress.
     pub(crate) changes: RequestQueue,
     pub(crate) deadlines: Deadlines,

@@ -156,6 +156,7 @@ impl ExchangeState {
         self.wallet.save_additions(to);
         self.history.tails.save(to);
         self.history.missing_until.save(to);
+        self.wallet.sent.links.save(to);
     }
 
     /// The part that checkpoints with short postings have too.
@@ -217,6 +218,7 @@ impl ExchangeState {
         } else {
             self.wallet.restore_additions(from)?;
             (self.history.tails, self.history.missing_until) = from.read()?;
+            self.wallet.sent.links = from.read()?;
         }
         from.finish()?;
         self.history.leave_out_missing(self.place.outbound);

@@ -86,6 +86,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
             by_key: RateLimiter::new(configuration.web.max_key_rate),
             answered: AnsweredOrders::default(),
             probes: api::wallet::position::Probes::default(),
+            shares: Default::default(),
             changes: api::RequestQueue::default(),
             deadlines: Deadlines::new(keys.all().map(|key| key.session.id)),
             cl_ord_ids: ClOrdIdGenerator::new(started.token()),

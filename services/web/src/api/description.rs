@@ -28,6 +28,7 @@ use utoipa::{Modify, OpenApi as _};
         wallet::groups::execute, wallet::singles::reverse,
         wallet::singles::set_status, wallet::singles::set_limits, wallet::singles::set_metadata,
         wallet::clusters::cancel, wallet::clusters::sent, wallet::clusters::post_sent, wallet::clusters::void_sent,
+        wallet::links::poll, wallet::links::steps, wallet::links::entries,
     ),
     components(schemas(market::Stretch, fields::Time, Format, order_list::OrderFilter)),
     modifiers(&Key, &QuantityOrAmount),

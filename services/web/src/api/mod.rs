@@ -84,6 +84,9 @@ pub(crate) fn private(app: &Arc<App>) -> Router {
             "/v1/wallet/transfers/{transaction_id}",
             get(wallet::reads::transfer).delete(wallet::clusters::cancel),
         )
+        .route("/v1/wallet/links/poll", post(wallet::links::poll))
+        .route(wallet::links::STEPS_PATH, post(wallet::links::steps))
+        .route("/v1/wallet/links/entries", get(wallet::links::entries))
         .route("/v1/wallet/sent", get(wallet::clusters::sent))
         .route("/v1/wallet/sent/{credit_id}/post", post(wallet::clusters::post_sent))
         .route("/v1/wallet/sent/{credit_id}/void", post(wallet::clusters::void_sent))

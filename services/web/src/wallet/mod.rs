@@ -84,9 +84,7 @@ impl Wallet {
     pub(crate) fn apply(&mut self, event: &Event<'_>, ledger: &Ledger, history: &mut History) {
         self.changed.clear();
         if let (None, Ok(data)) = (event.header().copied(), event.data()) {
-            if let wire::EventData::MoneySent(body) = data {
-                self.sent.add(event.header().timestamp, event.header().outbound, body);
-            }
+            self.sent.apply(event, &data);
             Booking::apply(self, ledger, history, event, &data);
         }
     }

@@ -1,11 +1,10 @@
-//! Money for other clusters that is neither posted nor voided. Coordinators read it here and carry it on; see
-//! `docs/SITES.md`.
+//! The open transfers to other clusters, and the links to those. Coordinators read them here; see `docs/SITES.md`.
 
 use persist::{Malformed, Reader, persist, write_all};
-use std::collections::BTreeMap;
-use wire::event::MoneySent;
+use std::collections::{BTreeMap, BTreeSet};
+use transit::{Links, credit_id};
+use wire::event::{Event, EventData, MoneySent};
 use wire::{AccountId, AccountName, ClOrdId, CurrencyId, Money, Nanos, Outbound, ParticipantId};
-use zerocopy::IntoBytes;
 
 /// Money that is on its way to another cluster.
 #[derive(Clone, Copy, Debug)]
@@ -34,17 +33,10 @@ pub(crate) struct SentMoney {
     open: BTreeMap<Outbound, OpenTransfer>,
     by_id: BTreeMap<(ParticipantId, ClOrdId), Outbound>,
     by_credit_id: BTreeMap<ClOrdId, Outbound>,
-}
-
-/// The id under which the other cluster credits a transfer. It depends on nothing else, so all coordinators use the same one.
-/// Clients cannot find two transfers that share one.
-fn credit_id(cluster: &str, participant: ParticipantId, id: ClOrdId) -> ClOrdId {
-    /// Hexadecimal digits that fit into an id.
-    const DIGITS: usize = 38;
-    let mut hasher = blake3::Hasher::new();
-    hasher.update(&participant.0.to_le_bytes()).update(IntoBytes::as_bytes(&id)).update(cluster.as_bytes());
-    let digits = hasher.finalize().to_hex();
-    ClOrdId::encode(&digits.as_bytes()[..DIGITS]).expect("as many digits as fit")
+    /// So that the transfers to one cluster are listed without those that wait for another.
+    by_via: BTreeSet<(AccountId, Outbound)>,
+    /// Released checkpoints end before them, so they are not a part of [`SentMoney::save`].
+    pub(crate) links: Links,
 }
 
 impl SentMoney {
@@ -58,7 +50,15 @@ impl SentMoney {
         &self.cluster
     }
 
-    pub(super) fn add(&mut self, at: Nanos, event: Outbound, sent: &MoneySent) {
+    /// Applies the next event that is no drop copy.
+    pub(super) fn apply(&mut self, event: &Event<'_>, data: &EventData<'_>) {
+        self.links.apply(event);
+        if let EventData::MoneySent(body) = data {
+            self.add(event.header().timestamp, event.header().outbound, body);
+        }
+    }
+
+    fn add(&mut self, at: Nanos, event: Outbound, sent: &MoneySent) {
         let (participant, id, via) = (sent.participant, sent.id, sent.via);
         let credit_id = credit_id(&self.cluster, participant, id);
         let (credit, currency, amount) = (sent.credit, sent.currency, sent.amount);
@@ -69,6 +69,7 @@ impl SentMoney {
     pub(super) fn remove(&mut self, participant: ParticipantId, id: ClOrdId) -> Option<OpenTransfer> {
         let transfer = self.open.remove(&self.by_id.remove(&(participant, id))?)?;
         self.by_credit_id.remove(&transfer.credit_id);
+        self.by_via.remove(&(transfer.via, transfer.event));
         Some(transfer)
     }
 
@@ -89,6 +90,7 @@ impl SentMoney {
         self.open.insert(event, transfer);
         self.by_id.insert((participant, id), event);
         self.by_credit_id.insert(credit_id, event);
+        self.by_via.insert((transfer.via, event));
     }
 
     /// What was sent behind an event, the oldest first.
@@ -96,27 +98,20 @@ impl SentMoney {
         self.open.range(Outbound(after.0.saturating_add(1))..).map(|(_, transfer)| transfer)
     }
 
+    /// The same for one transit account.
+    pub(crate) fn through(&self, via: AccountId, after: Outbound) -> impl Iterator<Item = &OpenTransfer> {
+        let events = self.by_via.range((via, Outbound(after.0.saturating_add(1)))..=(via, Outbound(u64::MAX)));
+        events.filter_map(|(_, event)| self.open.get(event))
+    }
+
+    /// The transit accounts that have open transfers.
+    pub(crate) fn transit_accounts(&self) -> impl Iterator<Item = AccountId> {
+        let next = |via: &AccountId| self.by_via.range((*via, Outbound(u64::MAX))..).next().map(|(via, _)| *via);
+        std::iter::successors(self.by_via.first().map(|(via, _)| *via), next)
+    }
+
     /// The transfer with this id of its credit.
     pub(crate) fn find(&self, credit_id: ClOrdId) -> Option<&OpenTransfer> {
         self.open.get(self.by_credit_id.get(&credit_id)?)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn id(text: &str) -> ClOrdId {
-        ClOrdId::encode(text.as_bytes()).expect("short")
-    }
-
-    #[test]
-    fn the_id_of_a_credit_depends_on_cluster_participant_and_id() {
-        let of = |cluster, participant, text| credit_id(cluster, ParticipantId(participant), id(text));
-        let first = of("london", 1, "t-1");
-        assert_eq!(first.text().as_str().len(), 38);
-        assert_eq!(first, of("london", 1, "t-1"));
-        let others = [of("paris", 1, "t-1"), of("london", 2, "t-1"), of("london", 1, "t-2")];
-        assert!(!others.contains(&first));
     }
 }

@@ -1,7 +1,6 @@
 //! Money between two simulated clusters, whose nodes crash, freeze and are cut off while three coordinators carry it. No transfer is
-//! lost, and none is credited twice.
+//! lost, and none is credited twice. The clusters are not linked; `services/coordinator` simulates the fence.
 
-use coordinator::core::{Credit, SentTransfer};
 use coordinator::{Action, Answer, ClusterId, Coordinator, Event, Request};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
@@ -9,8 +8,9 @@ use sim::Simulation;
 use sim::clients::LedgerAnswer;
 use sim::plan::Plan;
 use std::collections::BTreeMap;
+use transit::{Amount, Entry, Listed, Listing, PartnerListing, Remittance, Step, StepResult};
 use wire::event::{EventData, RejectReason};
-use wire::{AccountName, Nanos};
+use wire::{AccountName, Attachments, ClOrdId, CurrencyCode, Nanos};
 use zerocopy::TryFromBytes;
 
 const NAMES: [&str; 2] = ["london", "paris"];
@@ -23,11 +23,12 @@ const TIMEOUT: Nanos = Nanos::from_millis(300);
 /// Everything must have arrived so long after the repair.
 const PATIENCE: Nanos = Nanos(20 * Nanos::SECOND.0);
 const TRANSFERS: usize = 60;
+const DECIMALS: u8 = 4;
 
 /// What became of a request of the coordinators.
 #[derive(Clone, Debug)]
 enum Outcome {
-    Executed(Credit),
+    Executed(Box<Entry>),
     Refused(RejectReason),
 }
 
@@ -42,7 +43,7 @@ struct Cluster {
     accounts: BTreeMap<u32, String>,
     outcomes: BTreeMap<String, Outcome>,
     /// Money on its way, by event, with the sender's id.
-    open: BTreeMap<u64, (SentTransfer, String)>,
+    open: BTreeMap<u64, (Listed, String)>,
     /// How money of this cluster has ended: whether it was posted.
     ended: BTreeMap<String, bool>,
     may_go_below_zero: bool,
@@ -89,15 +90,11 @@ impl Cluster {
                 }
                 EventData::AccountStatusChanged(_) => self.may_go_below_zero = true,
                 EventData::MoneyTransferred(body) => {
-                    let name = |account: u32| self.accounts.get(&account).cloned().unwrap_or_default();
-                    let credit = Credit {
-                        from_account: name({ body.debit }.0),
-                        to_account: name({ body.credit }.0),
-                        amount: { body.amount }.0.to_string(),
-                        currency: "USD".to_owned(),
-                        is_forwarded: { body.code } != 0,
-                    };
-                    self.outcomes.insert({ body.id }.to_string(), Outcome::Executed(credit));
+                    let name = self.accounts.get(&{ body.credit }.0).map_or("?", String::as_str);
+                    let name = AccountName::encode(name.as_bytes()).expect("short");
+                    let money = (Amount::new(body.amount, DECIMALS), "USD".to_owned());
+                    let credit = Entry::paid(body.id, name, money, Attachments::NONE);
+                    self.outcomes.insert({ body.id }.to_string(), Outcome::Executed(Box::new(credit)));
                 }
                 EventData::TransferRejected(body) if { body.first }.0 == 0 => {
                     let refused = Outcome::Refused(body.reason);
@@ -105,15 +102,17 @@ impl Cluster {
                 }
                 EventData::MoneySent(body) => {
                     let (number, id) = ({ event.header().outbound }.0, { body.id }.to_string());
-                    let transfer = SentTransfer {
-                        credit_id: format!("{}.{id}", NAMES[at]),
-                        to_cluster: NAMES[1 - at].to_owned(),
-                        to_account: { body.credit }.to_string(),
-                        amount: { body.amount }.0.to_string(),
-                        currency: "USD".to_owned(),
-                        seq: number,
-                        is_forwarded: { body.id }.is_forwarded(),
+                    let credit_id = ClOrdId::new(format!("{}.{id}", NAMES[at]).as_bytes()).expect("short");
+                    let amount = Amount::new(body.amount, DECIMALS);
+                    let currency = CurrencyCode::new(b"USD").expect("short");
+                    let request = Remittance {
+                        id: body.id,
+                        to_account: body.credit,
+                        amount,
+                        currency,
+                        ..Remittance::default()
                     };
+                    let transfer = Listed { credit_id, seq: number, amount, request, is_repair: false };
                     self.open.insert(number, (transfer, id));
                 }
                 EventData::SentResolved(body) => {
@@ -130,36 +129,47 @@ impl Cluster {
 
     /// Sends the request behind an action, unless the web node answers it by itself. `None`: the exchange answers later.
     fn begin(&mut self, action: &Action, from: Asker) -> Option<Answer> {
-        let unanswered = Some(Answer::Unanswered { wait: Nanos(0) });
-        let (msg_type, id, fields) = match action {
-            Action::List { after } => {
-                let open = self.open.range(after + 1..);
-                let transfers = open.map(|(_, (transfer, _))| transfer.clone()).collect();
-                return Some(Answer::Sent { cluster: self.name.to_owned(), transfers });
+        let unanswered = Some(Answer::none("busy"));
+        let instruction = match action {
+            Action::Unfenced(instruction) => instruction,
+            Action::Poll(poll) => {
+                let partners = poll.partners.iter().map(|partner| {
+                    let mut listing = PartnerListing::default();
+                    if let Some(after) = partner.after.filter(|_| partner.cluster != self.name) {
+                        listing.listed = after;
+                        let open = self.open.range(after + 1..).map(|(seq, (transfer, _))| (*seq, transfer));
+                        listing.fill(open, |transfer| Some(transfer.clone()));
+                    }
+                    listing
+                });
+                let (cluster, partners) = (self.name.to_owned(), partners.collect());
+                return Some(Answer::Listing(Listing { cluster, partners, ..Listing::default() }));
             }
-            Action::Credit { id, credit } => {
-                let units: u64 = credit.amount.parse().expect("units");
-                // The currency has four decimals.
-                let amount = format!("{}.{:04}", units / 10_000, units % 10_000);
-                let accounts = [field(5003, &credit.from_account), field(5004, &credit.to_account)];
+            other => panic!("{other:?} needs a link"),
+        };
+        let (msg_type, id, fields) = match &instruction.step {
+            Step::Credit { id, amount, request } => {
+                let accounts =
+                    [field(5003, instruction.via().expect("short")), field(5004, request.to_account)];
                 ("UT", id, [&accounts[..], &[field(5005, amount), field(15, "USD")]].concat())
             }
-            Action::Cancel { id } => ("UR", id, vec![field(5011, id), field(5012, 2)]),
-            Action::Post { id } | Action::Void { id, .. } => {
+            Step::Cancel { id } => ("UR", id, vec![field(5011, id), field(5012, 2)]),
+            step @ (Step::Post { id } | Step::Void { id, .. }) => {
                 let found = self.open.values().find(|(transfer, _)| transfer.credit_id == *id);
-                let Some((_, sent)) = found else { return Some(Answer::Finished) };
-                let choice = if matches!(action, Action::Post { .. }) { 1 } else { 2 };
+                let Some((_, sent)) = found else { return Some(answer(transit::Outcome::Finished)) };
+                let choice = if matches!(step, Step::Post { .. }) { 1 } else { 2 };
                 ("UR", id, vec![field(5011, sent), field(5012, choice), field(5028, 1)])
             }
+            other => panic!("{other:?} needs a link"),
         };
-        if let Some((asked, waiting)) = self.waiting.get_mut(id) {
+        let id = id.to_string();
+        if let Some((asked, waiting)) = self.waiting.get_mut(&id) {
             if asked != action {
                 return unanswered;
             }
             waiting.push(from);
             return None;
         }
-        let id = id.clone();
         if !self.simulation.request_ledger(CARRIER, msg_type, &id, fields) {
             return unanswered;
         }
@@ -168,24 +178,31 @@ impl Cluster {
     }
 
     /// What a web node says once the exchange has answered.
-    fn read(&self, action: &Action, answer: &LedgerAnswer) -> Answer {
-        let unanswered = Answer::Unanswered { wait: Nanos(0) };
-        let reason = u8::try_from(answer.reason)
+    fn read(&self, action: &Action, report: &LedgerAnswer) -> Answer {
+        use transit::Outcome::{Cancelled, Done, Executed, Finished, Later};
+        let Action::Unfenced(instruction) = action else { panic!("{action:?} is not sent to the exchange") };
+        let reason = u8::try_from(report.reason)
             .ok()
             .and_then(|reason| RejectReason::try_read_from_bytes(&[reason]).ok());
-        match (action, answer.result, reason) {
-            (Action::Cancel { .. }, ..) => match self.outcomes.get(&answer.id) {
-                Some(Outcome::Executed(credit)) => Answer::Executed(credit.clone()),
-                Some(Outcome::Refused(RejectReason::UnknownHold)) => Answer::Cancelled { refusal: None },
-                Some(Outcome::Refused(reason)) => Answer::Cancelled { refusal: Some(format!("{reason:?}")) },
-                None => unanswered,
+        answer(match (&instruction.step, report.result, reason) {
+            (Step::Cancel { .. }, ..) => match self.outcomes.get(&report.id) {
+                Some(Outcome::Executed(credit)) => Executed(credit.clone()),
+                Some(Outcome::Refused(RejectReason::UnknownHold)) => Cancelled(None),
+                Some(Outcome::Refused(reason)) => Cancelled(Some(format!("{reason:?}"))),
+                None => Later(String::new()),
             },
-            (_, '0' | '1', _) => Answer::Done,
-            (_, _, Some(RejectReason::IdUnchecked | RejectReason::NotLoggedOn) | None) => unanswered,
-            (Action::Credit { .. }, _, Some(reason)) => Answer::Refused(format!("{reason:?}")),
-            (_, _, Some(_)) => Answer::Finished,
-        }
+            (_, '0' | '1', _) => Done,
+            (_, _, Some(RejectReason::IdUnchecked | RejectReason::NotLoggedOn) | None) => {
+                Later(String::new())
+            }
+            (Step::Credit { .. }, _, Some(reason)) => transit::Outcome::refused(reason),
+            (_, _, Some(_)) => Finished,
+        })
     }
+}
+
+fn answer(outcome: transit::Outcome) -> Answer {
+    Answer::Step(StepResult { outcome, position: None })
 }
 
 struct World {
@@ -203,7 +220,7 @@ impl World {
         Self {
             random: SmallRng::seed_from_u64(seed),
             clusters: [0, 1].map(|at| Cluster::new(at, seed)),
-            coordinators: (0..3).map(|_| (0, Coordinator::new(2))).collect(),
+            coordinators: (0..3).map(|id| (0, Coordinator::new(2, id))).collect(),
             timeouts: Vec::new(),
             now: Nanos(0),
             is_repaired: false,
@@ -248,12 +265,12 @@ impl World {
         }
         let due: Vec<_> = self.timeouts.extract_if(.., |(at, ..)| *at <= self.now).collect();
         for (_, coordinator, life, number) in due {
-            self.answer(coordinator, life, number, Answer::Unanswered { wait: Nanos(0) });
+            self.answer(coordinator, life, number, Answer::none("timeout"));
         }
         for at in 0..self.coordinators.len() {
             if self.fails(400) {
                 let (life, core) = &mut self.coordinators[at];
-                (*life, *core) = (*life + 1, Coordinator::new(2));
+                (*life, *core) = (*life + 1, Coordinator::new(2, at as u64));
             }
             while let Some(request) = self.coordinators[at].1.poll_request(self.now) {
                 self.send(at, &request);

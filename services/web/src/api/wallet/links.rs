@@ -1,0 +1,342 @@
+//! What coordinators and repairs ask of a linked cluster. The crate `transit` has the messages and their meaning.
+
+use super::answers::is_owned;
+use super::lookup::find_request;
+use super::position::wait_for_position;
+use super::submit::submit;
+use super::{owner_of, requests};
+use crate::api::fields::Fields;
+use crate::api::guard::Trader;
+use crate::api::problem::{Code, Problem};
+use crate::api::{history_unavailable, json};
+use crate::app::App;
+use crate::history::{LogKey, LogView};
+use crate::router::{LedgerReport, LedgerResult, OwnedOperation};
+use crate::state::ExchangeState;
+use crate::wallet::{DetailsLog, OpenTransfer, Posting, PostingKind, postings_after};
+use axum::body::Bytes;
+use axum::extract::{RawQuery, State};
+use axum::http::StatusCode;
+use axum::response::Response;
+use std::collections::BTreeMap;
+use std::sync::{Arc, PoisonError};
+use transit::{
+    Amount, Entries, Entry, Instruction, Ledger, Listed, Listing, MAX_PARTNERS, MAX_STEPS, Outcome, PAGE_LEN,
+    PartnerListing, Poll, Position, Remittance, StepResult, StepResults, Steps, Token, UsedId,
+};
+use wire::batch::Operations;
+use wire::event::RejectReason;
+use wire::terms::Overdraft;
+use wire::{AccountId, AccountName, ClOrdId, CurrencyCode, CurrencyId, Money, Outbound, ParticipantId};
+use zerocopy::TryFromBytes;
+
+/// Its body may be as long as that of a bulk.
+pub(in crate::api) const STEPS_PATH: &str = "/v1/wallet/links/steps";
+
+/// The state as the owner of a key sees it.
+struct Owned<'a>(&'a ExchangeState, ParticipantId);
+
+impl Owned<'_> {
+    /// The owner's account with this name.
+    fn account(&self, name: AccountName) -> Option<AccountId> {
+        let Self(state, owner) = *self;
+        state.wallet.find(&state.ledger, name).filter(|account| is_owned(state, *account, owner))
+    }
+
+    fn position(&self) -> Position {
+        self.0.wallet.sent.links.position(self.0.place.outbound)
+    }
+}
+
+impl Ledger for Owned<'_> {
+    fn coordinators(&self) -> ParticipantId {
+        self.1
+    }
+
+    fn history(&self) -> Token {
+        self.position().history
+    }
+
+    fn currency(&self, code: CurrencyCode) -> Option<(CurrencyId, u8)> {
+        self.0.ledger.find_currency(&code.to_string()).map(|(id, currency)| (id, currency.decimals))
+    }
+
+    fn open_transfer(&self, via: AccountName, credit_id: ClOrdId) -> Option<(ParticipantId, ClOrdId)> {
+        let transfer = self.0.wallet.sent.find(credit_id).filter(|it| Some(it.via) == self.account(via))?;
+        Some((transfer.participant, transfer.id))
+    }
+}
+
+fn read_body<T: serde::de::DeserializeOwned>(body: &Bytes) -> Result<T, Problem> {
+    // The usual errors for what is no JSON object.
+    Fields::of_body(body)?;
+    serde_json::from_slice(body)
+        .map_err(|error| Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::InvalidField, error.to_string()))
+}
+
+fn name_of(state: &ExchangeState, account: AccountId) -> AccountName {
+    let by_number = || AccountName::new(account.to_string().as_bytes()).expect("ten digits at most");
+    state.wallet.accounts.name(account).unwrap_or_else(by_number)
+}
+
+fn money_of(state: &ExchangeState, currency: CurrencyId, units: Money) -> (Amount, CurrencyCode) {
+    let known = state.ledger.currency(currency);
+    known.map(|currency| (Amount::new(units, currency.decimals), currency.code)).unwrap_or_default()
+}
+
+/// The request of a `Sent` posting, without its attachments.
+fn remittance(state: &ExchangeState, sent: &Posting) -> Remittance {
+    let (amount, currency) = money_of(state, sent.currency, sent.amount);
+    Remittance {
+        participant: sent.requester,
+        id: sent.id,
+        from_account: name_of(state, sent.account),
+        to_account: sent.account_there().unwrap_or_default(),
+        amount: -amount,
+        currency,
+        code: sent.code,
+        reference: sent.reference,
+        ..Remittance::default()
+    }
+}
+
+/// An open transfer as far as the state has it, and its posting.
+type Open = (Listed, Option<(Posting, Remittance)>);
+
+fn open_of(state: &ExchangeState, transfer: &OpenTransfer) -> Open {
+    let OpenTransfer { participant, id, credit: to_account, credit_id, event, .. } = *transfer;
+    let (amount, currency) = money_of(state, transfer.currency, transfer.amount);
+    let request = Remittance { participant, id, to_account, amount, currency, ..Remittance::default() };
+    let posting = state.wallet.holds.find(participant, id).map(|posting| (*posting, remittance(state, posting)));
+    (Listed { credit_id, seq: event.0, amount, request, is_repair: false }, posting)
+}
+
+/// Adds the request. A node that lacks its history lists the transfer without it, so that the money does not wait.
+fn with_request((listed, posting): Open, details: &DetailsLog) -> Listed {
+    let whole = posting.and_then(|(posting, request)| Some(request.with_attachments(details.read(&posting).ok()?.attachments())));
+    whole.map_or(listed.clone(), |(request, is_repair)| Listed { request, is_repair, ..listed })
+}
+
+/// Shows this cluster's position, its links to other clusters, and its open transfers to them.
+#[utoipa::path(
+    post, path = "/v1/wallet/links/poll", tag = "clusters", operation_id = "pollLinks", request_body = Poll,
+    responses(
+        (status = 200, description = "all of it as of one position", body = Listing),
+        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
+        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
+        (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
+        (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "a field is missing, unknown or invalid", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
+    ),
+    security(("key" = []))
+)]
+pub(in crate::api) async fn poll(State(app): State<Arc<App>>, trader: Trader, body: Bytes) -> Result<Response, Problem> {
+    let Poll { partners: asked } = read_body(&body)?;
+    let names: std::collections::BTreeSet<_> = asked.iter().map(|partner| &partner.cluster).collect();
+    if asked.len() > MAX_PARTNERS || names.len() < asked.len() {
+        return Err(Problem::rule("partners", Code::InvalidField, format!("name at most {MAX_PARTNERS} clusters, each once")));
+    }
+    // As for other reads: a repair must see what its own steps have done.
+    crate::answered::AnsweredOrders::arrived(&app).await;
+    let (mut listing, pages, details) = {
+        let state = app.state();
+        let (owned, sent) = (Owned(&state, owner_of(&state, trader)), &state.wallet.sent);
+        let (mut partners, mut pages) = (Vec::new(), Vec::new());
+        for partner in &asked {
+            let has_position = partner.relies_on.is_some_and(|it| sent.links.has(it, state.place.outbound));
+            let (mut listing, mut page) = (PartnerListing { has_position, ..PartnerListing::default() }, Vec::new());
+            let name = AccountName::of_cluster(&partner.cluster).ok();
+            if let Some((name, via)) = name.zip(name.and_then(|name| owned.account(name))) {
+                let is_transit = state.wallet.accounts.status(via).1 == Overdraft::Allowed;
+                listing.link = is_transit.then(|| sent.links.link(name));
+                let mut shares = app.shares.lock().unwrap_or_else(PoisonError::into_inner);
+                listing.share = partner.coordinator.map(|id| shares.join(app.clock.now(), name, id)).unwrap_or_default();
+                let open = partner.after.into_iter().flat_map(|after| sent.through(via, Outbound(after)));
+                let own = open.filter(|transfer| listing.share.contains(transfer.event.0));
+                // One more than a page tells that further ones follow.
+                page.extend(own.take(PAGE_LEN + 1).map(|transfer| (transfer.event.0, open_of(&state, transfer))));
+            }
+            listing.listed = partner.after.unwrap_or(0);
+            partners.push(listing);
+            pages.push(page);
+        }
+        let waiting = sent.transit_accounts().filter(|via| is_owned(&state, *via, owned.1));
+        let waiting = waiting.filter_map(|via| state.wallet.accounts.name(via)?.cluster());
+        let other_clusters = waiting.filter(|name| !names.contains(name)).collect();
+        let listing = Listing { cluster: sent.cluster().to_owned(), position: owned.position(), partners, other_clusters };
+        (listing, pages, DetailsLog::of(&state.history))
+    };
+    for (partner, page) in listing.partners.iter_mut().zip(pages) {
+        partner.fill(page, |open| Some(with_request(open, &details)));
+    }
+    Ok(json(&listing))
+}
+
+/// Executes steps of transfers between clusters, and of repairs. Needs rules 6.
+#[utoipa::path(
+    post, path = "/v1/wallet/links/steps", tag = "clusters", operation_id = "executeLinkSteps", request_body = Steps,
+    responses(
+        (status = 200, description = "each step has its own result", body = StepResults),
+        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
+        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
+        (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
+        (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "a field is missing, unknown or invalid, or there are more steps than the key may send in a second", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 503, description = "this node is catching up with the exchange; nothing was done", body = Problem, content_type = "application/problem+json"),
+    ),
+    security(("key" = []))
+)]
+pub(in crate::api) async fn steps(State(app): State<Arc<App>>, trader: Trader, body: Bytes) -> Result<Response, Problem> {
+    let Steps { steps } = read_body(&body)?;
+    let most = MAX_STEPS.min(app.settings().max_key_rate as usize);
+    if !(1..=most).contains(&steps.len()) {
+        return Err(Problem::rule("steps", Code::InvalidField, format!("send 1 to {most} steps at once")));
+    }
+    // One was counted with the request itself.
+    trader.count(&app, steps.len() as u32 - 1)?;
+    let prepared: Vec<_> = {
+        let state = app.state();
+        let owned = Owned(&state, owner_of(&state, trader));
+        steps.iter().map(|step| step.operation(&owned).and_then(|bytes| operation_of(&bytes))).collect()
+    };
+    let operations: Vec<_> = prepared.iter().flatten().cloned().collect();
+    let mut reports = submit(&app, trader, &operations).await.into_iter();
+    let (mut results, mut late) = (Vec::with_capacity(steps.len()), None);
+    for (step, operation) in steps.iter().zip(prepared) {
+        let result = match operation {
+            Err(outcome) => Ok(StepResult { outcome, position: None }),
+            Ok(operation) => match reports.next().expect("one result for each operation") {
+                Ok(report) => result_of(&app, trader, (step, &operation), &report, &mut late).await,
+                Err(problem) => Err(problem),
+            },
+        };
+        results.push(result.unwrap_or_else(|problem| StepResult { outcome: Outcome::Later(problem.detail), position: None }));
+    }
+    Ok(json(&StepResults { results }))
+}
+
+fn operation_of(bytes: &[u8]) -> Result<OwnedOperation, Outcome> {
+    let operation = Operations::read(bytes).ok().and_then(|operations| operations.iter().next());
+    operation.as_ref().map(OwnedOperation::of).ok_or_else(|| Outcome::refused(RejectReason::OutOfRange))
+}
+
+/// `late` is the error of an earlier wait for events, after which no other step waits.
+async fn result_of(
+    app: &App,
+    trader: Trader,
+    (step, operation): (&Instruction, &OwnedOperation),
+    report: &LedgerReport,
+    late: &mut Option<Problem>,
+) -> Result<StepResult, Problem> {
+    let position = report.history.map(|history| Position { history: Token(history.chain), seq: report.event.0 });
+    let refusal = if let LedgerResult::Rejected { reason, .. } = report.result { Some(reason) } else { None };
+    let outcome = step.outcome(refusal.map(|reason| (reason, report.detail)));
+    if let (None, Some(reason)) = (&outcome, refusal) {
+        if late.is_none() {
+            *late = wait_for_position(app, report.event).await.err();
+        }
+        late.clone().map_or(Ok(()), Err)?;
+        let (operation, owner) = (operation.get(), owner_of(&app.state(), trader));
+        let used = used_id(app, operation.booked_for().unwrap_or(owner), operation.id(), step.via())?;
+        // A node that still shows a lost history must not answer for the present one.
+        let state = app.state();
+        if position.is_some_and(|position| state.wallet.sent.links.has(position, state.place.outbound)) {
+            return Ok(StepResult { outcome: step.outcome_of_used(&operation, reason, used), position });
+        }
+    }
+    let outcome = outcome.unwrap_or_else(|| Outcome::Later("this web node is not in the history of the answer".to_owned()));
+    Ok(StepResult { outcome, position })
+}
+
+fn used_id(app: &App, participant: ParticipantId, id: ClOrdId, via: Option<AccountName>) -> Result<Option<UsedId>, Problem> {
+    let Some(known) = find_request(app, participant, id)? else { return Ok(None) };
+    let Some(first) = known.postings.first() else { return Ok(None) };
+    let (is_credit, details) = {
+        let state = app.state();
+        (is_paid(first) && Some(name_of(&state, first.account)) == via, DetailsLog::of(&state.history))
+    };
+    let refusal = RejectReason::try_read_from_bytes(&[first.reason]).ok().filter(|_| first.kind == PostingKind::Refused);
+    let entry = is_credit.then(|| paid_entry(app, first, &details)).transpose()?;
+    Ok(Some(UsedId { refusal, fingerprint: known.fingerprint(), entry }))
+}
+
+/// Whether it is the debit of a transfer.
+fn is_paid(posting: &Posting) -> bool {
+    posting.kind == PostingKind::Transfer && { posting.amount } < Money(0)
+}
+
+fn paid_entry(app: &App, posting: &Posting, details: &DetailsLog) -> Result<Entry, Problem> {
+    let details = details.read(posting).map_err(|error| history_unavailable(&error))?;
+    let state = app.state();
+    let (amount, currency) = money_of(&state, posting.currency, posting.amount);
+    Ok(Entry::paid(posting.id, name_of(&state, posting.other), (-amount, currency.to_string()), details.attachments()))
+}
+
+/// The entry for a post into a transit account. `None` if it has ended an ordinary hold.
+fn posted_entry(
+    app: &App,
+    post: &Posting,
+    details: &DetailsLog,
+    logs: &mut BTreeMap<ParticipantId, LogView<Posting>>,
+) -> Result<Option<Entry>, Problem> {
+    let unavailable = |error| history_unavailable(&error);
+    let payer = post.requester;
+    let log = logs.entry(payer).or_insert_with(|| app.state().history.log(LogKey::Postings(payer)));
+    let sent = match { post.held }.checked_sub(1).map(|number| log.get(number)).transpose().map_err(unavailable)?.flatten() {
+        Some(sent) => Some(sent),
+        None => find_request(app, payer, post.hold)?.and_then(|known| known.postings.first().copied()),
+    };
+    let Some(sent) = sent.filter(|sent| sent.kind == PostingKind::Sent) else { return Ok(None) };
+    let request = remittance(&app.state(), &sent);
+    let amount = request.amount;
+    let (request, _) = request.with_attachments(details.read(&sent).map_err(unavailable)?.attachments());
+    Ok(Some(Entry::posted(post.id, amount, request)))
+}
+
+/// Lists what the transit account of another cluster has posted, credited and returned.
+#[utoipa::path(
+    get, path = "/v1/wallet/links/entries", tag = "clusters", operation_id = "listTransitEntries",
+    params(
+        ("cluster" = String, Query, description = "the other cluster"),
+        ("after" = Option<String>, Query, description = "only those after this position of the log", pattern = "^[0-9]{1,19}$"),
+    ),
+    responses(
+        (status = 200, description = "the oldest first; none if this key's owner has no such account", body = Entries),
+        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
+        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 503, description = "this node is catching up with the exchange, or lacks history: see Retry-After", body = Problem, content_type = "application/problem+json"),
+    ),
+    security(("key" = []))
+)]
+pub(in crate::api) async fn entries(
+    State(app): State<Arc<App>>,
+    trader: Trader,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Problem> {
+    let mut fields = Fields::of_query(query.as_deref())?;
+    let cluster = Fields::required("cluster", fields.text("cluster")?)?;
+    let after = requests::position(&mut fields, "after")?.unwrap_or(0);
+    fields.finish()?;
+    let (via, position, log, details) = {
+        let state = app.state();
+        let owned = Owned(&state, owner_of(&state, trader));
+        let Some(via) = AccountName::of_cluster(&cluster).ok().and_then(|name| owned.account(name)) else {
+            return Ok(json(&Entries { position: owned.position(), listed: after, ..Entries::default() }));
+        };
+        (via, owned.position(), state.history.log(LogKey::Postings(owned.1)), DetailsLog::of(&state.history))
+    };
+    let page = postings_after(&log, Outbound(after), PAGE_LEN).map_err(|error| history_unavailable(&error))?;
+    let (mut entries, mut logs) = (Vec::new(), BTreeMap::new());
+    for posting in page.postings.iter().filter(|posting| { posting.account } == via) {
+        if is_paid(posting) {
+            entries.push(paid_entry(&app, posting, &details)?);
+        } else if posting.kind == PostingKind::Post && { posting.amount } > Money(0) {
+            entries.extend(posted_entry(&app, posting, &details, &mut logs)?);
+        }
+    }
+    Ok(json(&Entries { position, entries, listed: page.last.0, has_more: page.has_more }))
+}

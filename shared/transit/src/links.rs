@@ -1,0 +1,163 @@
+//! This cluster's histories, and what it relies on in other clusters: the engine's state, followed from its events.
+
+use persist::{Persist, persist};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use utoipa::ToSchema;
+use wire::batch::{Action, HistoryId, LinkState, Partner, Step};
+use wire::event::EventData;
+use wire::{AccountName, Event, Outbound};
+
+/// 64 bits, as 16 hexadecimal digits: JSON numbers are too short for most readers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+pub struct Token(pub u64);
+
+impl From<Token> for String {
+    fn from(token: Token) -> Self {
+        format!("{:016x}", token.0)
+    }
+}
+
+impl TryFrom<String> for Token {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        let bytes = wire::text::hexadecimal(&text).ok_or("expected 16 hexadecimal digits")?;
+        Ok(Self(u64::from_be_bytes(bytes)))
+    }
+}
+
+/// An event of a cluster, with all that came before it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = ClusterPosition)]
+pub struct Position {
+    /// Every failover and restore begins another history. Zero before rules 6.
+    #[schema(value_type = String, pattern = "^[0-9a-fA-F]{16}$")]
+    pub history: Token,
+    /// The number of the event.
+    pub seq: u64,
+}
+
+/// What a cluster relies on in the log of another one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = ClusterLink)]
+pub struct Link {
+    /// The position there. Its history is zero until the two are linked.
+    pub position: Position,
+    /// Odd while a repair runs; else the number with which the last one has ended, or zero.
+    #[schema(value_type = String, pattern = "^[0-9a-fA-F]{16}$")]
+    pub repair: Token,
+}
+
+impl Link {
+    /// Whether a repair has stopped the transfers.
+    #[must_use]
+    pub const fn is_under_repair(self) -> bool {
+        self.repair.0 % 2 == 1
+    }
+}
+
+impl From<LinkState> for Link {
+    fn from(LinkState { history, event, repair }: LinkState) -> Self {
+        Self { position: Position { history: Token(history.chain), seq: event.0 }, repair: Token(repair) }
+    }
+}
+
+impl From<Link> for LinkState {
+    fn from(Link { position, repair }: Link) -> Self {
+        Self {
+            history: HistoryId { chain: position.history.0 },
+            event: Outbound(position.seq),
+            repair: repair.0,
+        }
+    }
+}
+
+impl Persist for Link {
+    fn save(&self, to: &mut Vec<u8>) {
+        (self.position.history.0, self.position.seq, self.repair.0).save(to);
+    }
+
+    fn load(from: &mut persist::Reader<'_>) -> Result<Self, persist::Malformed> {
+        let (history, seq, repair) = from.read()?;
+        Ok(Self { position: Position { history: Token(history), seq }, repair: Token(repair) })
+    }
+}
+
+/// The histories and links of a cluster up to one event.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Links {
+    /// Each history of the log with its first event, the oldest first.
+    histories: Vec<(u64, u64)>,
+    /// By transit account.
+    links: BTreeMap<AccountName, Link>,
+}
+
+persist!(Links { histories, links });
+
+impl Links {
+    /// Applies the next event that is no drop copy.
+    pub fn apply(&mut self, event: &Event<'_>) {
+        let (header, attachments) = (event.header(), event.attachments());
+        let history = (header.cause_chain.0, header.outbound.0);
+        match event.data() {
+            Ok(EventData::RulesActivated(body)) if { body.rules }.has_ledger_batches() => {
+                self.histories.push(history);
+            }
+            Ok(EventData::EpochStarted(_)) if !self.histories.is_empty() => self.histories.push(history),
+            _ if attachments.is_empty() => {}
+            Ok(EventData::AccountStatusChanged(_)) => {
+                if let Some(Action::Link(link)) = Action::of_event(attachments) {
+                    self.links.insert(link.via, link.next.into());
+                }
+            }
+            _ => {
+                if let Some(Partner { via, relies_on, .. }) = attachments.value()
+                    && attachments.value::<Step>().is_some_and(|step| step.has(Step::USES_ID))
+                    && let Some(link) = self.links.get_mut(&via).filter(|link| !link.is_under_repair())
+                {
+                    link.position.seq = link.position.seq.max(relies_on.event.0);
+                }
+            }
+        }
+    }
+
+    /// The position of the last applied event, which has this number.
+    #[must_use]
+    pub fn position(&self, last: Outbound) -> Position {
+        Position { history: Token(self.histories.last().map_or(0, |(chain, _)| *chain)), seq: last.0 }
+    }
+
+    /// The link of a transit account.
+    #[must_use]
+    pub fn link(&self, via: AccountName) -> Link {
+        self.links.get(&via).copied().unwrap_or_default()
+    }
+
+    /// Whether the log up to the event `last` has a position. If not, the position is lost, or has not been applied yet.
+    #[must_use]
+    pub fn has(&self, position: Position, last: Outbound) -> bool {
+        let Some(at) = self.histories.iter().rposition(|(chain, _)| *chain == position.history.0) else {
+            return false;
+        };
+        self.histories.get(at + 1).map_or(position.seq <= last.0, |(_, next)| position.seq < *next)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_history_has_the_events_before_the_next_one_began() {
+        let links = Links { histories: vec![(7, 10), (8, 50)], ..Links::default() };
+        let has = |history, seq| links.has(Position { history: Token(history), seq }, Outbound(60));
+        assert!(has(7, 3) && has(7, 49) && has(8, 49) && has(8, 60));
+        assert!(!has(7, 50), "lost: the number was used again");
+        assert!(!has(8, 61), "not yet");
+        assert!(!has(9, 1) && !has(0, 0), "a history that the log does not have");
+    }
+}

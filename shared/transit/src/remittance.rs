@@ -1,0 +1,275 @@
+//! The request behind a cross-cluster transfer. Its credit carries it, so that the receiving cluster's log has all that a repair needs.
+
+use crate::Amount;
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use wire::batch::{Action, ForwardStep, MAX_CARRIED_LEN, Operation, Operations, Origin, Rebook};
+use wire::{
+    AccountName, AttachmentBuffer, AttachmentKind, Attachments, ClOrdId, CurrencyCode, Money, ParticipantId,
+};
+use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
+
+/// The id under which the other cluster credits a transfer. It depends on nothing else, so all coordinators use the same one.
+/// Clients cannot find two transfers that share one.
+#[must_use]
+pub fn credit_id(cluster: &str, participant: ParticipantId, id: ClOrdId) -> ClOrdId {
+    derived_id(&[&participant.0.to_le_bytes(), IntoBytes::as_bytes(&id), cluster.as_bytes()])
+}
+
+/// An id that follows from these bytes.
+#[must_use]
+pub fn derived_id(parts: &[&[u8]]) -> ClOrdId {
+    /// Hexadecimal digits that fit into an id.
+    const DIGITS: usize = 38;
+    let mut hasher = blake3::Hasher::new();
+    parts.iter().for_each(|part| _ = hasher.update(part));
+    ClOrdId::encode(&hasher.finalize().to_hex().as_bytes()[..DIGITS]).expect("as many digits as fit")
+}
+
+/// A transfer as the sending cluster has booked it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+pub struct Remittance {
+    /// The participant that has sent it. For forwarded money: the owner of the moved account.
+    pub participant: ParticipantId,
+    /// That participant's id for it.
+    pub id: ClOrdId,
+    /// The debit account. Empty if the web node lacks the request; see [`Self::is_whole`].
+    pub from_account: AccountName,
+    /// The credit account in the other cluster.
+    pub to_account: AccountName,
+    /// The amount.
+    pub amount: Amount,
+    /// The currency.
+    pub currency: CurrencyCode,
+    /// The client's code.
+    pub code: u16,
+    /// The client's reference.
+    pub reference: [u8; 16],
+    /// For forwarded money: the request that has credited the moved account.
+    pub origin: Option<Origin>,
+    /// The client's request as one encoded operation. Empty if it cannot be booked by itself, or the fields above say all of it.
+    pub original: Vec<u8>,
+}
+
+/// The first byte of `Carried`. These bytes are in logs, so another layout needs another value.
+const CREDIT: u8 = 1;
+/// The same for money that a repair returns to the payer.
+const RETURN: u8 = 2;
+
+/// The fixed part of `Carried`. The original request follows it.
+#[derive(Clone, Copy, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
+#[repr(C, packed)]
+struct Head {
+    purpose: u8,
+    participant: ParticipantId,
+    id: ClOrdId,
+    from_account: AccountName,
+    to_account: AccountName,
+    units: Money,
+    decimals: u8,
+    currency: CurrencyCode,
+    code: u16,
+    reference: [u8; 16],
+    /// Zeros for none.
+    origin: [u8; size_of::<Origin>()],
+}
+
+impl Remittance {
+    /// Completes the fields of a `MoneySent` with its attachments. A repair's debit stands for the transfer that it settles: then that
+    /// one is returned, with `true`.
+    #[must_use]
+    pub fn with_attachments(self, attachments: Attachments<'_>) -> (Self, bool) {
+        let origin = attachments.value::<Origin>().filter(|origin| origin.step != ForwardStep::Sent);
+        // Any client can attach `Carried`, but only a repair `Rebook`.
+        if origin.is_none()
+            && attachments.value::<Rebook>().is_some()
+            && let Some((settled, _)) = attachments.get(AttachmentKind::Carried).and_then(Self::read)
+        {
+            return (settled, true);
+        }
+        let original = attachments.get(AttachmentKind::Original).and_then(bookable).unwrap_or_default();
+        (Self { origin, original, ..self }, false)
+    }
+
+    /// False if only receiver and amount are known. Such a transfer is credited without its request.
+    #[must_use]
+    pub fn is_whole(&self) -> bool {
+        !self.from_account.is_empty()
+    }
+
+    /// The client's request.
+    #[must_use]
+    pub fn original(&self) -> Option<Operation<'_>> {
+        Operations::read(&self.original).ok()?.iter().next()
+    }
+
+    /// The participant that pays, 0 for an operator, and its id for the request.
+    #[must_use]
+    pub fn client(&self) -> (ParticipantId, ClOrdId) {
+        self.origin.map_or((self.participant, self.id), |origin| (origin.participant, origin.request))
+    }
+
+    /// The account that the client's request debits, as far as it is known. Of several, the one that pays most.
+    #[must_use]
+    pub fn payer(&self) -> AccountName {
+        self.original().as_ref().and_then(payer_of).unwrap_or(self.from_account)
+    }
+
+    /// Equal for all executions of the same request. Some requests move another amount when a cluster executes them again after a loss:
+    /// the move of an account, the end of a hold, a transfer of what is available. Then only the difference is owed.
+    #[must_use]
+    pub fn digest(&self) -> [u8; 16] {
+        let mut head = self.head(CREDIT);
+        if let Some(origin) = self.origin {
+            head.origin = zerocopy::transmute!(Origin { amount: Money(0), ..origin });
+            let is_exact = matches!(origin.step, ForwardStep::Transfer | ForwardStep::Deposit);
+            if !is_exact || !self.original.is_empty() {
+                (head.units, head.decimals) = (Money(0), 0);
+            }
+        }
+        let hash = blake3::Hasher::new().update(head.as_bytes()).update(&self.original).finalize();
+        *hash.as_bytes().first_chunk().expect("a hash has 32 bytes")
+    }
+
+    fn head(&self, purpose: u8) -> Head {
+        let Self { participant, id, from_account, to_account, amount, currency, code, reference, .. } = *self;
+        let origin = self.origin.map_or([0; size_of::<Origin>()], |origin| zerocopy::transmute!(origin));
+        let (units, decimals) = (Money(amount.units), amount.decimals);
+        Head {
+            purpose,
+            participant,
+            id,
+            from_account,
+            to_account,
+            units,
+            decimals,
+            currency,
+            code,
+            reference,
+            origin,
+        }
+    }
+
+    /// The value of the attachment `Carried`.
+    pub(crate) fn carried(&self, is_return: bool) -> Vec<u8> {
+        [self.head(if is_return { RETURN } else { CREDIT }).as_bytes(), &self.original].concat()
+    }
+
+    /// Reads `Carried`, and whether it is that of a return.
+    pub(crate) fn read(bytes: &[u8]) -> Option<(Self, bool)> {
+        let (head, original) = Head::read_from_prefix(bytes).ok()?;
+        let Head { purpose, participant, id, from_account, to_account, currency, code, reference, .. } = head;
+        let request = Self {
+            participant,
+            id,
+            from_account,
+            to_account,
+            amount: Amount::new(head.units, head.decimals),
+            currency,
+            code,
+            reference,
+            origin: Origin::try_read_from_bytes(&head.origin).ok(),
+            original: original.to_vec(),
+        };
+        let is_valid = matches!(purpose, CREDIT | RETURN) && bytes.len() <= MAX_CARRIED_LEN;
+        is_valid.then_some((request, purpose == RETURN))
+    }
+}
+
+fn payer_of(operation: &Operation<'_>) -> Option<AccountName> {
+    match operation.action {
+        Action::Transfer(body) => Some(body.debit),
+        Action::Remit(body) => Some(body.debit),
+        _ => operation.legs().iter().min_by_key(|leg| leg.amount).map(|leg| leg.account),
+    }
+}
+
+/// An operation without what differs between its executions: the gateway's id check, and the attachments of coordinators.
+fn bookable(original: &[u8]) -> Option<Vec<u8>> {
+    use AttachmentKind::{Legs, Metadata, Reverses, ValueDate};
+    let operation = Operations::read(original).ok()?.iter().next()?;
+    let mut attachments = AttachmentBuffer::default();
+    for kind in [Legs, Metadata, ValueDate, Reverses] {
+        attachments.add_bytes(kind, operation.attachments.get(kind).unwrap_or_default());
+    }
+    let is_plain_remit = matches!(operation.action, Action::Remit(_)) && attachments.get().is_empty();
+    // A credit from a third cluster is booked again only by the repair with that cluster, which knows whether its debit exists.
+    let is_credit = payer_of(&operation)?.cluster().is_some();
+    let mut bytes = Vec::new();
+    Operation::new(operation.action, attachments.get()).write(&mut bytes);
+    (!is_plain_remit && !is_credit && size_of::<Head>() + bytes.len() <= MAX_CARRIED_LEN).then_some(bytes)
+}
+
+/// Payer, receiver and the client's id.
+impl fmt::Display for Remittance {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let ((participant, id), payer, receiver) = (self.client(), self.payer(), self.to_account);
+        let request = format_args!("id {id} of participant {participant}");
+        match self.origin.map(|origin| origin.step) {
+            Some(ForwardStep::Move) => write!(f, "of {receiver} (the account has moved)"),
+            Some(ForwardStep::Deposit) => write!(f, "for {receiver} (deposit {id})"),
+            Some(_) if self.original.is_empty() => write!(f, "forwarded to {receiver} ({request})"),
+            _ => write!(f, "from {payer} to {receiver} ({request})"),
+        }
+    }
+}
+
+impl From<Remittance> for String {
+    fn from(request: Remittance) -> Self {
+        BASE64_STANDARD.encode(request.carried(false))
+    }
+}
+
+impl TryFrom<String> for Remittance {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        let read = BASE64_STANDARD.decode(text).ok().and_then(|bytes| Self::read(&bytes));
+        read.map(|(request, _)| request).ok_or("request must be that of a listed transfer, unchanged")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    fn id(text: &str) -> ClOrdId {
+        ClOrdId::encode(text.as_bytes()).expect("short")
+    }
+
+    #[test]
+    fn the_id_of_a_credit_depends_on_cluster_participant_and_id() {
+        let of = |cluster, participant, text| credit_id(cluster, ParticipantId(participant), id(text));
+        let first = of("london", 1, "t-1");
+        // Transfers that are open at an upgrade keep their ids.
+        let released = blake3::hash(b"\x01\0\0\0t-1\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0london").to_hex();
+        assert_eq!(first.text().as_str(), &released[..38]);
+        let others = [of("paris", 1, "t-1"), of("london", 2, "t-1"), of("london", 1, "t-2")];
+        assert!(!others.contains(&first));
+    }
+
+    #[test]
+    fn only_a_repair_can_say_that_a_debit_stands_for_another_transfer() {
+        let of =
+            |units| Remittance { id: id("t"), amount: Amount::new(Money(units), 0), ..Remittance::default() };
+        let mut attachments = AttachmentBuffer::default();
+        attachments.add_bytes(AttachmentKind::Carried, &of(1_000_000).carried(false));
+        assert_eq!(of(1).with_attachments(attachments.get()), (of(1), false));
+        attachments.add(&Rebook::default());
+        assert_eq!(of(1).with_attachments(attachments.get()), (of(1_000_000), true));
+    }
+
+    proptest! {
+        #[test]
+        fn any_bytes_are_read_or_rejected(purpose in 0u8..4, rest in prop::collection::vec(any::<u8>(), 0..400)) {
+            if let Some((request, _)) = Remittance::read(&[&[purpose], &rest[..]].concat()) {
+                let _ = (request.to_string(), request.amount.to_string(), request.digest());
+                prop_assert_eq!(Remittance::try_from(String::from(request.clone())), Ok(request));
+            }
+        }
+    }
+}

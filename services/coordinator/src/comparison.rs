@@ -180,7 +180,9 @@ impl<'a, C: Clusters> Pair<'a, C> {
             let Answer::Listing(mut listing) = answer else { return Ok(None) };
             let is_current = self.observe(side, listing.position)?;
             // The credit of a transfer that is left out, or listed without its request, would seem to lack a debit.
-            let is_whole = |page: &PartnerListing| page.unreadable == 0 && page.sent.iter().all(|it| it.request.is_whole());
+            let is_whole = |page: &PartnerListing| {
+                page.unreadable == 0 && page.sent.iter().all(|it| it.request.is_whole())
+            };
             Ok(listing.partners.pop().filter(|page| is_current && is_whole(page)))
         };
         self.sides[side].request(self.clusters, &Action::Poll(Poll { partners: vec![partner] }), accept).await

@@ -83,6 +83,9 @@ impl Entry {
     pub fn is_credit_of(&self, request: &Remittance, amount: Amount) -> bool {
         (self.kind, self.to_account, self.amount) == (EntryKind::Credited, request.to_account, amount)
             && self.currency.as_bytes() == request.currency.as_bytes()
-            && self.request.as_ref().is_none_or(|carried| !request.is_whole() || carried.digest() == request.digest())
+            && self
+                .request
+                .as_ref()
+                .is_none_or(|carried| !request.is_whole() || carried.digest() == request.digest())
     }
 }

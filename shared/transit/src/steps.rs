@@ -185,8 +185,8 @@ pub trait Ledger {
     fn history(&self) -> Token;
     /// The number and the decimals of a currency.
     fn currency(&self, code: CurrencyCode) -> Option<(CurrencyId, u8)>;
-    /// Participant and id of the open transfer through this transit account that has this id of its credit.
-    fn open_transfer(&self, via: AccountName, credit_id: ClOrdId) -> Option<(ParticipantId, ClOrdId)>;
+    /// Participant, id and event of the open transfer through this transit account that has this id of its credit.
+    fn open_transfer(&self, via: AccountName, credit_id: ClOrdId) -> Option<(ParticipantId, ClOrdId, u64)>;
 }
 
 /// The engine's rejection of an operation.
@@ -291,7 +291,7 @@ impl Instruction {
                 )
             }
             Step::Post { id } | Step::Void { id, .. } => {
-                let (participant, sent) = ledger.open_transfer(via, *id).ok_or(Outcome::Finished)?;
+                let (participant, sent, seq) = ledger.open_transfer(via, *id).ok_or(Outcome::Finished)?;
                 let (action, reason) = match &self.step {
                     Step::Void { refusal, .. } => {
                         (HoldAction::Void, refusal.as_deref().map_or(0, reason_named))
@@ -299,8 +299,13 @@ impl Instruction {
                     _ => (HoldAction::Post, 0),
                 };
                 // A restored cluster rejects a late post of a transfer that it has lost. That must not use up the id with which the
-                // transfer is posted once it is booked again.
-                let id = derived_id(&[b"resolve", IntoBytes::as_bytes(id), ledger.history().0.as_bytes()]);
+                // transfer is posted once a repair has booked it again, so the id derives from the transfer's position.
+                let id = derived_id(&[
+                    b"resolve",
+                    IntoBytes::as_bytes(id),
+                    ledger.history().0.as_bytes(),
+                    seq.as_bytes(),
+                ]);
                 let resolve = batch::ResolveSent { id, participant, sent, action, reason, reserved: [0; 2] };
                 encode(Action::ResolveSent(&resolve), &attached)
             }

@@ -17,7 +17,7 @@ use wire::Nanos;
 
 /// What a process waits for.
 pub(crate) enum Wait {
-    Answer(ClusterId, Action),
+    Answer(ClusterId, Box<Action>),
     Time(Nanos),
 }
 
@@ -62,7 +62,7 @@ impl Network {
 
 impl Clusters for Network {
     async fn ask(&self, cluster: ClusterId, action: &Action) -> Answer {
-        self.wait(Wait::Answer(cluster, action.clone())).await
+        self.wait(Wait::Answer(cluster, Box::new(action.clone()))).await
     }
 
     async fn pause(&self, time: Nanos) {

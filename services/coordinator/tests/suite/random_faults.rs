@@ -13,7 +13,7 @@ use rand::Rng;
 use rand::seq::{IndexedRandom, IteratorRandom};
 use std::collections::BTreeMap;
 use test_exchange::support::{LIMITS, account_name, act, cl_ord_id};
-use wire::command::{AccountStatus, SetTrading, Overdraft, Trading};
+use wire::command::{AccountStatus, Overdraft, SetTrading, Trading};
 use wire::{Nanos, Rules};
 
 /// So few ids are remembered that late repetitions concern forgotten ones.
@@ -268,6 +268,7 @@ fn seeds(usual: u64) -> std::ops::Range<u64> {
     first..first + number("LOST_HISTORY_SEEDS").unwrap_or(usual)
 }
 
+#[expect(clippy::print_stdout, reason = "a long run shows what it has covered")]
 fn check(plan: Plan, seeds: std::ops::Range<u64>, expected: &[&str]) -> BTreeMap<&'static str, u32> {
     let counts = run(plan, seeds.clone(), None).unwrap_or_else(|why| panic!("{why}"));
     println!("seeds {seeds:?}: {counts:#?}");
@@ -299,7 +300,7 @@ fn transfers_continue_through_the_upgrade_to_rules_6() {
 #[test]
 fn without_the_fence_money_is_made_or_lost() {
     let why = run(Plan::Losses, 0..40, Some(Planted::NoFence)).expect_err("the checks find it");
-    println!("{why}");
+    assert!(why.contains("are lost between"), "{why}");
 }
 
 #[test]

@@ -210,9 +210,9 @@ fn a_cluster_that_is_down_or_stopped_delays_only_its_own_transfers() {
         world.pay(payment("first", Kind::Remit(ROME), "bob", 1));
         world.drain();
         if is_down {
-            world.is_down[ROME] = true
+            world.is_down[ROME] = true;
         } else {
-            world.lose_history(ROME, 0)
+            world.lose_history(ROME, 0);
         }
         (0..11_000)
             .for_each(|number| _ = world.pay(payment(&format!("r-{number}"), Kind::Remit(ROME), "bob", 1)));
@@ -231,7 +231,7 @@ fn coordinators_share_the_work_and_take_over_from_a_dead_one() {
     let pay = |world: &mut World, prefix| {
         world.steps.clear();
         (0..300).for_each(|number| {
-            _ = world.pay(payment(&format!("{prefix}-{number}"), Kind::Remit(PARIS), "bob", 1))
+            _ = world.pay(payment(&format!("{prefix}-{number}"), Kind::Remit(PARIS), "bob", 1));
         });
         world.drain();
         assert_eq!(world.steps.len(), 2 * 300, "each transfer is credited and posted by one coordinator");

@@ -209,8 +209,11 @@ impl Ledger for WebNode {
         Some((EUR, DECIMALS))
     }
 
-    fn open_transfer(&self, via: AccountName, credit_id: ClOrdId) -> Option<(ParticipantId, ClOrdId)> {
-        self.open.get(self.by_credit_id.get(&credit_id)?).filter(|open| open.via == via).map(|open| open.hold)
+    fn open_transfer(&self, via: AccountName, credit_id: ClOrdId) -> Option<(ParticipantId, ClOrdId, u64)> {
+        self.open
+            .get(self.by_credit_id.get(&credit_id)?)
+            .filter(|open| open.via == via)
+            .map(|open| (open.hold.0, open.hold.1, open.listed.seq))
     }
 }
 

@@ -25,7 +25,7 @@ const PATIENCE: Nanos = Nanos::from_millis(120_000);
 type Asker = (u64, u64);
 
 enum Arrival {
-    Request(Asker, usize, Action),
+    Request(Asker, usize, Box<Action>),
     Answer(Asker, Answer),
 }
 
@@ -153,13 +153,13 @@ impl World {
             self.count("a request comes again, late");
             let delay = Nanos(self.random.random_range(0..MAX_DELAY.0));
             self.delayed_until = self.delayed_until.max(self.now.saturating_add(delay));
-            self.schedule(delay, Arrival::Request(asker, at, action.clone()));
+            self.schedule(delay, Arrival::Request(asker, at, Box::new(action.clone())));
         }
         if self.fails(25) {
             return self.count("a request is lost");
         }
         let delay = Nanos(self.random.random_range(1..=8) * Nanos::MILLI.0);
-        self.schedule(delay, Arrival::Request(asker, at, action.clone()));
+        self.schedule(delay, Arrival::Request(asker, at, Box::new(action.clone())));
     }
 
     fn deliver(&mut self, asker: Asker, at: usize, action: Action) {
@@ -259,7 +259,7 @@ impl World {
             return Ok(false);
         }
         match self.queue.pop_first().expect("just seen").1 {
-            Arrival::Request(asker, at, action) => self.deliver(asker, at, action),
+            Arrival::Request(asker, at, action) => self.deliver(asker, at, *action),
             Arrival::Answer((process, number), answer) => {
                 if let Some(core) = self.coordinators.get_mut(&process) {
                     core.handle_answer(self.now, number, answer);

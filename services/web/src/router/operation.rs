@@ -21,7 +21,6 @@ impl OwnedOperation {
     }
 
     /// A copy of an operation.
-    #[allow(dead_code, reason = "for the repair of links")]
     pub(crate) fn of(operation: &Operation<'_>) -> Self {
         let mut attachments = AttachmentBuffer::default();
         attachments.set(operation.attachments);

@@ -100,13 +100,15 @@ impl SentMoney {
 
     /// The same for one transit account.
     pub(crate) fn through(&self, via: AccountId, after: Outbound) -> impl Iterator<Item = &OpenTransfer> {
-        let events = self.by_via.range((via, Outbound(after.0.saturating_add(1)))..=(via, Outbound(u64::MAX)));
+        let events =
+            self.by_via.range((via, Outbound(after.0.saturating_add(1)))..=(via, Outbound(u64::MAX)));
         events.filter_map(|(_, event)| self.open.get(event))
     }
 
     /// The transit accounts that have open transfers.
     pub(crate) fn transit_accounts(&self) -> impl Iterator<Item = AccountId> {
-        let next = |via: &AccountId| self.by_via.range((*via, Outbound(u64::MAX))..).next().map(|(via, _)| *via);
+        let next =
+            |via: &AccountId| self.by_via.range((*via, Outbound(u64::MAX))..).next().map(|(via, _)| *via);
         std::iter::successors(self.by_via.first().map(|(via, _)| *via), next)
     }
 

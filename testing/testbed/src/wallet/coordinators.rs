@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 /// The token of the coordinators' key. It is no secret: only this machine reaches the clusters.
-pub(super) const TOKEN: &str = "0000local-coordinators-of-wallets";
+pub const TOKEN: &str = "0000local-coordinators-of-wallets";
 
 /// Gives the coordinators a key of a planned cluster's web node. Their session is that of the first client.
 ///

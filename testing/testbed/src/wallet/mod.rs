@@ -9,7 +9,7 @@ mod coordinators;
 pub(crate) use accounts::account_name;
 pub(crate) use clusters::Wallets;
 pub use clusters::{CLUSTER_NAMES, NO_RATE_LIMITS, start_clusters};
-pub use coordinators::Coordinators;
+pub use coordinators::{Coordinators, TOKEN as COORDINATORS_TOKEN};
 
 use crate::chaos::health::{self, EndedProcesses};
 use crate::goals::{Goals, Weight};

@@ -54,6 +54,7 @@ mod support;
 mod tls;
 mod wallet;
 mod wallet_bulk;
+mod wallet_links;
 mod web;
 mod web_api;
 mod web_bots;

@@ -1,6 +1,5 @@
 //! The ledger in answers and channels.
 
-pub(super) use super::executed::Executed;
 use crate::api::account;
 use crate::api::problem::Code;
 use crate::app::App;

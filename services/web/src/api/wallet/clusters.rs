@@ -1,7 +1,10 @@
-//! Money between clusters: what coordinators read and request. `docs/SITES.md` has the protocol.
+//! Transfers between clusters that are not linked: what coordinators read and request. `docs/SITES.md` has the protocol.
 
-use super::answers::{Executed, TransferView, amount_of, code, is_owned};
-use super::{execute, find_transfer, owner_of, problems, requests, send};
+use super::answers::{TransferView, amount_of, code, is_owned};
+use super::executed::Executed;
+use super::lookup::find_transfer;
+use super::submit::{execute, send};
+use super::{owner_of, problems, requests};
 use crate::answered::AnsweredOrders;
 use crate::api::fields::Fields;
 use crate::api::guard::Trader;
@@ -9,7 +12,7 @@ use crate::api::problem::{Code, Problem};
 use crate::api::{PageSize, json};
 use crate::app::App;
 use crate::json::millis;
-use crate::router::{LedgerReport, LedgerRequest, LedgerResult};
+use crate::router::{LedgerReport, LedgerResult, OwnedOperation};
 use crate::state::ExchangeState;
 use crate::wallet::OpenTransfer;
 use axum::body::Bytes;
@@ -18,9 +21,10 @@ use axum::response::Response;
 use serde::Serialize;
 use std::sync::Arc;
 use utoipa::ToSchema;
+use wire::batch::{Resolve, ResolveSent};
 use wire::event::RejectReason;
 use wire::terms::HoldAction;
-use wire::{ClOrdId, Outbound};
+use wire::{ClOrdId, Money, Outbound};
 
 /// Money that is on its way to another cluster.
 #[derive(Serialize, ToSchema)]
@@ -167,7 +171,11 @@ pub(in crate::api) async fn void_sent(
     let refusal = fields.text("refusal")?;
     fields.finish()?;
     // A code that this node does not know is no reason to keep the money.
-    let reason = refusal.and_then(|code| problems::reason_of(&code));
+    let reason = refusal.and_then(|code| match &*code {
+        "maxBalanceExceeded" => Some(RejectReason::OutOfRange),
+        "transitAccount" => Some(RejectReason::AccountNotPermitted),
+        code => problems::reason_of(code),
+    });
     resolve(&app, trader, &id, HoldAction::Void, reason).await
 }
 
@@ -184,19 +192,19 @@ async fn resolve(
     action: HoldAction,
     reason: Option<RejectReason>,
 ) -> Result<Response, Problem> {
-    let (credit_id, request) = resolution(app, trader, id, action, reason)?;
-    let executed = execute(app, trader, credit_id, request).await;
-    Ok(json(&resolved(credit_id, executed)?))
+    let operation = resolution(app, trader, id, action, reason)?;
+    let report = resolved(execute(app, trader, &operation).await)?;
+    Ok(json(&Executed::of(&app.state(), operation.id(), &report)))
 }
 
-/// The request that ends the money with this `credit_id`, and its id.
+/// The request that ends the money with this `credit_id`.
 pub(super) fn resolution(
     app: &App,
     trader: Trader,
     id: &str,
     action: HoldAction,
     reason: Option<RejectReason>,
-) -> Result<(ClOrdId, LedgerRequest), Problem> {
+) -> Result<OwnedOperation, Problem> {
     let credit_id = requests::id("credit_id", id).map_err(|_| problems::not_on_its_way())?;
     let found = {
         let state = app.state();
@@ -205,22 +213,24 @@ pub(super) fn resolution(
         sent.filter(|sent| is_owned(&state, sent.via, owner))
     };
     let OpenTransfer { participant, id: sent, .. } = found.ok_or_else(problems::not_on_its_way)?;
-    Ok((credit_id, LedgerRequest::ResolveSent { participant, sent, action, reason }))
+    let reason = reason.map_or(0, |reason| reason as u8);
+    Ok(OwnedOperation::new(&ResolveSent {
+        id: credit_id,
+        participant,
+        sent,
+        action,
+        reason,
+        reserved: [0; 2],
+    }))
 }
 
 /// The answer to that request.
-pub(super) fn resolved(
-    credit_id: ClOrdId,
-    executed: Result<LedgerReport, Problem>,
-) -> Result<Executed, Problem> {
-    match executed {
-        Ok(_) => Ok(Executed::new(credit_id)),
+pub(super) fn resolved(executed: Result<LedgerReport, Problem>) -> Result<LedgerReport, Problem> {
+    executed.map_err(|problem| match problem.code {
         // Another coordinator was faster, with the same or another outcome.
-        Err(problem) if matches!(problem.code, Code::HoldFinished | Code::TransactionIdReused) => {
-            Err(problems::not_on_its_way())
-        }
-        Err(problem) => Err(problem),
-    }
+        Code::HoldFinished | Code::TransactionIdReused => problems::not_on_its_way(),
+        _ => problem,
+    })
 }
 
 /// Makes sure that no request with this id is executed from now on, and shows what became of the one that was.
@@ -261,8 +271,8 @@ pub(in crate::api) async fn cancel(
 /// Uses an id up, unless it is used. No hold is named like the request that ends it, so this one is always refused, for good. The
 /// participant may be stopped, and needs no account for it.
 async fn use_up(app: &App, trader: Trader, id: ClOrdId) -> Result<(), Problem> {
-    let request = LedgerRequest::Resolve { hold: id, action: HoldAction::Void, amount: None };
-    match send(app, trader, id, request).await?.result {
+    let void = Resolve { id, hold: id, amount: Money(0), action: HoldAction::Void, reserved: [0; 7] };
+    match send(app, trader, &OwnedOperation::new(&void)).await?.result {
         LedgerResult::Done
         | LedgerResult::Repeated
         | LedgerResult::Rejected {

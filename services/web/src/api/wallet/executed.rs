@@ -50,21 +50,6 @@ pub(crate) struct ResultingBalance {
 }
 
 impl Executed {
-    /// Transitional, until clusters.rs uses [`Executed::of`].
-    pub(super) fn new(id: ClOrdId) -> Self {
-        let (transaction_id, balances) = (id.to_string(), Vec::new());
-        Self {
-            status: "success",
-            transaction_id,
-            detail: None,
-            seq: 0,
-            repeated: false,
-            amount: None,
-            currency: None,
-            balances,
-        }
-    }
-
     /// The answer with this report.
     pub(super) fn of(state: &ExchangeState, id: ClOrdId, report: &LedgerReport) -> Self {
         let currency = report.currency.and_then(|code| state.ledger.find_currency(&code.to_string()));

@@ -61,17 +61,18 @@ impl Ledger for Owned<'_> {
         self.0.ledger.find_currency(&code.to_string()).map(|(id, currency)| (id, currency.decimals))
     }
 
-    fn open_transfer(&self, via: AccountName, credit_id: ClOrdId) -> Option<(ParticipantId, ClOrdId)> {
+    fn open_transfer(&self, via: AccountName, credit_id: ClOrdId) -> Option<(ParticipantId, ClOrdId, u64)> {
         let transfer = self.0.wallet.sent.find(credit_id).filter(|it| Some(it.via) == self.account(via))?;
-        Some((transfer.participant, transfer.id))
+        Some((transfer.participant, transfer.id, transfer.event.0))
     }
 }
 
 fn read_body<T: serde::de::DeserializeOwned>(body: &Bytes) -> Result<T, Problem> {
     // The usual errors for what is no JSON object.
     Fields::of_body(body)?;
-    serde_json::from_slice(body)
-        .map_err(|error| Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::InvalidField, error.to_string()))
+    serde_json::from_slice(body).map_err(|error| {
+        Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::InvalidField, error.to_string())
+    })
 }
 
 fn name_of(state: &ExchangeState, account: AccountId) -> AccountName {
@@ -107,13 +108,16 @@ fn open_of(state: &ExchangeState, transfer: &OpenTransfer) -> Open {
     let OpenTransfer { participant, id, credit: to_account, credit_id, event, .. } = *transfer;
     let (amount, currency) = money_of(state, transfer.currency, transfer.amount);
     let request = Remittance { participant, id, to_account, amount, currency, ..Remittance::default() };
-    let posting = state.wallet.holds.find(participant, id).map(|posting| (*posting, remittance(state, posting)));
+    let posting =
+        state.wallet.holds.find(participant, id).map(|posting| (*posting, remittance(state, posting)));
     (Listed { credit_id, seq: event.0, amount, request, is_repair: false }, posting)
 }
 
 /// Adds the request. A node that lacks its history lists the transfer without it, so that the money does not wait.
 fn with_request((listed, posting): Open, details: &DetailsLog) -> Listed {
-    let whole = posting.and_then(|(posting, request)| Some(request.with_attachments(details.read(&posting).ok()?.attachments())));
+    let whole = posting.and_then(|(posting, request)| {
+        Some(request.with_attachments(details.read(&posting).ok()?.attachments()))
+    });
     whole.map_or(listed.clone(), |(request, is_repair)| Listed { request, is_repair, ..listed })
 }
 
@@ -132,11 +136,19 @@ fn with_request((listed, posting): Open, details: &DetailsLog) -> Listed {
     ),
     security(("key" = []))
 )]
-pub(in crate::api) async fn poll(State(app): State<Arc<App>>, trader: Trader, body: Bytes) -> Result<Response, Problem> {
+pub(in crate::api) async fn poll(
+    State(app): State<Arc<App>>,
+    trader: Trader,
+    body: Bytes,
+) -> Result<Response, Problem> {
     let Poll { partners: asked } = read_body(&body)?;
     let names: std::collections::BTreeSet<_> = asked.iter().map(|partner| &partner.cluster).collect();
     if asked.len() > MAX_PARTNERS || names.len() < asked.len() {
-        return Err(Problem::rule("partners", Code::InvalidField, format!("name at most {MAX_PARTNERS} clusters, each once")));
+        return Err(Problem::rule(
+            "partners",
+            Code::InvalidField,
+            format!("name at most {MAX_PARTNERS} clusters, each once"),
+        ));
     }
     // As for other reads: a repair must see what its own steps have done.
     crate::answered::AnsweredOrders::arrived(&app).await;
@@ -146,17 +158,21 @@ pub(in crate::api) async fn poll(State(app): State<Arc<App>>, trader: Trader, bo
         let (mut partners, mut pages) = (Vec::new(), Vec::new());
         for partner in &asked {
             let has_position = partner.relies_on.is_some_and(|it| sent.links.has(it, state.place.outbound));
-            let (mut listing, mut page) = (PartnerListing { has_position, ..PartnerListing::default() }, Vec::new());
+            let (mut listing, mut page) =
+                (PartnerListing { has_position, ..PartnerListing::default() }, Vec::new());
             let name = AccountName::of_cluster(&partner.cluster).ok();
             if let Some((name, via)) = name.zip(name.and_then(|name| owned.account(name))) {
                 let is_transit = state.wallet.accounts.status(via).1 == Overdraft::Allowed;
                 listing.link = is_transit.then(|| sent.links.link(name));
                 let mut shares = app.shares.lock().unwrap_or_else(PoisonError::into_inner);
-                listing.share = partner.coordinator.map(|id| shares.join(app.clock.now(), name, id)).unwrap_or_default();
+                listing.share =
+                    partner.coordinator.map(|id| shares.join(app.clock.now(), name, id)).unwrap_or_default();
                 let open = partner.after.into_iter().flat_map(|after| sent.through(via, Outbound(after)));
                 let own = open.filter(|transfer| listing.share.contains(transfer.event.0));
                 // One more than a page tells that further ones follow.
-                page.extend(own.take(PAGE_LEN + 1).map(|transfer| (transfer.event.0, open_of(&state, transfer))));
+                page.extend(
+                    own.take(PAGE_LEN + 1).map(|transfer| (transfer.event.0, open_of(&state, transfer))),
+                );
             }
             listing.listed = partner.after.unwrap_or(0);
             partners.push(listing);
@@ -165,7 +181,12 @@ pub(in crate::api) async fn poll(State(app): State<Arc<App>>, trader: Trader, bo
         let waiting = sent.transit_accounts().filter(|via| is_owned(&state, *via, owned.1));
         let waiting = waiting.filter_map(|via| state.wallet.accounts.name(via)?.cluster());
         let other_clusters = waiting.filter(|name| !names.contains(name)).collect();
-        let listing = Listing { cluster: sent.cluster().to_owned(), position: owned.position(), partners, other_clusters };
+        let listing = Listing {
+            cluster: sent.cluster().to_owned(),
+            position: owned.position(),
+            partners,
+            other_clusters,
+        };
         (listing, pages, DetailsLog::of(&state.history))
     };
     for (partner, page) in listing.partners.iter_mut().zip(pages) {
@@ -189,7 +210,11 @@ pub(in crate::api) async fn poll(State(app): State<Arc<App>>, trader: Trader, bo
     ),
     security(("key" = []))
 )]
-pub(in crate::api) async fn steps(State(app): State<Arc<App>>, trader: Trader, body: Bytes) -> Result<Response, Problem> {
+pub(in crate::api) async fn steps(
+    State(app): State<Arc<App>>,
+    trader: Trader,
+    body: Bytes,
+) -> Result<Response, Problem> {
     let Steps { steps } = read_body(&body)?;
     let most = MAX_STEPS.min(app.settings().max_key_rate as usize);
     if !(1..=most).contains(&steps.len()) {
@@ -213,7 +238,10 @@ pub(in crate::api) async fn steps(State(app): State<Arc<App>>, trader: Trader, b
                 Err(problem) => Err(problem),
             },
         };
-        results.push(result.unwrap_or_else(|problem| StepResult { outcome: Outcome::Later(problem.detail), position: None }));
+        results.push(result.unwrap_or_else(|problem| StepResult {
+            outcome: Outcome::Later(problem.detail),
+            position: None,
+        }));
     }
     Ok(json(&StepResults { results }))
 }
@@ -231,7 +259,8 @@ async fn result_of(
     report: &LedgerReport,
     late: &mut Option<Problem>,
 ) -> Result<StepResult, Problem> {
-    let position = report.history.map(|history| Position { history: Token(history.chain), seq: report.event.0 });
+    let position =
+        report.history.map(|history| Position { history: Token(history.chain), seq: report.event.0 });
     let refusal = if let LedgerResult::Rejected { reason, .. } = report.result { Some(reason) } else { None };
     let outcome = step.outcome(refusal.map(|reason| (reason, report.detail)));
     if let (None, Some(reason)) = (&outcome, refusal) {
@@ -247,18 +276,26 @@ async fn result_of(
             return Ok(StepResult { outcome: step.outcome_of_used(&operation, reason, used), position });
         }
     }
-    let outcome = outcome.unwrap_or_else(|| Outcome::Later("this web node is not in the history of the answer".to_owned()));
+    let outcome = outcome
+        .unwrap_or_else(|| Outcome::Later("this web node is not in the history of the answer".to_owned()));
     Ok(StepResult { outcome, position })
 }
 
-fn used_id(app: &App, participant: ParticipantId, id: ClOrdId, via: Option<AccountName>) -> Result<Option<UsedId>, Problem> {
+fn used_id(
+    app: &App,
+    participant: ParticipantId,
+    id: ClOrdId,
+    via: Option<AccountName>,
+) -> Result<Option<UsedId>, Problem> {
     let Some(known) = find_request(app, participant, id)? else { return Ok(None) };
     let Some(first) = known.postings.first() else { return Ok(None) };
     let (is_credit, details) = {
         let state = app.state();
         (is_paid(first) && Some(name_of(&state, first.account)) == via, DetailsLog::of(&state.history))
     };
-    let refusal = RejectReason::try_read_from_bytes(&[first.reason]).ok().filter(|_| first.kind == PostingKind::Refused);
+    let refusal = RejectReason::try_read_from_bytes(&[first.reason])
+        .ok()
+        .filter(|_| first.kind == PostingKind::Refused);
     let entry = is_credit.then(|| paid_entry(app, first, &details)).transpose()?;
     Ok(Some(UsedId { refusal, fingerprint: known.fingerprint(), entry }))
 }
@@ -272,7 +309,12 @@ fn paid_entry(app: &App, posting: &Posting, details: &DetailsLog) -> Result<Entr
     let details = details.read(posting).map_err(|error| history_unavailable(&error))?;
     let state = app.state();
     let (amount, currency) = money_of(&state, posting.currency, posting.amount);
-    Ok(Entry::paid(posting.id, name_of(&state, posting.other), (-amount, currency.to_string()), details.attachments()))
+    Ok(Entry::paid(
+        posting.id,
+        name_of(&state, posting.other),
+        (-amount, currency.to_string()),
+        details.attachments(),
+    ))
 }
 
 /// The entry for a post into a transit account. `None` if it has ended an ordinary hold.
@@ -285,7 +327,13 @@ fn posted_entry(
     let unavailable = |error| history_unavailable(&error);
     let payer = post.requester;
     let log = logs.entry(payer).or_insert_with(|| app.state().history.log(LogKey::Postings(payer)));
-    let sent = match { post.held }.checked_sub(1).map(|number| log.get(number)).transpose().map_err(unavailable)?.flatten() {
+    let sent = match { post.held }
+        .checked_sub(1)
+        .map(|number| log.get(number))
+        .transpose()
+        .map_err(unavailable)?
+        .flatten()
+    {
         Some(sent) => Some(sent),
         None => find_request(app, payer, post.hold)?.and_then(|known| known.postings.first().copied()),
     };
@@ -329,7 +377,8 @@ pub(in crate::api) async fn entries(
         };
         (via, owned.position(), state.history.log(LogKey::Postings(owned.1)), DetailsLog::of(&state.history))
     };
-    let page = postings_after(&log, Outbound(after), PAGE_LEN).map_err(|error| history_unavailable(&error))?;
+    let page =
+        postings_after(&log, Outbound(after), PAGE_LEN).map_err(|error| history_unavailable(&error))?;
     let (mut entries, mut logs) = (Vec::new(), BTreeMap::new());
     for posting in page.postings.iter().filter(|posting| { posting.account } == via) {
         if is_paid(posting) {

@@ -10,13 +10,14 @@
 //! | `answers` | accounts, postings and transfers in JSON |
 //! | `reads`, `lookup` | accounts and their past; requests by their ids |
 //! | `position` | how recent a read must be |
-//! | `clusters` | money between clusters |
+//! | `clusters`, `links` | transfers between clusters: without a link; behind the fence, and their repair |
 
 pub(crate) mod answers;
 pub(super) mod bulk;
 pub(super) mod clusters;
 mod executed;
 pub(super) mod groups;
+pub(super) mod links;
 mod lookup;
 pub(crate) mod position;
 mod prepare;
@@ -45,51 +46,4 @@ fn find_own_account(state: &ExchangeState, trader: Trader, name: AccountName) ->
     let account = state.wallet.find(&state.ledger, name);
     let own = account.filter(|account| is_owned(state, *account, owner_of(state, trader)));
     own.ok_or_else(problems::unknown_account)
-}
-
-// Transitional, until clusters.rs sends operations.
-
-use crate::router::{LedgerReport, LedgerRequest, OwnedOperation};
-use lookup::find_transfer;
-
-fn operation_of(id: wire::ClOrdId, request: LedgerRequest) -> OwnedOperation {
-    match request {
-        LedgerRequest::ResolveSent { participant, sent, action, reason } => {
-            let reason = reason.map_or(0, |reason| reason as u8);
-            OwnedOperation::new(&wire::batch::ResolveSent {
-                id,
-                participant,
-                sent,
-                action,
-                reason,
-                reserved: [0; 2],
-            })
-        }
-        LedgerRequest::Resolve { hold, action, .. } => OwnedOperation::new(&wire::batch::Resolve {
-            id,
-            hold,
-            amount: wire::Money(0),
-            action,
-            reserved: [0; 7],
-        }),
-        _ => unreachable!("clusters.rs has no others"),
-    }
-}
-
-async fn send(
-    app: &crate::app::App,
-    trader: Trader,
-    id: wire::ClOrdId,
-    request: LedgerRequest,
-) -> Result<LedgerReport, Problem> {
-    submit::send(app, trader, &operation_of(id, request)).await
-}
-
-async fn execute(
-    app: &crate::app::App,
-    trader: Trader,
-    id: wire::ClOrdId,
-    request: LedgerRequest,
-) -> Result<LedgerReport, Problem> {
-    submit::execute(app, trader, &operation_of(id, request)).await
 }

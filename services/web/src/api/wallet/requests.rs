@@ -181,8 +181,8 @@ impl Unread {
             Kind::PostSent => {
                 let credit_id = Fields::required("credit_id", fields.text("credit_id")?)?;
                 fields.finish()?;
-                let (id, request) = clusters::resolution(app, trader, &credit_id, HoldAction::Post, None)?;
-                return Ok(Request::Ready(super::operation_of(id, request)));
+                return clusters::resolution(app, trader, &credit_id, HoldAction::Post, None)
+                    .map(Request::Ready);
             }
         };
         fields.finish()?;

@@ -236,7 +236,7 @@ impl<'a> Run<'a> {
                 let transfer = if executed.repeated { self.sent_before(id)? } else { None };
                 executed.sent(transfer)
             }
-            (Action::ResolveSent(_), checked) => clusters::resolved(id, checked)?,
+            (Action::ResolveSent(_), checked) => executed(clusters::resolved(checked)?),
             (_, checked) => executed(checked?),
         };
         Ok(Answer::Executed(executed))

@@ -124,7 +124,7 @@ pub(super) fn refused(
     use RejectReason as R;
     let problem = match reason {
         _ if detail == Some(RefusalDetail::LinkedFailed) => return with_detail(reason, detail),
-        R::AccountMoved => moved(cluster_of_payer(state, operation, leg).as_deref()),
+        R::AccountMoved => moved(cluster_of_account(state, operation, leg).as_deref()),
         _ => with_detail(reason, detail),
     };
     if operation.attachments.get(AttachmentKind::Reverses).is_some() {
@@ -163,15 +163,15 @@ fn change_refused(problem: Problem, reason: RejectReason, detail: Option<Refusal
     use RejectReason as R;
     let text = match (reason, detail) {
         (_, Some(RefusalDetail::NoCreditRight)) => return problem.of("min_balance"),
-        (_, Some(_)) | (R::UnknownAccount | R::AccountInUse, _) => return problem.of("account"),
+        (_, Some(_)) | (R::UnknownAccount | R::AccountInUse | R::AccountMoved, _) => {
+            return problem.of("account");
+        }
         (R::OutOfRange, _) => {
-            return problem.saying(
-                "a limit is too large, max_balance is below zero, or the transaction_id begins with ~>",
-            );
+            return problem.saying("a limit is above 2^100 units, or the transaction_id begins with ~>");
         }
         (R::AccountNotPermitted, _) => "the account does not belong to this key's owner",
         (R::NotPermitted, _) => {
-            "only an operator changes an account that trades, has moved, or stands for another cluster"
+            "only an operator changes an account that trades, or that stands for another cluster"
         }
         (R::AccountStatus, _) => "the account is closed for good",
         _ => return problem,
@@ -179,13 +179,17 @@ fn change_refused(problem: Problem, reason: RejectReason, detail: Option<Refusal
     problem.saying(text).of("account")
 }
 
-fn cluster_of_payer(state: &ExchangeState, operation: &Operation<'_>, leg: u8) -> Option<String> {
-    let payer = match operation.action {
+/// Where the account is that pays, or that is changed.
+fn cluster_of_account(state: &ExchangeState, operation: &Operation<'_>, leg: u8) -> Option<String> {
+    let account = match operation.action {
         Action::Transfer(terms) => terms.debit,
         Action::Remit(terms) => terms.debit,
+        Action::SetStatus(change) => change.account,
+        Action::SetBounds(change) => change.account,
+        Action::Describe(change) => change.account,
         _ => operation.legs().get(usize::from(leg.max(1)) - 1)?.account,
     };
-    state.wallet.accounts.moved_to(state.wallet.find(&state.ledger, payer)?)
+    state.wallet.accounts.moved_to(state.wallet.find(&state.ledger, account)?)
 }
 
 /// The request needs a ledger batch.

@@ -83,7 +83,7 @@ impl ReportReader {
         report.amount = report.amount.max(Some(Money(0)));
         if let Some(mut earlier) = self.earlier_legs.take().filter(|_| leg > 1) {
             earlier.balances.append(&mut report.balances);
-            report.balances = earlier.balances;
+            (report.position, report.balances) = (earlier.position, earlier.balances);
             report.amount = earlier.amount.zip(report.amount).map(|(a, b)| Money(a.0.saturating_add(b.0)));
         }
         if leg == count {
@@ -159,8 +159,7 @@ pub(super) mod tests {
     fn the_reports_of_legs_are_one_answer() {
         let mut reader = ReportReader::default();
         let mut leg = |nth: u8, more: &str| {
-            let fields =
-                format!("35=UX|17={}|5015=0|5016={nth}|15=USD|{more}|5022={nth}|5023=3|5032=10", 9 + nth);
+            let fields = format!("35=UX|17={}|5015=0|5016={nth}|15=USD|{more}|5022={nth}|5023=3", 9 + nth);
             with_message(&fields, |message| reader.read(message))
         };
         // These are left over from a lost connection.

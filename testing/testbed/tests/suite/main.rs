@@ -55,6 +55,7 @@ mod tls;
 mod wallet;
 mod wallet_bulk;
 mod wallet_links;
+mod wallet_writes;
 mod web;
 mod web_api;
 mod web_bots;

@@ -106,7 +106,9 @@ export class Cluster {
   private render() {
     const { cluster } = this;
     if (!cluster) return;
-    const { kind, text } = health(cluster, this.recoveries, this.phases);
+    const { kind, text: aboutTrading } = health(cluster, this.recoveries, this.phases);
+    const isWallet = document.body.classList.contains('wallet-only');
+    const text = isWallet ? aboutTrading.replace(/^Trading/, 'The ledger').replace('goes on', 'is running').replace('orders', 'requests') : aboutTrading;
     const sentence = find('#health');
     sentence.className = `health ${kind}`;
     if (sentence.textContent !== text) sentence.textContent = text;

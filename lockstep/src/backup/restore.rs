@@ -24,7 +24,8 @@ const SET_ASIDE: &str = "before-restore-";
 const CONSEQUENCES: &str = "\
 Everything after that frame is lost: orders, fills and transfers that clients were told of. Their numbers will be used again.
 Later decisions of operators are undone too: a session, key or token that was revoked is valid again, and halts and limits are as they were.
-Coordinators and payment services that know of later transfers must be reconciled, and reports must go to a new place.";
+Transfers with other clusters stop until `lockstep coordinate --repair` has run. Payment services that know of later transfers must be
+reconciled, and reports must go to a new place.";
 
 /// The options of the command.
 #[derive(Clone, Debug, clap::Args)]

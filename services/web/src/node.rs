@@ -396,7 +396,11 @@ impl View for EventHandler {
 
 impl FollowerNode for EventHandler {
     fn rest(&mut self, now: Nanos, received: Received) -> anyhow::Result<()> {
-        self.rebuild.take_if(|rebuild| rebuild.poll(&self.state));
+        if self.rebuild.take_if(|rebuild| rebuild.poll(&self.state)).is_some() {
+            // Subscribers may be waiting for postings that the node lacked.
+            let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
+            state.participants.iter().for_each(|owner| self.conflator.record_log(Topic::Postings(*owner)));
+        }
         if std::mem::take(&mut self.has_history_due) {
             write_due(&self.state);
         }

@@ -43,7 +43,7 @@ pub(crate) enum LogKey {
     Movements(ParticipantId),
     /// The postings in its accounts of the ledger.
     Postings(ParticipantId),
-    /// The same in the shorter layout of release 0.2. They are converted when a checkpoint of that release is read.
+    /// The same in the shorter layout of release 0.1. They are converted when a checkpoint of that release is read.
     ShortPostings(ParticipantId),
     /// The bytes that postings refer to, such as metadata.
     Details,

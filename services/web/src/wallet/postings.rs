@@ -193,7 +193,12 @@ impl AccountPast {
         while low < high {
             let middle = low + (high - low) / 2;
             let number = chain.checkpoints[middle];
-            if is_behind(number, &self.log.require(number)?) { high = middle } else { low = middle + 1 }
+            // Missing postings are the oldest. If the moment is among them, the steps below fail.
+            if self.log.get(number)?.is_some_and(|posting| is_behind(number, &posting)) {
+                high = middle;
+            } else {
+                low = middle + 1;
+            }
         }
         // From the first checkpoint behind the moment, the posting is few steps away.
         let mut next = chain.checkpoints.get(low).map_or(chain.last, |number| number + 1);

@@ -12,7 +12,7 @@ use std::mem::offset_of;
 use wire::{Money, Nanos, Outbound, ParticipantId};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
-/// A posting of release 0.2: the first fields of a [`Posting`].
+/// A posting of release 0.1: the first fields of a [`Posting`].
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub(crate) struct ShortPosting {

@@ -5,6 +5,7 @@
 mod acceptance;
 mod at;
 mod backup;
+mod bank;
 mod bit_rot;
 mod burst;
 mod calendar;
@@ -55,6 +56,7 @@ mod tls;
 mod wallet;
 mod wallet_bulk;
 mod wallet_links;
+mod wallet_reads;
 mod wallet_writes;
 mod web;
 mod web_api;

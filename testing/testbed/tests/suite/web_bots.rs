@@ -223,8 +223,7 @@ fn the_orders_channel_resumes_from_any_position_without_losing_a_fill() {
     // A node that lacks the past says so with a snapshot.
     cluster.cluster.stop_node("web-1").unwrap();
     let configuration = cluster.cluster.configuration();
-    std::fs::remove_dir_all(configuration.data_of(configuration.node("web-1").unwrap()).join("history"))
-        .unwrap();
+    crate::support::wallet::lose_history(&configuration.data_of(configuration.node("web-1").unwrap()));
     start_web_node(&mut cluster, buyer);
     assert_eq!(next_message(&mut subscribe_orders(buyer, &seen))["after"], Value::Null);
     cluster.stop();

@@ -54,7 +54,7 @@ impl Story {
             cause: Position { epoch: Epoch(1), seq: Seq(self.commands), chain: Chain(0) },
             timestamp: Nanos(10 * self.commands),
             session: SessionId(1),
-            report: ReportSeq(1),
+            report: ReportSeq(self.events.try_into().unwrap()),
         };
         let mut buffer = [0; MAX_FRAME_LEN];
         let length = write(&mut buffer, metadata, body);

@@ -98,7 +98,7 @@ fn contents(state: &ExchangeState) -> impl PartialEq + std::fmt::Debug {
     (OWNERS.map(|owner| postings(state, owner).unwrap()), funds, holds, state.lacks_history())
 }
 
-/// The checkpoint that release 0.2 writes after these events. Its files go into the directory.
+/// The checkpoint that release 0.1 writes after these events. Its files go into the directory.
 fn released_checkpoint(events: &[Vec<u8>], directory: &Path) -> Vec<u8> {
     let (mut state, _files) = replayed(events);
     for owner in OWNERS {

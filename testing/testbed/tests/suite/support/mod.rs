@@ -9,6 +9,7 @@ pub(crate) mod hosts;
 pub(crate) mod market;
 pub(crate) mod marketplace;
 pub(crate) mod monitoring;
+pub(crate) mod wallet;
 pub(crate) mod web;
 
 use launcher::{LocalCluster, LocalPlan};

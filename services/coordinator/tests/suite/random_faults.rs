@@ -299,8 +299,9 @@ fn transfers_continue_through_the_upgrade_to_rules_6() {
 
 #[test]
 fn without_the_fence_money_is_made_or_lost() {
-    let why = run(Plan::Losses, 0..40, Some(Planted::NoFence)).expect_err("the checks find it");
-    assert!(why.contains("are lost between"), "{why}");
+    // Other seeds fail earlier, with a transfer that is blocked.
+    let fails = |seed| run(Plan::Losses, seed..seed + 1, Some(Planted::NoFence));
+    assert!((0..40).any(|seed| fails(seed).is_err_and(|why| why.contains("are lost between"))));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use crate::support::client::wait_until;
 use crate::support::web::HttpClient;
 use crate::support::{binaries, lockstep};
-use launcher::{LocalCluster, LocalPlan, token_of};
+use launcher::{LocalCluster, LocalPlan, Shape, token_of};
 use node::{Clock, Configuration, Shutdown};
 use serde_json::{Value, json};
 use std::fs::File;
@@ -117,7 +117,12 @@ impl Drop for Coordinator {
 #[test]
 fn restored_clusters_stop_their_transfers_until_one_command_has_repaired_them() {
     let directory = tempfile::tempdir().unwrap();
-    let plan = LocalPlan { webs: 1, sessions: 1, more: NO_RATE_LIMITS.to_owned(), ..LocalPlan::default() };
+    let plan = LocalPlan {
+        webs: 1,
+        sessions: 1,
+        more: NO_RATE_LIMITS.to_owned(),
+        ..LocalPlan::of(Shape::Development)
+    };
     let names = ["london", "paris"].map(|name| format!("{name}-{}", std::process::id()));
     let clusters =
         start_clusters(&plan, &names, (binaries(), directory.path()), &Shutdown::default()).unwrap();

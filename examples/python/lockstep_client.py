@@ -21,15 +21,18 @@ class ApiError(Exception):
 
 
 CallReason: TypeAlias = 'Literal["volatilityInterruption", "randomEnd", "priceExtension", "marketOrderExtension"]'
-Code: TypeAlias = 'Literal["malformedRequest", "missingField", "repeatedField", "unknownField", "invalidField", "invalidTime", "notFound", "methodNotAllowed", "requestTimeout", "bodyTooLarge", "headTooLarge", "unauthorized", "tooManyRequests", "requestInProgress", "idempotencyKeyReused", "notCurrent", "exchangeUnreachable", "exchangeBusy", "outcomeUnknown", "historyUnavailable", "nothingToDo", "unknownSymbol", "unknownOrder", "orderFinished", "orderChanged", "unsupportedOrder", "tradingPhase", "zeroQuantity", "offLot", "quantityTooLarge", "quantityBelowFilled", "priceNotPositive", "offTick", "priceTooLarge", "outsideBands", "outsideCollar", "wouldMatch", "invalidStopPrice", "invalidDisplayQuantity", "insufficientFunds", "insufficientShares", "orderQuantityLimit", "orderValueLimit", "positionLimit", "dayVolumeLimit", "openOrdersLimit", "notPermitted", "notVerified", "tradingStopped", "unknownAccount", "accountExists", "accountStatus", "accountMoved", "unknownCurrency", "unknownCluster", "tooManyDecimals", "unbalanced", "unknownTransfer", "holdFinished", "transactionIdReused", "rejected"]'
+Code: TypeAlias = 'Literal["malformedRequest", "missingField", "repeatedField", "unknownField", "invalidField", "invalidTime", "notFound", "methodNotAllowed", "requestTimeout", "bodyTooLarge", "headTooLarge", "unauthorized", "tooManyRequests", "requestInProgress", "idempotencyKeyReused", "notCurrent", "exchangeUnreachable", "exchangeBusy", "outcomeUnknown", "historyUnavailable", "nothingToDo", "unknownSymbol", "unknownOrder", "orderFinished", "orderChanged", "unsupportedOrder", "tradingPhase", "zeroQuantity", "offLot", "quantityTooLarge", "quantityBelowFilled", "priceNotPositive", "offTick", "priceTooLarge", "outsideBands", "outsideCollar", "wouldMatch", "invalidStopPrice", "invalidDisplayQuantity", "insufficientFunds", "insufficientShares", "orderQuantityLimit", "orderValueLimit", "positionLimit", "dayVolumeLimit", "openOrdersLimit", "notPermitted", "notVerified", "tradingStopped", "unknownAccount", "accountExists", "accountStatus", "accountMoved", "unknownCurrency", "unknownCluster", "tooManyDecimals", "unbalanced", "unknownTransfer", "holdFinished", "transactionIdReused", "accountInUse", "maxBalanceExceeded", "creditNotPermitted", "statusSetByOperator", "transitAccount", "reservedName", "linkChanged", "invalidGroup", "groupFailed", "notReversible", "alreadyReversed", "rejected"]'
 Format: TypeAlias = 'Literal["json", "csv"]'
 Lasting: TypeAlias = 'Literal["day", "goodTillCancel", "immediateOrCancel", "fillOrKill", "goodTillDate", "atTheOpen", "atTheClose"]'
+LinkOutcome: TypeAlias = 'Literal["done"] | dict[str, Any] | Literal["id_taken"] | Literal["finished"] | Literal["link_changed"]'
+LinkStep: TypeAlias = 'dict[str, Any]'
 MovementType: TypeAlias = 'Literal["deposit", "withdrawal", "trade", "fee", "correction", "transfer"]'
 OrderFilter: TypeAlias = 'Literal["open", "closed", "all"]'
 OrderType: TypeAlias = 'Literal["market", "limit", "stop", "stopLimit"]'
 Phase: TypeAlias = 'Literal["closed", "preOpen", "openingAuction", "continuous", "closingAuction", "halted"]'
 PlacedOrPreview: TypeAlias = 'Order | Preview'
 PostingType: TypeAlias = 'Literal["deposit", "withdrawal", "transfer", "hold", "post", "void", "expire", "send"]'
+PostingView: TypeAlias = 'dict[str, Any]'
 SelfTradePrevention: TypeAlias = 'Literal["allow", "cancelNewest", "cancelOldest", "cancelBoth", "decrement"]'
 Side: TypeAlias = 'Literal["buy", "sell"]'
 Status: TypeAlias = 'Literal["new", "partiallyFilled", "filled", "cancelled", "rejected", "expired"]'
@@ -39,6 +42,8 @@ Time: TypeAlias = 'int | str'
 TimeInForce: TypeAlias = 'Literal["day", "goodTillCancel", "immediateOrCancel", "fillOrKill", "goodTillDate", "atTheOpen", "atTheClose"]'
 TradeState: TypeAlias = 'Literal["done", "corrected", "busted"]'
 TransferStatus: TypeAlias = 'Literal["done", "held", "posted", "voided", "expired", "refused", "pending", "success", "failed"]'
+TransferView: TypeAlias = 'dict[str, Any]'
+TransitEntryKind: TypeAlias = 'Literal["posted", "credited", "returned"]'
 
 
 class Account(TypedDict):
@@ -50,6 +55,19 @@ class Account(TypedDict):
     id: str
     # Its shares.
     positions: list[Position]
+
+
+class Annotations(TypedDict):
+    """What a request has said beyond its accounts and amounts."""
+
+    # The caller's own strings. Only the participant that has sent the request sees them.
+    metadata: NotRequired[dict[str, Any] | None]
+    # Id of the transfer that has reversed this one.
+    reversed_by: NotRequired[str | None]
+    # Id of the transfer that this one reverses.
+    reverses: NotRequired[str | None]
+    # For when it counts in the caller's books, in milliseconds since the Unix epoch.
+    value_date: NotRequired[int | None]
 
 
 class Auction(TypedDict):
@@ -78,6 +96,17 @@ class Balance(TypedDict):
     withheld: str
 
 
+class BalanceLimits(TypedDict):
+    """The limits that the owner has set for a balance."""
+
+    # Which money.
+    currency: str
+    # No transfer takes the whole balance above this.
+    max_balance: NotRequired[str | None]
+    # No payment takes the available money below this.
+    min_balance: NotRequired[str | None]
+
+
 class BalanceTransfer(TypedDict):
     """A transfer between two accounts."""
 
@@ -89,6 +118,9 @@ class BalanceTransfer(TypedDict):
     currency: str
     # The account that pays. It belongs to the key's owner.
     from_account: str
+    # Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased.
+    # Rules 6.
+    metadata: NotRequired[dict[str, Any] | None]
     # 16 bytes for the client's own use, as a UUID or in hexadecimal digits.
     reference: NotRequired[str | None]
     # The account that receives.
@@ -99,6 +131,7 @@ class BalanceTransfer(TypedDict):
     transaction_id: str
     # Transfer what is available, if that is less. Not to another cluster.
     up_to_available: NotRequired[bool | None]
+    value_date: NotRequired[Time | None]
 
 
 class Bar(TypedDict):
@@ -179,11 +212,16 @@ class Bulk(TypedDict):
 class BulkRequest(TypedDict):
     """One request: exactly one of its fields is there."""
 
+    group: NotRequired[Group | None]
     hold: NotRequired[NewHold | None]
     legs: NotRequired[LegsTransfer | None]
+    limits: NotRequired[LimitsOf | None]
+    metadata: NotRequired[MetadataOf | None]
     open: NotRequired[NewAccount | None]
     post: NotRequired[PostOf | None]
     post_sent: NotRequired[PostSentOf | None]
+    reverse: NotRequired[ReversalOf | None]
+    status: NotRequired[StatusOf | None]
     transfer: NotRequired[BalanceTransfer | None]
     void: NotRequired[VoidOf | None]
 
@@ -191,9 +229,10 @@ class BulkRequest(TypedDict):
 class BulkResult(TypedDict):
     """The answer to one request of a bulk."""
 
-    account: NotRequired[WalletAccount | None]
+    account: NotRequired[OpenedAccount | None]
     error: NotRequired[Problem | None]
     executed: NotRequired[Executed | None]
+    group: NotRequired[ExecutedGroup | None]
     # The HTTP status that the request alone would have had.
     status: int
 
@@ -272,6 +311,33 @@ class ChangeOf(TypedDict):
     stopPrice: NotRequired[str | None]
 
 
+class ClusterLink(TypedDict):
+    """What a cluster relies on in the log of another one."""
+
+    # The position there. Its history is zero until the two are linked.
+    position: ClusterPosition
+    # Odd while a repair runs; else the number with which the last one has ended, or zero.
+    repair: str
+
+
+class ClusterPosition(TypedDict):
+    """An event of a cluster, with all that came before it."""
+
+    # Every failover and restore begins another history. Zero before rules 6.
+    history: str
+    # The number of the event.
+    seq: int
+
+
+class CoordinatorShare(TypedDict):
+    """A coordinator's part of the transfers to one cluster."""
+
+    # Its place among the coordinators, from 0.
+    index: int
+    # The number of other coordinators.
+    others: int
+
+
 class Countdown(TypedDict):
     """The state of a dead man's switch."""
 
@@ -287,8 +353,29 @@ class Executed(TypedDict):
     # `success`; for another cluster also `pending`, and `failed` if it has refused the money. A refusal here
     # has another HTTP status, and a `code`.
     Status: str
-    # The id of the request.
+    # The id of the request. For a post or void without a `transaction_id` of its own: that of the hold.
     Transaction_id: str
+    # What was moved or withheld. Of legs: the sum that was received.
+    amount: NotRequired[str | None]
+    # The balances right after it, of those of its accounts that belong to the key's owner.
+    balances: NotRequired[list[ResultingBalance]]
+    # The currency of `amount` and `balances`.
+    currency: NotRequired[str | None]
+    # It was executed before, and not again.
+    repeated: bool
+    # The position in the log from which reads show its effect.
+    seq: int
+
+
+class ExecutedGroup(TypedDict):
+    """A group that was executed, now or before."""
+
+    # It was executed before, and not again.
+    repeated: bool
+    # One for each operation.
+    results: list[Executed]
+    # The position in the log from which reads show all its effects. Before it they show none.
+    seq: int
 
 
 class Executions(TypedDict):
@@ -326,11 +413,42 @@ class Fill(TypedDict):
     time: int
 
 
+class Group(TypedDict):
+    """Operations that are executed all or not at all."""
+
+    # In this order. Each sees the effects of those before it.
+    operations: list[GroupOperation]
+
+
+class GroupOperation(TypedDict):
+    """One operation: exactly one of its fields is there."""
+
+    hold: NotRequired[NewHold | None]
+    legs: NotRequired[LegsTransfer | None]
+    limits: NotRequired[LimitsOf | None]
+    metadata: NotRequired[MetadataOf | None]
+    open: NotRequired[NewAccount | None]
+    post: NotRequired[PostOf | None]
+    reverse: NotRequired[ReversalOf | None]
+    status: NotRequired[StatusOf | None]
+    transfer: NotRequired[BalanceTransfer | None]
+    void: NotRequired[VoidOf | None]
+
+
 class Holdings(TypedDict):
     """What the owner of a key has."""
 
     # By account; orders are for the first one.
     accounts: list[Account]
+
+
+class Holds(TypedDict):
+    """Open holds, the newest first."""
+
+    # The holds.
+    holds: list[TransferView]
+    # Where the next page begins (`before`); absent on the last one.
+    next: NotRequired[str | None]
 
 
 class Leg(TypedDict):
@@ -356,12 +474,105 @@ class LegView(TypedDict):
 class LegsTransfer(TypedDict):
     """A transfer between several accounts at once."""
 
+    # A number for the client's own use.
+    code: NotRequired[int | None]
     # Which money.
     currency: str
     # What each account receives. The amounts add up to zero.
     legs: list[Leg]
+    # Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased.
+    # Rules 6.
+    metadata: NotRequired[dict[str, Any] | None]
+    # 16 bytes for the client's own use, as a UUID or in hexadecimal digits.
+    reference: NotRequired[str | None]
     # The client's name for the request. It is executed once.
     transaction_id: str
+    value_date: NotRequired[Time | None]
+
+
+class LimitsOf(TypedDict):
+    """An account and its new limits."""
+
+    # The account. It belongs to the key's owner.
+    account: str
+    # The currency whose limits are replaced.
+    currency: str
+    # No transfer takes the balance above this, holds in both directions included. No limit without this field.
+    max_balance: NotRequired[str | None]
+    # No payment takes the available balance below this; below zero it is a credit limit. Zero without this
+    # field.
+    min_balance: NotRequired[str | None]
+    # The client's name for the request. It is executed once.
+    transaction_id: NotRequired[str | None]
+
+
+class LinkInstruction(TypedDict):
+    """A step, and the condition under which it is executed."""
+
+    # The other cluster.
+    cluster: str
+    # The event there on which the step depends. During a repair: the history of this cluster. For `link`: the
+    # present link.
+    relies_on: ClusterLink
+    # What to do.
+    step: LinkStep
+
+
+class LinkListing(TypedDict):
+    """The answer to a poll. All of it is as of one position."""
+
+    # The name of this cluster.
+    cluster: str
+    # The clusters that the poll does not name, and for which transfers are open.
+    other_clusters: list[str]
+    # One for each partner of the poll, in its order.
+    partners: list[PartnerListing]
+    # The position.
+    position: ClusterPosition
+
+
+class LinkPoll(TypedDict):
+    """A coordinator's question for the state of a cluster."""
+
+    # The other clusters.
+    partners: list[PartnerPoll]
+
+
+class LinkStepResult(TypedDict):
+    """The answer to a step."""
+
+    # What has happened.
+    outcome: LinkOutcome
+    position: NotRequired[ClusterPosition | None]
+
+
+class LinkStepResults(TypedDict):
+    """The answers to steps, in their order."""
+
+    # One for each step.
+    results: list[LinkStepResult]
+
+
+class LinkSteps(TypedDict):
+    """Steps for one cluster. Each is executed or rejected by itself."""
+
+    # The steps.
+    steps: list[LinkInstruction]
+
+
+class ListedTransfer(TypedDict):
+    """An open transfer."""
+
+    # The amount on hold.
+    amount: str
+    # The id under which the other cluster credits it.
+    credit_id: str
+    # A repair has booked it for a credit that the other cluster has already.
+    is_repair: bool
+    # The request, to be passed on unchanged.
+    request: str
+    # The event with which it was sent.
+    seq: int
 
 
 class Listing(TypedDict):
@@ -402,6 +613,17 @@ class Listings(TypedDict):
     instruments: list[Listing]
 
 
+class MetadataOf(TypedDict):
+    """An account and its new metadata."""
+
+    # The account. It belongs to the key's owner.
+    account: str
+    # Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased.
+    metadata: dict[str, Any]
+    # The client's name for the request. It is executed once.
+    transaction_id: NotRequired[str | None]
+
+
 class Movement(TypedDict):
     """A change of an account's money or shares."""
 
@@ -437,6 +659,11 @@ class NewAccount(TypedDict):
 
     # Its name: up to 20 characters, a UUID, or another usual id. Digits alone are no name.
     account: str
+    # Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased.
+    # Rules 6.
+    metadata: NotRequired[dict[str, Any] | None]
+    # The client's name for the request. It is executed once.
+    transaction_id: NotRequired[str | None]
 
 
 class NewHold(TypedDict):
@@ -450,6 +677,9 @@ class NewHold(TypedDict):
     currency: str
     # The account that pays. It belongs to the key's owner.
     from_account: str
+    # Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased.
+    # Rules 6.
+    metadata: NotRequired[dict[str, Any] | None]
     # 16 bytes for the client's own use, as a UUID or in hexadecimal digits.
     reference: NotRequired[str | None]
     # Seconds after which the money is released; never without it.
@@ -460,6 +690,30 @@ class NewHold(TypedDict):
     transaction_id: str
     # Withhold what is available, if that is less.
     up_to_available: NotRequired[bool | None]
+    value_date: NotRequired[Time | None]
+
+
+class NewLimits(TypedDict):
+    """New limits of a balance."""
+
+    # The currency whose limits are replaced.
+    currency: str
+    # No transfer takes the balance above this, holds in both directions included. No limit without this field.
+    max_balance: NotRequired[str | None]
+    # No payment takes the available balance below this; below zero it is a credit limit. Zero without this
+    # field.
+    min_balance: NotRequired[str | None]
+    # The client's name for the request. It is executed once.
+    transaction_id: NotRequired[str | None]
+
+
+class NewMetadata(TypedDict):
+    """Metadata that replaces all earlier metadata."""
+
+    # Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased.
+    metadata: dict[str, Any]
+    # The client's name for the request. It is executed once.
+    transaction_id: NotRequired[str | None]
 
 
 class NewOrder(TypedDict):
@@ -489,6 +743,53 @@ class NewOrder(TypedDict):
     # What to trade.
     symbol: str
     timeInForce: NotRequired[Lasting | None]
+
+
+class NewReversal(TypedDict):
+    """A reversal. Without `code` or `reference` it has that of the original."""
+
+    # A number for the client's own use.
+    code: NotRequired[int | None]
+    # Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased.
+    # Rules 6.
+    metadata: NotRequired[dict[str, Any] | None]
+    # 16 bytes for the client's own use, as a UUID or in hexadecimal digits.
+    reference: NotRequired[str | None]
+    value_date: NotRequired[Time | None]
+
+
+class NewStatus(TypedDict):
+    """A new status."""
+
+    # What it may do from now on. `closed` is final.
+    status: StatusName
+    # The client's name for the request. It is executed once.
+    transaction_id: NotRequired[str | None]
+
+
+class OpenedAccount(TypedDict):
+    """An account that was opened, now or before."""
+
+    # Its name.
+    account: str
+    # Its money, by currency. There is no entry for a currency that it never had.
+    balances: list[WalletBalance]
+    # The limits of its balances, at present.
+    limits: NotRequired[list[BalanceLimits]]
+    # The owner's own strings, at present.
+    metadata: NotRequired[dict[str, Any] | None]
+    # The cluster where it is now, if it has moved. What is withheld here is on its way there.
+    moved_to: NotRequired[str | None]
+    # Its number, by which operators know it.
+    number: int
+    # Whether transfers may take it below zero, at present.
+    overdraft: bool
+    # It was opened before.
+    repeated: bool
+    # A position in the log at which it exists.
+    seq: int
+    # What it may do with its money, at present.
+    status: StatusName
 
 
 class Order(TypedDict):
@@ -539,6 +840,36 @@ class Orders(TypedDict):
     orders: list[Order]
 
 
+class PartnerListing(TypedDict):
+    """The part of it about one other cluster."""
+
+    # Whether more transfers follow.
+    has_more: bool
+    # Whether the log has `relies_on`. If not, it is lost, or this node has not applied it yet.
+    has_position: bool
+    link: NotRequired[ClusterLink | None]
+    # `after` of the next poll.
+    listed: int
+    # Open transfers, the oldest first.
+    sent: list[ListedTransfer]
+    # The coordinator's share. When it changes, earlier transfers may be in it.
+    share: CoordinatorShare
+    # The number of transfers that are left out because they cannot be read now.
+    unreadable: int
+
+
+class PartnerPoll(TypedDict):
+    """The part of it about one other cluster."""
+
+    # List the open transfers to it after this position; none without this field.
+    after: NotRequired[int | None]
+    # Its name.
+    cluster: str
+    # A random number of the coordinator, which then gets only its share of them.
+    coordinator: NotRequired[str | None]
+    relies_on: NotRequired[ClusterPosition | None]
+
+
 class Position(TypedDict):
     """Shares of one instrument."""
 
@@ -555,6 +886,8 @@ class PostHold(TypedDict):
 
     # The amount; all of it without this field. The rest is released.
     amount: NotRequired[str | None]
+    # The client's name for the request. It is executed once.
+    transaction_id: NotRequired[str | None]
 
 
 class PostOf(TypedDict):
@@ -563,7 +896,9 @@ class PostOf(TypedDict):
     # The amount; all of it without this field. The rest is released.
     amount: NotRequired[str | None]
     # The id of the hold.
-    transaction_id: str
+    hold_id: NotRequired[str | None]
+    # With `hold_id`: the client's name for this request. Without it: the id of the hold.
+    transaction_id: NotRequired[str | None]
 
 
 class PostSentOf(TypedDict):
@@ -571,39 +906,6 @@ class PostSentOf(TypedDict):
 
     # Of `GET /v1/wallet/sent`.
     credit_id: str
-
-
-class PostingView(TypedDict):
-    """A change of an account's balance."""
-
-    # The account.
-    account: str
-    # What the account has received; below zero: what it has paid, or what was withheld.
-    amount: str
-    # What can be spent afterwards.
-    available: str
-    # The caller's own number.
-    code: NotRequired[int | None]
-    # Which money.
-    currency: str
-    # Id of the hold that ended.
-    hold_id: NotRequired[str | None]
-    # The account on the other side, if there is one. Of type `send`: the one in the other cluster.
-    other_account: NotRequired[str | None]
-    # The caller's own bytes.
-    reference: NotRequired[str | None]
-    # The position in the log: the number of the event.
-    seq: int
-    # When, in milliseconds since the Unix epoch.
-    time: int
-    # The cluster that is to receive the money, if it is another one.
-    to_cluster: NotRequired[str | None]
-    # Id of the request, if there was one.
-    transaction_id: NotRequired[str | None]
-    # Why.
-    type: PostingType
-    # What is withheld afterwards.
-    withheld: str
 
 
 class Postings(TypedDict):
@@ -647,8 +949,36 @@ class Problem(TypedDict):
     detail: str
     # The field, parameter or header that is wrong, if it is one.
     field: NotRequired[str | None]
+    # The operation of a group that is wrong, from 1.
+    operation: NotRequired[int | None]
     # The HTTP status.
     status: int
+
+
+class ResultingBalance(TypedDict):
+    """The balance of an account after a request."""
+
+    # The account.
+    account: str
+    # What can be spent.
+    available: str
+    # What is withheld. Absent for the `to_account` of a transfer or hold, where it does not change.
+    withheld: NotRequired[str | None]
+
+
+class ReversalOf(TypedDict):
+    """The transfer that is reversed."""
+
+    # A number for the client's own use.
+    code: NotRequired[int | None]
+    # Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased.
+    # Rules 6.
+    metadata: NotRequired[dict[str, Any] | None]
+    # 16 bytes for the client's own use, as a UUID or in hexadecimal digits.
+    reference: NotRequired[str | None]
+    # The id of the original.
+    transaction_id: str
+    value_date: NotRequired[Time | None]
 
 
 class SentTransfer(TypedDict):
@@ -690,6 +1020,17 @@ class ServerTime(TypedDict):
     iso: str
     # Milliseconds since the Unix epoch.
     time: int
+
+
+class StatusOf(TypedDict):
+    """An account and its new status."""
+
+    # The account. It belongs to the key's owner.
+    account: str
+    # What it may do from now on. `closed` is final.
+    status: StatusName
+    # The client's name for the request. It is executed once.
+    transaction_id: NotRequired[str | None]
 
 
 class Ticker(TypedDict):
@@ -754,41 +1095,50 @@ class Trades(TypedDict):
     trades: list[Trade]
 
 
-class TransferView(TypedDict):
-    """A transfer."""
+class TransitEntries(TypedDict):
+    """A page of the entries of a transit account."""
 
-    # The caller's own number.
-    code: NotRequired[int | None]
-    # Which money.
-    currency: NotRequired[str | None]
-    # The same for people.
-    detail: NotRequired[str | None]
-    # When a hold expires, in milliseconds since the Unix epoch.
-    expires: NotRequired[int | None]
-    # Id of the hold that this request has ended.
-    hold_id: NotRequired[str | None]
-    # The accounts, those that pay first if there are two.
-    legs: list[LegView]
-    # How much of a hold was transferred.
-    posted: NotRequired[str | None]
-    # The caller's own bytes.
-    reference: NotRequired[str | None]
-    refusal: NotRequired[Code | None]
-    # The position in the log: the number of the event.
-    seq: int
-    # What became of it.
-    status: TransferStatus
-    # When it was requested, in milliseconds since the Unix epoch.
-    time: int
-    # Its id.
-    transaction_id: str
+    # The oldest first. There may be none although more follow.
+    entries: list[TransitEntry]
+    # Whether more follow.
+    has_more: bool
+    # `after` of the next page.
+    listed: int
+    # The position as of which they were read.
+    position: ClusterPosition
+
+
+class TransitEntry(TypedDict):
+    """Money that has passed a transit account."""
+
+    # The amount.
+    amount: str
+    # The id of the credit.
+    credit_id: str
+    # The currency.
+    currency: str
+    # How.
+    kind: TransitEntryKind
+    # The request. Null for a credit from before the clusters were linked.
+    request: NotRequired[str | None]
+    # The account that receives it.
+    to_account: str
+
+
+class VoidHold(TypedDict):
+    """The release of a hold."""
+
+    # The client's name for the request. It is executed once.
+    transaction_id: NotRequired[str | None]
 
 
 class VoidOf(TypedDict):
     """The hold that is voided."""
 
     # The id of the hold.
-    transaction_id: str
+    hold_id: NotRequired[str | None]
+    # With `hold_id`: the client's name for this request. Without it: the id of the hold.
+    transaction_id: NotRequired[str | None]
 
 
 class VoidSent(TypedDict):
@@ -803,7 +1153,11 @@ class WalletAccount(TypedDict):
     # Its name.
     account: str
     # Its money, by currency. There is no entry for a currency that it never had.
-    balances: list[Balance]
+    balances: list[WalletBalance]
+    # The limits of its balances, at present.
+    limits: NotRequired[list[BalanceLimits]]
+    # The owner's own strings, at present.
+    metadata: NotRequired[dict[str, Any] | None]
     # The cluster where it is now, if it has moved. What is withheld here is on its way there.
     moved_to: NotRequired[str | None]
     # Its number, by which operators know it.
@@ -821,6 +1175,22 @@ class WalletAccounts(TypedDict):
     accounts: list[WalletAccount]
     # Where the next page begins (`before`); absent on the last one.
     next: NotRequired[str | None]
+
+
+class WalletBalance(TypedDict):
+    """An account's money in one currency."""
+
+    # What can be spent.
+    available: str
+    # All that it has received. `credits` minus `debits` is `available` plus `withheld`.
+    credits: NotRequired[str | None]
+    # Which one.
+    currency: str
+    # All that it has paid; holds count once they are posted. Absent for an account that trades, and while the
+    # web node lacks the history to compute it.
+    debits: NotRequired[str | None]
+    # What is withheld for open orders and holds.
+    withheld: str
 
 
 class Client:
@@ -925,21 +1295,33 @@ class Client:
         """Gives the server's time."""
         return self._call("GET", "/v1/time")
 
-    def list_wallet_accounts(self, *, limit: int | None = None, before: str | None = None) -> WalletAccounts:
+    def list_wallet_accounts(self, *, limit: int | None = None, before: str | None = None, at: Time | None = None, seq: str | None = None, min_seq: str | None = None, consistent: bool | None = None) -> WalletAccounts:
         """Lists the accounts of this key's owner."""
-        return self._call("GET", "/v1/wallet/accounts", {"limit": limit, "before": before})
+        return self._call("GET", "/v1/wallet/accounts", {"limit": limit, "before": before, "at": at, "seq": seq, "min_seq": min_seq, "consistent": consistent})
 
-    def open_wallet_account(self, body: NewAccount) -> WalletAccount:
+    def open_wallet_account(self, body: NewAccount) -> OpenedAccount:
         """Opens an account."""
         return self._call("POST", "/v1/wallet/accounts", body=body)
 
-    def get_wallet_account(self, account: str, *, at: Time | None = None, seq: str | None = None) -> WalletAccount:
+    def get_wallet_account(self, account: str, *, at: Time | None = None, seq: str | None = None, min_seq: str | None = None, consistent: bool | None = None) -> WalletAccount:
         """Shows an account, at present or at a past moment."""
-        return self._call("GET", f"/v1/wallet/accounts/{quote(account, safe='')}", {"at": at, "seq": seq})
+        return self._call("GET", f"/v1/wallet/accounts/{quote(account, safe='')}", {"at": at, "seq": seq, "min_seq": min_seq, "consistent": consistent})
 
-    def list_wallet_history(self, account: str, *, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None) -> Postings:
+    def list_wallet_history(self, account: str, *, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, min_seq: str | None = None, consistent: bool | None = None) -> Postings:
         """Lists the changes of an account's balances."""
-        return self._call("GET", f"/v1/wallet/accounts/{quote(account, safe='')}/history", {"startTime": start_time, "endTime": end_time, "limit": limit, "before": before})
+        return self._call("GET", f"/v1/wallet/accounts/{quote(account, safe='')}/history", {"startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "min_seq": min_seq, "consistent": consistent})
+
+    def set_wallet_account_limits(self, account: str, body: NewLimits, *, idempotency_key: str | None = None) -> Executed:
+        """Replaces the limits of a balance. The key needs `manage_accounts`."""
+        return self._call("POST", f"/v1/wallet/accounts/{quote(account, safe='')}/limits", key=idempotency_key, body=body)
+
+    def set_wallet_account_metadata(self, account: str, body: NewMetadata, *, idempotency_key: str | None = None) -> Executed:
+        """Replaces the metadata of an account."""
+        return self._call("POST", f"/v1/wallet/accounts/{quote(account, safe='')}/metadata", key=idempotency_key, body=body)
+
+    def set_wallet_account_status(self, account: str, body: NewStatus, *, idempotency_key: str | None = None) -> Executed:
+        """Freezes, reopens or closes an account. The key needs `manage_accounts`."""
+        return self._call("POST", f"/v1/wallet/accounts/{quote(account, safe='')}/status", key=idempotency_key, body=body)
 
     def transfer_balance(self, body: BalanceTransfer, *, idempotency_key: str | None = None) -> Executed:
         """Transfers money from one account to another, here or in another cluster."""
@@ -949,21 +1331,41 @@ class Client:
         """Executes many requests to the ledger."""
         return self._call("POST", "/v1/wallet/bulk", body=body)
 
+    def execute_group(self, body: Group) -> ExecutedGroup:
+        """Executes operations all or not at all."""
+        return self._call("POST", "/v1/wallet/groups", body=body)
+
+    def list_holds(self, *, account: str | None = None, limit: int | None = None, before: str | None = None, min_seq: str | None = None, consistent: bool | None = None) -> Holds:
+        """Lists the open holds of this key's owner."""
+        return self._call("GET", "/v1/wallet/holds", {"account": account, "limit": limit, "before": before, "min_seq": min_seq, "consistent": consistent})
+
     def hold_balance(self, body: NewHold, *, idempotency_key: str | None = None) -> Executed:
         """Withholds money for a transfer."""
         return self._call("POST", "/v1/wallet/holds", key=idempotency_key, body=body)
 
-    def post_hold(self, transaction_id: str, body: PostHold | None) -> Executed:
+    def post_hold(self, transaction_id: str, body: PostHold | None = None, *, idempotency_key: str | None = None) -> Executed:
         """Transfers withheld money, or a part of it."""
-        return self._call("POST", f"/v1/wallet/holds/{quote(transaction_id, safe='')}/post", body=body)
+        return self._call("POST", f"/v1/wallet/holds/{quote(transaction_id, safe='')}/post", key=idempotency_key, body=body)
 
-    def void_hold(self, transaction_id: str) -> Executed:
+    def void_hold(self, transaction_id: str, body: VoidHold | None = None, *, idempotency_key: str | None = None) -> Executed:
         """Releases withheld money."""
-        return self._call("POST", f"/v1/wallet/holds/{quote(transaction_id, safe='')}/void")
+        return self._call("POST", f"/v1/wallet/holds/{quote(transaction_id, safe='')}/void", key=idempotency_key, body=body)
 
-    def list_wallet_postings(self, *, after: str | None = None, limit: int | None = None) -> Postings:
-        """Lists the changes of all accounts of this key's owner, in the order of the log."""
-        return self._call("GET", "/v1/wallet/postings", {"after": after, "limit": limit})
+    def list_transit_entries(self, cluster: str, *, after: str | None = None) -> TransitEntries:
+        """Lists what the transit account of another cluster has posted, credited and returned."""
+        return self._call("GET", "/v1/wallet/links/entries", {"cluster": cluster, "after": after})
+
+    def poll_links(self, body: LinkPoll) -> LinkListing:
+        """Shows this cluster's position, its links to other clusters, and its open transfers to them."""
+        return self._call("POST", "/v1/wallet/links/poll", body=body)
+
+    def execute_link_steps(self, body: LinkSteps) -> LinkStepResults:
+        """Executes steps of transfers between clusters, and of repairs. Needs rules 6."""
+        return self._call("POST", "/v1/wallet/links/steps", body=body)
+
+    def list_wallet_postings(self, *, after: str | None = None, start_time: Time | None = None, end_time: Time | None = None, account: str | None = None, code: int | None = None, reference: str | None = None, limit: int | None = None, min_seq: str | None = None, consistent: bool | None = None) -> Postings:
+        """Lists or searches the changes of all accounts of this key's owner, in the order of the log."""
+        return self._call("GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "code": code, "reference": reference, "limit": limit, "min_seq": min_seq, "consistent": consistent})
 
     def list_sent_money(self, *, after: str | None = None, limit: int | None = None) -> SentTransfers:
         """Lists the money on its way to other clusters through accounts of this key's owner."""
@@ -973,7 +1375,7 @@ class Client:
         """Transfers money that has arrived in another cluster to the account that stands for it."""
         return self._call("POST", f"/v1/wallet/sent/{quote(credit_id, safe='')}/post")
 
-    def void_sent_money(self, credit_id: str, body: VoidSent | None) -> Executed:
+    def void_sent_money(self, credit_id: str, body: VoidSent | None = None) -> Executed:
         """Releases money that another cluster has refused."""
         return self._call("POST", f"/v1/wallet/sent/{quote(credit_id, safe='')}/void", body=body)
 
@@ -981,10 +1383,14 @@ class Client:
         """Transfers money between several accounts at once."""
         return self._call("POST", "/v1/wallet/transfers", key=idempotency_key, body=body)
 
-    def get_transfer(self, transaction_id: str) -> TransferView:
+    def get_transfer(self, transaction_id: str, *, min_seq: str | None = None, consistent: bool | None = None) -> TransferView:
         """Shows what became of a request."""
-        return self._call("GET", f"/v1/wallet/transfers/{quote(transaction_id, safe='')}")
+        return self._call("GET", f"/v1/wallet/transfers/{quote(transaction_id, safe='')}", {"min_seq": min_seq, "consistent": consistent})
 
     def cancel_transfer(self, transaction_id: str) -> TransferView:
         """Makes sure that no request with this id is executed from now on, and shows what became of the one that was."""
         return self._call("DELETE", f"/v1/wallet/transfers/{quote(transaction_id, safe='')}")
+
+    def reverse_transfer(self, transaction_id: str, body: NewReversal | None = None) -> Executed:
+        """Moves back what a transfer or a posted hold has moved. This happens once."""
+        return self._call("POST", f"/v1/wallet/transfers/{quote(transaction_id, safe='')}/reverse", body=body)

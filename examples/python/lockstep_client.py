@@ -357,7 +357,7 @@ class Executed(TypedDict):
     Transaction_id: str
     # What was moved or withheld. Of legs: the sum that was received.
     amount: NotRequired[str | None]
-    # The balances right after it, of those of its accounts that belong to the key's owner.
+    # The balances right after it, of the accounts of the key's owner that it has changed.
     balances: NotRequired[list[ResultingBalance]]
     # The currency of `amount` and `balances`.
     currency: NotRequired[str | None]
@@ -962,7 +962,7 @@ class ResultingBalance(TypedDict):
     account: str
     # What can be spent.
     available: str
-    # What is withheld. Absent for the `to_account` of a transfer or hold, where it does not change.
+    # What is withheld. Absent for the `to_account` of a transfer or post, where it does not change.
     withheld: NotRequired[str | None]
 
 

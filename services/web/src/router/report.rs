@@ -116,9 +116,11 @@ fn read_message(message: &Message<'_>) -> Option<LedgerReport> {
     let balance = |account, available, withheld| {
         Some(ReportedBalance { account: AccountId(account), available: money(available)?, withheld })
     };
+    // A hold and a void leave the receiver's balance as it is.
+    let is_credited = get(tags::TRANSFER_MODE) != b"2" && get(tags::HOLD_ACTION) != b"2";
     let balances = [
         balance(accounts[0], tags::AVAILABLE_BALANCE, money(tags::WITHHELD_BALANCE)),
-        balance(accounts[1], tags::CREDIT_AVAILABLE, None),
+        balance(accounts[1], tags::CREDIT_AVAILABLE, None).filter(|_| is_credited),
     ];
     let amount = money(tags::TRANSFER_UNITS).or_else(|| money(tags::TRANSFER_AMOUNT));
     let choice = [tags::HOLD_ACTION, tags::TRANSFER_MODE, tags::LEG_COUNT];

@@ -8,7 +8,7 @@ use launcher::{LocalPlan, token_of};
 use std::process::Command;
 
 /// A valid request can still violate a rule of the exchange, or exceed a rate limit. A batch or bulk is answered though some of its
-/// requests are malformed.
+/// requests are malformed. The schema cannot say which operations of a group need ids.
 const RULES: &str = r#"
 [checks]
 positive_data_acceptance.expected-statuses = ["2xx", "401", "403", "404", "409", "422", "429"]
@@ -18,6 +18,9 @@ checks.negative_data_rejection.enabled = false
 [[operations]]
 include-name = "POST /v1/wallet/bulk"
 checks.negative_data_rejection.enabled = false
+[[operations]]
+include-name = "POST /v1/wallet/groups"
+checks.positive_data_acceptance.enabled = false
 "#;
 
 #[test]

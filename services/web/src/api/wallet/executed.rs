@@ -32,7 +32,7 @@ pub(crate) struct Executed {
     /// The currency of `amount` and `balances`.
     #[serde(skip_serializing_if = "Option::is_none")]
     currency: Option<String>,
-    /// The balances right after it, of those of its accounts that belong to the key's owner.
+    /// The balances right after it, of the accounts of the key's owner that it has changed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     balances: Vec<ResultingBalance>,
 }
@@ -44,7 +44,7 @@ pub(crate) struct ResultingBalance {
     account: String,
     /// What can be spent.
     available: String,
-    /// What is withheld. Absent for the `to_account` of a transfer or hold, where it does not change.
+    /// What is withheld. Absent for the `to_account` of a transfer or post, where it does not change.
     #[serde(skip_serializing_if = "Option::is_none")]
     withheld: Option<String>,
 }

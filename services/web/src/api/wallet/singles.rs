@@ -1,6 +1,7 @@
 //! The endpoints that change the ledger with one request.
 
 use super::executed::{Executed, OpenedAccount};
+use super::problems;
 use super::requests::{self, Kind, Unread};
 use super::schemas::{self, WriteErrors};
 use super::writes::{self, Answer, Write};
@@ -12,6 +13,7 @@ use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::http::HeaderMap;
 use std::sync::Arc;
+use wire::event::RejectReason;
 
 async fn execute(
     app: &App,
@@ -27,6 +29,13 @@ async fn execute(
 /// The fields of a body that may be left out.
 fn optional_body(body: &[u8]) -> Result<Fields, Problem> {
     if matches!(body.trim_ascii(), b"" | b"null") { Fields::of_query(None) } else { Fields::of_body(body) }
+}
+
+/// The fields of a body, and the account of the path.
+fn with_account(body: &[u8], account: String) -> Result<Fields, Problem> {
+    let unknown = |_| problems::of(RejectReason::UnknownAccount).of("account");
+    requests::account("account", &account).map_err(unknown)?;
+    Fields::of_body(body)?.with("account", account)
 }
 
 /// Posts or voids a hold.
@@ -225,7 +234,7 @@ pub(in crate::api) async fn set_status(
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Answer, Problem> {
-    execute(&app, trader, Kind::Status, &headers, Fields::of_body(&body)?.with("account", account)?).await
+    execute(&app, trader, Kind::Status, &headers, with_account(&body, account)?).await
 }
 
 /// Replaces the limits of a balance. The key needs `manage_accounts`.
@@ -248,7 +257,7 @@ pub(in crate::api) async fn set_limits(
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Answer, Problem> {
-    execute(&app, trader, Kind::Limits, &headers, Fields::of_body(&body)?.with("account", account)?).await
+    execute(&app, trader, Kind::Limits, &headers, with_account(&body, account)?).await
 }
 
 /// Replaces the metadata of an account.
@@ -271,5 +280,5 @@ pub(in crate::api) async fn set_metadata(
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Answer, Problem> {
-    execute(&app, trader, Kind::Metadata, &headers, Fields::of_body(&body)?.with("account", account)?).await
+    execute(&app, trader, Kind::Metadata, &headers, with_account(&body, account)?).await
 }

@@ -147,6 +147,11 @@ impl Book {
         let (key, is_post) = (self.key(&request), entry.kind == EntryKind::Posted);
         if is_post {
             self.posted += 1;
+            // A late post can arrive between the two reads. As both open and posted, the transfer would be credited again.
+            let posted_id = entry.credit_id;
+            if let Some(open) = self.open.get_mut(&key) {
+                open.retain(|transfer| transfer.credit_id != posted_id);
+            }
             self.claim(key, &request);
         }
         self.book(key, request, if is_post { entry.amount } else { -entry.amount });

@@ -287,6 +287,11 @@ fn no_money_is_made_or_lost_when_clusters_lose_history() {
 }
 
 #[test]
+fn a_post_between_the_reads_of_a_repair_is_not_credited_again() {
+    check(Plan::Losses, 1_112..1_113, &[]);
+}
+
+#[test]
 fn failovers_need_no_repair() {
     let counts = check(Plan::Failovers, seeds(10), &["a failover", "a coordinator is killed"]);
     assert_eq!(counts.get("a stopped pair is repaired"), None);

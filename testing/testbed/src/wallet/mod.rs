@@ -237,15 +237,15 @@ fn kill_one_after_another(
 ) -> anyhow::Result<Vec<Kill>> {
     let mut ended = vec![EndedProcesses::new(); clusters.len()];
     let mut killed = Vec::new();
-    wait_for_answers(clusters, wallets, &ended, shutdown)?;
     for (nth, role) in roles.iter().copied().enumerate() {
         let at = nth % clusters.len();
         if let Some(account) = moved.filter(|_| nth == 1) {
             // Money follows it from now on, also while a node there is killed.
             move_account(&clusters[0], account, &wallets.names[1])?;
             writeln!(out, "an account moves from {} to {}", wallets.names[0], wallets.names[1])?;
-            wait_for_answers(clusters, wallets, &ended, shutdown)?;
         }
+        // The nodes' reports have grown old while the books were compared.
+        wait_for_answers(clusters, wallets, &ended, shutdown)?;
         let cluster = &mut clusters[at];
         let configuration = cluster.configuration().clone();
         let now = cluster.clock().now();

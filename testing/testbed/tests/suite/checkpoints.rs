@@ -160,6 +160,8 @@ fn a_start_with_a_checkpoint_leads_to_the_same_feeds_answers_and_files() {
     let mut checkpoints: Vec<_> = std::fs::read_dir(test.data("publisher-1").join("checkpoints"))
         .unwrap()
         .map(|entry| entry.unwrap().path())
+        // The kill above can leave a half-written file.
+        .filter(|path| path.extension().is_some_and(|extension| extension == "checkpoint"))
         .collect();
     checkpoints.sort();
     assert_eq!(checkpoints.len(), 2, "{checkpoints:?}");

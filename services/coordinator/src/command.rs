@@ -32,7 +32,7 @@ pub struct CoordinateArgs {
 }
 
 impl CoordinateArgs {
-    /// Carries money until the process is told to stop, or compares or repairs the books.
+    /// Carries money until the process is stopped, or compares or repairs the books.
     ///
     /// # Errors
     /// The configuration is not valid, the books differ, or a cluster does not answer.

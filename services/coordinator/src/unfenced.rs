@@ -68,7 +68,7 @@ pub(crate) fn split_bulk(mut response: Response, requests: usize) -> Option<Vec<
 const FORWARDED_CODE: u16 = 1;
 
 /// The codes of refusals that concern the credit itself, so that trying again does not help. After any other one the same request is
-/// sent again: the exchange is busy, behind or stopped, or a person must mend something.
+/// sent again: the exchange is busy, behind or stopped, or an operator must fix something.
 const REFUSALS: [&str; 14] = [
     "accountStatus",
     "insufficientFunds",

@@ -121,7 +121,7 @@ impl ToCommands for MoveAccountArgs {
 pub(crate) struct LedgerRightsArgs {
     /// The number of the participant.
     participant: u32,
-    /// It may give its accounts credit limits, and so pay out money that nobody has deposited.
+    /// It may give its accounts credit limits, and so pay out money that was never deposited.
     #[arg(long)]
     credit: bool,
     /// It may open transit accounts, whose names begin with `to-`. For the participant of the coordinators.

@@ -55,7 +55,7 @@ pub(crate) struct ReportedBalance {
     pub(crate) withheld: Option<Money>,
 }
 
-/// The fields by which one request is told from another one with the same id, where there is no token.
+/// The fields that distinguish one request from another one with the same id, where there is no token.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ExecutedFields {
     pub(super) msg_type: Vec<u8>,

@@ -179,7 +179,8 @@ impl Generator {
         match d.below(4) {
             0 => {
                 let code = CurrencyCode::new(text.as_bytes()).unwrap_or_default();
-                let (currency, decimals) = (CurrencyId(d.below(5) as u16), d.of(&[2, 12, 19]));
+                let too_fine = if self.latest >= Rules(6) { 19 } else { 13 };
+                let (currency, decimals) = (CurrencyId(d.below(5) as u16), d.of(&[2, 12, too_fine]));
                 // No third currency.
                 let code = if text == "LATE" { CurrencyCode::default() } else { code };
                 DefineCurrency { currency, decimals, reserved: [0; 5], code }.into()

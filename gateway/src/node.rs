@@ -94,7 +94,8 @@ impl<T: Transport> GatewayNode<T> {
         if now < self.due && sessions.is_idle(now) && link.is_idle(now) {
             return Ok(sent);
         }
-        let (mut work, issued) = link.receive_control(now)?;
+        let (mut work, issued) =
+            link.receive_control(now, &mut |from, message| sessions.handle_control(now, from, message))?;
         work += sent;
         link.take_gateways().for_each(|gateway| sessions.handle_gateway_alive(now, gateway));
         sessions.set_halted(link.is_halted());

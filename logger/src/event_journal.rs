@@ -1,15 +1,17 @@
 //! The journal of events, from which followers and gateways are served. It holds only events of committed frames.
 //!
-//! Events come from the stream. Those that the other loggers have archived are not there: they are fetched from the archives.
+//! Events come from the hot engine ([`EventSources`]). Those that the other loggers have archived are not there: they are fetched from the archives.
 
+use crate::event_sources::EventSources;
 use crate::frame_log::CauseStatus;
 use crate::log::Log;
 use crate::log_rate_limit::LogRateLimit;
 use archive::{EventSource, FetchedEvent};
 use bus::{Delivery, StreamKind, Subscription};
+use cluster::Message;
 use journal::JournalError;
 use node::SessionNames;
-use wire::{Epoch, Event, Nanos, Outbound, Position};
+use wire::{Epoch, Event, FrameError, Nanos, Outbound, Position};
 
 /// A missing event is requested in the stream for this time before it is fetched.
 const FETCH_AFTER: Nanos = Nanos::SECOND;
@@ -25,6 +27,7 @@ const MAX_FETCHED_PER_CYCLE: usize = 256;
 pub(crate) struct EventJournal<S, L> {
     journal: L,
     stream: S,
+    sources: EventSources,
     /// The journals of the other loggers, archives included.
     source: Box<dyn EventSource>,
     /// When the source is polled next; `None` while the events come from the stream.
@@ -51,12 +54,19 @@ enum AppendError {
 }
 
 impl<S: Subscription, L: Log> EventJournal<S, L> {
-    pub(crate) fn new(journal: L, mut stream: S, source: Box<dyn EventSource>, names: SessionNames) -> Self {
+    pub(crate) fn new(
+        journal: L,
+        (mut stream, sources): (S, EventSources),
+        source: Box<dyn EventSource>,
+        names: SessionNames,
+    ) -> Self {
         // No event is stored before the leader reports its cause as committed.
         stream.set_wakeups(false);
+        sources.apply(&mut stream);
         Self {
             journal,
             stream,
+            sources,
             source,
             fetching: None,
             next_fetch_at: Nanos(0),
@@ -72,9 +82,17 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
     /// unless a power cut has taken frames that were committed unsynced. That is checked first.
     pub(crate) fn begin_epoch(&mut self, epoch: Epoch) {
         self.epoch = epoch;
+        self.sources.handle_epoch();
         self.is_verified = false;
         self.fetching = None;
         self.stream.begin_session(self.names.of(StreamKind::Events, epoch), self.journal.next());
+    }
+
+    /// Handles a message of the control group.
+    pub(crate) fn handle_message(&mut self, message: &Message) {
+        if self.sources.handle_message(message) {
+            self.sources.apply(&mut self.stream);
+        }
     }
 
     /// The next poll reads the stream: more may be committed.
@@ -126,12 +144,12 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
             return self.fetch(now, status_of);
         }
         let Self { journal, stream, .. } = self;
-        let mut failed = None;
+        let (mut failed, first) = (None, journal.next());
         let work = stream.poll(now, &mut |_, message| {
             if failed.is_some() {
                 return Delivery::Refused;
             }
-            match append(journal, message, status_of) {
+            match append(journal, Event::read_verified(message), status_of) {
                 Ok(()) => Delivery::Accepted,
                 Err(error) => {
                     failed = Some(error);
@@ -139,6 +157,9 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
                 }
             }
         })?;
+        if journal.next() > first && stream.missing_since().is_none() && self.sources.set_last_resort(false) {
+            self.sources.apply(&mut self.stream);
+        }
         match failed {
             Some(AppendError::Failed(error)) => return Err(error.into()),
             Some(AppendError::NoRoom(error)) if self.log_rate_limit.is_due(now) => {
@@ -179,10 +200,13 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
             let Self { journal, source, log_rate_limit, .. } = self;
             let appended = match source.poll() {
                 FetchedEvent::Pending => return Ok(work),
-                FetchedEvent::Event(event) => append(journal, event, status_of),
+                FetchedEvent::Event(event) => append(journal, Event::read(event), status_of),
                 end => {
                     if let FetchedEvent::Gone(first) = end {
                         tracing::error!(event = %next, %first, "no logger has this event any more, archives included: put the segments back into events/archive of one logger, or set this logger's whole directory aside and start it empty");
+                    }
+                    if self.sources.set_last_resort(true) {
+                        self.sources.apply(&mut self.stream);
                     }
                     self.return_to_stream();
                     return Ok(work + 1);
@@ -244,11 +268,10 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
 
 fn append<L: Log>(
     journal: &mut L,
-    message: &[u8],
+    event: Result<Event<'_>, FrameError>,
     status_of: &dyn Fn(Position) -> CauseStatus,
 ) -> Result<(), AppendError> {
-    let event = Event::read_verified(message)
-        .map_err(|error| AppendError::Void(format!("a message is no event: {error}")))?;
+    let event = event.map_err(|error| AppendError::Void(format!("a message is no event: {error}")))?;
     match status_of(event.cause()) {
         CauseStatus::Committed => {}
         CauseStatus::Pending => return Err(AppendError::Pending),
@@ -259,7 +282,7 @@ fn append<L: Log>(
             )));
         }
     }
-    journal.append(message).map_err(|error| match error {
+    journal.append_event(&event).map_err(|error| match error {
         JournalError::NoSpace { .. } => AppendError::NoRoom(error),
         JournalError::Refused { .. } => AppendError::Void(error.to_string()),
         other => AppendError::Failed(other),

@@ -13,7 +13,7 @@ use node::SessionNames;
 use node::configuration::Durability;
 use std::io;
 use std::net::SocketAddr;
-use wire::{Epoch, Frame, Nanos, Position, Seq};
+use wire::{Epoch, Frame, FrameError, Nanos, Position, Seq};
 
 /// The log, the stream from which it is written, and this logger's promise.
 #[derive(Debug)]
@@ -133,13 +133,14 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
                 }
                 Action::Restore(_) => unreachable!("no snapshot replaces a log"),
                 Action::Apply(bytes) => {
-                    if let Ok(frame) = Frame::read(bytes)
+                    let frame = Frame::read(bytes);
+                    if let Ok(frame) = frame
                         && frame.position().seq != next
                     {
                         // The first fetched frame is where the two logs differ, which may be earlier.
                         acceptor.expect_again(frame.position().seq);
                     }
-                    append_frame(acceptor, log, bytes, before_first).map(|()| catch_up.handle_applied(now))
+                    append_frame(acceptor, log, frame, before_first).map(|()| catch_up.handle_applied(now))
                 }
             };
             if let Err(error) = applied {
@@ -190,7 +191,7 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
             if failed.is_some() {
                 return Delivery::Refused;
             }
-            match append_frame(acceptor, log, message, before_first) {
+            match append_frame(acceptor, log, Frame::read_verified(message), before_first) {
                 Ok(()) => Delivery::Accepted,
                 Err(error) => {
                     failed = Some(error);
@@ -320,11 +321,10 @@ fn sample_positions(log: &impl Log, next: Seq, upto: Position) -> Vec<Position> 
 fn append_frame<L: Log>(
     acceptor: &mut Acceptor,
     log: &mut L,
-    message: &[u8],
+    frame: Result<Frame<'_>, FrameError>,
     before_first: &mut dyn FnMut() -> io::Result<()>,
 ) -> Result<(), AppendError> {
-    let frame = Frame::read_verified(message)
-        .map_err(|error| AppendError::Refused(format!("a message is no frame: {error}")))?;
+    let frame = frame.map_err(|error| AppendError::Refused(format!("a message is no frame: {error}")))?;
     let at = frame.position();
     match acceptor.handle_frame(&frame, &AsHistory(&*log)) {
         FrameAction::Append => {}
@@ -342,7 +342,7 @@ fn append_frame<L: Log>(
     if log.next() == 1 {
         before_first().map_err(|error| AppendError::Failed(error.into()))?;
     }
-    log.append(message).map_err(|error| match error {
+    log.append_frame(&frame).map_err(|error| match error {
         JournalError::NoSpace { .. } => {
             acceptor.expect_again(at.seq);
             AppendError::NoRoom(error)

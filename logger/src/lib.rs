@@ -26,6 +26,7 @@
 mod damage;
 mod dump;
 mod event_journal;
+mod event_sources;
 mod format;
 mod frame_log;
 mod log;

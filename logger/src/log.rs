@@ -2,7 +2,7 @@
 
 use cluster::acceptor::LogView;
 use journal::{Journal, JournalError};
-use wire::{Position, Seq};
+use wire::{Event, Frame, Position, Seq};
 
 /// A log of messages, numbered without gaps. Appended messages are *written*; another thread *syncs* them later.
 pub trait Log {
@@ -11,6 +11,22 @@ pub trait Log {
     /// # Errors
     /// Nothing was written. [`JournalError::NoSpace`] may be tried again; [`JournalError::Failed`] is final.
     fn append(&mut self, message: &[u8]) -> Result<(), JournalError>;
+
+    /// The same for a frame that was read, and need not be checked again.
+    ///
+    /// # Errors
+    /// As there.
+    fn append_frame(&mut self, frame: &Frame<'_>) -> Result<(), JournalError> {
+        self.append(frame.bytes())
+    }
+
+    /// The same for an event.
+    ///
+    /// # Errors
+    /// As there.
+    fn append_event(&mut self, event: &Event<'_>) -> Result<(), JournalError> {
+        self.append(event.bytes())
+    }
 
     /// The message of this number.
     fn get(&self, number: u64) -> Option<&[u8]>;
@@ -68,6 +84,14 @@ pub struct Extent {
 impl Log for Journal {
     fn append(&mut self, message: &[u8]) -> Result<(), JournalError> {
         Journal::append(self, message)
+    }
+
+    fn append_frame(&mut self, frame: &Frame<'_>) -> Result<(), JournalError> {
+        Journal::append_frame(self, frame)
+    }
+
+    fn append_event(&mut self, event: &Event<'_>) -> Result<(), JournalError> {
+        Journal::append_event(self, event)
     }
 
     fn get(&self, number: u64) -> Option<&[u8]> {

@@ -4,6 +4,7 @@
 //! orders promises, truncations and appends.
 
 use crate::event_journal::EventJournal;
+use crate::event_sources::EventSources;
 use crate::frame_log::FrameLog;
 use crate::log::{Extent, Log};
 use crate::promise_store::{DurableState, IncarnationEnd, PromiseStore, Unsynced};
@@ -59,7 +60,9 @@ pub struct LoggerSettings {
     pub startup_listen_time: Nanos,
     /// Where the sequencers take requests for frames.
     pub sequencers: BTreeMap<NodeId, SocketAddr>,
-    /// Where the other loggers take requests for frames.
+    /// Where the engines take requests for events.
+    pub engines: BTreeMap<NodeId, SocketAddr>,
+    /// Where the other loggers take requests for frames and events.
     pub loggers: Vec<SocketAddr>,
 }
 
@@ -81,6 +84,7 @@ impl LoggerSettings {
             heartbeat_interval: configuration.timing.present(),
             startup_listen_time: Nanos(configuration.timing.present().0 * STARTUP_HEARTBEATS),
             sequencers: sequencers.collect(),
+            engines: configuration.nodes_of(Role::Engine).map(|other| (other.id, address(other))).collect(),
             loggers: others.map(address).collect(),
         }
     }
@@ -218,10 +222,11 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
             status_publisher: beacon,
         } = ports;
         let names = settings.names;
+        let sources = EventSources::new(settings.engines.clone(), settings.loggers.clone());
         Ok(Self {
             repair: RepairServer::new(requests, names, settings.max_datagram),
             frames: FrameLog::new(frames, sequenced, catch_up, promise, names),
-            events: EventJournal::new(events, event_stream, archived_events, names),
+            events: EventJournal::new(events, (event_stream, sources), archived_events, names),
             settings,
             control,
             acks,
@@ -310,6 +315,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
             | Message::Granted(_) => {
                 inbox.push((from, message));
             }
+            Message::HotEngine(_) | Message::Disputes(_) => inbox.push((from, message)),
             _ => {}
         })?;
         for (from, message) in inbox.drain(..) {
@@ -318,7 +324,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
                 Message::Leader(leading) => self.handle_leading(now, from, &leading)?,
                 Message::IncarnationIssued(issued) => self.handle_incarnation(issued)?,
                 Message::Granted(grant) => self.handle_granted(&grant)?,
-                _ => {}
+                other => self.events.handle_message(&other),
             }
         }
         self.inbox = inbox;
@@ -463,7 +469,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
             tracing::info!(epoch = %position.epoch, %position, life = %self.state.incarnation, "the epoch's start is held: acknowledging");
         }
         self.acknowledged = position;
-        self.next_ack_at = now.saturating_add(self.settings.ack_interval);
+        self.next_ack_at = now.next_period(self.settings.ack_interval);
         let LoggerSettings { cluster, node: logger, .. } = self.settings;
         let ack = Ack { cluster, logger, incarnation: self.state.incarnation, position };
         self.acks.send(&ack.to_bytes()).context("cannot acknowledge")?;

@@ -412,7 +412,8 @@ impl<'s> StampingTurn<'s> {
 /// Checks that an instance may send this command under this number.
 /// Returns whether it opens the instance.
 fn check_command(instance: GatewayInstance, number: u64, bytes: &[u8]) -> Result<bool, ViolationKind> {
-    let frame = Frame::read(bytes).map_err(ViolationKind::Unreadable)?;
+    // The checksum was checked with the packet.
+    let frame = Frame::read_verified(bytes).map_err(ViolationKind::Unreadable)?;
     let command = frame.any_command().map_err(ViolationKind::Unreadable)?;
     if !command.from_gateway() {
         return Err(ViolationKind::NotAllowed(frame.header().kind));

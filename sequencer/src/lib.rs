@@ -6,10 +6,10 @@
 //! | `command_sequencer` | the commands of all gateways in one order |
 //! | `stamp` | number, epoch, time and chain of each frame |
 //! | `committed_state` | what the committed history defines, so that a new leader can go on |
-//! | `service` | the sequencer as a process runs it: its sockets, and how it ends |
+//! | `service`, `exit_signal` | the sequencer as a process runs it: its sockets, how it ends, and how supervisors notice that |
 //! | `calendar_steps`, `snapshot_schedule`, `gateway_monitor` | what a leader stamps by itself |
 //!
-//! All but `service` do no I/O but through ports. The simulator drives the node with ports of its own.
+//! All but these two do no I/O but through ports. The simulator drives the node with ports of its own.
 //!
 //! # Invariants
 //!
@@ -27,6 +27,7 @@
 mod calendar_steps;
 mod command_sequencer;
 mod committed_state;
+mod exit_signal;
 mod gateway_monitor;
 mod node;
 mod service;

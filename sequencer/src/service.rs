@@ -1,5 +1,6 @@
 //! The sequencer as a service of its process: its sockets, and how it ends.
 
+use crate::exit_signal::ExitSignal;
 use crate::{SequencerNode, SequencerPorts, SequencerSettings, check_snapshot};
 use ::node::{Duty, Service, Started, StatusPublisher, StreamPosition};
 use anyhow::Context;
@@ -29,10 +30,12 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
 pub fn open(started: &Started) -> anyhow::Result<Box<dyn Service>> {
     let Started { description: configuration, node, .. } = started;
     let settings = SequencerSettings::of(configuration, node, started.token());
+    let is_watched = configuration.watched_sequencers().any(|watched| watched.id == node.id);
     Ok(Box::new(SequencerService {
         node: SequencerNode::new(settings, ports(started)?),
         quiet: FAREWELL_QUIET.max(Nanos(3 * configuration.timing.repair_retry.0)),
         farewell: None,
+        exit_signal: is_watched.then(|| ExitSignal::open(node.address.into())).flatten(),
     }))
 }
 
@@ -56,6 +59,7 @@ struct SequencerService {
     /// After so long without a request for missing frames, the followers have everything.
     quiet: Nanos,
     farewell: Option<Farewell>,
+    exit_signal: Option<ExitSignal>,
 }
 
 /// A leader that stops: it reports the end of the stream, and answers requests for missing frames, since the loggers may lack
@@ -80,7 +84,9 @@ impl Duty for SequencerService {
             let sent = self.node.publication().do_work(now);
             return sent.context("cannot send the end of the sequenced stream");
         }
-        self.node.do_work(now)
+        let work = self.node.do_work(now)?;
+        self.exit_signal.iter_mut().for_each(|signal| signal.poll(now));
+        Ok(work)
     }
 
     fn next_deadline(&self) -> Option<Nanos> {

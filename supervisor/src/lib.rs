@@ -16,6 +16,7 @@
 
 #![forbid(unsafe_code)]
 
+mod exit_watch;
 mod instructions;
 mod node;
 pub mod raft;

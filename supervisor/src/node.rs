@@ -111,6 +111,12 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
         &self.core
     }
 
+    /// The process of this sequencer has ended, as its host says.
+    pub fn handle_exit(&mut self, sequencer: NodeId) {
+        tracing::info!(%sequencer, "the process of this sequencer has ended: its connection is closed");
+        self.core.handle_exit(sequencer);
+    }
+
     /// Whether a message of another node has arrived.
     #[must_use]
     pub fn has_message(&self) -> bool {

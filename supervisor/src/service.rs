@@ -1,5 +1,6 @@
 //! The supervisor as a service of its process: one thread runs the duty cycle, another one runs Raft.
 
+use crate::exit_watch::ExitWatch;
 use crate::raft::{RaftLog, RaftLogConfig, Timing};
 use crate::{InstructionVerifier, SupervisorNode, SupervisorPorts, roster, timeouts};
 use ::node::{Duty, Idle, Service, Started, StatusPublisher, StreamPosition};
@@ -38,7 +39,8 @@ pub fn open(started: &Started) -> anyhow::Result<Box<dyn Service>> {
 struct SupervisorService {
     node: SupervisorNode<Multicast, RaftLog<ControlRecord>>,
     waker: Arc<OnceLock<Arc<Waker>>>,
-    /// Raft's thread has something new for the node.
+    exits: ExitWatch,
+    /// Another thread has something new for the node.
     has_news: Arc<AtomicBool>,
     /// When the node has work though nothing has come.
     due: Nanos,
@@ -60,6 +62,13 @@ impl SupervisorService {
                 }
             })
         };
+        let sequencers = configuration.watched_sequencers();
+        let wake_for_exit = Arc::clone(&wake);
+        let exits = ExitWatch::start(
+            sequencers.map(|sequencer| (sequencer.id, configuration.route(sequencer, sequencer.address))),
+            move || wake_for_exit(),
+        )
+        .context("cannot start the threads that watch the sequencers")?;
         let election = Duration::from_nanos(configuration.timing.election.0);
         let config = RaftLogConfig {
             cluster: configuration.cluster_id(),
@@ -103,7 +112,7 @@ impl SupervisorService {
         let mut supervisor =
             SupervisorNode::new(roster(configuration), timeouts(configuration), verifier, ports);
         supervisor.set_placement(configuration, node);
-        Ok(Self { node: supervisor, waker, has_news, due: Nanos(0) })
+        Ok(Self { node: supervisor, waker, exits, has_news, due: Nanos(0) })
     }
 }
 
@@ -122,6 +131,7 @@ impl Duty for SupervisorService {
         if let Some(error) = self.node.log_mut().failure() {
             return Err(error).context("this supervisor takes no part any more; start it again");
         }
+        self.exits.take().for_each(|sequencer| self.node.handle_exit(sequencer));
         let work = self.node.do_work(now)?;
         let is_beside_leader = self.node.core().is_beside_leading_sequencer();
         self.node.log_mut().defer_candidacy(is_beside_leader);

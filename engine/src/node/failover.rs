@@ -190,9 +190,8 @@ impl FailoverState {
     #[must_use]
     pub fn takeover_at(&self) -> Option<Nanos> {
         let last = self.last_heartbeat.filter(|_| self.ready && !self.is_hot())?;
-        let successor = self.hot.and_then(|hot| hot.successor);
         let cut_off = self.checked_at > self.leader_heartbeat_at.saturating_add(self.timeouts.leader);
-        (successor == Some(self.node) && !cut_off).then(|| last.at.saturating_add(self.takeover.at(last.at)))
+        (self.is_successor() && !cut_off).then(|| last.at.saturating_add(self.takeover.at(last.at)))
     }
 
     /// Takes over if it is time to, and returns the new hot engine. All messages received by `now` must have been
@@ -248,6 +247,12 @@ impl FailoverState {
     #[must_use]
     pub fn is_hot(&self) -> bool {
         self.hot.is_some_and(|hot| (hot.engine, hot.token) == (self.node, self.token))
+    }
+
+    /// Whether this engine is the one that takes over from the hot one.
+    #[must_use]
+    pub fn is_successor(&self) -> bool {
+        self.hot.is_some_and(|hot| hot.successor == Some(self.node))
     }
 
     /// The highest known term.

@@ -3,7 +3,7 @@
 use super::EngineSettings;
 use super::digest_history::MAX_UNREPORTED_FRAMES;
 use super::poison::{self, PoisonStore};
-use super::ring::{Disposition, RingConsumer, Slot};
+use super::ring::{Disposition, Reception, RingConsumer, Waiting};
 use super::shared::{Instructions, Progress, Report, Shared};
 use crate::snapshot::SnapshotWriter;
 use anyhow::Context;
@@ -47,8 +47,6 @@ pub struct MatcherAgent<T: Transport> {
     replica: Replica<Exchange>,
     limits: Limits,
     ring: RingConsumer,
-    /// The number of frames that were announced to the replica, counted like [`RingConsumer::popped`].
-    announced: u64,
     events: T::Publication,
     heartbeats: node::MulticastSender<T::Socket>,
     poison_store: Box<dyn PoisonStore>,
@@ -103,7 +101,6 @@ impl<T: Transport> MatcherAgent<T> {
             replica: empty_replica(limits)?,
             limits,
             ring,
-            announced: 0,
             events,
             heartbeats,
             poison_store,
@@ -229,42 +226,12 @@ impl<T: Transport> MatcherAgent<T> {
         Ok(())
     }
 
-    /// Announces the waiting frames behind the next one to the replica.
-    fn announce_frames(&mut self) {
-        let popped = self.ring.popped();
-        self.announced = self.announced.max(popped + 1);
-        while self.announced <= popped + LOOKAHEAD as u64 {
-            let before = (self.announced - popped) as usize; // at most LOOKAHEAD
-            let replica = &mut self.replica;
-            let announced = self.ring.look_at(before, |slot| {
-                // A frame that cannot be read is an error when its turn comes.
-                if let Ok(frame) = Frame::read_verified(slot.bytes()) {
-                    replica.announce(&frame);
-                }
-            });
-            if announced.is_none() {
-                break;
-            }
-            self.announced += 1;
-        }
-    }
-
     /// Executes waiting frames, up to a batch.
     fn execute(&mut self) -> anyhow::Result<usize> {
-        let mut done = 0;
-        while done < MAX_FRAMES_PER_CYCLE {
-            self.announce_frames();
-            let Some(slot) = self.ring.pop() else { break };
-            done += 1;
-            if slot.generation() != self.generation {
-                // Either the frame belongs to a void history, or new instructions came with it.
-                self.follow_instructions()?;
-                if slot.generation() != self.generation {
-                    continue;
-                }
-            }
-            self.apply(&slot)?;
-        }
+        let mut waiting = self.ring.lend();
+        let done = self.execute_frames(&mut waiting);
+        self.ring.give_back(waiting);
+        let done = done?;
         if done > 0 {
             self.report_progress();
         }
@@ -277,14 +244,35 @@ impl<T: Transport> MatcherAgent<T> {
         Ok(done)
     }
 
-    fn apply(&mut self, slot: &Slot) -> anyhow::Result<()> {
-        let frame = Frame::read_verified(slot.bytes())
+    fn execute_frames(&mut self, waiting: &mut Waiting) -> anyhow::Result<usize> {
+        for done in 0..MAX_FRAMES_PER_CYCLE {
+            let announce = |bytes: &[u8]| {
+                // A frame that cannot be read is an error when its turn comes.
+                if let Ok(frame) = Frame::read_verified(bytes) {
+                    self.replica.announce(&frame);
+                }
+            };
+            let Some((bytes, reception)) = waiting.pop(LOOKAHEAD as u64, announce) else { return Ok(done) };
+            if reception.generation != self.generation {
+                // Either the frame belongs to a void history, or new instructions came with it.
+                self.follow_instructions()?;
+            }
+            if reception.generation == self.generation {
+                self.apply(bytes, reception)?;
+            }
+        }
+        Ok(MAX_FRAMES_PER_CYCLE)
+    }
+
+    fn apply(&mut self, bytes: &[u8], reception: &Reception) -> anyhow::Result<()> {
+        let frame = Frame::read_verified(bytes)
             .with_context(|| format!("the frame after {} cannot be read", self.replica.position()))?;
         let first_event = self.replica.outbound();
         let replica = &mut self.replica;
-        let applied = catch_panic(|| match slot.disposition() {
-            Disposition::Execute => replica.apply(&frame),
-            Disposition::Skip => replica.skip(&frame),
+        let applied = catch_panic(|| match (reception.disposition, reception.follows) {
+            (Disposition::Execute, Some(before)) => replica.apply_behind(before, &frame),
+            (Disposition::Execute, None) => replica.apply(&frame),
+            (Disposition::Skip, _) => replica.skip(&frame),
         });
         applied.map_err(|words| poison::record_panic(&mut *self.poison_store, &frame, words))??;
         self.shared.record_digest(self.replica.position().seq, self.replica.digest());

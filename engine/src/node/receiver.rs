@@ -244,7 +244,6 @@ impl<T: Transport> ReceiverAgent<T> {
                 uncommitted = self.gate.uncommitted(),
                 "the hot engine has fallen silent: taking over"
             );
-            self.gate.set_hot(true);
             self.control.send(Message::HotEngine(hot));
             work += 1;
         }
@@ -276,16 +275,17 @@ impl<T: Transport> ReceiverAgent<T> {
         }
     }
 
-    /// Whether this engine sends its events.
+    /// Whether this engine sends its events, and so executes uncommitted frames. A third one does neither: after a lost epoch its state is
+    /// the only one that is not void.
     fn sends_events(&self) -> bool {
-        self.failover.is_hot() || self.settings.standby == Standby::Echo
+        let echoes = self.settings.standby == Standby::Echo && self.failover.is_successor();
+        self.failover.is_hot() || echoes && !self.divergence.comparison().is_disputed()
     }
 
     /// Logs a change of the hot engine.
     fn handle_role_change(&mut self, was_hot: bool) {
         let Some(hot) = self.failover.hot_engine() else { return };
         let is_hot = self.failover.is_hot();
-        self.gate.set_hot(self.sends_events());
         match (was_hot, is_hot) {
             (_, true) => tracing::info!(
                 term = hot.term.0,
@@ -315,7 +315,6 @@ impl<T: Transport> ReceiverAgent<T> {
         self.failover.restart_as(token);
         self.divergence.restart_as(token);
         self.limits.restart_as(token);
-        self.gate.set_hot(self.sends_events());
         self.rebuild(now);
         Ok(())
     }
@@ -358,10 +357,11 @@ impl<T: Transport> ReceiverAgent<T> {
         self.hot_heartbeats.schedule_read();
     }
 
-    /// The hot engine is woken by every frame. The others are only woken by its heartbeats, since they execute only
+    /// An engine that publishes is woken by every frame. The others are only woken by the hot one's heartbeats, since they execute only
     /// committed frames.
-    fn set_waking(&mut self) {
+    fn follow_role(&mut self) {
         let sends_events = self.sends_events();
+        self.gate.set_hot(sends_events);
         if sends_events && !self.is_woken_by_frames {
             self.sequenced.schedule_read();
         }
@@ -391,11 +391,12 @@ impl<T: Transport> ReceiverAgent<T> {
         try_match: &mut dyn FnMut() -> anyhow::Result<bool>,
     ) -> anyhow::Result<usize> {
         let messages = self.receive_control(now)? + self.watch_hot_engine(now)?;
-        self.set_waking();
+        self.follow_role();
         let pushed = self.ring.pushed();
         let received = self.catch_up(now)? + self.receive(now)?;
+        self.ring.flush();
         let taken = self.ring.pushed() - pushed;
-        let inline = (1..=MAX_INLINE_FRAMES).contains(&taken) && self.failover.is_hot();
+        let inline = (1..=MAX_INLINE_FRAMES).contains(&taken) && self.is_woken_by_frames;
         // Clients wait only for the matching thread.
         if taken > 0 && !(inline && try_match()?) {
             self.ring.wake_matcher();
@@ -413,6 +414,7 @@ impl<T: Transport> ReceiverAgent<T> {
             self.ring.wake_matcher();
         }
         if messages + received > 0 || has_changed || attested != self.attested {
+            self.report_confirmed(attested);
             self.attested = attested;
             self.shared.set_report(Report {
                 generation: self.generation,

@@ -1,9 +1,17 @@
-//! The ring from the receiving to the matching thread: a frame in each slot, and a wakeup for the sleeping thread.
+//! The way from the receiving to the matching thread: frames in batches, and a wakeup for the sleeping thread.
+//!
+//! It holds up to `rings.engine` frames. While the engine keeps up, the same few batches go back and forth and stay in the caches.
 
 use mio::Waker;
-use std::sync::atomic::{AtomicBool, Ordering, fence};
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering, fence};
 use std::sync::{Arc, OnceLock};
-use wire::MAX_FRAME_LEN;
+use wire::{MAX_FRAME_LEN, Position};
+
+/// The most frames of a batch.
+const BATCH_FRAMES: usize = 256;
+/// The most empty batches that are kept.
+const SPARE_BATCHES: usize = 8;
 
 /// What the matching thread does with a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,89 +22,119 @@ pub(crate) enum Disposition {
     Skip,
 }
 
-/// One frame.
-#[derive(Debug)]
-pub(crate) struct Slot {
-    generation: u32,
-    disposition: Disposition,
-    len: u16,
-    bytes: [u8; MAX_FRAME_LEN],
-    /// A frame that is too long for `bytes`.
-    long: Option<Box<[u8]>>,
-}
-
-impl Slot {
-    const EMPTY: Self =
-        Self { generation: 0, disposition: Disposition::Skip, len: 0, bytes: [0; MAX_FRAME_LEN], long: None };
-
+/// What the receiving thread knows of a frame.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Reception {
     /// The engine's generation when the frame was received.
-    pub(crate) fn generation(&self) -> u32 {
-        self.generation
-    }
-
-    pub(crate) fn disposition(&self) -> Disposition {
-        self.disposition
-    }
-
-    pub(crate) fn bytes(&self) -> &[u8] {
-        self.long.as_deref().unwrap_or_else(|| &self.bytes[..usize::from(self.len)])
-    }
+    pub(crate) generation: u32,
+    pub(crate) disposition: Disposition,
+    /// The position that it was found to follow; `None` if its chain was not checked.
+    pub(crate) follows: Option<Position>,
 }
 
-/// Wakes the matching thread if it sleeps. This costs nothing while the thread is awake.
+/// Frames, end to end.
 #[derive(Debug, Default)]
-struct Wakeup {
+struct Batch {
+    bytes: Vec<u8>,
+    /// Where each begins and ends.
+    frames: Vec<(usize, usize, Reception)>,
+}
+
+/// What the two ends share beside the batches.
+#[derive(Debug, Default)]
+struct Signals {
     asleep: AtomicBool,
     waker: OnceLock<Arc<Waker>>,
+    /// The numbers of frames that were passed on, and taken.
+    flushed: AtomicU64,
+    popped: AtomicU64,
 }
 
 /// The receiving thread's end.
 #[derive(Debug)]
 pub(crate) struct RingProducer {
-    slots: rtrb::Producer<Slot>,
-    wakeup: Arc<Wakeup>,
+    open: Batch,
+    full: rtrb::Producer<Batch>,
+    empty: rtrb::Consumer<Batch>,
+    signals: Arc<Signals>,
+    len: u64,
     pushed: u64,
 }
 
 /// The matching thread's end.
 #[derive(Debug)]
 pub(crate) struct RingConsumer {
-    slots: rtrb::Consumer<Slot>,
-    wakeup: Arc<Wakeup>,
+    full: rtrb::Consumer<Batch>,
+    empty: rtrb::Producer<Batch>,
+    waiting: Waiting,
+    signals: Arc<Signals>,
     len: usize,
-    popped: u64,
+}
+
+/// The frames that the matching thread has received and not taken.
+#[derive(Debug, Default)]
+pub(crate) struct Waiting {
+    batches: VecDeque<Batch>,
+    /// The next frame to take, and the next one to announce.
+    next: Cursor,
+    ahead: Cursor,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Cursor {
+    batch: usize,
+    frame: usize,
+    /// The number of frames before it, since the start.
+    count: u64,
 }
 
 /// Creates a ring for this number of frames.
 pub(crate) fn ring(len: usize) -> (RingProducer, RingConsumer) {
-    let (mut producer, mut consumer) = rtrb::RingBuffer::new(len);
-    // Every slot is written once. Otherwise the kernel would map the memory page by page while a burst waits.
-    while producer.push(Slot::EMPTY).is_ok() {}
-    while consumer.pop().is_ok() {}
-    let wakeup = Arc::new(Wakeup::default());
+    // Each batch has a frame, so there is always room for it.
+    let (full_in, full_out) = rtrb::RingBuffer::new(len);
+    let (mut empty_in, empty_out) = rtrb::RingBuffer::new(SPARE_BATCHES);
+    let batch = || Batch {
+        bytes: Vec::with_capacity(BATCH_FRAMES * MAX_FRAME_LEN),
+        frames: Vec::with_capacity(BATCH_FRAMES),
+    };
+    while empty_in.push(batch()).is_ok() {}
+    let signals = Arc::new(Signals::default());
     (
-        RingProducer { slots: producer, wakeup: Arc::clone(&wakeup), pushed: 0 },
-        RingConsumer { slots: consumer, wakeup, len, popped: 0 },
+        RingProducer {
+            open: batch(),
+            full: full_in,
+            empty: empty_out,
+            signals: Arc::clone(&signals),
+            len: len as u64,
+            pushed: 0,
+        },
+        RingConsumer { full: full_out, empty: empty_in, waiting: Waiting::default(), signals, len },
     )
 }
 
 impl RingProducer {
-    /// Copies a frame into the ring; false if it is full.
-    pub(crate) fn push(&mut self, generation: u32, frame: &[u8], disposition: Disposition) -> bool {
-        if self.slots.is_full() {
+    /// Copies a frame into the ring; false if it is full. The matching thread sees it after [`RingProducer::flush`].
+    pub(crate) fn push(&mut self, frame: &[u8], reception: Reception) -> bool {
+        if self.pushed - self.signals.popped.load(Ordering::Acquire) >= self.len {
             return false;
         }
-        let mut slot = Slot { generation, disposition, len: 0, bytes: [0; MAX_FRAME_LEN], long: None };
-        match slot.bytes.get_mut(..frame.len()) {
-            Some(bytes) => {
-                bytes.copy_from_slice(frame);
-                slot.len = frame.len() as u16; // at most MAX_FRAME_LEN
-            }
-            None => slot.long = Some(frame.into()),
+        let Batch { bytes, frames } = &mut self.open;
+        frames.push((bytes.len(), bytes.len() + frame.len(), reception));
+        bytes.extend_from_slice(frame);
+        self.pushed += 1;
+        if frames.len() == BATCH_FRAMES {
+            self.flush();
         }
-        let pushed = self.slots.push(slot).is_ok();
-        self.pushed += u64::from(pushed);
-        pushed
+        true
+    }
+
+    /// Passes on the pushed frames.
+    pub(crate) fn flush(&mut self) {
+        if !self.open.frames.is_empty() {
+            let batch = std::mem::replace(&mut self.open, self.empty.pop().unwrap_or_default());
+            self.signals.flushed.store(self.pushed, Ordering::Release);
+            self.full.push(batch).expect("there are no more batches than frames");
+        }
     }
 
     /// The number of frames pushed so far.
@@ -109,9 +147,9 @@ impl RingProducer {
         // Both threads have a fence between their write and their read: either the matching thread sees the frame, or
         // this one sees that it sleeps.
         fence(Ordering::SeqCst);
-        if self.wakeup.asleep.load(Ordering::Relaxed)
-            && self.wakeup.asleep.swap(false, Ordering::Relaxed)
-            && let Some(waker) = self.wakeup.waker.get()
+        if self.signals.asleep.load(Ordering::Relaxed)
+            && self.signals.asleep.swap(false, Ordering::Relaxed)
+            && let Some(waker) = self.signals.waker.get()
             && let Err(error) = waker.wake()
         {
             tracing::warn!(%error, "cannot wake the matching thread; it wakes by itself at its next deadline");
@@ -119,47 +157,83 @@ impl RingProducer {
     }
 }
 
+impl Cursor {
+    /// The frame here, if there is one. The cursor moves behind it.
+    fn advance<'a>(&mut self, batches: &'a VecDeque<Batch>) -> Option<(&'a [u8], &'a Reception)> {
+        let batch = batches.get(self.batch)?;
+        let (begin, end, reception) = &batch.frames[self.frame];
+        (self.frame, self.count) = (self.frame + 1, self.count + 1);
+        if self.frame == batch.frames.len() {
+            (self.batch, self.frame) = (self.batch + 1, 0);
+        }
+        Some((&batch.bytes[*begin..*end], reception))
+    }
+}
+
+impl Waiting {
+    /// Takes the next frame, and shows each of the `ahead` frames behind it once.
+    pub(crate) fn pop(&mut self, ahead: u64, mut show: impl FnMut(&[u8])) -> Option<(&[u8], &Reception)> {
+        let next = self.next.advance(&self.batches)?;
+        if self.ahead.count < self.next.count {
+            self.ahead = self.next;
+        }
+        while self.ahead.count < self.next.count + ahead
+            && let Some((frame, _)) = self.ahead.advance(&self.batches)
+        {
+            show(frame);
+        }
+        Some(next)
+    }
+}
+
 impl RingConsumer {
-    /// The next frame.
-    pub(crate) fn pop(&mut self) -> Option<Slot> {
-        let slot = self.slots.pop().ok()?;
-        self.popped += 1;
-        Some(slot)
+    /// Lends the waiting frames, until [`RingConsumer::give_back`].
+    pub(crate) fn lend(&mut self) -> Waiting {
+        while let Ok(batch) = self.full.pop() {
+            self.waiting.batches.push_back(batch);
+        }
+        std::mem::take(&mut self.waiting)
     }
 
-    /// Shows the waiting frame that `before` others precede; `None` if fewer wait.
-    pub(crate) fn look_at<R>(&mut self, before: usize, look: impl FnOnce(&Slot) -> R) -> Option<R> {
-        // Dropping the chunk leaves the frames in the ring.
-        let waiting = self.slots.read_chunk(before + 1).ok()?;
-        let (first, rest) = waiting.as_slices();
-        first.get(before).or_else(|| rest.get(before - first.len())).map(look)
+    /// Makes room where frames were taken.
+    pub(crate) fn give_back(&mut self, mut waiting: Waiting) {
+        let done = std::mem::take(&mut waiting.next.batch);
+        waiting.ahead.batch -= done;
+        for mut batch in waiting.batches.drain(..done) {
+            batch.bytes.clear();
+            batch.frames.clear();
+            // One beyond the spare ones is freed.
+            let _ = self.empty.push(batch);
+        }
+        self.signals.popped.store(waiting.next.count, Ordering::Release);
+        self.waiting = waiting;
     }
 
     /// The number of frames taken so far.
     pub(crate) fn popped(&self) -> u64 {
-        self.popped
+        self.waiting.next.count
     }
 
     /// Sets how this thread is woken.
     pub(crate) fn set_waker(&mut self, waker: Arc<Waker>) {
-        let _ = self.wakeup.waker.set(waker);
+        let _ = self.signals.waker.set(waker);
     }
 
     /// Announces that this thread will sleep unless a frame waits. Returns whether it may. New instructions have to
     /// be checked after this.
     pub(crate) fn may_sleep(&mut self) -> bool {
-        self.wakeup.asleep.store(true, Ordering::Relaxed);
+        self.signals.asleep.store(true, Ordering::Relaxed);
         fence(Ordering::SeqCst);
-        if self.slots.is_empty() {
+        if self.used() == 0 {
             return true;
         }
-        self.wakeup.asleep.store(false, Ordering::Relaxed);
+        self.signals.asleep.store(false, Ordering::Relaxed);
         false
     }
 
     /// The number of waiting frames.
     pub(crate) fn used(&self) -> usize {
-        self.slots.slots()
+        (self.signals.flushed.load(Ordering::Acquire) - self.popped()) as usize // at most the length
     }
 
     /// The number of frames that fit.

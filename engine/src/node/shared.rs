@@ -17,7 +17,7 @@ pub(crate) struct Instructions {
     pub token: u64,
     /// The highest known term.
     pub term: Term,
-    /// Whether this engine is the hot one of that term. With `standby = "echo"` the others publish too.
+    /// Whether this engine is the hot one of that term. With `standby = "echo"` its successor publishes too.
     pub is_hot: bool,
     /// Publish events in that term after this number of frames was taken from the ring; `None`: publish none.
     pub publish_after: Option<u64>,

@@ -268,3 +268,15 @@ fn an_echoing_engine_publishes_all_events_but_sends_no_hot_heartbeats() {
     );
     assert!(wires.hot_heartbeats.is_empty(), "only the hot engine sends these heartbeats");
 }
+
+#[test]
+fn a_third_engine_executes_only_committed_frames_until_it_is_the_successor() {
+    let (mut rig, log, frames) = standing_by(NodeId(8), Standby::Echo);
+    assert_eq!((rig.position(), rig.engine.matcher.is_publishing()), (position(&frames[9]), false));
+    rig.name_hot_with_successor(3, OTHER, 1, NODE);
+    rig.run();
+    assert_eq!((rig.position(), rig.engine.matcher.is_publishing()), (log.last, true));
+    rig.name_hot_with_successor(3, OTHER, 1, NodeId(8));
+    rig.run();
+    assert!(!rig.engine.matcher.is_publishing(), "another one is the successor again");
+}

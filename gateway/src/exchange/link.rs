@@ -153,8 +153,12 @@ impl<T: Transport> GatewayLink<T> {
         self.latency.begin_cycle(now);
     }
 
-    /// Receives control messages. Returns the incarnation of this process when it is issued.
-    pub(crate) fn receive_control(&mut self, now: Nanos) -> anyhow::Result<(usize, Option<Incarnation>)> {
+    /// Receives control messages, and shows each. Returns the incarnation of this process when it is issued.
+    pub(crate) fn receive_control(
+        &mut self,
+        now: Nanos,
+        show: &mut dyn FnMut(NodeId, &Message),
+    ) -> anyhow::Result<(usize, Option<Incarnation>)> {
         let mut heard = Vec::new();
         let work = self
             .ports
@@ -163,6 +167,7 @@ impl<T: Transport> GatewayLink<T> {
             .context("cannot receive from the control group")?;
         let mut begun = None;
         for (from, message) in heard {
+            show(from, &message);
             match message {
                 Message::Leader(leading) => self.handle_leading(now, from, &leading),
                 Message::IncarnationIssued(issued)

@@ -4,6 +4,7 @@ pub(crate) mod admission;
 pub(crate) mod backpressure;
 pub(crate) mod beginning;
 pub(crate) mod commit;
+pub(crate) mod confirmation;
 pub(crate) mod latency;
 pub(crate) mod link;
 pub(crate) mod quorum;

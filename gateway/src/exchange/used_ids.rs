@@ -14,8 +14,8 @@ use wire::command::{
 };
 use wire::extension::{ChangeIdCheck, Extended, IdCheck, LedgerIdCheck, PossibleResend, Resent};
 use wire::{
-    AttachmentBuffer, AttachmentKind, ClOrdId, CommandBody, Event, EventData, Nanos, OrderId, Rules, Seq,
-    SessionId,
+    AttachmentBuffer, AttachmentKind, ClOrdId, CommandBody, Event, EventData, Nanos, NodeId, OrderId, Rules,
+    Seq, SessionId,
 };
 use zerocopy::{Immutable, IntoBytes};
 
@@ -34,6 +34,9 @@ pub trait UsedIdIndex: Send {
 
     /// Is told the committed events that the gateway receives, in their order.
     fn handle_event(&mut self, _event: &Event<'_>, _data: &EventData<'_>) {}
+
+    /// Gets the messages of the control group, which tell whose events count.
+    fn handle_control(&mut self, _now: Nanos, _from: NodeId, _message: &cluster::Message) {}
 }
 
 impl<F: IdFile> UsedIdIndex for IdReader<F> {
@@ -134,6 +137,13 @@ impl UsedIds {
         self.known_owners = event.cause().seq;
         if let Some(index) = &mut self.index {
             index.handle_event(event, data);
+        }
+    }
+
+    /// Takes a message of the control group.
+    pub(crate) fn handle_control(&mut self, now: Nanos, from: NodeId, message: &cluster::Message) {
+        if let Some(index) = &mut self.index {
+            index.handle_control(now, from, message);
         }
     }
 

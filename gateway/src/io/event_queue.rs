@@ -1,40 +1,63 @@
 //! Passes the committed events from the gateway's thread to that of the index of used ids. Reading them from a logger again would cost the
 //! logger and the gateway a tenth of their time, so the index does that only for events that the queue lacks: those before the gateway's
-//! start, and those that found the queue full.
+//! start, those that found the queue full, and those of an engine that was never confirmed.
 
 use identifiers::{AppliedEvents, IdEvent};
 use rtrb::{Consumer, Producer, RingBuffer};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use wire::Seq;
 
 /// A queue with room for so many events.
 pub(super) fn event_queue(events: usize) -> (EventSender, EventReceiver) {
     let (producer, consumer) = RingBuffer::new(events);
-    let last_dropped = Arc::new(AtomicU64::new(0));
-    let sender = EventSender { queue: producer, last_dropped: Arc::clone(&last_dropped) };
-    (sender, EventReceiver { queue: consumer, last_dropped, continues: None })
+    let marks = Arc::new(Marks { last_dropped: 0.into(), last_revoked: 0.into(), limit: u64::MAX.into() });
+    let sender = EventSender { queue: producer, marks: Arc::clone(&marks), last: 0 };
+    (sender, EventReceiver { queue: consumer, marks, continues: None })
+}
+
+/// What the gateway says of the queued events.
+struct Marks {
+    /// The number of the last event that found no room. No later one may come to show the gap.
+    last_dropped: AtomicU64,
+    /// Events up to this number must not be applied.
+    last_revoked: AtomicU64,
+    /// Events of later causes wait.
+    limit: AtomicU64,
 }
 
 /// The gateway's end.
 pub(super) struct EventSender {
     queue: Producer<IdEvent>,
-    last_dropped: Arc<AtomicU64>,
+    marks: Arc<Marks>,
+    /// The number of the last event.
+    last: u64,
 }
 
 impl EventSender {
     /// Never waits: an event for which there is no room is dropped.
     pub(super) fn send(&mut self, event: IdEvent) {
+        self.last = event.position.last.0;
         if self.queue.push(event).is_err() {
-            self.last_dropped.store(event.position.last.0, Ordering::Relaxed);
+            self.marks.last_dropped.store(self.last, Ordering::Relaxed);
         }
+    }
+
+    /// Events of later causes wait in the queue. Call it before such an event is sent.
+    pub(super) fn set_limit(&mut self, cause: Seq) {
+        self.marks.limit.store(cause.0, Ordering::Release);
+    }
+
+    /// The index must take what is queued from a logger instead. Call it before the limit is raised.
+    pub(super) fn revoke(&mut self) {
+        self.marks.last_revoked.store(self.last, Ordering::Relaxed);
     }
 }
 
 /// The index's end.
 pub(super) struct EventReceiver {
     queue: Consumer<IdEvent>,
-    /// The number of the last event that found no room. No later one may come to show the gap.
-    last_dropped: Arc<AtomicU64>,
+    marks: Arc<Marks>,
     /// The last event that was taken from the queue.
     continues: Option<AppliedEvents>,
 }
@@ -50,12 +73,20 @@ impl EventReceiver {
         mut apply: impl FnMut(&IdEvent),
     ) -> Option<usize> {
         let mut count = 0;
-        for _ in 0..self.queue.slots() {
+        // In this order: the limit is lowered before an event is queued, and raised after a revocation.
+        let queued = self.queue.slots();
+        let limit = self.marks.limit.load(Ordering::Acquire);
+        let last_revoked = self.marks.last_revoked.load(Ordering::Relaxed);
+        for _ in 0..queued {
             let Ok(event) = self.queue.peek() else { break };
             let position = event.position;
             if position.last > applied.last {
-                if self.continues != Some(applied) || position.last != applied.last.next() {
+                let is_next = self.continues == Some(applied) && position.last == applied.last.next();
+                if !is_next || position.last.0 <= last_revoked {
                     return (count > 0).then_some(count);
+                }
+                if position.cause.seq.0 > limit {
+                    return Some(count);
                 }
                 apply(event);
                 (applied, count) = (position, count + 1);
@@ -63,7 +94,7 @@ impl EventReceiver {
             self.continues = Some(position);
             let _ = self.queue.pop();
         }
-        let lacks_events = self.last_dropped.load(Ordering::Relaxed) > applied.last.0;
+        let lacks_events = self.marks.last_dropped.load(Ordering::Relaxed) > applied.last.0;
         (count > 0 || self.continues == Some(applied) && !lacks_events).then_some(count)
     }
 }
@@ -121,6 +152,21 @@ mod tests {
         let (mut sender, mut receiver) = event_queue(8);
         send(&mut sender, 1..=6, 2);
         assert_eq!([3, 3, 6].map(|applied| take(&mut receiver, applied)), [None, None, None]);
+    }
+
+    #[test]
+    fn events_wait_for_the_limit_and_revoked_ones_come_from_a_logger() {
+        let (mut sender, mut receiver) = event_queue(16);
+        sender.set_limit(Seq(1));
+        send(&mut sender, 1..=8, 1);
+        assert_eq!([1, 3].map(|applied| take(&mut receiver, applied)), [Some(vec![2, 3]), Some(vec![])]);
+        sender.set_limit(Seq(2));
+        assert_eq!(take(&mut receiver, 3), Some(vec![4, 5]));
+        sender.revoke();
+        sender.set_limit(Seq(u64::MAX));
+        send(&mut sender, 9..=10, 1);
+        assert_eq!([5, 7].map(|applied| take(&mut receiver, applied)), [None, None]);
+        assert_eq!(take(&mut receiver, 8), Some(vec![9, 10]));
     }
 
     proptest! {

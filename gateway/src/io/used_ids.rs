@@ -3,6 +3,7 @@
 //! engines then decide by the ids that they remember.
 
 use super::event_queue::{EventReceiver, EventSender, event_queue};
+use crate::exchange::confirmation::Confirmations;
 use crate::exchange::used_ids::UsedIdIndex;
 use anyhow::Context;
 use argon2::password_hash::rand_core::{OsRng, RngCore};
@@ -18,18 +19,18 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::thread::JoinHandle;
 use std::time::Duration;
-use wire::{ClOrdId, Event, EventData, FrameError, Nanos, Seq};
+use wire::{ClOrdId, Event, EventData, FrameError, Nanos, NodeId, Seq};
 
 /// The subject under which a missing index makes the gateway not ready.
 const PROBLEM: &str = "ids";
 /// Ids that are merged between two polls for events, and while there are none.
 const MERGED_IDS: usize = 1 << 15;
 const MERGED_IDS_IF_IDLE: usize = 1 << 18;
-/// Events that wait for the thread while it writes a file: those of a third of a second at 200,000 a second.
-const QUEUED_EVENTS: usize = 1 << 16;
-/// Time between two polls of the queue, and between those that have found nothing. The gateway's thread has no time to wake this one.
+/// Events that wait for their confirmation, or for the thread while it writes a file: those of a third of a second at 400,000 a second.
+const QUEUED_EVENTS: usize = 1 << 17;
+/// Time between two polls of the queue, and between those that have found nothing: the events of that time fit into it. The gateway's thread has no time to wake this one.
 const QUEUE_INTERVAL: Duration = Duration::from_millis(2);
-const IDLE_QUEUE_INTERVAL: Duration = Duration::from_millis(8);
+const IDLE_QUEUE_INTERVAL: Duration = Duration::from_millis(25);
 /// Time between two attempts to write to a disk that has refused it.
 const WRITE_RETRY: Nanos = Nanos::SECOND;
 /// Time after which the state is written if there were events: a restart applies those of this time again.
@@ -54,6 +55,7 @@ pub(crate) struct GatewayIds {
     reader: IdReader<DiskFile>,
     /// `None` if the gateway's events need not be committed.
     events: Option<EventSender>,
+    confirmations: Confirmations,
 }
 
 impl UsedIdIndex for GatewayIds {
@@ -71,7 +73,19 @@ impl UsedIdIndex for GatewayIds {
 
     fn handle_event(&mut self, event: &Event<'_>, data: &EventData<'_>) {
         if let Some(events) = &mut self.events {
+            if self.confirmations.handle_event(event.header().speaker, event.cause().seq) {
+                events.set_limit(self.confirmations.limit());
+            }
             events.send(IdEvent::new(event, data));
+        }
+    }
+
+    fn handle_control(&mut self, now: Nanos, from: NodeId, message: &cluster::Message) {
+        if let Some(events) = &mut self.events {
+            if self.confirmations.handle_message(now, from, message) {
+                events.revoke();
+            }
+            events.set_limit(self.confirmations.limit());
         }
     }
 }
@@ -113,7 +127,11 @@ pub(crate) fn start(started: &Started, commit_gate: bool) -> io::Result<(Gateway
         while catch_unwind(AssertUnwindSafe(|| thread.run(&mut queue))).is_err() && thread.wait(OPEN_RETRY) {}
     };
     let thread = std::thread::Builder::new().name("ids".to_owned()).spawn(node::health::inherit(run))?;
-    let ids = GatewayIds { reader: IdReader::new(published), events: commit_gate.then_some(sender) };
+    let ids = GatewayIds {
+        reader: IdReader::new(published),
+        events: commit_gate.then_some(sender),
+        confirmations: Confirmations::default(),
+    };
     Ok((ids, IdIndexWriter { thread, clock: started.clock }))
 }
 

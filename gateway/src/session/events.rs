@@ -9,7 +9,7 @@ use archive::FetchedReports;
 use cluster::GatewayInstance;
 use wire::auction::Call;
 use wire::command::{GatewayOpen, OperatorAction};
-use wire::{Event, EventData, FrameError, Incarnation, InstrumentId, Nanos, Seq};
+use wire::{Event, EventData, FrameError, Incarnation, InstrumentId, Nanos, NodeId, Seq};
 
 impl ClientSessions {
     // -- this gateway's instance ----------------------------------------------------------------------------
@@ -160,6 +160,11 @@ impl ClientSessions {
         self.refuse_unknown_poss_dups(now, index);
         self.enqueue(index);
         Ok(())
+    }
+
+    /// Takes a message of the control group.
+    pub(crate) fn handle_control(&mut self, now: Nanos, from: NodeId, message: &cluster::Message) {
+        self.used_ids.handle_control(now, from, message);
     }
 
     /// Takes events that were fetched for a client.

@@ -16,6 +16,10 @@ use wire::Nanos;
 /// Bytes of a full segment that are read for its seal between two pauses. That takes a fraction of a millisecond, so syncs
 /// and other threads on this core do not wait longer, and still sealing is faster than any writer.
 const SEALED_BYTES_PER_PAUSE: u64 = 128 << 10;
+/// The same for records that are not checked again, which takes a quarter of the time.
+const FRESH_BYTES_PER_PAUSE: u64 = 512 << 10;
+/// Records that were appended within this time, or twice that, are taken to be in the page cache.
+const FRESH_FOR: Nanos = Nanos(30 * Nanos::SECOND.0);
 const SEALING_PAUSE: Duration = Duration::from_millis(1);
 /// The longest sleep of the thread that is woken by appends. It checks for a shutdown in between.
 const MAX_SLEEP: Duration = Duration::from_millis(50);
@@ -94,12 +98,34 @@ pub(super) struct MaintainedJournal {
     pub(super) syncer: Syncer,
     /// Limits what may be archived; `None`: nothing is.
     pub(super) archive_limit: Option<ArchiveLimit>,
+    pub(super) freshness: Freshness,
+}
+
+/// Tells which records were appended a short time ago, by two earlier ends of the journal.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Freshness(Option<[(Nanos, u64); 2]>);
+
+impl Freshness {
+    /// The last record that is not fresh.
+    fn update(&mut self, now: Nanos, appended: u64) -> u64 {
+        let [older, newer] = self.0.get_or_insert([(now, appended); 2]);
+        match now.since(newer.0).0 / FRESH_FOR.0 {
+            0 => {}
+            1 => (*older, *newer) = (*newer, (now, appended)),
+            _ => (*older, *newer) = ((now, appended), (now, appended)),
+        }
+        older.1
+    }
 }
 
 impl MaintainedJournal {
     /// Reads a part of a full segment for its seal. False if all full segments are sealed.
-    fn seal(&mut self) -> Result<bool, JournalError> {
-        let sealing = self.syncer.seal_in_part(SEALED_BYTES_PER_PAUSE)?;
+    fn seal(&mut self, now: Nanos) -> Result<bool, JournalError> {
+        let old = self.freshness.update(now, self.syncer.appended());
+        let sealing = match self.syncer.first_unsealed() {
+            Some(first) if first > old => self.syncer.seal_fresh_in_part(FRESH_BYTES_PER_PAUSE)?,
+            _ => self.syncer.seal_in_part(SEALED_BYTES_PER_PAUSE)?,
+        };
         if let Sealing::Sealed(Seal { last, chain, .. }) = sealing {
             tracing::info!(journal = self.journal, "sealed up to {last}: chain {chain}");
         }
@@ -191,7 +217,7 @@ fn seal_and_archive(
     while !shutdown.requested() {
         let mut more = false;
         for journal in &mut tasks.maintained {
-            match unless_full(journal.seal(), log_rate_limit, clock.now())? {
+            match unless_full(journal.seal(clock.now()), log_rate_limit, clock.now())? {
                 Some(true) => more = true,
                 Some(false) => journal.archive(),
                 None => {}
@@ -268,14 +294,28 @@ mod tests {
         let mut syncer = journal.syncer();
         syncer.sync_once().unwrap();
         let schedule = SyncSchedule::of(Nanos::from_millis(3), 0, 1);
-        let maintained =
-            vec![MaintainedJournal { journal: "log", stream: Stream::Frames, syncer, archive_limit: None }];
+        let maintained = vec![MaintainedJournal {
+            freshness: Freshness::default(),
+            journal: "log",
+            stream: Stream::Frames,
+            syncer,
+            archive_limit: None,
+        }];
         let mut tasks = DiskTasks { synced: Vec::new(), maintained, schedule };
         seal_and_archive(&mut tasks, &mut LogRateLimit::default(), Clock::start(), &Shutdown::default())
             .unwrap();
         assert!(
-            tasks.maintained[0].seal().unwrap(),
+            tasks.maintained[0].seal(Nanos(0)).unwrap(),
             "16 pieces and their pauses take longer than an interval"
         );
+    }
+
+    #[test]
+    fn records_of_an_earlier_process_or_minute_are_not_fresh() {
+        let mut freshness = Freshness::default();
+        let ends = [(0, 100), (29, 200), (30, 300), (59, 400), (60, 500), (200, 600)];
+        let old =
+            ends.map(|(seconds, appended)| freshness.update(Nanos(seconds * Nanos::SECOND.0), appended));
+        assert_eq!(old, [100, 100, 100, 100, 300, 600]);
     }
 }

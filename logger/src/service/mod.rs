@@ -10,7 +10,7 @@ mod scrubber;
 
 use self::archive_mover::ArchiveMover;
 use self::copies::Copies;
-use self::disk_threads::{DiskTasks, MaintainedJournal, SyncMetrics, SyncSchedule};
+use self::disk_threads::{DiskTasks, Freshness, MaintainedJournal, SyncMetrics, SyncSchedule};
 use self::open::{LoggerOnDisk, Syncers};
 use self::scrubber::{ScrubbedJournal, Scrubber};
 use archive::{DamageReports, JournalEpoch};
@@ -69,12 +69,14 @@ pub fn open(started: &Started) -> anyhow::Result<Box<dyn Service>> {
             stream: Stream::Frames,
             syncer: node.log().syncer(),
             archive_limit: Some(limits.log),
+            freshness: Freshness::default(),
         },
         MaintainedJournal {
             journal: "events",
             stream: Stream::Events,
             syncer: node.event_journal().syncer(),
             archive_limit: Some(limits.events),
+            freshness: Freshness::default(),
         },
     ];
     if let Some(root) = configuration.archive.directory.clone() {

@@ -76,7 +76,7 @@ impl<T: Transport> SequencerNode<T> {
         let Self { following, ports, .. } = self;
         let mut mismatch = None;
         let work = ports.subscription.poll(now, &mut |_, bytes| {
-            let Ok(frame) = Frame::read(bytes) else { return Delivery::Refused };
+            let Ok(frame) = Frame::read_verified(bytes) else { return Delivery::Refused };
             match following.handle_frame(&frame, FrameUpdate::from_frame(&frame)) {
                 Ok(()) => Delivery::Accepted,
                 Err(error) => {

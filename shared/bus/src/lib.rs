@@ -22,6 +22,7 @@
 //! Invariants:
 //!
 //! - A frame is delivered once and in order, or not at all.
+//! - A process reads a group from the kernel once, checks a datagram once ([`Verdict`]), and its nodes borrow the same bytes.
 //! - The protocol cores are pure and `Clone`: time and datagrams are inputs.
 //! - After start-up nothing is allocated for a frame of up to [`wire::MAX_FRAME_LEN`] bytes. Longer ones need memory of their own,
 //!   and travel in fragments if they do not fit a datagram.
@@ -36,11 +37,11 @@ mod protocol;
 mod sockets;
 pub mod transport;
 
-pub(crate) use protocol::{batch, buffers, fragments};
+pub(crate) use protocol::{batch, buffers, fragments, verdict};
 pub use protocol::{gap, mold, publisher, receiver, repair, session};
 #[cfg(feature = "aeron")]
 pub use sockets::aeron;
-pub(crate) use sockets::group_socket;
+pub(crate) use sockets::{datagrams, group_members, group_socket, kernel_reader};
 pub use sockets::{fault, in_process, interfaces, readiness, shared_memory, socket, udp};
 
 pub use batch::{DEFAULT_MAX_DATAGRAM, Destination, MAX_BATCH_SEGMENTS, Transmit};
@@ -56,3 +57,4 @@ pub use session::{Session, SessionError, StreamKind};
 pub use socket::{BusError, SocketOptions};
 pub use transport::{Publication, PublicationStats, Socket, Subscription, SubscriptionStats, Transport};
 pub use udp::{DatagramSocket, SendOutcome};
+pub use verdict::Verdict;

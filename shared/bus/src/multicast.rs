@@ -5,7 +5,7 @@ use crate::batch::{MAX_BATCH_BYTES, MIN_MAX_DATAGRAM};
 use crate::fault::Faults;
 use crate::gap::{Delivery, GapConfig};
 use crate::group_socket::{GroupSocket, GroupTransport};
-use crate::mold::{MAX_COUNT, RequestPacket};
+use crate::mold::{self, MAX_COUNT, RequestPacket};
 use crate::publisher::{Publisher, PublisherConfig};
 use crate::receiver::{DatagramKind, Receiver};
 use crate::session::Session;
@@ -15,7 +15,8 @@ use crate::udp::{DatagramSocket, SendOutcome};
 use std::io;
 use std::net::{SocketAddr, SocketAddrV4};
 use std::os::fd::RawFd;
-use wire::Nanos;
+use wire::event::EventHeader;
+use wire::{Nanos, NodeId};
 
 /// The most batches that one call reads from a socket, so that other sockets have their turn.
 const MAX_BATCHES_PER_POLL: usize = 8;
@@ -245,6 +246,8 @@ pub struct MulticastSubscription<S = GroupSocket> {
     repair_sources: Vec<SocketAddr>,
     /// Address of the last packet to the group in this session.
     live_source: Option<SocketAddr>,
+    /// See [`Subscription::follow_only`].
+    only_engine: Option<NodeId>,
     missing: MissingFrame,
     /// Time of the last poll.
     last_poll: Nanos,
@@ -324,6 +327,7 @@ impl<S: Socket> MulticastSubscription<S> {
             receiver,
             repair_sources,
             live_source: None,
+            only_engine: None,
             missing,
             last_poll: Nanos(0),
             send_errors: 0,
@@ -374,16 +378,30 @@ impl<S: Socket> MulticastSubscription<S> {
     }
 }
 
+/// The engine that has published the events of a datagram. A later fragment names none: the checksum in the first one covers it.
+fn engine_of(datagram: &[u8]) -> Option<NodeId> {
+    let speaker = mold::first_message(datagram)?.get(std::mem::offset_of!(EventHeader, speaker)..)?;
+    Some(NodeId(u16::from_le_bytes(*speaker.first_chunk()?)))
+}
+
 impl<S: Socket> Subscription for MulticastSubscription<S> {
     fn poll(&mut self, now: Nanos, deliver: &mut dyn FnMut(u64, &[u8]) -> Delivery) -> io::Result<usize> {
         self.last_poll = now;
-        let (receiver, live_source) = (&mut self.receiver, &mut self.live_source);
+        let (receiver, live_source, only_engine) =
+            (&mut self.receiver, &mut self.live_source, self.only_engine);
         let mut work = receiver.drain(now, deliver);
         for (socket, is_group) in [(&mut self.group, true), (&mut self.unicast, false)] {
             for _ in 0..MAX_BATCHES_PER_POLL {
-                let received = socket.recv(&mut |from, bytes| {
-                    let kind = receiver.handle_datagram(now, bytes, deliver);
-                    if is_group && !matches!(kind, DatagramKind::Foreign | DatagramKind::Malformed) {
+                let received = socket.recv_shared(&mut |from, bytes, verdict| {
+                    if is_group
+                        && only_engine.is_some_and(|only| engine_of(bytes).is_some_and(|it| it != only))
+                    {
+                        return;
+                    }
+                    let kind = receiver.handle_shared(now, (bytes, verdict), deliver);
+                    let is_of_session = !matches!(kind, DatagramKind::Foreign | DatagramKind::Malformed);
+                    // A heartbeat does not say which engine has sent it.
+                    if is_group && is_of_session && only_engine.is_none() {
                         *live_source = Some(from);
                     }
                 })?;
@@ -408,6 +426,10 @@ impl<S: Socket> Subscription for MulticastSubscription<S> {
 
     fn set_repair_sources(&mut self, sources: Vec<SocketAddr>) {
         self.repair_sources = sources;
+    }
+
+    fn follow_only(&mut self, engine: NodeId) {
+        (self.only_engine, self.live_source) = (Some(engine), None);
     }
 
     fn announced_next(&self) -> Option<u64> {
@@ -509,5 +531,26 @@ mod tests {
         assert!(!missing.note_request(Nanos(5 + second), 8), "7 has come");
         assert!(missing.note_request(Nanos(5 + 2 * second), 8));
         assert!(!missing.note_request(Nanos(5 + 9 * second), 8));
+    }
+
+    #[test]
+    fn a_datagram_names_its_engine_if_an_event_begins_in_it() {
+        let session = Session::new(*b"DEM", crate::StreamKind::Events, 1).expect("a tag");
+        let engines_of = |length: usize| {
+            let mut event = vec![0xEE; length];
+            let engine = wire::event::PublishingEngine { node: NodeId(7), ..Default::default() };
+            wire::event::set_publisher(&mut event, engine);
+            let mut publisher = Publisher::new(&PublisherConfig { ring: 4, ..PublisherConfig::new(session) });
+            publisher.publish(&event);
+            publisher.flush();
+            let mut engines = Vec::new();
+            while let Some(transmit) = publisher.poll_transmit() {
+                engines.extend(transmit.datagrams().map(engine_of));
+            }
+            engines
+        };
+        assert_eq!(engines_of(200), [Some(NodeId(7))]);
+        assert_eq!(engines_of(3_000), [Some(NodeId(7)), None, None]);
+        assert_eq!(engine_of(&mold::header(&session.to_bytes(), 1, 0)), None, "a heartbeat");
     }
 }

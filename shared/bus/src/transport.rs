@@ -7,11 +7,12 @@ use crate::publisher::PublisherStats;
 use crate::receiver::ReceiverStats;
 use crate::session::Session;
 use crate::udp::SendOutcome;
+use crate::verdict::Verdict;
 use std::fmt::Debug;
 use std::io;
 use std::net::{SocketAddr, SocketAddrV4};
 use std::os::fd::RawFd;
-use wire::Nanos;
+use wire::{Nanos, NodeId};
 
 /// The types of one transport.
 pub trait Transport {
@@ -114,6 +115,9 @@ pub trait Subscription {
     /// Sets the addresses to request repairs from, in turn.
     fn set_repair_sources(&mut self, sources: Vec<SocketAddr>);
 
+    /// For a stream of events: takes from the group only those of this engine, and requests missing ones only from the repair sources.
+    fn follow_only(&mut self, _engine: NodeId) {}
+
     /// The next number according to the last packet of this session; `None` before the first one.
     fn announced_next(&self) -> Option<u64>;
 
@@ -155,6 +159,9 @@ pub trait Subscription {
     fn stats(&self) -> SubscriptionStats;
 }
 
+/// Takes a datagram with its sender and its verdict.
+pub type ShowShared<'a> = &'a mut dyn FnMut(SocketAddr, &[u8], &Verdict);
+
 /// A nonblocking datagram socket, to peers and groups, without order or repair.
 pub trait Socket {
     /// Receives one batch and passes each datagram to `show`, with its sender. Returns the number of
@@ -163,6 +170,14 @@ pub trait Socket {
     /// # Errors
     /// A permanent fault.
     fn recv(&mut self, show: &mut dyn FnMut(SocketAddr, &[u8])) -> io::Result<usize>;
+
+    /// Like [`Socket::recv`], with what other sockets of this process have found out about each datagram.
+    ///
+    /// # Errors
+    /// A permanent fault.
+    fn recv_shared(&mut self, show: ShowShared<'_>) -> io::Result<usize> {
+        self.recv(&mut |from, bytes| show(from, bytes, &Verdict::default()))
+    }
 
     /// Sends one datagram.
     ///

@@ -99,6 +99,13 @@ pub enum Message {
     /// From the leading sequencer, while a gateway waits for an incarnation: the highest one of each gateway in the log. Supervisors
     /// that began with an empty control log do not know them.
     UsedIncarnations(Vec<(NodeId, Incarnation)>),
+    /// From an engine that is not hot: another engine has had the same digest, so the events that this one has published are right.
+    Confirmed {
+        /// Identifies its process.
+        token: u64,
+        /// The last position that was compared.
+        upto: Position,
+    },
 }
 
 /// The state of a node in its heartbeat.

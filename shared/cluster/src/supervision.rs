@@ -67,6 +67,8 @@ struct LeaderProgress {
     /// The last time at which frames were committed, or none were waiting.
     last_progress: Nanos,
     heartbeat: Option<LeaderHeartbeat>,
+    /// Its process has ended, so no timeout is waited for.
+    has_exited: bool,
 }
 
 /// A process that was replaced since its heartbeats were missing. If it turns out to be alive, that was a
@@ -239,8 +241,12 @@ impl Supervisor {
             match record {
                 ControlRecord::Grant { .. } => {
                     self.unsuccessful_epochs = (self.unsuccessful_epochs + 1).min(MAX_DOUBLINGS + 1);
-                    self.leader =
-                        Some(LeaderProgress { last_heartbeat: now, last_progress: now, heartbeat: None });
+                    self.leader = Some(LeaderProgress {
+                        last_heartbeat: now,
+                        last_progress: now,
+                        heartbeat: None,
+                        has_exited: false,
+                    });
                 }
                 ControlRecord::HotEngine { .. } => self.hot_engine_since = now,
                 ControlRecord::Dispute { .. } | ControlRecord::Settle { .. } => self.disputes.reset(now),

@@ -9,7 +9,7 @@ const BEGIN_STRING_LIMIT: usize = 20;
 /// BodyLength(9) has at most this many digits, leading zeros included.
 const LENGTH_DIGITS: usize = 9;
 /// `10=nnn` and its SOH.
-const TRAILER_LEN: usize = 7;
+pub(crate) const TRAILER_LEN: usize = 7;
 
 /// What the bytes begin with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -139,7 +139,6 @@ impl<O: Outbox> Session<O> {
                 out: Vec::new(),
                 unreported_logon: None,
                 counters: Counters::default(),
-                writer: Scratch::default(),
             },
             receive_buffer: ReceiveBuffer::new(),
             transmitted: Scratch::default(),
@@ -313,7 +312,6 @@ impl<O: Outbox> Session<O> {
     /// `keep_bytes`.
     fn shrink_buffers(&mut self, keep_bytes: usize) {
         self.core.out.shrink_to(keep_bytes);
-        self.core.writer.0.shrink_to(keep_bytes);
         self.transmitted.0.clear();
         self.transmitted.0.shrink_to(keep_bytes);
         self.receive_buffer.shrink_to(keep_bytes);

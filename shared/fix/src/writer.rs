@@ -3,6 +3,7 @@
 use crate::{SOH, decimal, frame, tags, timestamp, word};
 use std::fmt;
 use std::io::Write as _;
+use std::ops::Range;
 use wire::Nanos;
 
 /// The fields of the standard header. They are written in ascending order of tags after the first three.
@@ -29,20 +30,14 @@ pub struct Header<'a> {
 /// Writes messages into the caller's buffer. After the first messages it allocates nothing.
 #[derive(Clone, Debug, Default)]
 pub struct Writer {
-    /// Everything after BodyLength(9) of the message last written.
-    scratch: Vec<u8>,
+    /// The body of the message last written.
+    body: Vec<u8>,
 }
 
 impl Writer {
     /// A writer without allocated memory.
     pub fn new() -> Writer {
         Writer::default()
-    }
-
-    /// Frees memory beyond this many bytes.
-    pub(crate) fn shrink_to(&mut self, bytes: usize) {
-        self.scratch.clear();
-        self.scratch.shrink_to(bytes);
     }
 
     /// Appends one message to `out` and returns the bytes that `body` has written.
@@ -52,42 +47,61 @@ impl Writer {
         header: &Header<'_>,
         body: impl FnOnce(&mut Fields<'_>),
     ) -> &[u8] {
-        self.scratch.clear();
-        let mut fields = Fields { buf: &mut self.scratch };
-        fields.bytes(tags::MSG_TYPE, header.msg_type);
-        fields.u64(tags::MSG_SEQ_NUM, header.seq);
-        if header.original_sending_time.is_some() {
-            fields.bool(tags::POSS_DUP_FLAG, true);
-        }
-        fields.bytes(tags::SENDER_COMP_ID, header.sender);
-        fields.timestamp(tags::SENDING_TIME, header.sending_time);
-        fields.bytes(tags::TARGET_COMP_ID, header.target);
-        if header.possible_resend {
-            fields.bool(tags::POSS_RESEND, true);
-        }
-        if let Some(at) = header.original_sending_time {
-            fields.timestamp(tags::ORIG_SENDING_TIME, at);
-        }
-        let body_at = fields.buf.len();
-        body(&mut fields);
-
-        let start = out.len();
-        let mut frame = Fields { buf: out };
-        frame.bytes(tags::BEGIN_STRING, header.begin_string.as_bytes());
-        frame.u64(tags::BODY_LENGTH, self.scratch.len() as u64);
-        out.extend_from_slice(&self.scratch);
-        let sum = frame::check_sum(&out[start..]);
-        out.extend_from_slice(&[
-            b'1',
-            b'0',
-            b'=',
-            b'0' + sum / 100,
-            b'0' + sum / 10 % 10,
-            b'0' + sum % 10,
-            SOH,
-        ]);
-        &self.scratch[body_at..]
+        let written = write_message(out, header, body);
+        self.body.clear();
+        self.body.extend_from_slice(&out[written]);
+        &self.body
     }
+}
+
+/// What stands in the place of BodyLength(9) until that is known. Reports have three digits; other messages are moved.
+const LENGTH_ROOM: &[u8; 6] = b"9=000\x01";
+
+/// Appends one message to `out`, and returns where the bytes that `body` has written are.
+pub(crate) fn write_message(
+    out: &mut Vec<u8>,
+    header: &Header<'_>,
+    body: impl FnOnce(&mut Fields<'_>),
+) -> Range<usize> {
+    let start = out.len();
+    let mut fields = Fields { buf: out };
+    fields.bytes(tags::BEGIN_STRING, header.begin_string.as_bytes());
+    fields.part(LENGTH_ROOM);
+    let counted_from = fields.buf.len();
+    fields.bytes(tags::MSG_TYPE, header.msg_type);
+    fields.u64(tags::MSG_SEQ_NUM, header.seq);
+    if header.original_sending_time.is_some() {
+        fields.bool(tags::POSS_DUP_FLAG, true);
+    }
+    fields.bytes(tags::SENDER_COMP_ID, header.sender);
+    fields.timestamp(tags::SENDING_TIME, header.sending_time);
+    fields.bytes(tags::TARGET_COMP_ID, header.target);
+    if header.possible_resend {
+        fields.bool(tags::POSS_RESEND, true);
+    }
+    if let Some(at) = header.original_sending_time {
+        fields.timestamp(tags::ORIG_SENDING_TIME, at);
+    }
+    let body_at = fields.buf.len();
+    body(&mut fields);
+    let body_len = out.len() - body_at;
+    close_message(out, start, counted_from);
+    let end = out.len() - frame::TRAILER_LEN;
+    end - body_len..end
+}
+
+/// Fills in BodyLength(9), which counts from `counted_from` on, and appends CheckSum(10).
+fn close_message(out: &mut Vec<u8>, start: usize, counted_from: usize) {
+    let mut text = itoa::Buffer::new();
+    let (digits, room) =
+        (text.format(out.len() - counted_from).as_bytes(), counted_from - 4..counted_from - 1);
+    if digits.len() == room.len() {
+        out[room].copy_from_slice(digits);
+    } else {
+        out.splice(room, digits.iter().copied());
+    }
+    let sum = frame::check_sum(&out[start..]);
+    out.extend_from_slice(&[b'1', b'0', b'=', b'0' + sum / 100, b'0' + sum / 10 % 10, b'0' + sum % 10, SOH]);
 }
 
 /// Appends fields. A separator within a value becomes `?`, so a value never ends its field early. An empty

@@ -17,7 +17,7 @@ const MAGIC: [u8; 8] = *b"LOCKSEAL";
 /// Length of a seal, in bytes.
 const SEAL_LEN: usize = 96;
 const CRC_AT: usize = SEAL_LEN - 8;
-/// Messages are hashed in pieces of this many bytes, since BLAKE3 is slow with short inputs.
+/// Messages are hashed in pieces of exactly this many bytes: BLAKE3 uses vector instructions only for whole, aligned subtrees.
 const HASH_PIECE_LEN: usize = 64 << 10;
 
 /// A BLAKE3 hash, printed and parsed as 64 hexadecimal digits.
@@ -113,11 +113,14 @@ impl Default for SegmentHasher {
 impl SegmentHasher {
     /// Adds the next message.
     pub fn add(&mut self, message: &[u8]) {
-        if self.piece.len() + message.len() > HASH_PIECE_LEN {
+        let mut rest = message;
+        while let Some((fits, beyond)) = rest.split_at_checked(HASH_PIECE_LEN - self.piece.len()) {
+            self.piece.extend_from_slice(fits);
             self.hasher.update(&self.piece);
             self.piece.clear();
+            rest = beyond;
         }
-        self.piece.extend_from_slice(message);
+        self.piece.extend_from_slice(rest);
     }
 
     /// The hash of all added messages.
@@ -144,6 +147,8 @@ pub(crate) struct SegmentHashing {
     first: u64,
     last: Position,
     hasher: SegmentHasher,
+    /// Whether records are taken as they are.
+    is_trusted: bool,
 }
 
 impl SegmentHashing {
@@ -153,7 +158,12 @@ impl SegmentHashing {
             return Err(damaged(path, 0, first, RecordFault::EmptyHeader));
         };
         let last = reader.header.before;
-        Ok(Self { reader, first, last, hasher: SegmentHasher::default() })
+        Ok(Self { reader, first, last, hasher: SegmentHasher::default(), is_trusted: false })
+    }
+
+    /// Takes the records without checking them again.
+    pub(crate) fn trusted(self, is_trusted: bool) -> Self {
+        Self { is_trusted, ..self }
     }
 
     /// The number of the segment's first record.
@@ -163,10 +173,17 @@ impl SegmentHashing {
 
     /// Checks and hashes records of about this many bytes. `None` if there are more.
     pub(crate) fn hash_more(&mut self, bytes: u64) -> Result<Option<Hashed>, JournalError> {
-        let Self { reader, first, last, hasher } = self;
+        let Self { reader, first, last, hasher, is_trusted } = self;
         let until = reader.offset.saturating_add(bytes);
         while reader.offset < until {
             let offset = reader.offset;
+            if *is_trusted {
+                last.seq.0 = reader.skim((last.seq.0, until - offset), |message| hasher.add(message))?;
+                // What stops it is the end of the records, or damage: the check below tells which.
+                if reader.offset > offset {
+                    continue;
+                }
+            }
             match reader.check_next(*last)? {
                 RecordCheck::Valid(position) => {
                     hasher.add(reader.message(offset)?);

@@ -34,28 +34,33 @@ pub(crate) fn check_record(
     bytes: &[u8],
 ) -> Result<Position, RecordFault> {
     match stream {
-        Stream::Frames => {
-            let frame = Frame::read(bytes)?;
-            if frame.follows(previous) {
-                return Ok(frame.position());
-            }
-            let here = frame.position();
-            Err(if here.seq != previous.seq.next() {
-                RecordFault::Number { expected: previous.seq.next().0, found: here.seq.0 }
-            } else if here.epoch < previous.epoch {
-                RecordFault::EpochFalls { before: previous.epoch, found: here.epoch }
-            } else {
-                RecordFault::ChainBreaks { before: previous.chain }
-            })
-        }
-        Stream::Events => {
-            let number = { Event::read(bytes)?.header().outbound };
-            if number.0 == previous.seq.next().0 {
-                Ok(Position { seq: Seq(number.0), ..Position::GENESIS })
-            } else {
-                Err(RecordFault::Number { expected: previous.seq.next().0, found: number.0 })
-            }
-        }
+        Stream::Frames => check_frame(previous, &Frame::read(bytes)?),
+        Stream::Events => check_event(previous, &Event::read(bytes)?),
+    }
+}
+
+/// Like [`check_record`], for a frame whose checksum was checked.
+pub(crate) fn check_frame(previous: Position, frame: &Frame<'_>) -> Result<Position, RecordFault> {
+    if frame.follows(previous) {
+        return Ok(frame.position());
+    }
+    let here = frame.position();
+    Err(if here.seq != previous.seq.next() {
+        RecordFault::Number { expected: previous.seq.next().0, found: here.seq.0 }
+    } else if here.epoch < previous.epoch {
+        RecordFault::EpochFalls { before: previous.epoch, found: here.epoch }
+    } else {
+        RecordFault::ChainBreaks { before: previous.chain }
+    })
+}
+
+/// Like [`check_record`], for an event whose checksum was checked.
+pub(crate) fn check_event(previous: Position, event: &Event<'_>) -> Result<Position, RecordFault> {
+    let number = { event.header().outbound };
+    if number.0 == previous.seq.next().0 {
+        Ok(Position { seq: Seq(number.0), ..Position::GENESIS })
+    } else {
+        Err(RecordFault::Number { expected: previous.seq.next().0, found: number.0 })
     }
 }
 
@@ -244,6 +249,26 @@ impl SegmentReader {
                 RecordCheck::Valid(position)
             }
         })
+    }
+
+    /// Passes on the messages of about so many bytes by their lengths and numbers alone, from the one behind `last` on. Returns the number
+    /// of the last one. It stops before whatever is not the next record.
+    pub(crate) fn skim(
+        &mut self,
+        (mut last, bytes): (u64, u64),
+        mut take: impl FnMut(&[u8]),
+    ) -> Result<u64, JournalError> {
+        let window = self.read_window(self.offset, MAX_MESSAGE_LEN)?;
+        let mut at = 0;
+        while (at as u64) < bytes
+            && let Some(prelude) = prelude::peek(&window[at..]).ok().filter(|it| { it.number } == last + 1)
+            && let Some(record) = window.get(at..at + padded_len(prelude.length.into()))
+        {
+            take(&record[..prelude.length.into()]);
+            (at, last) = (at + record.len(), last + 1);
+        }
+        self.offset += at as u64;
+        Ok(last)
     }
 
     /// Returns the message that began at `offset` and was checked last.

@@ -319,12 +319,37 @@ impl Syncer {
         }
     }
 
+    /// The first record of the first full segment without a seal.
+    #[must_use]
+    pub fn first_unsealed(&self) -> Option<u64> {
+        self.shared.state().unsealed.front().map(|(first, _)| *first)
+    }
+
+    /// The last record that was appended.
+    #[must_use]
+    pub fn appended(&self) -> u64 {
+        self.shared.appended.load(Ordering::Acquire)
+    }
+
     /// Like [`Syncer::seal_once`], but reads at most about this many bytes, since hashing a whole segment
     /// takes long. The next call continues.
     ///
     /// # Errors
     /// As there.
     pub fn seal_in_part(&mut self, bytes: u64) -> Result<Sealing, JournalError> {
+        self.seal(bytes, false)
+    }
+
+    /// Like [`Syncer::seal_in_part`], without checking the records again: for a segment that this process has filled within moments, so
+    /// that they come from its memory. A seal over a record that the disk has damaged would contradict the repaired segment.
+    ///
+    /// # Errors
+    /// As there.
+    pub fn seal_fresh_in_part(&mut self, bytes: u64) -> Result<Sealing, JournalError> {
+        self.seal(bytes, true)
+    }
+
+    fn seal(&mut self, bytes: u64, is_fresh: bool) -> Result<Sealing, JournalError> {
         let shared = &*self.shared;
         shared.healthy()?;
         let (generation, first, last) = {
@@ -337,7 +362,9 @@ impl Syncer {
         let begun = self.hashing.take().filter(|(of, hashing)| (*of, hashing.first()) == (generation, first));
         let hashing = match begun {
             Some((_, hashing)) => Ok(hashing),
-            None => SegmentHashing::begin(&segment_path(&shared.dir, first), first),
+            None => {
+                SegmentHashing::begin(&segment_path(&shared.dir, first), first).map(|it| it.trusted(is_fresh))
+            }
         };
         let hashed = hashing.and_then(|mut hashing| {
             let hashed = hashing.hash_more(bytes)?;

@@ -5,13 +5,13 @@ use crate::files::{open_to_write, sync_dir};
 use crate::header::{HEADER_LEN, Header, Stream};
 use crate::map::SegmentMap;
 use crate::opening::{self, Opened, Options, Progress, begin_segment};
-use crate::segment::{RecordIndex, check_record, message_len, padded_len};
+use crate::segment::{RecordIndex, check_event, check_frame, check_record, message_len, padded_len};
 use crate::sync::{Shared, Syncer};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use wire::Position;
+use wire::{Event, Frame, FrameError, Position};
 
 /// The journal of one stream. Its single writer may also read; another thread has the [`Syncer`].
 #[derive(Debug)]
@@ -97,9 +97,40 @@ impl Journal {
     /// further segment can be allocated (the call may be repeated), [`JournalError::Failed`] after a failed
     /// sync (final).
     pub fn append(&mut self, message: &[u8]) -> Result<(), JournalError> {
+        self.append_checked(message, check_record(self.stream, self.last, message))
+    }
+
+    /// Like [`Journal::append`], for a frame that was read: its checksum is not computed again.
+    ///
+    /// # Errors
+    /// As there.
+    pub fn append_frame(&mut self, frame: &Frame<'_>) -> Result<(), JournalError> {
+        let checked = match self.stream {
+            Stream::Frames => check_frame(self.last, frame),
+            Stream::Events => Err(FrameError::UnknownKind { kind: frame.header().kind }.into()),
+        };
+        self.append_checked(frame.bytes(), checked)
+    }
+
+    /// Like [`Journal::append`], for an event that was read: its checksum is not computed again.
+    ///
+    /// # Errors
+    /// As there.
+    pub fn append_event(&mut self, event: &Event<'_>) -> Result<(), JournalError> {
+        let checked = match self.stream {
+            Stream::Events => check_event(self.last, event),
+            Stream::Frames => Err(FrameError::UnknownKind { kind: event.header().kind }.into()),
+        };
+        self.append_checked(event.bytes(), checked)
+    }
+
+    fn append_checked(
+        &mut self,
+        message: &[u8],
+        checked: Result<Position, RecordFault>,
+    ) -> Result<(), JournalError> {
         self.shared.healthy()?;
-        let position = check_record(self.stream, self.last, message)
-            .map_err(|fault| JournalError::Refused { number: self.next(), fault })?;
+        let position = checked.map_err(|fault| JournalError::Refused { number: self.next(), fault })?;
         let need = padded_len(message.len());
         if self.active().end + need > self.active().map.bytes().len() {
             if HEADER_LEN + need > self.active().map.bytes().len() {

@@ -221,7 +221,7 @@ impl LocalPlan {
         };
         for n in 1..=self.sequencers {
             let commands = format!("\ncommands = \"127.0.0.1:{}\"", ports.udp()?);
-            node(&mut text, format!("sequencer-{n}"), "sequencer", commands, ports.udp()?)?;
+            node(&mut text, format!("sequencer-{n}"), "sequencer", commands, ports.both()?)?;
         }
         for n in 1..=self.engines {
             let mode = if n == 1 { "hot" } else { "warm" };

@@ -67,6 +67,12 @@ struct ReadSchedule {
 }
 
 impl ReadSchedule {
+    /// The next multiple of the interval, so that the nodes of a thread read in one wake-up.
+    fn next_read(&self) -> Nanos {
+        let interval = self.interval.0.max(1);
+        self.read_at.saturating_add(Nanos(interval - self.read_at.0 % interval))
+    }
+
     /// Whether the heartbeats of the leader arrive.
     fn has_leader(&self, now: Nanos) -> bool {
         self.leader_heard_at.is_some_and(|at| now.since(at).0 < MAX_MISSED_HEARTBEATS * self.interval.0)
@@ -176,7 +182,7 @@ impl<S: Socket> ControlGroup<S> {
     /// The socket fails, and would fail again.
     pub fn poll(&mut self, now: Nanos, on_message: &mut dyn FnMut(NodeId, Message)) -> io::Result<usize> {
         let granted_before = self.granted;
-        if now.since(self.schedule.read_at).0 >= self.schedule.interval.0 {
+        if now >= self.schedule.next_read() {
             // This holds for a node that was suspended too: it reads what arrived meanwhile before it judges
             // that another node is silent.
             self.receiver.schedule_read();
@@ -286,8 +292,7 @@ impl<S: Socket> ControlGroup<S> {
     /// When the group is read next, though no message wakes the node.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Nanos> {
-        let ReadSchedule { interval, leader_heard_at, read_at, .. } = self.schedule;
-        leader_heard_at.map(|_| read_at.saturating_add(interval))
+        self.schedule.leader_heard_at.map(|_| self.schedule.next_read())
     }
 
     /// The last heartbeat of another process that runs as this node, and its address: the node was started

@@ -132,10 +132,12 @@ impl<'a> Event<'a> {
 
     /// Like [`Event::read`], for bytes whose checksum this process has checked or written before: it is not
     /// computed again.
+    #[inline]
     pub fn read_verified(bytes: &'a [u8]) -> Result<Self, FrameError> {
         Self::with_prelude(prelude::check_verified(bytes)?, bytes)
     }
 
+    #[inline]
     fn with_prelude(prelude: &Prelude, bytes: &'a [u8]) -> Result<Self, FrameError> {
         if prelude.kind < prelude::FIRST_EVENT_KIND {
             return Err(FrameError::UnknownKind { kind: prelude.kind });
@@ -213,6 +215,7 @@ impl<'a> Event<'a> {
 /// # Panics
 /// If `bytes` is shorter than a header.
 #[must_use]
+#[inline]
 pub fn content(bytes: &[u8]) -> (&[u8], &[u8]) {
     (&bytes[4..16], &bytes[CONTENT_AT..])
 }
@@ -220,6 +223,7 @@ pub fn content(bytes: &[u8]) -> (&[u8], &[u8]) {
 /// The session that an event is addressed to, and its number there, without any check: for searches through
 /// many events. `bytes` begin with the event.
 #[must_use]
+#[inline]
 pub fn addressee(bytes: &[u8]) -> (SessionId, ReportSeq) {
     match EventHeader::ref_from_prefix(bytes) {
         Ok((header, _)) => (header.session, header.report),
@@ -296,6 +300,7 @@ pub fn last_report<'a>(events: impl Iterator<Item = &'a [u8]>) -> Option<usize> 
 ///
 /// # Panics
 /// If `bytes` is shorter than a header.
+#[inline]
 pub fn mark_last_report(bytes: &mut [u8]) {
     let (header, _) = EventHeader::mut_from_prefix(bytes).expect("a written event is at least a header long");
     header.reserved[0] |= LAST_REPORT;
@@ -305,6 +310,7 @@ pub fn mark_last_report(bytes: &mut [u8]) {
 ///
 /// # Panics
 /// If `bytes` is shorter than a header.
+#[inline]
 pub fn mark_continued(bytes: &mut [u8]) {
     let (header, _) = EventHeader::mut_from_prefix(bytes).expect("a written event is at least a header long");
     header.reserved[0] |= CONTINUED;

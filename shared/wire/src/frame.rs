@@ -77,10 +77,12 @@ impl<'a> Frame<'a> {
 
     /// Like [`Frame::read`], for bytes whose checksum this process has checked or written before: it is not
     /// computed again.
+    #[inline]
     pub fn read_verified(bytes: &'a [u8]) -> Result<Self, FrameError> {
         Self::with_prelude(prelude::check_verified(bytes)?, bytes)
     }
 
+    #[inline]
     fn with_prelude(prelude: &Prelude, bytes: &'a [u8]) -> Result<Self, FrameError> {
         if prelude.kind >= prelude::FIRST_EVENT_KIND {
             return Err(FrameError::UnknownKind { kind: prelude.kind });
@@ -161,6 +163,7 @@ impl<'a> Frame<'a> {
     /// Whether this frame directly follows `previous`: the number is the next one, the epoch does not fall,
     /// and the chain continues.
     #[must_use]
+    #[inline]
     pub fn follows(&self, previous: Position) -> bool {
         let here = self.position();
         here.seq == previous.seq.next()
@@ -246,6 +249,7 @@ fn chain_of(previous: Chain, bytes: &[u8]) -> Chain {
 
 /// The header of a frame that this process has just written. Nothing is checked but the length.
 #[must_use]
+#[inline]
 pub fn header_of(bytes: &[u8]) -> Option<&FrameHeader> {
     FrameHeader::ref_from_prefix(bytes).ok().map(|(header, _)| header)
 }

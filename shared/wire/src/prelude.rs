@@ -40,6 +40,7 @@ pub fn check(bytes: &[u8]) -> Result<&Prelude, FrameError> {
 }
 
 /// Like [`check`], for a message whose checksum this process has checked before: it is not computed again.
+#[inline]
 pub(crate) fn check_verified(bytes: &[u8]) -> Result<&Prelude, FrameError> {
     let prelude = peek(bytes)?;
     let declared = usize::from(prelude.length);
@@ -53,6 +54,7 @@ pub(crate) fn check_verified(bytes: &[u8]) -> Result<&Prelude, FrameError> {
 }
 
 /// The prelude of a message that other bytes may follow. Only the length field is checked.
+#[inline]
 pub fn peek(bytes: &[u8]) -> Result<&Prelude, FrameError> {
     let Ok((prelude, _)) = Prelude::ref_from_prefix(bytes) else {
         return Err(FrameError::Truncated { have: bytes.len(), need: PRELUDE_LEN });

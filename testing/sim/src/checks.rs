@@ -43,7 +43,8 @@ impl Simulation {
                         }
                     }
                     Some(first) if node.matcher.is_publishing() => {
-                        checker.excuse(first, node.matcher.replica().outbound());
+                        let is_hot = node.receiver.failover().is_hot();
+                        checker.excuse(first, node.matcher.replica().outbound(), is_hot);
                     }
                     Some(_) => {}
                 }

@@ -78,10 +78,11 @@ pub struct HistoryChecker {
     compared: Vec<usize>,
     /// Whether a loss was allowed, so that earlier events may be void.
     is_after_loss: bool,
-    /// The events that a diverged hot engine has published, each range from its first number to the one
-    /// behind it. Clients and journals may hold them, because nobody takes a number twice. Nothing else is
-    /// excused.
+    /// The events that a diverged engine has published, each range from its first number to the one behind it. Clients may hold them,
+    /// because no number is taken twice. Nothing else is excused.
     excused: Vec<(u64, u64)>,
+    /// The first numbers of those ranges whose engine was hot. Only these may be in journals.
+    excused_as_hot: Vec<u64>,
 }
 
 impl HistoryChecker {
@@ -108,11 +109,15 @@ impl HistoryChecker {
             compared: vec![0; nodes],
             is_after_loss: false,
             excused: Vec::new(),
+            excused_as_hot: Vec::new(),
         }
     }
 
-    /// Excuses the events that a diverged hot engine has published: from `first` to the one before `next`.
-    pub fn excuse(&mut self, first: Outbound, next: Outbound) {
+    /// Excuses the events that a diverged engine has published: from `first` to the one before `next`.
+    pub fn excuse(&mut self, first: Outbound, next: Outbound, is_hot: bool) {
+        if is_hot && !self.excused_as_hot.contains(&first.0) {
+            self.excused_as_hot.push(first.0);
+        }
         match self.excused.last_mut().filter(|(known, _)| *known == first.0) {
             Some((_, end)) => *end = (*end).max(next.0),
             None => self.excused.push((first.0, next.0)),
@@ -445,7 +450,8 @@ impl HistoryChecker {
         let from = self.compared[node].min(kept.len());
         for (at, bytes) in kept.iter().enumerate().skip(from) {
             let same = self.events.get(at).map(|own| event::content(own) == event::content(bytes));
-            if same != Some(true) && !self.is_excused(at as u64 + 1) {
+            let mut of_hot = self.excused.iter().filter(|(first, _)| self.excused_as_hot.contains(first));
+            if same != Some(true) && !of_hot.any(|(first, next)| (*first..*next).contains(&(at as u64 + 1))) {
                 let why = if same.is_none() { "was not committed" } else { "is not what the history causes" };
                 return Err(broken(
                     "event journal",

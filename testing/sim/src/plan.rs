@@ -5,7 +5,7 @@ use crate::net::Quality;
 use crate::raft::RaftTiming;
 use crate::random::Random;
 use node::Configuration;
-use node::configuration::Durability;
+use node::configuration::{Durability, Standby};
 use std::fmt::Write;
 use std::path::Path;
 use wire::Nanos;
@@ -15,6 +15,9 @@ const SNAPSHOT_SEED: u64 = 0x736E_6170_7368_6F74;
 
 /// Seeds the choice whether logs are archived.
 const ARCHIVE_SEED: u64 = 0x6172_6368_6976_6573;
+
+/// Seeds the number of engines, and whether the successor publishes.
+const ENGINE_SEED: u64 = 0x0065_6E67_696E_6573;
 
 /// How long syncs take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -117,9 +120,16 @@ close = "08:01:00"
             refuse: bad / 5,
             queue: *random.pick(&[64, 512, 4_096]),
         };
-        let text = configuration_text(loggers, supervisors, gateways, clients, durability, &mut random);
+        let mut text = configuration_text(loggers, supervisors, gateways, clients, durability, &mut random);
+        let mut engine_random = Random::new(seed ^ ENGINE_SEED);
+        if engine_random.per_mille(300) {
+            text += "[[node]]\nname = \"engine-3\"\nid = 30\nrole = \"engine\"\naddress = \"10.0.0.30:2000\"\nmode = \"warm\"\n";
+        }
         let mut configuration = Configuration::parse(Path::new("simulated.toml"), &text)
             .unwrap_or_else(|error| panic!("the simulator's configuration is refused: {error}"));
+        if engine_random.per_mille(300) {
+            configuration.standby = Standby::Muted;
+        }
         let mut snapshot_random = Random::new(seed ^ SNAPSHOT_SEED);
         // More often than a configuration file may ask for: runs are short.
         let never = snapshot_random.per_mille(100);

@@ -454,6 +454,23 @@ impl Simulation {
             self.send_to_client(connection, None);
         }
         self.update_reachability();
+        // In the other cases the host fails with its process, and closes no connection.
+        if self.hosts[at].role == Role::Sequencer
+            && (self.plan.seed + self.hosts[at].starts).is_multiple_of(2)
+        {
+            self.report_exit(at);
+        }
+    }
+
+    /// The supervisors' connections to this sequencer are closed.
+    pub(crate) fn report_exit(&mut self, sequencer: usize) {
+        trace::count("sequencer's connection closed");
+        for at in 0..self.hosts.len() {
+            if let Some(Process::Supervisor(node)) = &mut self.hosts[at].process {
+                node.handle_exit(self.configuration.nodes[sequencer].id);
+                self.wake(at, 0, RETRY);
+            }
+        }
     }
 
     /// Runs a thread for a cycle, or for a few while it finds work.

@@ -3,6 +3,7 @@
 
 use super::{PROGRESS_INTERVAL, ReceiverAgent};
 use crate::node::frame_gate::GateDecision;
+use crate::node::ring::Reception;
 use anyhow::Context;
 use archive::{Action, MAX_ACTIONS_PER_CYCLE, Progress};
 use bus::{Delivery, StreamKind, Subscription, Transport};
@@ -82,8 +83,9 @@ impl<T: Transport> ReceiverAgent<T> {
                         format!("the frame behind {} cannot be read", self.gate.last_committed())
                     })?;
                     let disposition = self.quarantine.check(frame.position());
-                    let Some(disposition) = disposition
-                        .filter(|disposition| self.ring.push(self.generation, bytes, *disposition))
+                    let reception =
+                        |disposition| Reception { generation: self.generation, disposition, follows: None };
+                    let Some(disposition) = disposition.filter(|it| self.ring.push(bytes, reception(*it)))
                     else {
                         break;
                     };
@@ -123,7 +125,8 @@ impl<T: Transport> ReceiverAgent<T> {
                         let Some(disposition) = quarantine.check(frame.position()) else {
                             return Delivery::Refused;
                         };
-                        if ring.push(*generation, bytes, disposition) {
+                        let follows = Some(gate.last_taken());
+                        if ring.push(bytes, Reception { generation: *generation, disposition, follows }) {
                             must_rebuild = quarantine.handle_taken(*generation, &frame, disposition);
                             gate.handle_taken(frame.position());
                             return Delivery::Accepted;

@@ -2,9 +2,10 @@
 //! to the cluster.
 
 use super::{PROGRESS_INTERVAL, ReceiverAgent};
-use crate::node::shared::Instructions;
+use crate::node::shared::{DigestAgreement, Instructions};
 use bus::Transport;
 use cluster::{Message, NodeHeartbeat, Role};
+use node::configuration::Standby;
 use wire::{Incarnation, Nanos};
 
 /// False takeovers are logged after this time without another one,
@@ -136,6 +137,22 @@ impl<T: Transport> ReceiverAgent<T> {
         true
     }
 
+    /// Tells the gateways up to where another engine has had the same digest, if that is further than before. Each heartbeat repeats it.
+    pub(super) fn report_confirmed(&mut self, attested: DigestAgreement) {
+        if attested != self.attested {
+            self.send_confirmed(attested);
+        }
+    }
+
+    fn send_confirmed(&mut self, attested: DigestAgreement) {
+        if let Some(upto) = attested.position()
+            && self.settings.standby == Standby::Echo
+            && !self.failover.is_hot()
+        {
+            self.control.send(Message::Confirmed { token: self.failover.token(), upto });
+        }
+    }
+
     /// Sends a heartbeat at an interval, after a change, or if it is urgent, with messages about other engines.
     pub(super) fn send_heartbeat(&mut self, now: Nanos, urgent: bool) -> usize {
         let epoch = self.gate.epoch();
@@ -161,6 +178,7 @@ impl<T: Transport> ReceiverAgent<T> {
         if let Some(stopped) = self.quarantine.stop_message(token) {
             self.control.send(Message::EngineStopped(stopped));
         }
+        self.send_confirmed(self.attested);
         if let Some(hot) = self.failover.claim() {
             self.control.send(Message::HotEngine(hot));
         }

@@ -490,6 +490,7 @@ impl Process {
             heartbeat_interval: Nanos::from_millis(50),
             startup_listen_time: start.listen,
             sequencers: BTreeMap::new(),
+            engines: BTreeMap::new(),
             loggers: Vec::new(),
         };
         let node = LoggerNode::open(settings, ports, disk)?;

@@ -227,6 +227,17 @@ impl GapRepair {
         self.start_reorder_timer(now);
     }
 
+    /// Counts the frames `first..next` as duplicates, if all of them were received before. Returns whether they were.
+    pub fn skip_duplicates(&mut self, first: u64, next: u64) -> bool {
+        // The frames of a window without a hole wait for the consumer.
+        let received_end = if self.buffered as u64 == self.lag() { self.known_end } else { self.expected };
+        if next <= received_end {
+            self.history_end.get_or_insert(first);
+            self.stats.duplicates += next - first;
+        }
+        next <= received_end
+    }
+
     /// Handles a fragment of frame `number`. A frame that is complete and not damaged is handled like one of a packet.
     pub fn handle_fragment(
         &mut self,

@@ -10,3 +10,4 @@ pub mod publisher;
 pub mod receiver;
 pub mod repair;
 pub mod session;
+pub(crate) mod verdict;

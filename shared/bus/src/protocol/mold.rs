@@ -149,6 +149,20 @@ impl<'a> Packet<'a> {
     }
 }
 
+/// Session, first number and message count of a datagram. Its blocks are not read.
+pub(crate) fn peek(datagram: &[u8]) -> Option<(&[u8; SESSION_LEN], u64, u16)> {
+    Header::parse(datagram).ok().map(|header| (header.session, header.sequence, header.count))
+}
+
+/// The bytes from the beginning of a datagram's first message on, if that begins in it. The rest of the datagram is not read.
+pub(crate) fn first_message(datagram: &[u8]) -> Option<&[u8]> {
+    let body = datagram.get(HEADER_LEN..)?;
+    match Fragment::parse(body).filter(|_| u16::from(body[0]) << 8 & FRAGMENT_FLAG != 0) {
+        Some(fragment) => (fragment.offset == 0).then_some(fragment.bytes),
+        None => body.get(BLOCK_HEADER_LEN..),
+    }
+}
+
 /// A part of a message that does not fit a datagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fragment<'a> {

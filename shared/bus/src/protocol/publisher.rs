@@ -292,7 +292,7 @@ impl Publisher {
             return false;
         }
         self.heartbeat_due = false;
-        self.heartbeat_at = self.now.saturating_add(Nanos(self.heartbeat_ns));
+        self.heartbeat_at = self.now.next_period(Nanos(self.heartbeat_ns));
         true
     }
 

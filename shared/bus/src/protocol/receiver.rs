@@ -1,8 +1,9 @@
 //! The MoldUDP64 receiver without I/O: parses datagrams, ignores other sessions, and repairs gaps.
 
 use crate::gap::{Delivery, GapConfig, GapRepair, GapStats};
-use crate::mold::{HEADER_LEN, Packet, PacketKind, RequestPacket};
+use crate::mold::{self, HEADER_LEN, MAX_COUNT, Packet, PacketKind, RequestPacket};
 use crate::session::{SESSION_LEN, Session};
+use crate::verdict::Verdict;
 use wire::Nanos;
 
 /// What a datagram contained.
@@ -47,7 +48,7 @@ pub struct Receiver {
     last_received: Option<Nanos>,
     /// The next number according to the last packet.
     announced_next: Option<u64>,
-    is_damaged: fn(&[u8]) -> bool,
+    is_damaged: Option<fn(&[u8]) -> bool>,
     stats: ReceiverStats,
 }
 
@@ -61,7 +62,7 @@ impl Receiver {
             session_end: None,
             last_received: None,
             announced_next: None,
-            is_damaged: |_| false,
+            is_damaged: None,
             stats: ReceiverStats::default(),
         }
     }
@@ -69,7 +70,7 @@ impl Receiver {
     /// Drops every packet with a frame for which this function returns true. The packet counts as malformed,
     /// and its frames are requested again. Without a check, UDP's checksum is trusted.
     pub fn set_damage_check(&mut self, is_damaged: fn(&[u8]) -> bool) {
-        self.is_damaged = is_damaged;
+        self.is_damaged = Some(is_damaged);
     }
 
     /// Handles a datagram and delivers the frames that are in order now.
@@ -79,31 +80,53 @@ impl Receiver {
         bytes: &[u8],
         deliver: &mut dyn FnMut(u64, &[u8]) -> Delivery,
     ) -> DatagramKind {
+        self.handle_shared(now, (bytes, &Verdict::default()), deliver)
+    }
+
+    /// The same for a datagram that other receivers of this process get too.
+    pub fn handle_shared(
+        &mut self,
+        now: Nanos,
+        (bytes, verdict): (&[u8], &Verdict),
+        deliver: &mut dyn FnMut(u64, &[u8]) -> Delivery,
+    ) -> DatagramKind {
+        // Two engines send each event, and a leader receives its own frames. Bytes that are not needed are not even read.
+        match mold::peek(bytes) {
+            Some((session, ..)) if session != &self.session => {
+                self.stats.foreign += 1;
+                return DatagramKind::Foreign;
+            }
+            Some((_, first, count @ 1..=MAX_COUNT)) => {
+                let next = first.saturating_add(count.into());
+                if self.gap.skip_duplicates(first, next) {
+                    self.note_packet(now, next);
+                    return DatagramKind::Frames;
+                }
+            }
+            _ => {}
+        }
         let Ok(packet) = Packet::parse(bytes) else {
             self.stats.malformed += 1;
             return DatagramKind::Malformed;
         };
-        if packet.session() != &self.session {
-            self.stats.foreign += 1;
-            return DatagramKind::Foreign;
-        }
-        if packet.blocks().any(self.is_damaged) {
-            self.stats.malformed += 1;
-            return DatagramKind::Malformed;
-        }
-        self.stats.datagrams += 1;
-        self.last_received = Some(now);
         let count = match packet.kind() {
             PacketKind::Blocks(count) => u64::from(count),
             PacketKind::Fragment => 1,
             PacketKind::Heartbeat | PacketKind::EndOfSession => 0,
         };
-        self.announced_next = Some(packet.first() + count); // a packet whose numbers overflow is not parsed
+        if let Some(is_damaged) = self.is_damaged
+            && verdict.is_damaged(|| packet.blocks().any(is_damaged))
+        {
+            self.stats.malformed += 1;
+            return DatagramKind::Malformed;
+        }
+        self.note_packet(now, packet.first() + count); // a packet whose numbers overflow is not parsed
         match packet.kind() {
             PacketKind::Blocks(_) | PacketKind::Fragment => {
                 match packet.fragment() {
                     Some(part) => {
-                        self.gap.handle_fragment(now, (packet.first(), &part), self.is_damaged, deliver);
+                        let is_damaged = self.is_damaged.unwrap_or(|_| false);
+                        self.gap.handle_fragment(now, (packet.first(), &part), is_damaged, deliver);
                     }
                     None => self.gap.handle_packet(now, packet.first(), packet.blocks(), deliver),
                 }
@@ -119,6 +142,11 @@ impl Receiver {
                 DatagramKind::EndOfSession { next: packet.first() }
             }
         }
+    }
+
+    fn note_packet(&mut self, now: Nanos, next: u64) {
+        self.stats.datagrams += 1;
+        (self.last_received, self.announced_next) = (Some(now), Some(next));
     }
 
     /// Delivers frames of the window that the consumer refused before, and returns how many it accepted.

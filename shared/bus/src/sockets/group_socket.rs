@@ -5,7 +5,7 @@ use crate::aeron;
 use crate::batch::Transmit;
 use crate::fault::Faults;
 use crate::socket::{BusError, SocketOptions};
-use crate::transport::Socket;
+use crate::transport::{ShowShared, Socket};
 use crate::udp::{DatagramSocket, SendOutcome};
 use std::io;
 use std::net::{SocketAddr, SocketAddrV4};
@@ -146,6 +146,10 @@ impl GroupSocket {
 impl Socket for GroupSocket {
     fn recv(&mut self, show: &mut dyn FnMut(SocketAddr, &[u8])) -> io::Result<usize> {
         each!(self, socket => Socket::recv(socket, show))
+    }
+
+    fn recv_shared(&mut self, show: ShowShared<'_>) -> io::Result<usize> {
+        each!(self, socket => Socket::recv_shared(socket, show))
     }
 
     fn send_to(&mut self, bytes: &[u8], to: SocketAddr) -> io::Result<SendOutcome> {

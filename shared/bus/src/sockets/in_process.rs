@@ -8,11 +8,16 @@
 //! Other processes of the host can be reached through [`shared_memory`](crate::shared_memory). What comes from there goes into the
 //! same mailboxes.
 //!
+//! A mailbox holds no copy: all members of a group borrow the same bytes, also those from the kernel (`group_members`).
+//!
 //! The protocols see no difference. A full mailbox drops datagrams, as the buffer of a socket does, and the streams
 //! repair them.
 
+use crate::datagrams::{DatagramPool, Datagrams};
 use crate::readiness;
 use crate::shared_memory::{self, PeerSockets};
+use crate::transport::ShowShared;
+use crate::verdict::Verdict;
 use socket2::{SockFilter, SockRef};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -52,7 +57,7 @@ struct Member {
 impl Member {
     /// Its mailbox, unless its socket is closed.
     fn open_mailbox(&self) -> Option<Arc<Mailbox>> {
-        self.mailbox.upgrade().filter(|mailbox| !mailbox.is_closed.load(Ordering::Acquire))
+        self.mailbox.upgrade().filter(|mailbox| mailbox.is_open())
     }
 }
 
@@ -64,8 +69,13 @@ pub fn enable(internal: &[SocketAddrV4]) {
     CHANGES.fetch_add(1, Ordering::Release);
 }
 
-fn lock<T>(cell: &Mutex<T>) -> MutexGuard<'_, T> {
-    // A panic leaves no half-written datagram: lengths are written last.
+/// Whether [`enable`] was called.
+pub(crate) fn is_enabled() -> bool {
+    IS_ENABLED.load(Ordering::Acquire)
+}
+
+pub(crate) fn lock<T>(cell: &Mutex<T>) -> MutexGuard<'_, T> {
+    // No code of a node runs under these locks, and each change is one step.
     cell.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -163,24 +173,18 @@ pub fn set_reader(descriptors: &[RawFd], reader: Option<&Arc<Reader>>) {
     count_change();
 }
 
-/// Received datagrams, one behind the other.
-#[derive(Debug, Default)]
-struct Batch {
-    bytes: Vec<u8>,
-    /// Sender and length of each.
-    datagrams: Vec<(SocketAddr, usize)>,
-}
-
 #[derive(Debug, Default)]
 struct Content {
-    batch: Batch,
+    batches: Vec<Arc<Datagrams>>,
+    /// Their size in bytes.
+    size: usize,
     reader: Option<Arc<Reader>>,
 }
 
 /// The datagrams that other sockets of this process have sent to one.
 #[derive(Debug)]
 pub(crate) struct Mailbox {
-    descriptor: RawFd,
+    pub(crate) descriptor: RawFd,
     content: Mutex<Content>,
     /// Whether the reader is to look into it.
     is_readable: AtomicBool,
@@ -192,14 +196,14 @@ pub(crate) struct Mailbox {
 
 impl Mailbox {
     /// Puts datagrams in, and wakes the reader if it is to read them at once. Returns whether it is.
-    pub(crate) fn deliver(&self, from: SocketAddr, bytes: &[u8], segment_len: usize) -> bool {
+    pub(crate) fn deliver(&self, batch: &Arc<Datagrams>) -> bool {
         let mut content = lock(&self.content);
-        let Content { batch, reader } = &mut *content;
-        if batch.bytes.len() + bytes.len() > MAX_MAILBOX_BYTES {
+        let Content { batches, size, reader } = &mut *content;
+        if *size + batch.size() > MAX_MAILBOX_BYTES {
             return false;
         }
-        batch.bytes.extend_from_slice(bytes);
-        batch.datagrams.extend(bytes.chunks(segment_len.max(1)).map(|datagram| (from, datagram.len())));
+        *size += batch.size();
+        batches.push(Arc::clone(batch));
         let wakes = readiness::wakes_reader(self.descriptor);
         if wakes {
             self.is_readable.store(true, Ordering::Release);
@@ -234,6 +238,10 @@ impl Mailbox {
         self.is_readable.store(true, Ordering::Release);
     }
 
+    pub(crate) fn is_open(&self) -> bool {
+        !self.is_closed.load(Ordering::Acquire)
+    }
+
     pub(crate) fn is_readable(&self) -> bool {
         self.is_readable.load(Ordering::Acquire)
     }
@@ -243,8 +251,10 @@ impl Mailbox {
 #[derive(Debug)]
 pub(crate) struct Delivery {
     mailbox: Arc<Mailbox>,
-    /// The batch that is read, whose memory the next one takes.
-    read: Batch,
+    /// The batches that are read, whose list takes the next ones.
+    read: Vec<Arc<Datagrams>>,
+    /// What it has sent to other sockets of this process.
+    sent: DatagramPool,
     address: SocketAddrV4,
     /// Whether nothing comes through the kernel: all senders to its group are in this process.
     is_internal: bool,
@@ -265,7 +275,7 @@ impl Delivery {
     /// The mailbox of a socket that was just opened; `None` if this process has no use for it. `source` is the address from
     /// which the socket sends.
     pub(crate) fn open(socket: &Arc<UdpSocket>, address: SocketAddrV4) -> Option<Self> {
-        if !IS_ENABLED.load(Ordering::Acquire) {
+        if !is_enabled() {
             return None;
         }
         let descriptor = socket.as_raw_fd();
@@ -286,7 +296,15 @@ impl Delivery {
         filter_own_datagrams(&registry.members);
         let is_internal = registry.internal.contains(&address);
         CHANGES.fetch_add(1, Ordering::Release);
-        Some(Self { mailbox, read: Batch::default(), address, is_internal, changes: 0, routes: Vec::new() })
+        Some(Self {
+            mailbox,
+            read: Vec::new(),
+            sent: DatagramPool::default(),
+            address,
+            is_internal,
+            changes: 0,
+            routes: Vec::new(),
+        })
     }
 
     /// Whether the socket need not be read.
@@ -294,28 +312,22 @@ impl Delivery {
         self.is_internal
     }
 
-    pub(crate) fn mailbox(&self) -> &Mailbox {
+    pub(crate) fn mailbox(&self) -> &Arc<Mailbox> {
         &self.mailbox
     }
 
     /// Passes on what has arrived. Returns the number of datagrams.
-    pub(crate) fn receive(&mut self, show: &mut dyn FnMut(SocketAddr, &[u8])) -> usize {
+    pub(crate) fn receive(&mut self, show: ShowShared<'_>) -> usize {
         if !self.mailbox.is_readable() {
             return 0;
         }
         // Cleared before the read: a datagram that comes meanwhile must not be forgotten.
         self.mailbox.is_readable.store(false, Ordering::SeqCst);
-        std::mem::swap(&mut lock(&self.mailbox.content).batch, &mut self.read);
-        let mut bytes = &self.read.bytes[..];
-        for (from, length) in &self.read.datagrams {
-            let (datagram, rest) = bytes.split_at(*length);
-            bytes = rest;
-            show(*from, datagram);
-        }
-        let received = self.read.datagrams.len();
-        self.read.bytes.clear();
-        self.read.datagrams.clear();
-        received
+        let mut content = lock(&self.mailbox.content);
+        std::mem::swap(&mut content.batches, &mut self.read);
+        content.size = 0;
+        drop(content);
+        self.read.drain(..).map(|batch| batch.show(show)).sum()
     }
 
     /// Delivers datagrams of `segment_len` bytes (the last one may be shorter) in this process. Returns whether the kernel
@@ -335,8 +347,16 @@ impl Delivery {
         if let (Some(peers), SocketAddr::V4(to)) = (peers, to) {
             peers.send(self.address, to, bytes, segment_len);
         }
-        for mailbox in mailboxes {
-            mailbox.deliver(self.address.into(), bytes, segment_len);
+        if !mailboxes.is_empty() {
+            // To a group goes only what this process has just stamped or computed. An answer to one peer may come from a disk.
+            let verdict = || if to.ip().is_multicast() { Verdict::intact() } else { Verdict::default() };
+            let from = self.address.into();
+            let batch = self.sent.write(|batch| {
+                bytes.chunks(segment_len.max(1)).for_each(|datagram| batch.push(from, datagram, verdict()));
+            });
+            for mailbox in mailboxes {
+                mailbox.deliver(batch);
+            }
         }
         *leaves_process
     }
@@ -347,6 +367,7 @@ impl Drop for Delivery {
     fn drop(&mut self) {
         self.mailbox.is_closed.store(true, Ordering::Release);
         self.mailbox.share(self.address, None);
+        lock(&self.mailbox.content).batches.clear();
         count_change();
     }
 }

@@ -3,10 +3,13 @@
 
 #[cfg(feature = "aeron")]
 pub mod aeron;
+pub(crate) mod datagrams;
 pub mod fault;
+pub(crate) mod group_members;
 pub(crate) mod group_socket;
 pub mod in_process;
 pub mod interfaces;
+pub(crate) mod kernel_reader;
 pub mod readiness;
 pub mod shared_memory;
 pub mod socket;

@@ -3,35 +3,26 @@
 
 use crate::batch::{Destination, MAX_BATCH_BYTES, MAX_BATCH_SEGMENTS, Transmit};
 use crate::fault::{FaultInjector, Faults};
-use crate::in_process::Delivery;
+use crate::group_members::Membership;
+use crate::in_process::{self, Delivery};
 use crate::interfaces;
+use crate::kernel_reader::{self, KernelReader, system_time};
 use crate::readiness;
 use crate::socket::{BusError, OpenedSocket, SocketOptions, open_group, open_unicast};
-use crate::transport::Socket;
-use quinn_udp::{RecvMeta, UdpSockRef, UdpSocketState};
+use crate::transport::{ShowShared, Socket};
+use crate::verdict::Verdict;
+use quinn_udp::{UdpSockRef, UdpSocketState};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
-use seal::{DatagramError, DatagramSealer, DatagramVerifier, SEAL_LEN, SenderId};
-use std::io::{self, IoSliceMut};
-use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
+use seal::{DatagramSealer, SEAL_LEN, SenderId};
+use std::io;
+use std::net::{SocketAddr, SocketAddrV4, UdpSocket};
 use std::os::fd::{AsRawFd, RawFd};
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
-use wire::Nanos;
-
-/// Number of receive buffers that one system call fills.
-const RECEIVE_BUFFERS: usize = 16;
-/// Length of a receive buffer, in bytes. With GRO the kernel joins datagrams of equal length from one sender,
-/// up to the length of an IP packet.
-const RECEIVE_BUFFER_LEN: usize = 65_536;
-
-/// The most pending network errors that one call skips.
-const MAX_PENDING_ERRORS: usize = 4;
 
 /// The most bytes of a batch with its seals.
 const MAX_SEALED_BATCH_BYTES: usize = MAX_BATCH_BYTES + MAX_BATCH_SEGMENTS * SEAL_LEN;
 
-const _: () = assert!(RECEIVE_BUFFERS <= quinn_udp::BATCH_SIZE);
 const _: () = assert!(MAX_SEALED_BATCH_BYTES <= crate::mold::MAX_UDP_PAYLOAD);
 
 /// Result of a send.
@@ -53,28 +44,20 @@ pub struct DatagramSocket {
     state: UdpSocketState,
     address: SocketAddrV4,
     receive_buffer: usize,
-    buffers: Box<[u8]>,
-    metas: [RecvMeta; RECEIVE_BUFFERS],
+    reading: Reading,
     faults: Option<Box<FaultInjector>>,
-    sealing: Option<Box<Sealing>>,
-    /// Received datagrams without a valid seal.
-    rejected: u64,
+    /// `None` in a cluster without a key.
+    sealer: Option<Box<DatagramSealer>>,
     /// Exchanges datagrams with the other sockets of this process; `None` if the kernel carries all.
     delivery: Option<Box<Delivery>>,
 }
 
-/// Seals and verifies datagrams in a cluster with a key.
+/// Who reads the kernel's socket.
 #[derive(Debug)]
-struct Sealing {
-    sealer: DatagramSealer,
-    opener: DatagramVerifier,
-}
-
-/// The system's time, with which datagrams are sealed and verified. It follows corrections of the clock.
-#[expect(clippy::disallowed_methods, reason = "the protocol cores never see this time")]
-fn now() -> Nanos {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    Nanos(u64::try_from(since.as_nanos()).unwrap_or(u64::MAX))
+enum Reading {
+    Alone(Box<KernelReader>),
+    /// Any member of the group in this process, for all of them.
+    Shared(Membership),
 }
 
 impl DatagramSocket {
@@ -84,7 +67,11 @@ impl DatagramSocket {
     /// # Errors
     /// [`BusError`], which names the address.
     pub fn bind(address: SocketAddrV4, options: &SocketOptions) -> Result<Self, BusError> {
-        Self::new(open_unicast(address, options)?, None, options)
+        let OpenedSocket { socket, address, receive_buffer } = open_unicast(address, options)?;
+        let socket = Arc::new(socket);
+        interfaces::check_periodically(&socket, None, options.interface);
+        let reading = Reading::Alone(Box::new(KernelReader::new(address, options.key)));
+        Self::new(socket, (address, receive_buffer), reading, options)
     }
 
     /// Opens a socket that receives one multicast group.
@@ -92,41 +79,34 @@ impl DatagramSocket {
     /// # Errors
     /// [`BusError`], which names the group.
     pub fn join(group: SocketAddrV4, options: &SocketOptions) -> Result<Self, BusError> {
-        Self::new(open_group(group, options)?, Some(*group.ip()), options)
+        if in_process::is_enabled() {
+            let (socket, membership) = Membership::join(group, options)?;
+            let granted = membership.granted();
+            return Self::new(Arc::new(socket), granted, Reading::Shared(membership), options);
+        }
+        let OpenedSocket { socket, address, receive_buffer } = open_group(group, options)?;
+        let socket = Arc::new(socket);
+        interfaces::check_periodically(&socket, Some(*group.ip()), options.interface);
+        let reading = Reading::Alone(Box::new(KernelReader::new(address, options.key)));
+        Self::new(socket, (address, receive_buffer), reading, options)
     }
 
-    fn new(opened: OpenedSocket, group: Option<Ipv4Addr>, options: &SocketOptions) -> Result<Self, BusError> {
-        let OpenedSocket { socket, address, receive_buffer } = opened;
-        let socket = Arc::new(socket);
-        interfaces::check_periodically(&socket, group, options.interface);
-        let state = UdpSocketState::new(UdpSockRef::from(&socket)).map_err(|source| BusError::Open {
-            address,
-            step: "prepare the socket for batches",
-            source,
-        })?;
-        let buffers = vec![0; RECEIVE_BUFFERS * RECEIVE_BUFFER_LEN].into_boxed_slice();
-        let metas = [RecvMeta::default(); RECEIVE_BUFFERS];
-        let sealing = options.key.map(|key| {
-            let sealer = DatagramSealer::new(
-                key,
-                SenderId::new(SmallRng::from_os_rng().random()),
-                MAX_SEALED_BATCH_BYTES,
-            );
-            Box::new(Sealing { sealer, opener: DatagramVerifier::new(key, address.port(), now()) })
+    fn new(
+        socket: Arc<UdpSocket>,
+        (address, receive_buffer): (SocketAddrV4, usize),
+        reading: Reading,
+        options: &SocketOptions,
+    ) -> Result<Self, BusError> {
+        let state = kernel_reader::prepare(&socket, address)?;
+        let sealer = options.key.map(|key| {
+            let sender = SenderId::new(SmallRng::from_os_rng().random());
+            Box::new(DatagramSealer::new(key, sender, MAX_SEALED_BATCH_BYTES))
         });
         let delivery = Delivery::open(&socket, address).map(Box::new);
-        Ok(Self {
-            socket,
-            state,
-            address,
-            receive_buffer,
-            buffers,
-            metas,
-            faults: None,
-            sealing,
-            rejected: 0,
-            delivery,
-        })
+        if let (Reading::Shared(membership), Some(delivery)) = (&reading, &delivery) {
+            membership.deliver_to(delivery.mailbox());
+        }
+        Ok(Self { socket, state, address, receive_buffer, reading, faults: None, sealer, delivery })
     }
 
     /// Injects faults into received datagrams from now on.
@@ -158,75 +138,42 @@ impl DatagramSocket {
     /// # Errors
     /// Any error of the kernel but an empty queue and network errors.
     pub fn recv(&mut self, mut show: impl FnMut(SocketAddr, &[u8])) -> io::Result<usize> {
+        self.recv_shared(&mut |from, bytes, _| show(from, bytes))
+    }
+
+    /// Receives one batch, without injected faults.
+    fn read(&mut self, show: ShowShared<'_>) -> io::Result<usize> {
+        let (socket, descriptor) = ((&*self.socket, &self.state), self.socket.as_raw_fd());
         if let Some(delivery) = &mut self.delivery {
-            let received = match &mut self.faults {
-                None => delivery.receive(&mut show),
-                Some(faults) => delivery.receive(&mut |from, bytes| faults.pass(from, bytes, &mut show)),
-            };
+            let received = delivery.receive(show);
             if received > 0 || delivery.is_internal() {
                 return Ok(received);
             }
         }
-        let descriptor = self.socket.as_raw_fd();
         if !readiness::may_be_readable(descriptor) {
             return Ok(0);
         }
         // Cleared before the read: if another thread reports the socket as readable meanwhile, that must not
         // be lost.
         readiness::mark_drained(descriptor);
-        let mut chunks = self.buffers.chunks_exact_mut(RECEIVE_BUFFER_LEN);
-        let mut slices: [IoSliceMut<'_>; RECEIVE_BUFFERS] =
-            std::array::from_fn(|_| IoSliceMut::new(chunks.next().expect("one buffer for each slice")));
-        let socket = UdpSockRef::from(&self.socket);
-        let mut result = self.state.recv(socket, &mut slices, &mut self.metas);
-        for _ in 0..MAX_PENDING_ERRORS {
-            match &result {
-                Err(error) if is_pending_error(error) => {
-                    tracing::debug!(address = %self.address, %error, "the network reported an error");
-                    result = self.state.recv(UdpSockRef::from(&self.socket), &mut slices, &mut self.metas);
-                }
-                _ => break,
+        let read = match &mut self.reading {
+            Reading::Alone(reader) => {
+                reader.read(socket, |from, bytes| show(from, bytes, &Verdict::default()))?
             }
-        }
-        let filled = match result {
-            Ok(filled) => filled,
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => 0,
-            Err(error) => return Err(error),
+            Reading::Shared(membership) => {
+                let mut read = membership.read(socket)?;
+                if let Some(delivery) = &mut self.delivery {
+                    // Another member may have read what was reported to this one.
+                    delivery.mailbox().schedule_read();
+                    read.datagrams = read.datagrams.max(delivery.receive(show));
+                }
+                read
+            }
         };
-        if filled == RECEIVE_BUFFERS {
+        if read.has_more {
             readiness::schedule_read(descriptor);
         }
-        let now = if self.sealing.is_some() && filled > 0 { now() } else { Nanos(0) };
-        let mut received = 0;
-        for (meta, buffer) in self.metas[..filled].iter().zip(self.buffers.chunks_exact(RECEIVE_BUFFER_LEN)) {
-            // An empty datagram has no stride, and no protocol here uses one.
-            received += usize::from(meta.len == 0);
-            for datagram in buffer[..meta.len].chunks(meta.stride.max(1)) {
-                received += 1;
-                let opened = match &mut self.sealing {
-                    None => Ok(datagram),
-                    Some(sealing) => sealing.opener.verify(now, datagram),
-                };
-                let datagram = match opened {
-                    Ok(datagram) => datagram,
-                    // Networks duplicate datagrams, so this needs no warning.
-                    Err(DatagramError::Replayed) => continue,
-                    Err(why) => {
-                        self.rejected += 1;
-                        if self.rejected.is_power_of_two() {
-                            let (address, from, times) = (self.address, meta.addr, self.rejected);
-                            tracing::warn!(%address, %from, times, "a datagram is dropped: {why}");
-                        }
-                        continue;
-                    }
-                };
-                match &mut self.faults {
-                    None => show(meta.addr, datagram),
-                    Some(faults) => faults.pass(meta.addr, datagram, &mut show),
-                }
-            }
-        }
-        Ok(received)
+        Ok(read.datagrams)
     }
 
     /// Sends one datagram.
@@ -238,12 +185,12 @@ impl DatagramSocket {
         if !self.deliver(bytes, bytes.len(), to) {
             return Ok(SendOutcome::Sent);
         }
-        match self.sealing.take() {
+        match self.sealer.take() {
             None => self.send_segments(bytes, None, to),
-            Some(mut sealing) => {
-                let sealed = sealing.sealer.seal(now(), to.port(), std::iter::once(bytes));
+            Some(mut sealer) => {
+                let sealed = sealer.seal(system_time(), to.port(), std::iter::once(bytes));
                 let sent = self.send_segments(sealed, None, to);
-                self.sealing = Some(sealing);
+                self.sealer = Some(sealer);
                 sent
             }
         }
@@ -252,8 +199,11 @@ impl DatagramSocket {
     /// Number of received datagrams that were dropped because their seal is missing, has another key, or is
     /// for another port or time.
     #[must_use]
-    pub const fn rejected(&self) -> u64 {
-        self.rejected
+    pub fn rejected(&self) -> u64 {
+        match &self.reading {
+            Reading::Alone(reader) => reader.rejected,
+            Reading::Shared(membership) => membership.rejected(),
+        }
     }
 
     /// Sends a batch of a publisher or responder. `group` is the address for [`Destination::Group`].
@@ -269,13 +219,13 @@ impl DatagramSocket {
         if !self.deliver(transmit.bytes, transmit.segment_len, to) {
             return Ok(SendOutcome::Sent);
         }
-        match self.sealing.take() {
+        match self.sealer.take() {
             None => self.send_batch(transmit, to),
-            Some(mut sealing) => {
-                let bytes = sealing.sealer.seal(now(), to.port(), transmit.datagrams());
+            Some(mut sealer) => {
+                let bytes = sealer.seal(system_time(), to.port(), transmit.datagrams());
                 let sealed = Transmit { bytes, segment_len: transmit.segment_len + SEAL_LEN, ..*transmit };
                 let sent = self.send_batch(&sealed, to);
-                self.sealing = Some(sealing);
+                self.sealer = Some(sealer);
                 sent
             }
         }
@@ -340,18 +290,6 @@ impl DatagramSocket {
     }
 }
 
-/// Whether the error reports an earlier datagram or an interface rather than this call. The kernel reports it
-/// once.
-fn is_pending_error(error: &io::Error) -> bool {
-    use io::ErrorKind::{
-        ConnectionRefused, ConnectionReset, HostUnreachable, NetworkDown, NetworkUnreachable,
-    };
-    matches!(
-        error.kind(),
-        ConnectionRefused | ConnectionReset | HostUnreachable | NetworkDown | NetworkUnreachable
-    )
-}
-
 impl Drop for DatagramSocket {
     /// Removes the descriptor from the readiness table: the kernel reuses its number for the next file that
     /// is opened.
@@ -369,6 +307,14 @@ impl AsRawFd for DatagramSocket {
 impl Socket for DatagramSocket {
     fn recv(&mut self, show: &mut dyn FnMut(SocketAddr, &[u8])) -> io::Result<usize> {
         Self::recv(self, show)
+    }
+
+    fn recv_shared(&mut self, show: ShowShared<'_>) -> io::Result<usize> {
+        let Some(mut faults) = self.faults.take() else { return self.read(show) };
+        let mut show = |from, bytes: &[u8]| show(from, bytes, &Verdict::default());
+        let received = self.read(&mut |from, bytes, _| faults.pass(from, bytes, &mut show));
+        self.faults = Some(faults);
+        received
     }
 
     fn send_to(&mut self, bytes: &[u8], to: SocketAddr) -> io::Result<SendOutcome> {

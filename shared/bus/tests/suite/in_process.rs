@@ -1,7 +1,7 @@
 //! Sockets of one process exchange datagrams without the kernel, and reach others through it.
 
 use bus::in_process::{self, Reader};
-use bus::{DatagramSocket, Destination, SendOutcome, SocketOptions, Transmit};
+use bus::{DatagramSocket, Destination, SendOutcome, Socket, SocketOptions, Transmit};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::os::fd::AsRawFd;
 use std::sync::Arc;
@@ -114,4 +114,51 @@ fn a_sleeping_reader_is_woken(sender: &mut DatagramSocket) {
     assert_eq!(woken.load(Ordering::SeqCst), 1, "one wake-up is enough");
     reader.awake();
     assert_eq!(receive_all(&mut socket).len(), 3);
+}
+
+#[test]
+fn the_members_of_a_group_share_one_socket_and_one_check_and_do_not_wait_for_each_other() {
+    if !own_process::is_this() {
+        let test = "the_members_of_a_group_share_one_socket_and_one_check_and_do_not_wait_for_each_other";
+        return own_process::run(&[], module_path!(), test);
+    }
+    const DATAGRAMS: usize = 600;
+    let group = SocketAddrV4::new(GROUP, free_port());
+    in_process::enable(&[]);
+    let join = || DatagramSocket::join(group, &SocketOptions::LOOPBACK).unwrap();
+    let (first, mut quick, mut slow) = ([join(), join()], join(), join());
+    let socket_of = |member: &DatagramSocket| {
+        std::fs::read_link(format!("/proc/self/fd/{}", member.as_raw_fd())).unwrap()
+    };
+    assert!(first.iter().chain([&slow]).all(|member| socket_of(member) == socket_of(&quick)));
+    drop(first);
+
+    let elsewhere = UdpSocket::bind(ANY_PORT).unwrap();
+    socket2::SockRef::from(&elsewhere).set_multicast_if_v4(&Ipv4Addr::LOCALHOST).unwrap();
+    elsewhere.set_multicast_ttl_v4(0).unwrap();
+    let mut checks = 0;
+    let mut read = |member: &mut DatagramSocket| {
+        let mut received = Vec::new();
+        let mut show = |_, bytes: &[u8], verdict: &bus::Verdict| {
+            let is_damaged = verdict.is_damaged(|| {
+                checks += 1;
+                bytes[0] % 2 == 1
+            });
+            received.push((bytes[0], is_damaged));
+        };
+        while member.recv_shared(&mut show).unwrap() > 0 {}
+        received
+    };
+    let expected: Vec<_> = (0..DATAGRAMS).map(|nth| (nth as u8, nth % 2 == 1)).collect();
+    for datagram in &expected {
+        elsewhere.send_to(&[datagram.0; 60_000], group).unwrap();
+        let received = (0..60_000).map(|_| read(&mut quick)).find(|received| {
+            std::thread::park_timeout(Duration::from_millis(received.is_empty().into()));
+            !received.is_empty()
+        });
+        assert_eq!(received.unwrap(), [*datagram]);
+    }
+    let late = read(&mut slow);
+    assert!(late.len() > 100 && late.len() < DATAGRAMS, "its mailbox has a limit: {}", late.len());
+    assert_eq!((&late[..], checks), (&expected[..late.len()], DATAGRAMS));
 }

@@ -11,6 +11,15 @@ use wire::{Epoch, Nanos, NodeId};
 const STALLED_AFTER: u64 = 4;
 
 impl Supervisor {
+    /// The process of this sequencer has ended. If that is wrong, it costs one needless epoch.
+    pub fn handle_exit(&mut self, sequencer: NodeId) {
+        self.heartbeats.remove(&sequencer);
+        let leads = self.control.highest_grant().is_some_and(|grant| grant.sequencer == sequencer);
+        if let Some(leader) = self.leader.as_mut().filter(|_| leads) {
+            leader.has_exited = true;
+        }
+    }
+
     /// Records the start of an epoch with new loggers once a majority of them holds its first frame. Until this
     /// is recorded, no frame of the epoch is committed, and gateways release none of its events.
     pub(super) fn record_start(&self) -> Option<ControlRecord> {
@@ -67,6 +76,7 @@ impl Supervisor {
     /// must collect promises and fetch the best log.
     pub(super) fn heartbeat_timeout(&self, leader: &LeaderProgress) -> Nanos {
         match leader.heartbeat {
+            _ if leader.has_exited => Nanos(0),
             Some(_) => self.sequencer_detector.timeout.at(leader.last_heartbeat),
             None => self.stall_timeout(),
         }

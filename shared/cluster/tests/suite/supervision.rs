@@ -983,3 +983,18 @@ fn an_impossible_instruction_is_refused_with_the_reason() {
         "{announcements:?}"
     );
 }
+
+#[test]
+fn a_sequencer_whose_process_has_ended_is_replaced_without_a_timeout() {
+    let mut bench = Bench::running();
+    let leader = |bench: &Bench| bench.supervisor.control().highest_grant().map(|grant| grant.sequencer.0);
+    bench.supervisor.handle_exit(NodeId(6));
+    bench.pass(10);
+    assert_eq!(leader(&bench), Some(1), "the end of a standby changes nothing");
+    // Its last heartbeats are still read after the end of its connection.
+    bench.supervisor.handle_exit(NodeId(1));
+    bench.pass(10);
+    assert_eq!(leader(&bench), Some(6));
+    bench.pass(FAILOVER / 2);
+    assert_eq!(bench.supervisor.control().epoch(), Epoch(2), "the next one has its time");
+}

@@ -3,12 +3,11 @@
 use super::config::Config;
 use super::logon::PendingLogon;
 use super::output::{Counters, DisconnectReason};
-use super::receive_buffer::Scratch;
 use super::resend::{Gap, Queued};
+use crate::Outbox;
 use crate::error::{Excerpt, FieldError, RejectReason};
 use crate::message::Message;
 use crate::tags::{self, msg_type};
-use crate::{Outbox, Writer};
 use std::fmt;
 use wire::Nanos;
 
@@ -109,7 +108,6 @@ pub(super) struct Core<O> {
     /// reset.
     pub(super) unreported_logon: Option<bool>,
     pub(super) counters: Counters,
-    pub(super) writer: Scratch<Writer>,
 }
 
 /// Why a message does not belong to this session, or not to this time.

@@ -48,10 +48,14 @@ impl<O: Outbox> Core<O> {
             possible_resend: keep && self.possible_resend,
         };
         let before = self.out.len();
-        let written = self.writer.0.write(&mut self.out, &header, body);
+        let written = crate::writer::write_message(&mut self.out, &header, body);
         if keep {
             let possible_resend = self.possible_resend;
-            self.outbox.put(seq, Sent { msg_type: kind, sending_time: self.now, possible_resend }, written);
+            self.outbox.put(
+                seq,
+                Sent { msg_type: kind, sending_time: self.now, possible_resend },
+                &self.out[written],
+            );
         }
         if transmit {
             self.last_sent_at = self.now;

@@ -4,6 +4,7 @@ use super::core::{Core, MAX_SEQ_NUM, MessageOutcome, ResendRange, State};
 use crate::error::{FieldError, RejectReason};
 use crate::message::Message;
 use crate::tags::{self, msg_type};
+use crate::writer::write_message;
 use crate::{Header, Outbox};
 use std::collections::BTreeMap;
 use wire::Nanos;
@@ -305,7 +306,7 @@ impl<O: Outbox> Core<O> {
             original_sending_time: Some(sent.sending_time.min(self.now)),
             possible_resend: sent.possible_resend,
         };
-        self.writer.0.write(&mut self.out, &header, |fields| messages.write_body(seq, fields));
+        write_message(&mut self.out, &header, |fields| messages.write_body(seq, fields));
         self.counters.resent += 1;
         self.counters.sent += 1;
     }
@@ -322,7 +323,7 @@ impl<O: Outbox> Core<O> {
             original_sending_time: Some(self.now),
             possible_resend: false,
         };
-        self.writer.0.write(&mut self.out, &header, |fields| {
+        write_message(&mut self.out, &header, |fields| {
             fields.u64(tags::NEW_SEQ_NO, next);
             fields.bool(tags::GAP_FILL_FLAG, true);
         });

@@ -410,9 +410,9 @@ pub struct Tls {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Standby {
-    /// They compute events and publish none: the default.
+    /// They compute events and publish none.
     Muted,
-    /// They publish all events too. A failover then leaves no gap, but every event is sent twice.
+    /// The hot engine's successor publishes too: the default. A failover then leaves no gap, but every event is sent twice.
     Echo,
 }
 

@@ -4,7 +4,7 @@ use super::address::{NodeAddresses, ipv4_of};
 use super::host_names::HostNames;
 use super::raw::{self, File};
 use super::source::SourceFile;
-use super::{ConfigurationError, Listeners, NodeEntry, PublisherSettings, web};
+use super::{Configuration, ConfigurationError, Listeners, NodeEntry, PublisherSettings, web};
 use crate::duty_cycle::IdleStrategy;
 use crate::process::MAX_PRIORITY;
 use cluster::gateway_instance::NODE_LIMIT;
@@ -132,20 +132,41 @@ fn shared_address(
         [(node.role != Role::Supervisor).then_some(node.address), node.commands]
             .map(|address| address.map(SocketAddr::V4))
     };
-    // Each host has an unspecified address of its own.
-    let of_one_host = |address: Option<SocketAddr>| address.filter(|address| !address.ip().is_unspecified());
     let tcp = |node: &NodeEntry| {
-        let Listeners { fix, fix_tls, http, api, .. } = node.listeners;
-        let PublisherSettings { market_fix, market_fix_tls, .. } =
-            publishers.get(&node.id).copied().unwrap_or_default();
-        let [market_fix, market_fix_tls] = [market_fix, market_fix_tls].map(of_one_host);
-        let metrics = of_one_host(node.listeners.metrics);
-        [tcp_address(node.role, node.address), fix, fix_tls, http, api, metrics, market_fix, market_fix_tls]
+        let mut addresses = tcp_addresses(node, publishers.get(&node.id).copied().unwrap_or_default());
+        // Each host has an unspecified address of its own.
+        for address in &mut addresses[FIRST_OF_ONE_HOST..] {
+            address.take_if(|address| address.ip().is_unspecified());
+        }
+        addresses
     };
     let both = |mine: &[Option<_>], theirs: &[Option<_>]| {
         mine.iter().flatten().find(|address| theirs.contains(&Some(**address))).copied()
     };
     both(&udp(one), &udp(other)).or_else(|| both(&tcp(one), &tcp(other)))
+}
+
+/// Where metrics and market data begin among the [`tcp_addresses`].
+const FIRST_OF_ONE_HOST: usize = 5;
+
+/// All addresses at which a node must accept connections.
+fn tcp_addresses(node: &NodeEntry, publisher: PublisherSettings) -> [Option<SocketAddr>; 8] {
+    let Listeners { fix, fix_tls, http, api, metrics, .. } = node.listeners;
+    let PublisherSettings { market_fix, market_fix_tls, .. } = publisher;
+    [tcp_address(node.role, node.address), fix, fix_tls, http, api, metrics, market_fix, market_fix_tls]
+}
+
+impl Configuration {
+    /// The sequencers that accept connections at their `address`, by whose end supervisors notice that their process has ended. A single
+    /// one does not, since none could replace it; nor does one whose port another node needs for TCP.
+    pub fn watched_sequencers(&self) -> impl Iterator<Item = &NodeEntry> {
+        let has_several = self.nodes_of(Role::Sequencer).nth(1).is_some();
+        let is_taken = |port| {
+            let taken = self.nodes.iter().flat_map(|node| tcp_addresses(node, self.publisher_settings(node)));
+            taken.flatten().any(|address| address.port() == port)
+        };
+        self.nodes_of(Role::Sequencer).filter(move |node| has_several && !is_taken(node.address.port()))
+    }
 }
 
 /// The address at which a node of this role accepts connections of other nodes, if it does.

@@ -113,8 +113,8 @@ section!(Timing {
     repair_after: Duration = Duration(Nanos::from_micros(200)),
     repair_retry: Duration = Duration(Nanos::from_millis(5)),
     lead: Duration = Duration(Nanos::from_millis(5)),
-    beat: Duration = Duration(Nanos::from_millis(2)),
-    takeover: Duration = Duration(Nanos::from_millis(10)),
+    beat: Option<Duration> = None,
+    takeover: Option<Duration> = None,
     takeover_backoff: u32 = 20,
     failover: Duration = Duration(Nanos::from_millis(250)),
     grant: Duration = Duration(Nanos::from_millis(50)),
@@ -150,7 +150,7 @@ section!(Archive {
 section!(Operators { two: Vec<OperatorPermission> = Vec::new() });
 section!(Threads { idle: IdleStrategy = IdleStrategy::Block, priority: u8 = 0 });
 section!(Engine {
-    standby: Standby = Standby::Muted,
+    standby: Standby = Standby::Echo,
     divergence: Divergence = Divergence::Halt,
     instruments: u32 = 4_096,
     sessions: u32 = 4_096,

@@ -1,6 +1,7 @@
 //! The rules of the configuration. Those of nodes, network, parties, instruments and calendars have files of
 //! their own.
 
+use super::Standby;
 use super::archive::archive;
 use super::calendar::calendar;
 use super::instruments::instruments;
@@ -27,6 +28,11 @@ use wire::Nanos;
 const HEARTBEATS_BEFORE_FAILOVER: u64 = 4;
 /// Heartbeats of the hot engine that must be missed before its successor takes over.
 const HEARTBEATS_BEFORE_TAKEOVER: u64 = 2;
+/// The defaults of `beat` and `takeover`, by `engine.standby`.
+const MUTED_BEAT: Nanos = Nanos::from_millis(2);
+const MUTED_TAKEOVER: Nanos = Nanos::from_millis(10);
+const ECHO_BEAT: Nanos = Nanos::from_millis(20);
+const ECHO_TAKEOVER: Nanos = Nanos::from_millis(100);
 
 /// The fewest commands between two snapshots: each snapshot is a command itself.
 const MIN_SNAPSHOT_COMMANDS: u64 = 100;
@@ -58,7 +64,7 @@ pub(super) fn configuration(path: &Path, text: &str) -> Result<Configuration, Co
     let name = name(&source, &file.cluster.name)?;
     let streams = streams(&source, &file.streams)?;
     let rings = rings(&source, &file.rings)?;
-    let timing = timing(&source, &file.timing)?;
+    let timing = timing(&source, &file.timing, file.engine.standby)?;
     let Nodes { nodes, host_names, publishers } = nodes(&source, &file)?;
     let processes = processes(&source, &file, &nodes)?;
     let network = network(&source, &file, &nodes)?;
@@ -250,7 +256,28 @@ fn rings(source: &SourceFile<'_>, rings: &raw::Rings) -> Result<Rings, Configura
     })
 }
 
-fn timing(source: &SourceFile<'_>, timing: &raw::Timing) -> Result<Timing, ConfigurationError> {
+/// `beat` and `takeover`, or their defaults. While the successor publishes, no client waits for a takeover, so it can be patient enough for
+/// a busy host.
+fn engine_timing(timing: &raw::Timing, standby: Standby) -> (Nanos, Nanos) {
+    let takeover = match standby {
+        Standby::Muted => MUTED_TAKEOVER,
+        // The successor must act before the supervisors do.
+        Standby::Echo => Nanos(timing.failover.0.0 / 5 * 2).clamp(MUTED_TAKEOVER, ECHO_TAKEOVER),
+    };
+    let takeover = timing.takeover.map_or(takeover, |given| given.0);
+    let beat = match standby {
+        Standby::Muted => MUTED_BEAT,
+        Standby::Echo => Nanos(takeover.0 / 5).clamp(MUTED_BEAT, ECHO_BEAT),
+    };
+    (timing.beat.map_or(beat, |given| given.0), takeover)
+}
+
+fn timing(
+    source: &SourceFile<'_>,
+    timing: &raw::Timing,
+    standby: Standby,
+) -> Result<Timing, ConfigurationError> {
+    let (beat, takeover) = engine_timing(timing, standby);
     let named = [
         ("heartbeat", timing.heartbeat.0, Nanos::from_micros(50)),
         ("tick", timing.tick.0, Nanos::MILLI),
@@ -258,8 +285,8 @@ fn timing(source: &SourceFile<'_>, timing: &raw::Timing) -> Result<Timing, Confi
         ("repair_after", timing.repair_after.0, Nanos(0)),
         ("repair_retry", timing.repair_retry.0, Nanos::from_micros(50)),
         ("lead", timing.lead.0, Nanos::from_micros(50)),
-        ("beat", timing.beat.0, Nanos::from_micros(20)),
-        ("takeover", timing.takeover.0, Nanos::from_micros(50)),
+        ("beat", beat, Nanos::from_micros(20)),
+        ("takeover", takeover, Nanos::from_micros(50)),
         ("failover", timing.failover.0, Nanos::MILLI),
         ("grant", timing.grant.0, Nanos::MILLI),
         ("election", timing.election.0, Nanos::from_millis(10)),
@@ -279,7 +306,7 @@ fn timing(source: &SourceFile<'_>, timing: &raw::Timing) -> Result<Timing, Confi
             return Err(source.error_in("timing", "failover", reason));
         }
     }
-    if timing.takeover.0.0 < timing.beat.0.0.saturating_mul(HEARTBEATS_BEFORE_TAKEOVER) {
+    if takeover.0 < beat.0.saturating_mul(HEARTBEATS_BEFORE_TAKEOVER) {
         let reason = format!(
             "takeover must be at least {HEARTBEATS_BEFORE_TAKEOVER} times beat, or the standby engine takes over between two \
              heartbeats of a healthy one"
@@ -298,8 +325,8 @@ fn timing(source: &SourceFile<'_>, timing: &raw::Timing) -> Result<Timing, Confi
         repair_after: timing.repair_after.0,
         repair_retry: timing.repair_retry.0,
         lead: timing.lead.0,
-        beat: timing.beat.0,
-        takeover: timing.takeover.0,
+        beat,
+        takeover,
         takeover_backoff: timing.takeover_backoff,
         failover: timing.failover.0,
         grant: timing.grant.0,

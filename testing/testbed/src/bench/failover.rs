@@ -1,4 +1,4 @@
-//! `lockstep bench failover`: how long clients receive no reports when the active engine is killed, beside the same measurement at moments at
+//! `lockstep bench failover`: how long clients receive no reports when the hot engine or the leading sequencer is killed, beside the same measurement at moments at
 //! which nothing is killed.
 
 use super::{from_seconds, resting};
@@ -9,7 +9,7 @@ use crate::chaos::{self, Fault, FaultKind, Round, Settings};
 use crate::goals::{Goals, Weight};
 use anyhow::{Context, ensure};
 use cluster::Role;
-use launcher::{LocalCluster, LocalPlan, RunDirectory, binaries_beside_this_one};
+use launcher::{LocalCluster, LocalPlan, RunDirectory, Shape, binaries_beside_this_one};
 use node::{Configuration, Shutdown, quantity};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
@@ -25,12 +25,19 @@ const OUTAGE: (Nanos, Nanos) = (Nanos::from_millis(50), Nanos::from_millis(100))
 const CONTROL: (Nanos, Nanos) = (Nanos::from_millis(50), Nanos::from_millis(500));
 /// Kills between two lines of progress.
 const REPORT_EVERY: u64 = 10;
-/// The goal for the 99th percentile of the gaps beyond what is usual. A missed one fails nothing.
-const GOAL: Nanos = Nanos::MILLI;
+/// The goals for the gaps beyond what is usual: a percentile and its limit. A missed one fails nothing.
+const ENGINE_GOAL: (usize, Nanos) = (99, Nanos::MILLI);
+const SEQUENCER_GOAL: (usize, Nanos) = (50, Nanos::from_millis(30));
 
 /// What to measure.
 #[derive(Clone, Debug, clap::Args)]
 pub struct FailoverArgs {
+    /// Whose process is killed.
+    #[arg(long, value_enum, default_value_t = Victim::Engine)]
+    kill: Victim,
+    /// Which nodes share a process. All of them die with it.
+    #[arg(long, value_enum, default_value_t = Shape::OneRoleAHost)]
+    shape: Shape,
     /// Kills for each pair of timeouts.
     #[arg(long, default_value_t = 200)]
     kills: u64,
@@ -43,7 +50,7 @@ pub struct FailoverArgs {
     /// Orders that rest in the books before anything is killed.
     #[arg(long, default_value_t = 0)]
     resting: u64,
-    /// Which timeouts: the defaults, `--beat` and `--takeover`, or both in turn.
+    /// Which timeouts: the defaults, the defaults with `--priority`, `--beat` and `--takeover`, or the first and the last in turn.
     #[arg(long, value_enum, default_value_t = TimeoutsChoice::Both)]
     timeouts: TimeoutsChoice,
     /// Time between two heartbeats of the hot engine (`timing.beat`).
@@ -84,8 +91,26 @@ pub struct FailoverArgs {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 enum TimeoutsChoice {
     Default,
+    Priority,
     Given,
     Both,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+enum Victim {
+    /// The hot engine.
+    Engine,
+    /// The leading sequencer.
+    Sequencer,
+}
+
+impl Victim {
+    fn role_and_name(self) -> (Role, &'static str) {
+        match self {
+            Self::Engine => (Role::Engine, "the hot engine"),
+            Self::Sequencer => (Role::Sequencer, "the leading sequencer"),
+        }
+    }
 }
 
 fn duration(text: &str) -> Result<String, String> {
@@ -101,14 +126,19 @@ pub(super) fn run(args: &FailoverArgs, out: &mut dyn Write, shutdown: &Shutdown)
         args.kills > 0 && args.rate > 0 && args.sessions > 0 && args.block > 0,
         "every number must be above zero"
     );
+    ensure!(
+        args.shape != Shape::Development,
+        "one process has no other to fail over to: choose another --shape"
+    );
     let directory = RunDirectory::create(args.keep.as_deref(), "lockstep-bench-")?;
     let mut results = timeouts(args);
     let names = results.iter().map(|result| result.name.as_str()).collect::<Vec<_>>().join("; ");
     writeln!(
         out,
-        "{} kills of the hot engine each with {names}; {} clusters after each other, {} requests a second over {} sessions, \
+        "{} kills of {} each with {names}; {} clusters after each other, {} requests a second over {} sessions, \
          {} orders resting, seed {}",
         args.kills,
+        args.kill.role_and_name().1,
         args.kills.div_ceil(args.block) * results.len() as u64,
         args.rate,
         args.sessions,
@@ -117,23 +147,24 @@ pub(super) fn run(args: &FailoverArgs, out: &mut dyn Write, shutdown: &Shutdown)
     )?;
     let measured = measure(args, &mut results, directory.path(), out, shutdown);
     write_gaps(directory.path(), &results)?;
-    write_table(&results, out)?;
+    write_table(&results, args.kill, out)?;
     directory.finish(measured, out)
 }
 
 /// The timeouts to measure, without results.
 fn timeouts(args: &FailoverArgs) -> Vec<TimeoutsResult> {
+    let threads = format!("[threads]\npriority = {}", args.priority);
     let default = TimeoutsResult::new("default timeouts", String::new());
+    let with_priority =
+        TimeoutsResult::new(&format!("default timeouts, priority {}", args.priority), threads.clone());
     let backoff = args.backoff.map_or_else(String::new, |factor| format!("takeover_backoff = {factor}"));
     let mut name = format!("beat {}, takeover {}, priority {}", args.beat, args.takeover, args.priority);
     name.extend(args.backoff.map(|factor| format!(", back-off {factor}")));
-    let timing = format!(
-        "beat = \"{}\"\ntakeover = \"{}\"\n{backoff}\n[threads]\npriority = {}",
-        args.beat, args.takeover, args.priority
-    );
+    let timing = format!("beat = \"{}\"\ntakeover = \"{}\"\n{backoff}\n{threads}", args.beat, args.takeover);
     let given = TimeoutsResult::new(&name, timing);
     match args.timeouts {
         TimeoutsChoice::Default => vec![default],
+        TimeoutsChoice::Priority => vec![with_priority],
         TimeoutsChoice::Given => vec![given],
         TimeoutsChoice::Both => vec![default, given],
     }
@@ -222,7 +253,9 @@ impl ClusterRun<'_> {
                 vec![resting::fill(&configuration, sizes, directory, out, shutdown)?]
             }
         };
-        let faults = vec![Fault::of(FaultKind::Kill, &[Role::Engine])];
+        let kind =
+            if self.args.shape == Shape::OneRoleAHost { FaultKind::Kill } else { FaultKind::KillProcess };
+        let faults = vec![Fault::of(kind, &[self.args.kill.role_and_name().0])];
         let settings = Settings {
             seed: self.seed,
             patience: from_seconds(self.args.patience),
@@ -263,7 +296,7 @@ impl ClusterRun<'_> {
         }
         let fillers = if resting > 0 { resting::FILLERS } else { 0 };
         let pins = (1..).zip(&self.args.pin).map(|(n, core)| (format!("engine-{n}"), *core)).collect();
-        LocalPlan { sessions: sessions + fillers, pins, more, ..LocalPlan::default() }
+        LocalPlan { sessions: sessions + fillers, pins, more, ..LocalPlan::of(self.args.shape) }
     }
 }
 
@@ -374,12 +407,16 @@ impl TimeoutsResult {
 }
 
 /// Writes the table and the goals.
-fn write_table(results: &[TimeoutsResult], out: &mut dyn Write) -> io::Result<()> {
+fn write_table(results: &[TimeoutsResult], victim: Victim, out: &mut dyn Write) -> io::Result<()> {
     writeln!(
         out,
         "\nmicroseconds without a report, over all sessions, less the median time between two reports in the second before"
     )?;
-    let heads = ["hot engine killed", "nothing killed"];
+    let (killed, goal, (percent, limit)) = match victim {
+        Victim::Engine => ("hot engine killed", "engine_failover_us", ENGINE_GOAL),
+        Victim::Sequencer => ("leading sequencer killed", "sequencer_exit_us", SEQUENCER_GOAL),
+    };
+    let heads = [killed, "nothing killed"];
     writeln!(out, "{:<34}{:>6}{:>36}{:>36}", "", "", heads[0], heads[1])?;
     write!(out, "{:<34}{:>6}", "timeouts", "kills")?;
     for _ in heads {
@@ -407,11 +444,9 @@ fn write_table(results: &[TimeoutsResult], out: &mut dyn Write) -> io::Result<()
                 during.columns()
             )?;
         }
-        if let Some(p99) = kills.percentile(99) {
-            let name =
-                format!("engine_failover_us_p99({})", result.name.replace(", ", ",").replace(' ', "_"));
-            let (value, target) = (p99.0 / 1_000, format!("<{}", GOAL.0 / 1_000));
-            goals.add(Weight::Speed, &name, value, target, p99 < GOAL);
+        if let Some(gap) = kills.percentile(percent) {
+            let name = format!("{goal}_p{percent}({})", result.name.replace(", ", ",").replace(' ', "_"));
+            goals.add(Weight::Speed, &name, gap.0 / 1_000, format!("<{}", limit.0 / 1_000), gap < limit);
         }
     }
     let acknowledged: u64 = results.iter().map(|result| result.acknowledged).sum();

@@ -3,7 +3,9 @@
 use super::peers::Peer;
 use super::segment::Next;
 use super::{HostLink, OwnMailboxes, ReaderSlot, link};
+use crate::datagrams::DatagramPool;
 use crate::in_process::{self, Reader};
+use crate::verdict::Verdict;
 use std::io::{self, Read};
 use std::os::fd::{AsRawFd, RawFd};
 use std::sync::Arc;
@@ -23,6 +25,7 @@ pub struct Inbox {
     /// The state of the registry that `mailboxes` has.
     changes: u64,
     buffer: Vec<u8>,
+    pool: DatagramPool,
     /// Batches that were lost since this thread was too slow.
     overruns: u64,
 }
@@ -53,6 +56,7 @@ impl Inbox {
             mailboxes: Vec::new(),
             changes: 0,
             buffer: Vec::new(),
+            pool: DatagramPool::default(),
             overruns: 0,
         }))
     }
@@ -87,15 +91,25 @@ impl Inbox {
     }
 
     fn read(&mut self, at: usize) -> bool {
-        let Self { sources, mailboxes, buffer, overruns, .. } = self;
+        let Self { sources, mailboxes, buffer, pool, overruns, .. } = self;
         let Source { peer, cursor } = &mut sources[at];
         let mut is_urgent = false;
         loop {
             match peer.segment.read(cursor, buffer) {
                 Next::Empty => return is_urgent,
                 Next::Batch(header) => {
-                    for (_, mailbox) in mailboxes.iter().filter(|(address, _)| *address == header.to) {
-                        is_urgent |= mailbox.deliver(header.from.into(), buffer, header.segment_len);
+                    let mut receivers =
+                        mailboxes.iter().filter(|(address, _)| *address == header.to).peekable();
+                    if receivers.peek().is_none() {
+                        continue;
+                    }
+                    let batch = pool.write(|batch| {
+                        for datagram in buffer.chunks(header.segment_len.max(1)) {
+                            batch.push(header.from.into(), datagram, Verdict::default());
+                        }
+                    });
+                    for (_, mailbox) in receivers {
+                        is_urgent |= mailbox.deliver(batch);
                     }
                 }
                 Next::Overrun => {

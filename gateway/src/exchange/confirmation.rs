@@ -1,0 +1,167 @@
+//! Decides which delivered events the index of used ids may take: those of the hot engine, and those of its successor once another engine
+//! has had the same digest. Clients get whichever comes first, but what the index has taken stays for good. No I/O.
+
+use cluster::{HotEngine, Message, Role};
+use std::collections::BTreeMap;
+use wire::{Nanos, NodeId, Seq};
+
+/// Events that wait so long are given up. Engines compare their digests with each heartbeat.
+const PATIENCE: Nanos = Nanos::SECOND;
+
+/// One process of an engine.
+#[derive(Clone, Copy, Debug, Default)]
+struct Engine {
+    token: Option<u64>,
+    /// Its events count up to this cause.
+    confirmed: Seq,
+    /// The cause of the last event that was delivered while it was not hot.
+    delivered: Seq,
+    /// Since when events of it wait, without any being confirmed.
+    waits_since: Option<Nanos>,
+}
+
+impl Engine {
+    fn has_waiting(&self) -> bool {
+        self.delivered > self.confirmed
+    }
+}
+
+/// What a gateway knows of the engines whose events it has delivered.
+#[derive(Debug, Default)]
+pub(crate) struct Confirmations {
+    hot: Option<HotEngine>,
+    engines: BTreeMap<NodeId, Engine>,
+}
+
+impl Confirmations {
+    /// Notes a delivered event. Returns whether that lowers [`Confirmations::limit`].
+    pub(crate) fn handle_event(&mut self, engine: NodeId, cause: Seq) -> bool {
+        if self.hot.is_some_and(|hot| hot.engine == engine) {
+            return false;
+        }
+        let engine = self.engines.entry(engine).or_default();
+        let had_waiting = engine.has_waiting();
+        engine.delivered = cause;
+        engine.has_waiting() && !had_waiting
+    }
+
+    /// Handles a message of the control group. Returns true if the events that wait will never be confirmed, and must be dropped.
+    #[must_use]
+    pub(crate) fn handle_message(&mut self, now: Nanos, from: NodeId, message: &Message) -> bool {
+        let mut is_lost = match *message {
+            Message::HotEngine(hot) if self.hot.is_none_or(|known| hot.rank() > known.rank()) => {
+                self.hot = Some(hot);
+                let is_lost = self.handle_process(hot.engine, hot.token);
+                self.confirm(hot.engine, |engine| engine.delivered);
+                is_lost
+            }
+            Message::Confirmed { token, upto } => {
+                let is_lost = self.handle_process(from, token);
+                self.confirm(from, |_| upto.seq);
+                is_lost
+            }
+            Message::Heartbeat(heartbeat) if heartbeat.role == Role::Engine => {
+                self.handle_process(from, heartbeat.token)
+            }
+            _ => false,
+        };
+        for engine in self.engines.values_mut() {
+            engine.waits_since = engine.has_waiting().then(|| engine.waits_since.unwrap_or(now));
+            is_lost |= engine.waits_since.is_some_and(|since| now.since(since) >= PATIENCE);
+        }
+        if is_lost {
+            self.engines
+                .values_mut()
+                .for_each(|engine| (engine.delivered, engine.waits_since) = (Seq(0), None));
+        }
+        is_lost
+    }
+
+    /// Returns whether events of a former process of this engine wait. An engine that was found wrong begins again as another process.
+    fn handle_process(&mut self, engine: NodeId, token: u64) -> bool {
+        let engine = self.engines.entry(engine).or_default();
+        let is_other = engine.token.replace(token).is_some_and(|known| known != token);
+        let is_lost = is_other && engine.has_waiting();
+        if is_other {
+            *engine = Engine { token: Some(token), ..Engine::default() };
+        }
+        is_lost
+    }
+
+    fn confirm(&mut self, engine: NodeId, upto: impl FnOnce(&Engine) -> Seq) {
+        let engine = self.engines.entry(engine).or_default();
+        let upto = upto(engine);
+        if upto > engine.confirmed {
+            (engine.confirmed, engine.waits_since) = (upto, None);
+        }
+    }
+
+    /// The delivered events count up to this cause.
+    pub(crate) fn limit(&self) -> Seq {
+        let waiting = self.engines.values().filter(|engine| engine.has_waiting());
+        waiting.map(|engine| engine.confirmed).min().unwrap_or(Seq(u64::MAX))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use wire::{Position, Term};
+
+    const ALL: Seq = Seq(u64::MAX);
+    const FIRST: NodeId = NodeId(1);
+    const SECOND: NodeId = NodeId(2);
+
+    fn hot(term: u32, engine: NodeId) -> Message {
+        Message::HotEngine(HotEngine {
+            term: Term(term),
+            engine,
+            token: 7,
+            successor: None,
+            snapshot_writer: None,
+        })
+    }
+
+    fn confirmed(token: u64, seq: u64) -> Message {
+        Message::Confirmed { token, upto: Position { seq: Seq(seq), ..Position::GENESIS } }
+    }
+
+    /// The first engine is hot. The second one is confirmed up to frame 10, and its event of frame 12 was delivered.
+    fn waiting() -> Confirmations {
+        let mut known = Confirmations::default();
+        assert!(!known.handle_message(Nanos(0), FIRST, &hot(1, FIRST)));
+        assert!(!known.handle_message(Nanos(0), SECOND, &confirmed(7, 10)));
+        assert!(!known.handle_event(FIRST, Seq(11)));
+        assert_eq!(known.limit(), ALL);
+        assert!(known.handle_event(SECOND, Seq(12)));
+        assert_eq!(known.limit(), Seq(10));
+        known
+    }
+
+    #[test]
+    fn an_event_of_the_successor_waits_until_it_is_confirmed_or_that_engine_is_hot() {
+        let mut known = waiting();
+        assert!(!known.handle_message(Nanos(0), SECOND, &confirmed(7, 11)));
+        assert_eq!(known.limit(), Seq(11));
+        assert!(!known.handle_message(Nanos(0), SECOND, &confirmed(7, 12)));
+        assert_eq!(known.limit(), ALL);
+
+        let mut known = waiting();
+        assert!(!known.handle_message(Nanos(0), SECOND, &hot(2, SECOND)));
+        assert_eq!(known.limit(), ALL);
+        assert!(known.handle_event(FIRST, Seq(13)), "the former one is not hot any more");
+    }
+
+    #[test]
+    fn another_process_of_the_engine_confirms_nothing_of_the_former_one() {
+        assert!(waiting().handle_message(Nanos(0), SECOND, &confirmed(8, 20)));
+    }
+
+    #[test]
+    fn events_that_no_engine_confirms_are_given_up_once() {
+        let mut known = waiting();
+        let lost = [0, PATIENCE.0 - 1, PATIENCE.0, 3 * PATIENCE.0]
+            .map(|now| known.handle_message(Nanos(now), SECOND, &confirmed(7, 10)));
+        assert_eq!((lost, known.limit()), ([false, false, true, false], ALL));
+    }
+}

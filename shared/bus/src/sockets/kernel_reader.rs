@@ -1,0 +1,128 @@
+//! Reads datagrams from the kernel in batches, and verifies their seals where the cluster has a key.
+
+use crate::socket::BusError;
+use quinn_udp::{RecvMeta, UdpSockRef, UdpSocketState};
+use seal::{DatagramError, DatagramVerifier, Key};
+use std::io::{self, IoSliceMut};
+use std::net::{SocketAddr, SocketAddrV4, UdpSocket};
+use std::time::{SystemTime, UNIX_EPOCH};
+use wire::Nanos;
+
+/// Number of receive buffers that one system call fills.
+const RECEIVE_BUFFERS: usize = 16;
+/// Length of a receive buffer, in bytes. With GRO the kernel joins datagrams of equal length from one sender,
+/// up to the length of an IP packet.
+const RECEIVE_BUFFER_LEN: usize = 65_536;
+/// The most pending network errors that one call skips.
+const MAX_PENDING_ERRORS: usize = 4;
+
+const _: () = assert!(RECEIVE_BUFFERS <= quinn_udp::BATCH_SIZE);
+
+/// The system's time, with which datagrams are sealed and verified. It follows corrections of the clock.
+#[expect(clippy::disallowed_methods, reason = "the protocol cores never see this time")]
+pub(crate) fn system_time() -> Nanos {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    Nanos(u64::try_from(since.as_nanos()).unwrap_or(u64::MAX))
+}
+
+/// Enables batches on a socket.
+pub(crate) fn prepare(socket: &UdpSocket, address: SocketAddrV4) -> Result<UdpSocketState, BusError> {
+    let failed = |source| BusError::Open { address, step: "prepare the socket for batches", source };
+    UdpSocketState::new(UdpSockRef::from(socket)).map_err(failed)
+}
+
+/// What one read has found.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Read {
+    /// The number of datagrams, dropped ones included.
+    pub(crate) datagrams: usize,
+    /// Whether more may be waiting.
+    pub(crate) has_more: bool,
+}
+
+/// The receiving side of one socket of the kernel.
+#[derive(Debug)]
+pub(crate) struct KernelReader {
+    address: SocketAddrV4,
+    buffers: Box<[u8]>,
+    metas: [RecvMeta; RECEIVE_BUFFERS],
+    verifier: Option<Box<DatagramVerifier>>,
+    /// Received datagrams without a valid seal.
+    pub(crate) rejected: u64,
+}
+
+impl KernelReader {
+    pub(crate) fn new(address: SocketAddrV4, key: Option<Key>) -> Self {
+        Self {
+            address,
+            buffers: vec![0; RECEIVE_BUFFERS * RECEIVE_BUFFER_LEN].into_boxed_slice(),
+            metas: [RecvMeta::default(); RECEIVE_BUFFERS],
+            verifier: key.map(|key| Box::new(DatagramVerifier::new(key, address.port(), system_time()))),
+            rejected: 0,
+        }
+    }
+
+    /// Receives one batch, and passes each authentic datagram to `show`.
+    pub(crate) fn read(
+        &mut self,
+        (socket, state): (&UdpSocket, &UdpSocketState),
+        mut show: impl FnMut(SocketAddr, &[u8]),
+    ) -> io::Result<Read> {
+        let filled = self.fill(socket, state)?;
+        let now = if self.verifier.is_some() && filled > 0 { system_time() } else { Nanos(0) };
+        let mut datagrams = 0;
+        for (meta, buffer) in self.metas[..filled].iter().zip(self.buffers.chunks_exact(RECEIVE_BUFFER_LEN)) {
+            // An empty datagram has no stride, and no protocol here uses one.
+            datagrams += usize::from(meta.len == 0);
+            for datagram in buffer[..meta.len].chunks(meta.stride.max(1)) {
+                datagrams += 1;
+                match self.verifier.as_mut().map_or(Ok(datagram), |verifier| verifier.verify(now, datagram)) {
+                    Ok(datagram) => show(meta.addr, datagram),
+                    // Networks duplicate datagrams, so this needs no warning.
+                    Err(DatagramError::Replayed) => {}
+                    Err(why) => {
+                        self.rejected += 1;
+                        if self.rejected.is_power_of_two() {
+                            let (address, from, times) = (self.address, meta.addr, self.rejected);
+                            tracing::warn!(%address, %from, times, "a datagram is dropped: {why}");
+                        }
+                    }
+                }
+            }
+        }
+        Ok(Read { datagrams, has_more: filled == RECEIVE_BUFFERS })
+    }
+
+    /// Returns the number of buffers that the kernel has filled.
+    fn fill(&mut self, socket: &UdpSocket, state: &UdpSocketState) -> io::Result<usize> {
+        let mut chunks = self.buffers.chunks_exact_mut(RECEIVE_BUFFER_LEN);
+        let mut slices: [IoSliceMut<'_>; RECEIVE_BUFFERS] =
+            std::array::from_fn(|_| IoSliceMut::new(chunks.next().expect("one buffer for each slice")));
+        let mut result = state.recv(UdpSockRef::from(socket), &mut slices, &mut self.metas);
+        for _ in 0..MAX_PENDING_ERRORS {
+            match &result {
+                Err(error) if is_pending_error(error) => {
+                    tracing::debug!(address = %self.address, %error, "the network reported an error");
+                    result = state.recv(UdpSockRef::from(socket), &mut slices, &mut self.metas);
+                }
+                _ => break,
+            }
+        }
+        match result {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(0),
+            other => other,
+        }
+    }
+}
+
+/// Whether the error reports an earlier datagram or an interface rather than this call. The kernel reports it
+/// once.
+fn is_pending_error(error: &io::Error) -> bool {
+    use io::ErrorKind::{
+        ConnectionRefused, ConnectionReset, HostUnreachable, NetworkDown, NetworkUnreachable,
+    };
+    matches!(
+        error.kind(),
+        ConnectionRefused | ConnectionReset | HostUnreachable | NetworkDown | NetworkUnreachable
+    )
+}

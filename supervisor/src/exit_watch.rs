@@ -1,0 +1,113 @@
+//! Notices at once that a sequencer's process has ended: its host closes the connection to it, and refuses the next one.
+//!
+//! A host that is frozen or unreachable does neither, and a port that was never open says nothing. Both are left to the timeout.
+
+use std::io::{self, ErrorKind, Read, Write};
+use std::net::{SocketAddr, TcpStream};
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+use wire::NodeId;
+
+/// Time between two attempts to connect.
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
+/// The time limit of an attempt, and the interval of the byte that reveals a connection which a restarted host has forgotten.
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+
+type Wake = dyn Fn() + Send + Sync;
+
+/// A thread for each sequencer. They end soon after its drop.
+pub(crate) struct ExitWatch {
+    exits: Receiver<NodeId>,
+    _wake: Arc<Wake>,
+}
+
+impl ExitWatch {
+    /// Watches these sequencers, and calls `wake` after each exit.
+    pub(crate) fn start(
+        sequencers: impl Iterator<Item = (NodeId, SocketAddr)>,
+        wake: impl Fn() + Send + Sync + 'static,
+    ) -> io::Result<Self> {
+        let (sender, exits) = channel();
+        let wake: Arc<Wake> = Arc::new(wake);
+        for (node, address) in sequencers {
+            let watcher = Watcher { node, address, exits: sender.clone(), wake: Arc::downgrade(&wake) };
+            std::thread::Builder::new().name("exit-watch".to_owned()).spawn(move || watcher.run())?;
+        }
+        Ok(Self { exits, _wake: wake })
+    }
+
+    /// The sequencers whose processes have ended since the last call.
+    pub(crate) fn take(&self) -> impl Iterator<Item = NodeId> {
+        self.exits.try_iter()
+    }
+}
+
+struct Watcher {
+    node: NodeId,
+    address: SocketAddr,
+    exits: Sender<NodeId>,
+    wake: Weak<Wake>,
+}
+
+impl Watcher {
+    fn run(&self) {
+        // A process that is ending may still accept a connection, and close that too. More in a row are of some other program.
+        let mut closed_in_a_row = 0;
+        while self.wake.strong_count() > 0 {
+            let address = seal::names::resolve_to_connect(self.address);
+            match address.and_then(|address| TcpStream::connect_timeout(&address, PROBE_INTERVAL)) {
+                Ok(connection) => {
+                    closed_in_a_row = if self.wait_for_end(connection) { 1 } else { closed_in_a_row + 1 };
+                    if closed_in_a_row <= 3 {
+                        continue;
+                    }
+                }
+                Err(error) => {
+                    let is_refused =
+                        matches!(error.kind(), ErrorKind::ConnectionRefused | ErrorKind::ConnectionReset);
+                    if is_refused && closed_in_a_row > 0 && self.exits.send(self.node).is_ok() {
+                        self.wake.upgrade().inspect(|wake| wake());
+                    }
+                }
+            }
+            closed_in_a_row = 0;
+            std::thread::park_timeout(RETRY_INTERVAL);
+        }
+    }
+
+    /// Returns whether the connection has lasted.
+    fn wait_for_end(&self, mut connection: TcpStream) -> bool {
+        let mut has_lasted = false;
+        let mut is_open = connection.set_read_timeout(Some(PROBE_INTERVAL)).is_ok();
+        while is_open && self.wake.strong_count() > 0 {
+            let waits =
+                |error: io::Error| matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted);
+            is_open = connection.read(&mut [0]).is_err_and(waits) && connection.write_all(&[0]).is_ok();
+            has_lasted |= is_open;
+        }
+        has_lasted
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::net::TcpListener;
+
+    #[test]
+    fn only_a_closed_connection_with_a_refused_next_one_is_an_exit() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        // Nothing has ever listened at port 1.
+        let sequencers =
+            [(NodeId(1), listener.local_addr().unwrap()), (NodeId(2), ([127, 0, 0, 1], 1).into())];
+        let (woken, wakes) = channel();
+        let watch = ExitWatch::start(sequencers.into_iter(), move || _ = woken.send(())).unwrap();
+        drop(listener.accept().unwrap());
+        let second = listener.accept().unwrap();
+        assert_eq!(watch.take().next(), None, "the process accepts connections");
+        drop((listener, second));
+        wakes.recv_timeout(Duration::from_secs(60)).unwrap();
+        assert_eq!(watch.take().collect::<Vec<_>>(), [NodeId(1)]);
+    }
+}

@@ -3,7 +3,7 @@
 
 use cluster::{HotEngine, Message, Role};
 use std::collections::BTreeMap;
-use wire::{Nanos, NodeId, Seq};
+use wire::{Nanos, NodeId, Seq, Term};
 
 /// Events that wait so long are given up. Engines compare their digests with each heartbeat.
 const PATIENCE: Nanos = Nanos::SECOND;
@@ -12,6 +12,8 @@ const PATIENCE: Nanos = Nanos::SECOND;
 #[derive(Clone, Copy, Debug, Default)]
 struct Engine {
     token: Option<u64>,
+    /// The last term in which it was hot. Its events of that term may arrive after the next engine has taken over.
+    hot_in: Option<Term>,
     /// Its events count up to this cause.
     confirmed: Seq,
     /// The cause of the last event that was delivered while it was not hot.
@@ -35,11 +37,14 @@ pub(crate) struct Confirmations {
 
 impl Confirmations {
     /// Notes a delivered event. Returns whether that lowers [`Confirmations::limit`].
-    pub(crate) fn handle_event(&mut self, engine: NodeId, cause: Seq) -> bool {
+    pub(crate) fn handle_event(&mut self, engine: NodeId, term: Term, cause: Seq) -> bool {
         if self.hot.is_some_and(|hot| hot.engine == engine) {
             return false;
         }
         let engine = self.engines.entry(engine).or_default();
+        if engine.hot_in == Some(term) {
+            return false;
+        }
         let had_waiting = engine.has_waiting();
         engine.delivered = cause;
         engine.has_waiting() && !had_waiting
@@ -53,6 +58,7 @@ impl Confirmations {
                 self.hot = Some(hot);
                 let is_lost = self.handle_process(hot.engine, hot.token);
                 self.confirm(hot.engine, |engine| engine.delivered);
+                self.engines.entry(hot.engine).or_default().hot_in = Some(hot.term);
                 is_lost
             }
             Message::Confirmed { token, upto } => {
@@ -106,7 +112,7 @@ impl Confirmations {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wire::{Position, Term};
+    use wire::Position;
 
     const ALL: Seq = Seq(u64::MAX);
     const FIRST: NodeId = NodeId(1);
@@ -131,9 +137,9 @@ mod tests {
         let mut known = Confirmations::default();
         assert!(!known.handle_message(Nanos(0), FIRST, &hot(1, FIRST)));
         assert!(!known.handle_message(Nanos(0), SECOND, &confirmed(7, 10)));
-        assert!(!known.handle_event(FIRST, Seq(11)));
+        assert!(!known.handle_event(FIRST, Term(1), Seq(11)));
         assert_eq!(known.limit(), ALL);
-        assert!(known.handle_event(SECOND, Seq(12)));
+        assert!(known.handle_event(SECOND, Term(1), Seq(12)));
         assert_eq!(known.limit(), Seq(10));
         known
     }
@@ -149,7 +155,8 @@ mod tests {
         let mut known = waiting();
         assert!(!known.handle_message(Nanos(0), SECOND, &hot(2, SECOND)));
         assert_eq!(known.limit(), ALL);
-        assert!(known.handle_event(FIRST, Seq(13)), "the former one is not hot any more");
+        assert!(!known.handle_event(FIRST, Term(1), Seq(13)), "it was hot when it sent this");
+        assert!(known.handle_event(FIRST, Term(2), Seq(14)), "the former one is not hot any more");
     }
 
     #[test]

@@ -73,7 +73,8 @@ impl UsedIdIndex for GatewayIds {
 
     fn handle_event(&mut self, event: &Event<'_>, data: &EventData<'_>) {
         if let Some(events) = &mut self.events {
-            if self.confirmations.handle_event(event.header().speaker, event.cause().seq) {
+            let header = event.header();
+            if self.confirmations.handle_event(header.speaker, header.term, event.cause().seq) {
                 events.set_limit(self.confirmations.limit());
             }
             events.send(IdEvent::new(event, data));

@@ -98,7 +98,7 @@ mod tests {
     /// Later releases added variants to `Message`, from this one on.
     const ADDED_MESSAGES: u32 = 20;
     /// The checksum of the encodings of all messages.
-    const CURRENT: u32 = 1_835_798_620;
+    const CURRENT: u32 = 150_499_249;
 
     /// All types in the messages between nodes.
     fn types() -> Registry {

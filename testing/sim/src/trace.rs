@@ -25,6 +25,7 @@ pub const INTERESTING: &[(&str, &str)] = &[
     ("sequencer restarted within its epoch", ""),
     ("sequencer replaced for its silence", ""),
     ("sequencer replaced without progress", ""),
+    ("sequencer's connection closed", ""),
     ("epoch for other loggers", ""),
     ("cold start", ""),
     ("operator accepted a loss", ""),

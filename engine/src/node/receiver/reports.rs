@@ -5,7 +5,6 @@ use super::{PROGRESS_INTERVAL, ReceiverAgent};
 use crate::node::shared::{DigestAgreement, Instructions};
 use bus::Transport;
 use cluster::{Message, NodeHeartbeat, Role};
-use node::configuration::Standby;
 use wire::{Incarnation, Nanos};
 
 /// False takeovers are logged after this time without another one,
@@ -146,7 +145,6 @@ impl<T: Transport> ReceiverAgent<T> {
 
     fn send_confirmed(&mut self, attested: DigestAgreement) {
         if let Some(upto) = attested.position()
-            && self.settings.standby == Standby::Echo
             && !self.failover.is_hot()
         {
             self.control.send(Message::Confirmed { token: self.failover.token(), upto });

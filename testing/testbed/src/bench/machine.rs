@@ -65,11 +65,20 @@ pub(super) fn thread_times(process: Pid) -> anyhow::Result<BTreeMap<OsString, u6
 
 /// Bytes of resident memory of a process.
 pub(super) fn resident_bytes(process: Pid) -> anyhow::Result<u64> {
-    let path = format!("/proc/{}/status", process.as_raw_nonzero());
+    Ok(counter(process, "status", "VmRSS:")? << 10)
+}
+
+/// Bytes that a process has written to files on a disk.
+pub(super) fn written_bytes(process: Pid) -> anyhow::Result<u64> {
+    counter(process, "io", "write_bytes:")
+}
+
+fn counter(process: Pid, file: &str, name: &str) -> anyhow::Result<u64> {
+    let path = format!("/proc/{}/{file}", process.as_raw_nonzero());
     let text = std::fs::read_to_string(&path).with_context(|| format!("cannot read {path}"))?;
-    let line = text.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-    let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<u64>().ok());
-    Ok(kib.with_context(|| format!("{path} does not contain the resident memory"))? << 10)
+    let line = text.lines().find_map(|line| line.strip_prefix(name));
+    let number = line.and_then(|line| line.split_whitespace().next()?.parse().ok());
+    number.with_context(|| format!("{path} has no line {name}"))
 }
 
 #[cfg(test)]

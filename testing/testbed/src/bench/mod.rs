@@ -18,6 +18,7 @@ mod sessions;
 mod shapes;
 mod snapshot;
 mod stream;
+mod throughput;
 mod transfers;
 mod wallet;
 mod web;
@@ -35,6 +36,8 @@ pub enum Bench {
     Latency(latency::LatencyArgs),
     /// Latency and throughput of clusters whose nodes share processes, beside plain echoes.
     Shapes(shapes::ShapesArgs),
+    /// Answers a second, and the core time and disk bytes of each, under a load that costs little; beside another build.
+    Throughput(throughput::ThroughputArgs),
     /// The highest rate at which orders are still answered in time.
     Rate(rate::RateArgs),
     /// Latency from order to report through FIX, beside the same processes without the wait for the commit.
@@ -141,6 +144,7 @@ pub fn run(bench: &Bench) -> anyhow::Result<()> {
     match *bench {
         Bench::Latency(args) => latency::run(args, &mut out, &shutdown),
         Bench::Shapes(ref args) => shapes::run(args, &mut out, &shutdown),
+        Bench::Throughput(ref args) => throughput::run(args, &mut out, &shutdown),
         Bench::Rate(ref args) => rate::run(args, &mut out, &shutdown),
         Bench::Commit(args) => commit::run(args, &mut out, &shutdown),
         Bench::Snapshot(args) => snapshot::run(args, &mut out, &shutdown),

@@ -14,6 +14,7 @@
 //! | [`records`] | every request and every report as rows of a file |
 //! | [`report`] | the result, for people and for programs |
 //! | [`command`] | `lockstep load` |
+//! | [`lean`] | a fixed flow that tracks no orders, for measurements |
 //! | [`burst`] | several times the load that slowed engines can execute |
 //!
 //! Architecture invariant: [`flow`], [`replay`] and [`orders`] do no I/O and read no clock. One thread drives all sessions,
@@ -28,6 +29,7 @@ pub mod burst;
 pub mod command;
 pub mod driver;
 pub mod flow;
+pub mod lean;
 pub mod lobster;
 pub mod messages;
 pub mod orders;

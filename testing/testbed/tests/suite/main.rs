@@ -53,6 +53,7 @@ mod shapes;
 mod since_snapshot;
 mod snapshots;
 mod support;
+mod throughput;
 mod tls;
 mod wallet;
 mod wallet_bulk;

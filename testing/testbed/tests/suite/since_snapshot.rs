@@ -207,12 +207,16 @@ impl ArchiveTest {
         }
     }
 
-    /// Kills a node, runs `meanwhile`, starts the node again, and waits until it has logged this text and the cluster has settled. Returns
-    /// the log lines of the new process.
+    /// Kills a node, runs `meanwhile`, and starts the node again.
     fn restart(&mut self, name: &str, word: &str, meanwhile: impl FnOnce(&mut Self)) -> String {
-        let node = self.node(name);
         self.cluster.kill(name).unwrap();
         meanwhile(self);
+        self.start_again(name, word)
+    }
+
+    /// Starts a node, and waits until it has logged this text and the cluster has settled. Returns the log lines of the new process.
+    fn start_again(&mut self, name: &str, word: &str) -> String {
+        let node = self.node(name);
         let path = self.configuration.data_of(&node).join("node.log");
         let before = std::fs::read_to_string(path).unwrap_or_default().len();
         self.cluster.start_node(&node).unwrap();
@@ -375,9 +379,10 @@ fn without_archives_an_empty_logger_begins_after_a_snapshot_and_votes() {
     test.trade();
     let node = test.node("logger-2");
     test.cluster.start_node(&node).unwrap();
-    for name in ["gateway-2", "engine-2"] {
-        test.restart(name, BEGUN, |_| {});
-    }
+    // The gateway writes its index of used ids when it stops. After a kill in its first minute it would need the archives for it.
+    test.cluster.stop_node("gateway-2").unwrap();
+    test.start_again("gateway-2", BEGUN);
+    test.restart("engine-2", BEGUN, |_| {});
     test.trade();
     test.settle();
     assert_eq!(test.cluster.board().disagreement(), None);

@@ -41,7 +41,8 @@ fn a_host_that_is_a_year_ahead_never_leads_and_nothing_expires() {
             .metric(&sequencer, "lockstep_clock_offset_seconds")
             .is_some_and(|ahead| (ahead - (365 * DAY) as f64).abs() < 60.0)
     });
-    assert!(!hosts.is_ready(&sequencer));
+    // The metric is set a moment before the problem.
+    wait_until(Clock::start(), "the sequencer is not ready", || !hosts.is_ready(&sequencer));
     wait_until(Clock::start(), "status shows it", || {
         let status = hosts.status();
         let mut nodes = status["nodes"].as_array().into_iter().flatten();

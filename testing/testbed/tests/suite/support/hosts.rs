@@ -228,8 +228,17 @@ impl Hosts {
     pub(crate) fn count_open(&self, host: usize, names: &[String]) -> usize {
         let mut client = self.client(host);
         let is_open = |name: &&String| {
-            client.cancel(&format!("x{name}"), name);
-            client.take_message(|message| message.contains(&format!("|11=x{name}|"))).contains("|150=4|")
+            for attempt in 0..100 {
+                let cancel = format!("x{attempt}-{name}");
+                client.cancel(&cancel, name);
+                let answer = client.take_message(|message| message.contains(&format!("|11={cancel}|")));
+                // The gateway rejects it while the leader changes. Only "too late" and "unknown order" are about the order.
+                if !answer.contains("|35=9|") || matches!(value(&answer, 102), "0" | "1") {
+                    return answer.contains("|150=4|");
+                }
+                std::thread::park_timeout(std::time::Duration::from_millis(100));
+            }
+            panic!("each cancel of {name} was rejected");
         };
         names.iter().filter(is_open).count()
     }

@@ -1,0 +1,134 @@
+//! `lockstep bench throughput`: what a cluster answers and what that costs, under a load that takes little of the machine. Each run has a
+//! new cluster, in turns with the same cluster of another build.
+
+use super::machine::{thread_times, written_bytes};
+use super::{Pairs, from_seconds, micros, temporary_directory};
+use crate::load::{Pace, Plan, RunLength, fix_addresses, lean};
+use launcher::{LocalCluster, LocalPlan, Shape, binaries_beside_this_one};
+use node::{Configuration, Shutdown};
+use rustix::process::{Pid, getpid};
+use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use wire::Nanos;
+
+const ROWS: [&str; 8] = [
+    "answers a second",
+    "refused, %",
+    "latency p50, us",
+    "latency p99, us",
+    "core time of a request in the cluster, us",
+    "and in the load, us",
+    "bytes written for a request",
+    "idle cluster, % of a core",
+];
+
+/// The options of the benchmark.
+#[derive(Clone, Debug, clap::Args)]
+pub struct ThroughputArgs {
+    /// Pairs of runs; the result is the median.
+    #[arg(long, default_value_t = 5)]
+    pairs: usize,
+    /// Seconds of each run.
+    #[arg(long, default_value_t = 3)]
+    seconds: u64,
+    /// Requests per second; by default as many as the window allows.
+    #[arg(long)]
+    rate: Option<u64>,
+    /// Unanswered requests per session if there is no rate.
+    #[arg(long, default_value_t = 256)]
+    window: u32,
+    /// FIX sessions.
+    #[arg(long, default_value_t = 4)]
+    sessions: usize,
+    /// Which nodes share a process.
+    #[arg(long, value_enum, default_value = "three-hosts")]
+    shape: Shape,
+    /// With a cluster key and datagrams of 1,472 bytes, as between real hosts.
+    #[arg(long)]
+    keyed: bool,
+    /// Compare with the same cluster of the binaries in this directory.
+    #[arg(long, value_name = "DIRECTORY")]
+    binaries: Option<PathBuf>,
+}
+
+/// Nanoseconds of CPU time of these processes since their start.
+fn cpu_time(processes: &[Pid]) -> anyhow::Result<f64> {
+    processes.iter().map(|process| Ok(thread_times(*process)?.values().sum::<u64>() as f64)).sum()
+}
+
+/// Starts a cluster, and returns the values of [`ROWS`].
+fn measure(args: &ThroughputArgs, binaries: &Path, shutdown: &Shutdown) -> anyhow::Result<[f64; ROWS.len()]> {
+    let directory = temporary_directory()?;
+    let mut plan = LocalPlan { sessions: args.sessions, ..LocalPlan::of(args.shape) };
+    if args.keyed {
+        let path = directory.path().join("cluster.key");
+        let mut file = std::fs::File::options().write(true).create_new(true).mode(0o600).open(path)?;
+        write!(file, "{:032x}{:032x}", rand::random::<u128>(), rand::random::<u128>())?;
+        plan.more = "[network]\nkey = \"cluster.key\"\nmax_datagram = \"1472B\"\n".to_owned();
+    }
+    let configuration = Configuration::load(&plan.write(directory.path())?)?;
+    let load = Plan {
+        pace: args.rate.map_or(Pace::Window(args.window), Pace::Rate),
+        amount: RunLength::Time(from_seconds(args.seconds)),
+        ..Plan::new(fix_addresses(&configuration), plan.comp_ids(), plan.instruments.clone())
+    };
+    let load = load.with_accounts(&configuration);
+    let mut cluster = LocalCluster::start(configuration, binaries)?;
+    cluster.wait_until_ready(shutdown)?;
+    cluster.wait_until_settled(Nanos(60 * Nanos::SECOND.0), shutdown)?;
+    let mut processes: Vec<Pid> = cluster.processes().into_iter().map(|(_, process)| process).collect();
+    processes.sort_by_key(|process| process.as_raw_nonzero());
+    processes.dedup();
+    let counters = || -> anyhow::Result<[f64; 3]> {
+        let written: anyhow::Result<u64> = processes.iter().map(|process| written_bytes(*process)).sum();
+        Ok([cpu_time(&processes)?, cpu_time(&[getpid()])?, written? as f64])
+    };
+
+    let (idle_since, idle_before) = (cluster.clock().now(), cpu_time(&processes)?);
+    std::thread::park_timeout(Duration::from_secs(1));
+    let before = counters()?;
+    let idle = (before[0] - idle_before) / cluster.clock().now().since(idle_since).0 as f64;
+    let outcome = lean::run(&load, shutdown)?;
+    let after = counters()?;
+    cluster.kill_all();
+
+    let each = |counter: usize| (after[counter] - before[counter]) / outcome.answered as f64;
+    Ok([
+        outcome.throughput(),
+        100.0 * outcome.refused as f64 / outcome.answered as f64,
+        micros(outcome.latency.value_at_quantile(0.5)),
+        micros(outcome.latency.value_at_quantile(0.99)),
+        each(0) / 1e3,
+        each(1) / 1e3,
+        each(2),
+        100.0 * idle,
+    ])
+}
+
+pub(super) fn run(args: &ThroughputArgs, out: &mut dyn Write, shutdown: &Shutdown) -> anyhow::Result<()> {
+    anyhow::ensure!(
+        args.pairs > 0 && args.seconds > 0 && args.sessions > 0,
+        "every number must be above zero"
+    );
+    let own = binaries_beside_this_one()?;
+    let mut rows = <[Pairs; ROWS.len()]>::default();
+    for pair in 1..=args.pairs {
+        let measured = measure(args, &own, shutdown)?;
+        let other = args.binaries.as_deref().map(|other| measure(args, other, shutdown)).transpose()?;
+        let other = other.unwrap_or([f64::NAN; ROWS.len()]);
+        writeln!(out, "pair {pair}: {} and {} answers a second", text(measured[0], 0), text(other[0], 0))?;
+        rows.iter_mut().zip(measured.into_iter().zip(other)).for_each(|(row, pair)| row.0.push(pair));
+    }
+    writeln!(out, "\n{:<44}{:>12}{:>12}{:>8}", "medians", "this build", "other", "ratio")?;
+    for (name, row) in ROWS.iter().zip(&rows) {
+        let (own, other, ratio) = (text(row.measured(), 1), text(row.baseline(), 1), text(row.ratio(), 2));
+        writeln!(out, "{name:<44}{own:>12}{other:>12}{ratio:>8}")?;
+    }
+    Ok(())
+}
+
+fn text(value: f64, decimals: usize) -> String {
+    if value.is_finite() { format!("{value:.decimals$}") } else { "-".to_owned() }
+}

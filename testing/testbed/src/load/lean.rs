@@ -1,0 +1,331 @@
+//! A load that costs little, for measurements on a machine that it shares with the cluster. It keeps no orders, and checks no more of
+//! a report than its length, its checksum and whom it answers.
+//!
+//! Of ten requests four are bids that rest, four cancel earlier bids, one is an offer, and one buys that offer: twelve reports.
+
+use super::messages::{ClientOrderIds, RequestId};
+use super::plan::{Pace, Plan, RunLength};
+use anyhow::{Context, bail, ensure};
+use fix::tags::{self, msg_type};
+use fix::{Fields, Header, SOH, Scan, Writer};
+use hdrhistogram::Histogram;
+use launcher::Instrument;
+use memchr::memmem::Finder;
+use node::{Clock, Idle, Shutdown};
+use std::collections::VecDeque;
+use std::io::{ErrorKind, Read, Write};
+use std::net::TcpStream;
+use std::os::fd::AsRawFd;
+use std::time::Duration;
+use wire::{AccountId, Nanos};
+
+/// Bids of a session that rest at the same time, and the number of their prices.
+const RESTING: usize = 1_000;
+const BID_PRICES: u32 = 101;
+const READ_BUFFER: usize = 128 << 10;
+/// A rate is followed in steps of at least this time. A request that is more than two steps late counts from when it was due.
+const STEP: Nanos = Nanos(100_000);
+
+/// The result of a run. Every request was answered.
+#[derive(Debug)]
+pub struct Outcome {
+    /// Answered requests.
+    pub answered: u64,
+    /// Those of them that were refused.
+    pub refused: u64,
+    /// Reported fills.
+    pub fills: u64,
+    /// Nanoseconds from a request to its first report, without the refused ones.
+    pub latency: Histogram<u64>,
+    /// From the first request to the last answer.
+    pub elapsed: Nanos,
+}
+
+impl Outcome {
+    /// Answers a second that are no refusals.
+    #[must_use]
+    pub fn throughput(&self) -> f64 {
+        (self.answered - self.refused) as f64 * 1e9 / self.elapsed.0 as f64
+    }
+}
+
+/// The fields of each request that never change, already encoded.
+struct Terms {
+    bids: Vec<Vec<u8>>,
+    offer: Vec<u8>,
+    purchase: Vec<u8>,
+    cancel: Vec<u8>,
+}
+
+impl Terms {
+    fn new(instrument: &Instrument, account: AccountId) -> Self {
+        let encode = |side: char, order: Option<(i64, char)>| {
+            let mut bytes = Vec::new();
+            let mut fields = Fields::new(&mut bytes);
+            fields.str(tags::SYMBOL, &instrument.symbol);
+            fields.char(tags::SIDE, side);
+            fields.decimal(tags::ORDER_QTY, 100 * instrument.lot, instrument.qty_decimals);
+            if let Some((ticks_below, time_in_force)) = order {
+                let start = instrument.start_price.unwrap_or(10_000 * instrument.tick);
+                if account != AccountId(0) {
+                    fields.u64(tags::ACCOUNT, u64::from(account.0));
+                }
+                fields.char(tags::ORD_TYPE, '2');
+                fields.decimal(tags::PRICE, start - ticks_below * instrument.tick, instrument.price_decimals);
+                fields.char(tags::TIME_IN_FORCE, time_in_force);
+            }
+            bytes
+        };
+        Self {
+            bids: (1..=BID_PRICES).map(|below| encode('1', Some((below.into(), '0')))).collect(),
+            offer: encode('2', Some((0, '0'))),
+            purchase: encode('1', Some((0, '3'))),
+            cancel: encode('1', None),
+        }
+    }
+}
+
+/// Finds the few fields of a report that count here.
+struct Finders {
+    msg_type: Finder<'static>,
+    cl_ord_id: Finder<'static>,
+    exec_type: Finder<'static>,
+}
+
+impl Finders {
+    fn new() -> Self {
+        Self {
+            msg_type: Finder::new(b"\x0135="),
+            cl_ord_id: Finder::new(b"\x0111="),
+            exec_type: Finder::new(b"\x01150="),
+        }
+    }
+}
+
+/// The value of a field; empty without one.
+fn value<'a>(field: &Finder<'_>, message: &'a [u8]) -> &'a [u8] {
+    let rest = field.find(message).map_or(&[][..], |at| &message[at + field.needle().len()..]);
+    &rest[..rest.iter().position(|byte| *byte == SOH).unwrap_or(0)]
+}
+
+/// A connection, and the bytes in both directions.
+struct Connection<'a> {
+    stream: TcpStream,
+    header: Header<'a>,
+    writer: Writer,
+    output: Vec<u8>,
+    input: Vec<u8>,
+    filled: usize,
+}
+
+impl<'a> Connection<'a> {
+    fn log_on(plan: &'a Plan, index: usize, now: Nanos) -> anyhow::Result<Self> {
+        let (client, gateway) = (&plan.clients[index], plan.gateways[index % plan.gateways.len()]);
+        let stream = TcpStream::connect(gateway).with_context(|| format!("cannot connect to {gateway}"))?;
+        stream.set_nodelay(true)?;
+        stream.set_read_timeout(Some(Duration::from_nanos(plan.logon_timeout.0)))?;
+        let header = Header {
+            begin_string: "FIX.4.4",
+            msg_type: b"",
+            sender: client.as_bytes(),
+            target: plan.exchange.as_bytes(),
+            seq: 0,
+            sending_time: now,
+            original_sending_time: None,
+            possible_resend: false,
+        };
+        let (writer, input) = (Writer::new(), vec![0; READ_BUFFER]);
+        let mut connection = Self { stream, header, writer, output: Vec::new(), input, filled: 0 };
+        connection.send(now, msg_type::LOGON, |fields| fields.raw(b"98=0\x01108=120\x01141=Y\x01"));
+        connection.flush()?;
+        while fix::scan(&connection.input[..connection.filled], READ_BUFFER) == Scan::Incomplete {
+            ensure!(connection.read()? > 0, "{gateway} does not answer the logon of {client}");
+        }
+        let answer = &connection.input[..connection.filled];
+        let is_accepted = value(&Finders::new().msg_type, answer) == msg_type::LOGON.as_bytes();
+        ensure!(is_accepted, "{client} cannot log on at {gateway}: {}", answer.escape_ascii());
+        connection.stream.set_nonblocking(true)?;
+        Ok(connection)
+    }
+
+    fn send(&mut self, now: Nanos, kind: &'static str, body: impl FnOnce(&mut Fields<'_>)) {
+        let header = &mut self.header;
+        (header.msg_type, header.seq, header.sending_time) = (kind.as_bytes(), header.seq + 1, now);
+        self.writer.write(&mut self.output, header, body);
+    }
+
+    /// Writes as much as the socket takes.
+    fn flush(&mut self) -> anyhow::Result<()> {
+        if !self.output.is_empty() {
+            let written = unless_blocked(self.stream.write(&self.output))?.unwrap_or(0);
+            self.output.drain(..written);
+        }
+        Ok(())
+    }
+
+    /// Reads once, and returns the number of bytes.
+    fn read(&mut self) -> anyhow::Result<usize> {
+        let Some(count) = unless_blocked(self.stream.read(&mut self.input[self.filled..]))? else {
+            return Ok(0);
+        };
+        ensure!(count > 0, "the gateway has closed the connection");
+        self.filled += count;
+        Ok(count)
+    }
+}
+
+fn unless_blocked(result: std::io::Result<usize>) -> anyhow::Result<Option<usize>> {
+    match result {
+        Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => Ok(None),
+        other => other.map(Some).context("the connection to the gateway broke"),
+    }
+}
+
+struct Session<'a> {
+    connection: Connection<'a>,
+    terms: Terms,
+    ids: ClientOrderIds,
+    sent: u32,
+    bids: VecDeque<RequestId>,
+    /// When each request was sent, from the oldest unanswered one on; `None` once it is answered. A refusal overtakes other answers.
+    waiting: VecDeque<Option<Nanos>>,
+}
+
+impl Session<'_> {
+    fn send(&mut self, now: Nanos, counts_from: Nanos) {
+        let id = RequestId(self.sent);
+        let (terms, cancelled) = match id.0 % 10 {
+            8 => (&self.terms.offer, None),
+            9 => (&self.terms.purchase, None),
+            step if step % 2 == 1 && self.bids.len() > RESTING => (&self.terms.cancel, self.bids.pop_front()),
+            _ => {
+                self.bids.push_back(id);
+                (&self.terms.bids[(id.0.wrapping_mul(37) % BID_PRICES) as usize], None)
+            }
+        };
+        let kind =
+            if cancelled.is_some() { msg_type::ORDER_CANCEL_REQUEST } else { msg_type::NEW_ORDER_SINGLE };
+        self.connection.send(now, kind, |fields| {
+            fields.bytes(tags::CL_ORD_ID, self.ids.cl_ord_id(id).as_bytes());
+            if let Some(bid) = cancelled {
+                fields.bytes(tags::ORIG_CL_ORD_ID, self.ids.cl_ord_id(bid).as_bytes());
+            }
+            fields.timestamp(tags::TRANSACT_TIME, now);
+            fields.raw(terms);
+        });
+        self.sent += 1;
+        self.waiting.push_back(Some(counts_from));
+    }
+
+    /// Returns whether the socket may have more.
+    fn receive(&mut self, clock: Clock, finders: &Finders, outcome: &mut Outcome) -> anyhow::Result<bool> {
+        self.connection.read()?;
+        let (now, Connection { input, filled, .. }) = (clock.now(), &mut self.connection);
+        let (has_more, mut at) = (*filled == input.len(), 0);
+        let oldest = self.sent as usize - self.waiting.len();
+        loop {
+            let message = match fix::scan(&input[at..*filled], READ_BUFFER) {
+                Scan::Message { len } => &input[at..at + len],
+                Scan::Incomplete => break,
+                Scan::Garbled { reason, .. } => bail!("the gateway sent a garbled message: {reason}"),
+            };
+            at += message.len();
+            let exec_type = match value(&finders.msg_type, message) {
+                b"8" => value(&finders.exec_type, message),
+                b"9" => b"8",
+                b"3" | b"5" | b"j" => bail!("the gateway sent {}", message.escape_ascii()),
+                _ => continue,
+            };
+            outcome.fills += u64::from(exec_type == b"F");
+            let request = self.ids.find(value(&finders.cl_ord_id, message));
+            let place = request.and_then(|request| (request.0 as usize).checked_sub(oldest));
+            let Some(sent) = place.and_then(|place| self.waiting.get_mut(place)?.take()) else { continue };
+            outcome.answered += 1;
+            if exec_type == b"8" {
+                outcome.refused += 1;
+            } else {
+                outcome.latency.saturating_record(now.since(sent).0);
+            }
+        }
+        input.copy_within(at..*filled, 0);
+        *filled -= at;
+        while self.waiting.front() == Some(&None) {
+            self.waiting.pop_front();
+        }
+        Ok(has_more)
+    }
+}
+
+/// Sends the flow for the first instrument of the plan, at its pace and for its length. Its bids stay in the book.
+///
+/// # Errors
+/// The plan is invalid, a session cannot log on or is lost, or a request is not answered.
+pub fn run(plan: &Plan, shutdown: &Shutdown) -> anyhow::Result<Outcome> {
+    plan.check_flow()?;
+    let (clock, finders) = (Clock::start(), Finders::new());
+    let log_on = |index: usize| {
+        anyhow::Ok(Session {
+            connection: Connection::log_on(plan, index, clock.now())?,
+            terms: Terms::new(&plan.instruments[0], plan.accounts.get(index).copied().unwrap_or_default()),
+            ids: ClientOrderIds::new(clock.now()),
+            sent: 0,
+            bids: VecDeque::new(),
+            waiting: VecDeque::new(),
+        })
+    };
+    let mut sessions = (0..plan.clients.len()).map(log_on).collect::<anyhow::Result<Vec<_>>>()?;
+    let descriptors: Vec<_> = sessions.iter().map(|session| session.connection.stream.as_raw_fd()).collect();
+    let mut idle = Idle::new(plan.thread.idle, &descriptors).context("cannot set up waiting for sockets")?;
+    let latency = Histogram::new_with_bounds(1, 60 * Nanos::SECOND.0, 3)?;
+    let mut outcome = Outcome { answered: 0, refused: 0, fills: 0, latency, elapsed: Nanos(0) };
+    let began = clock.now();
+    let (most, until) = match plan.amount {
+        RunLength::Requests(count) => (count, Nanos(u64::MAX)),
+        RunLength::Time(time) => (u64::MAX, began.saturating_add(time)),
+        RunLength::All => unreachable!("the plan is checked"),
+    };
+    let most = most.min(u32::MAX.into());
+    let (mut sent, mut progress_at) = (0, began);
+    loop {
+        let (mut has_more, answered) = (false, outcome.answered);
+        for session in &mut sessions {
+            has_more |= session.receive(clock, &finders, &mut outcome)?;
+        }
+        let now = clock.now();
+        if outcome.answered > answered || outcome.answered == sent {
+            progress_at = now;
+        }
+        ensure!(!shutdown.requested(), "stopped");
+        let missing = sent - outcome.answered;
+        ensure!(now.since(progress_at) < plan.answer_timeout, "{missing} requests were not answered");
+        // A full socket wakes no thread when it has room again.
+        let mut deadline = now.saturating_add(Nanos::MILLI);
+        match plan.pace {
+            _ if now >= until || sent == most => {
+                if missing == 0 {
+                    return Ok(Outcome { elapsed: now.since(began), ..outcome });
+                }
+            }
+            Pace::Rate(rate) => {
+                let due = |request: u64| Nanos(began.0 + request * Nanos::SECOND.0 / rate);
+                while sent < most && due(sent) <= now {
+                    let counts_from = if now.since(due(sent)).0 > 2 * STEP.0 { due(sent) } else { now };
+                    sessions[sent as usize % plan.clients.len()].send(now, counts_from);
+                    sent += 1;
+                }
+                deadline = due(sent).max(now.saturating_add(STEP));
+            }
+            Pace::Window(window) => {
+                for session in &mut sessions {
+                    while sent < most && session.waiting.len() < window as usize {
+                        session.send(now, now);
+                        sent += 1;
+                    }
+                }
+            }
+            Pace::Recorded { .. } => unreachable!("the plan is checked"),
+        }
+        sessions.iter_mut().try_for_each(|session| session.connection.flush())?;
+        idle.idle(usize::from(has_more), now, Some(deadline)).context("cannot wait for sockets")?;
+    }
+}

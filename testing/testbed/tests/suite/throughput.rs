@@ -1,0 +1,35 @@
+//! The load for measurements, and the benchmark that uses it.
+
+use crate::support::{self, Cluster};
+use launcher::{LocalPlan, Shape};
+use node::Shutdown;
+use testbed::load::{Pace, Plan, RunLength, lean, plan_for_cluster};
+use wire::Nanos;
+
+#[test]
+fn the_exchange_executes_the_orders_and_cancels_of_the_lean_load() {
+    let running = Cluster::start(&LocalPlan { sessions: 1, ..LocalPlan::of(Shape::Development) });
+    let plan = Plan {
+        pace: Pace::Window(64),
+        amount: RunLength::Requests(5_000),
+        answer_timeout: Nanos(60 * Nanos::SECOND.0),
+        ..plan_for_cluster(running.cluster.configuration())
+    };
+    let outcome = lean::run(&plan, &Shutdown::default()).unwrap();
+    assert_eq!((outcome.answered, outcome.latency.len() + outcome.refused), (5_000, 5_000));
+    // More than a quarter are cancels. Some requests may be refused on a busy machine.
+    assert!(outcome.refused < 1_000 && (500..=1_000).contains(&outcome.fills), "{outcome:?}");
+    running.stop();
+}
+
+#[test]
+fn the_benchmark_compares_two_builds_with_a_cluster_key() {
+    let mut command = std::process::Command::new(support::lockstep());
+    command.args("bench throughput --pairs 1 --seconds 1 --rate 500 --shape development --keyed".split(' '));
+    let output = command.arg("--binaries").arg(support::binaries()).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let text = String::from_utf8(output.stdout).unwrap();
+    let row = text.lines().find_map(|line| line.strip_prefix("answers a second")).unwrap();
+    let figures: Vec<f64> = row.split_whitespace().filter_map(|word| word.parse().ok()).collect();
+    assert!(matches!(figures[..], [own, other, _] if own > 0.0 && other > 0.0), "{text}");
+}

@@ -246,8 +246,10 @@ fn a_snapshot_is_published_once_another_engine_has_the_same_digest_behind_it() {
     let before = present(last(&frames), digest(&frames), true);
     pass_with(&mut rig, Nanos(20 * HEARTBEAT_INTERVAL.0), &before);
     assert!(writer.drafts().shown.is_empty(), "it is committed, but no engine has confirmed it");
+    assert_eq!(rig.wires.borrow().confirmed.last(), Some(&last(&frames)), "what the gateways hear");
     rig.receive(OTHER, present(last(&more), digest(&all), true));
     rig.run();
+    assert_eq!(rig.wires.borrow().confirmed.last(), Some(&last(&more)));
     assert_eq!(writer.drafts().shown, [at]);
 }
 

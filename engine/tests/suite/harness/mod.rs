@@ -62,6 +62,8 @@ pub struct Wires {
     pub stop_messages: Vec<StoppedEngine>,
     /// The messages that it is hot.
     pub claims: Vec<HotEngine>,
+    /// The positions that it has reported as confirmed by another engine.
+    pub confirmed: Vec<Position>,
     /// The reported limits.
     pub limits: Vec<EngineLimits>,
     /// Its heartbeats as the hot engine.
@@ -254,6 +256,7 @@ impl Socket for MemorySocket {
                 Message::EnginesDiffer(dispute) => wires.differences.push(dispute),
                 Message::DisputeFinding(finding) => wires.findings.push(finding),
                 Message::EngineLimits(limits) => wires.limits.push(limits),
+                Message::Confirmed { upto, .. } => wires.confirmed.push(upto),
                 other => panic!("an engine does not send {other:?}"),
             }
         }

@@ -352,7 +352,9 @@ fn a_channel_begins_with_a_snapshot_continues_with_changes_and_resumes_after_a_r
     let missed = stream.receive_until(|message| message["bids"] == json!([["10.0000", "0"]]));
     assert_eq!((&missed["after"], &missed["asks"]), (&seen, &json!([])), "{missed}");
     stream.send(&json!({ "subscribe": "trades", "symbol": "AMZN" }));
-    let trades = stream.receive_until(|message| message["channel"] == "trades");
+    // The book is published a moment before the trades, which then follow an empty snapshot.
+    let trades =
+        stream.receive_until(|message| message["channel"] == "trades" && message["trades"] != json!([]));
     assert_eq!(
         (&trades["trades"][0]["quantity"], &trades["trades"][0]["taker"]),
         (&json!("5"), &json!("sell"))

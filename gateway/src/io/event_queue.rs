@@ -16,7 +16,7 @@ pub(super) fn event_queue(events: usize) -> (EventSender, EventReceiver) {
     (sender, EventReceiver { queue: consumer, marks, continues: None })
 }
 
-/// What the gateway says of the queued events.
+/// The gateway's marks on the queued events: which are dropped, revoked, or must wait.
 struct Marks {
     /// The number of the last event that found no room. No later one may come to show the gap.
     last_dropped: AtomicU64,

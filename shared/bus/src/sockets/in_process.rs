@@ -348,7 +348,7 @@ impl Delivery {
             peers.send(self.address, to, bytes, segment_len);
         }
         if !mailboxes.is_empty() {
-            // To a group goes only what this process has just stamped or computed. An answer to one peer may come from a disk.
+            // This process has just computed the checksums of what it multicasts. A unicast reply may hold bytes from a disk.
             let verdict = || if to.ip().is_multicast() { Verdict::intact() } else { Verdict::default() };
             let from = self.address.into();
             let batch = self.sent.write(|batch| {

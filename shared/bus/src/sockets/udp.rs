@@ -52,7 +52,7 @@ pub struct DatagramSocket {
     delivery: Option<Box<Delivery>>,
 }
 
-/// Who reads the kernel's socket.
+/// The reader of the kernel's socket.
 #[derive(Debug)]
 enum Reading {
     Alone(Box<KernelReader>),

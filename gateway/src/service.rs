@@ -146,7 +146,7 @@ fn ports(started: &Started) -> anyhow::Result<GatewayPorts<Multicast>> {
     let Started { description: configuration, node, .. } = started;
     let loggers = configuration.loggers();
     let beginnings = MetadataLoader { cluster: configuration.cluster_id(), check: check_snapshot };
-    let recall = ReportFetcher::start(loggers.clone())
+    let recall = ReportFetcher::start(configuration.event_peers())
         .context("cannot start the thread that fetches events that clients have missed")?;
     Ok(GatewayPorts {
         control: started.control_group()?,

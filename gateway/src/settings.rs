@@ -33,6 +33,10 @@ pub struct GatewaySettings {
     pub sequencers: BTreeMap<NodeId, SequencerAddresses>,
     /// Where loggers answer repair requests.
     pub loggers: Vec<SocketAddr>,
+    /// Where the engines take requests for events.
+    pub engines: BTreeMap<NodeId, SocketAddr>,
+    /// Where the loggers with a journal of events do.
+    pub event_loggers: Vec<SocketAddr>,
     /// Positions that are remembered to check events by. This is also the limit for uncommitted frames.
     pub remembered: usize,
     /// Time between two reports that this gateway is alive.
@@ -68,6 +72,14 @@ impl GatewaySettings {
             cluster: configuration.cluster_id(),
             names: configuration.session_names(),
             sequencers: configuration.nodes_of(Role::Sequencer).map(sequencer).collect(),
+            engines: configuration
+                .nodes_of(Role::Engine)
+                .map(|engine| (engine.id, configuration.route(engine, engine.address)))
+                .collect(),
+            event_loggers: configuration
+                .event_loggers()
+                .map(|logger| configuration.route(logger, logger.address))
+                .collect(),
             loggers: configuration
                 .nodes_of(Role::Logger)
                 .map(|entry| configuration.route(entry, entry.address))

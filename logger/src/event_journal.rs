@@ -1,6 +1,7 @@
 //! The journal of events, from which followers and gateways are served. It holds only events of committed frames.
 //!
-//! Events come from the hot engine ([`EventSources`]). Those that the other loggers have archived are not there: they are fetched from the archives.
+//! Events come from the hot engine ([`EventSources`]). Older ones are not there: they are fetched from the other journals and their archives,
+//! or computed from the log.
 
 use crate::event_sources::EventSources;
 use crate::frame_log::CauseStatus;

@@ -4,7 +4,7 @@
 //! ```text
 //!   LoggerNode (node)              one thread: promises, appends, acknowledgements, repair
 //!     FrameLog (frame_log)         the write-ahead log, and the sequenced stream from which it is written
-//!     EventJournal (event_journal) the journal of committed events
+//!     EventJournal (event_journal) the journal of committed events, unless `events = false`
 //!     RepairServer (repair)        answers requests for missed frames and events
 //!     service                      opens all of this on a real disk, with the threads that wait for it
 //!   Log, PromiseStore              the storage: journals and a small file, or those of the simulator

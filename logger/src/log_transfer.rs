@@ -5,7 +5,7 @@
 //! later history holds; if this log has other frames there, they are void.
 //!
 //! Where no logger has the first frames any more, an empty log begins behind a snapshot, which is fetched too. An empty journal of
-//! events then begins with the first event that another logger has.
+//! events then begins with the first event that another logger has, or that follows from that snapshot.
 
 use crate::log::Log;
 use archive::{ClientError, HistoryClient, SnapshotEntry, SnapshotStore};
@@ -75,31 +75,44 @@ pub fn fetch_log_base(others: &[Peer], store: &SnapshotStore) -> Option<Position
     })
 }
 
-/// The first event that any of these loggers has, if none of them has event 1.
+/// The first event that an empty journal can get: from one of these journals, or from `computable` on from the logger's own log. `None` if
+/// that is event 1, or may be.
 #[must_use]
-pub fn fetch_first_event(others: &[Peer]) -> Option<Outbound> {
-    let mut first = None;
+pub fn fetch_first_event(others: &[Peer], computable: Option<Outbound>) -> Option<Outbound> {
+    if computable == Some(Outbound(1)) {
+        return None;
+    }
+    let (mut elsewhere, mut have_all_answered) = (None, true);
     for other in others {
-        for _ in 0..EVENT_ATTEMPTS {
-            let followed = HistoryClient::connect(*other, CONNECT_TIMEOUT)
-                .and_then(|client| client.follow_events(Outbound(1)));
-            match followed {
-                Ok(_) => return None,
-                Err(ClientError::EventsBegin { first: begins, .. }) => {
-                    first = Some(first.map_or(begins, |first: Outbound| first.min(begins)));
-                }
-                Err(ClientError::Refused { .. }) => {
-                    std::thread::park_timeout(RETRY_INTERVAL);
-                    continue;
-                }
-                Err(error) => {
-                    tracing::info!(logger = %other, %error, "this logger has not said with which event it begins");
-                }
+        match first_event_of(*other) {
+            Ok(begins) => elsewhere = elsewhere.into_iter().chain(begins).min(),
+            Err(error) => {
+                tracing::info!(logger = %other, %error, "this logger has not said with which event it begins");
+                have_all_answered = false;
             }
-            break;
         }
     }
-    first
+    // What is given up here stays missing. So the only other journal is waited for, which may have all events.
+    let first = elsewhere.into_iter().chain(computable).min();
+    first.filter(|first| *first > Outbound(1) && (elsewhere.is_some() || have_all_answered))
+}
+
+/// The first event of another logger; `None` if its journal is empty.
+fn first_event_of(other: Peer) -> Result<Option<Outbound>, ClientError> {
+    let connect = || HistoryClient::connect(other, CONNECT_TIMEOUT);
+    if connect()?.last_synced_event()? == Outbound(0) {
+        return Ok(None);
+    }
+    let mut attempts = 1;
+    loop {
+        match connect()?.follow_events(Outbound(1)) {
+            Ok(_) => return Ok(Some(Outbound(1))),
+            Err(ClientError::EventsBegin { first, .. }) => return Ok(Some(first)),
+            Err(ClientError::Refused { .. }) if attempts < EVENT_ATTEMPTS => attempts += 1,
+            Err(error) => return Err(error),
+        }
+        std::thread::park_timeout(RETRY_INTERVAL);
+    }
 }
 
 fn fetch_base_from(other: Peer, store: &SnapshotStore) -> Result<Option<Position>, ClientError> {

@@ -62,8 +62,10 @@ pub struct LoggerSettings {
     pub sequencers: BTreeMap<NodeId, SocketAddr>,
     /// Where the engines take requests for events.
     pub engines: BTreeMap<NodeId, SocketAddr>,
-    /// Where the other loggers take requests for frames and events.
+    /// Where the other loggers take requests for frames.
     pub loggers: Vec<SocketAddr>,
+    /// Those of them that keep a journal of events.
+    pub event_loggers: Vec<SocketAddr>,
 }
 
 impl LoggerSettings {
@@ -86,6 +88,11 @@ impl LoggerSettings {
             sequencers: sequencers.collect(),
             engines: configuration.nodes_of(Role::Engine).map(|other| (other.id, address(other))).collect(),
             loggers: others.map(address).collect(),
+            event_loggers: configuration
+                .event_loggers()
+                .filter(|other| other.id != node.id)
+                .map(address)
+                .collect(),
         }
     }
 }
@@ -101,8 +108,8 @@ pub struct LoggerPorts<T: Transport> {
     pub sequenced: T::Subscription,
     /// Decides when frames are taken from the other loggers' logs instead of the stream.
     pub catch_up: CatchUp,
-    /// The events.
-    pub events: T::Subscription,
+    /// The events, for a logger with a journal of them.
+    pub events: Option<T::Subscription>,
     /// The events that the other loggers have archived.
     pub archived_events: Box<dyn EventSource>,
     /// Receives requests for frames and events.
@@ -116,8 +123,8 @@ pub struct LoggerPorts<T: Transport> {
 pub struct LoggerDisk<L, V> {
     /// The write-ahead log.
     pub frames: L,
-    /// The journal of events.
-    pub events: L,
+    /// The journal of events, if this logger keeps one.
+    pub events: Option<L>,
     /// The promise and the incarnation.
     pub promise_store: V,
     /// What has become of unsynced data of the last process.
@@ -132,7 +139,7 @@ pub struct LoggerNode<T: Transport, L, V> {
     acks: MulticastSender<T::Socket>,
     status_publisher: StatusPublisher<T::Socket>,
     frames: FrameLog<T::Subscription, L>,
-    events: EventJournal<T::Subscription, L>,
+    events: Option<EventJournal<T::Subscription, L>>,
     repair: RepairServer<T::Socket>,
     promise_store: V,
     state: DurableState,
@@ -208,7 +215,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
             life = %state.incarnation,
             promised = %promise.epoch,
             last = %frames.last_position(),
-            events = events.next() - 1,
+            events = events.as_ref().map(|events| events.next() - 1),
             "logger open"
         );
         let LoggerPorts {
@@ -222,11 +229,13 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
             status_publisher: beacon,
         } = ports;
         let names = settings.names;
-        let sources = EventSources::new(settings.engines.clone(), settings.loggers.clone());
+        let sources = EventSources::new(settings.engines.clone(), settings.event_loggers.clone());
         Ok(Self {
             repair: RepairServer::new(requests, names, settings.max_datagram),
             frames: FrameLog::new(frames, sequenced, catch_up, promise, names),
-            events: EventJournal::new(events, (event_stream, sources), archived_events, names),
+            events: events
+                .zip(event_stream)
+                .map(|(events, stream)| EventJournal::new(events, (stream, sources), archived_events, names)),
             settings,
             control,
             acks,
@@ -248,14 +257,14 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         self.frames.log()
     }
 
-    /// The journal of events.
-    pub fn event_journal(&self) -> &L {
-        self.events.journal()
+    /// The journal of events, if this logger keeps one.
+    pub fn event_journal(&self) -> Option<&L> {
+        self.events.as_ref().map(EventJournal::journal)
     }
 
     /// The epoch whose history is known to hold the causes of all stored events.
     pub fn event_epoch(&self) -> Option<Epoch> {
-        self.events.verified_epoch()
+        self.events.as_ref()?.verified_epoch()
     }
 
     /// The content of the promise store.
@@ -275,7 +284,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
 
     /// The number of frames and events that exist and were not received.
     pub fn lag(&self) -> u64 {
-        self.frames.stream().lag() + self.events.stream().lag()
+        self.frames.stream().lag() + self.events.as_ref().map_or(0, |events| events.stream().lag())
     }
 
     /// A record that was found damaged since the last call.
@@ -295,7 +304,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
     /// A sync has failed.
     pub fn close(mut self) -> anyhow::Result<()> {
         let synced = self.frames.log_mut().sync_now()?;
-        let events = self.events.journal_mut().sync_now()?;
+        let events = self.events.as_mut().map(|events| events.journal_mut().sync_now()).transpose()?;
         self.save(|state| state.clean = true)?;
         tracing::info!(last = %self.frames.last(), synced, events, "stopped; everything is on the disk");
         Ok(())
@@ -324,7 +333,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
                 Message::Leader(leading) => self.handle_leading(now, from, &leading)?,
                 Message::IncarnationIssued(issued) => self.handle_incarnation(issued)?,
                 Message::Granted(grant) => self.handle_granted(&grant)?,
-                other => self.events.handle_message(&other),
+                other => self.events.iter_mut().for_each(|events| events.handle_message(&other)),
             }
         }
         self.inbox = inbox;
@@ -355,7 +364,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
     }
 
     fn handle_leading(&mut self, now: Nanos, from: NodeId, leading: &LeaderHeartbeat) -> anyhow::Result<()> {
-        self.events.schedule_read();
+        self.events.iter_mut().for_each(EventJournal::schedule_read);
         let Some(listen) = self.frames.handle_leading(leading) else { return Ok(()) };
         let SessionStart { epoch, from: first, promise } = listen;
         if let Some(promise) = promise {
@@ -372,7 +381,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         let sequencer = self.settings.sequencers.get(&from).copied();
         let repair = sequencer.into_iter().chain(self.settings.loggers.iter().copied()).collect();
         self.frames.subscribe(now, repair);
-        self.events.begin_epoch(epoch);
+        self.events.iter_mut().for_each(|events| events.begin_epoch(epoch));
         self.repair.reset();
         self.acknowledged = Position::GENESIS;
         Ok(())
@@ -496,15 +505,19 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
             return 0;
         }
         self.last_heartbeat = Some(present);
-        self.next_heartbeat_at = now.saturating_add(self.settings.heartbeat_interval);
+        self.next_heartbeat_at = now.next_period(self.settings.heartbeat_interval);
         self.control.send_with_clock(now, present);
         1
     }
 
     fn status(&self) -> StatusReport {
-        let (frames, events) = (&self.frames, &self.events);
-        let mut traffic = traffic_of(&frames.stream().stats()).plus(traffic_of(&events.stream().stats()));
-        traffic.unusable += self.repair.refused() + self.control.unusable() + events.void_count();
+        let frames = &self.frames;
+        let mut traffic = traffic_of(&frames.stream().stats());
+        traffic.unusable += self.repair.refused() + self.control.unusable();
+        if let Some(events) = &self.events {
+            traffic = traffic.plus(traffic_of(&events.stream().stats()));
+            traffic.unusable += events.void_count();
+        }
         let position = frames.last();
         let Extent { segments, bytes } = frames.log().extent();
         StatusReport {
@@ -517,7 +530,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
                 promised: frames.promise().epoch,
                 acknowledged: self.acknowledged,
                 synced: Seq(frames.log().synced()),
-                events: Outbound(events.journal().next() - 1),
+                events: Outbound(self.event_journal().map_or(0, |journal| journal.next() - 1)),
                 segments: u32::try_from(segments).unwrap_or(u32::MAX),
                 bytes,
             },
@@ -544,8 +557,10 @@ impl<T: Transport, L: Log, V: PromiseStore> Duty for LoggerNode<T, L, V> {
         work += self.acknowledge(now)?;
         // Clients wait for the acknowledgement, and for nothing else of this cycle.
         let Self { frames, events, repair, .. } = self;
-        work += events.poll(now, &|cause| frames.cause_status(cause)).context("the journal of events")?;
-        work += repair.poll(frames, events)?;
+        if let Some(events) = events {
+            work += events.poll(now, &|cause| frames.cause_status(cause)).context("the journal of events")?;
+        }
+        work += repair.poll(frames, events.as_ref())?;
         work += self.send_heartbeat(now);
         if self.status_publisher.is_due(now) {
             self.status_publisher.publish(now, self.status());
@@ -560,8 +575,11 @@ impl<T: Transport, L: Log, V: PromiseStore> Duty for LoggerNode<T, L, V> {
     }
 
     fn next_deadline(&self) -> Option<Nanos> {
-        let streams =
-            [self.control.next_deadline(), self.frames.next_deadline(), self.events.next_deadline()];
+        let streams = [
+            self.control.next_deadline(),
+            self.frames.next_deadline(),
+            self.events.as_ref().and_then(EventJournal::next_deadline),
+        ];
         let ack = (self.acknowledged != Position::GENESIS).then_some(self.next_ack_at);
         let next_heartbeat_at =
             if let StartupListening::Until(until) = self.listening { until } else { self.next_heartbeat_at };
@@ -572,7 +590,7 @@ impl<T: Transport, L: Log, V: PromiseStore> Duty for LoggerNode<T, L, V> {
     fn descriptors(&self, out: &mut Vec<RawFd>) {
         self.control.descriptors(out);
         self.frames.stream().descriptors(out);
-        self.events.stream().descriptors(out);
+        self.events.iter().for_each(|events| events.stream().descriptors(out));
         self.repair.descriptors(out);
     }
 }

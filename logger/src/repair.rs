@@ -51,7 +51,7 @@ impl<S: Socket> RepairServer<S> {
     pub(crate) fn poll<R: Subscription, L: Log>(
         &mut self,
         frames: &FrameLog<R, L>,
-        events: &EventJournal<R, L>,
+        events: Option<&EventJournal<R, L>>,
     ) -> anyhow::Result<usize> {
         let work = self.receive_requests(frames, events)?;
         let Self { socket, damaged, .. } = self;
@@ -60,6 +60,7 @@ impl<S: Socket> RepairServer<S> {
             + answer(socket, &mut self.frames, frames.log(), |number| {
                 damaged.set(Some((Stream::Frames, number)));
             })?;
+        let Some(events) = events else { return Ok(work) };
         Ok(work
             + answer(socket, &mut self.events, events.journal(), |number| {
                 damaged.set(Some((Stream::Events, number)));
@@ -69,9 +70,9 @@ impl<S: Socket> RepairServer<S> {
     fn receive_requests<R: Subscription, L: Log>(
         &mut self,
         log: &FrameLog<R, L>,
-        journal: &EventJournal<R, L>,
+        journal: Option<&EventJournal<R, L>>,
     ) -> anyhow::Result<usize> {
-        let are_verified = journal.verified_epoch().is_some();
+        let verified = journal.filter(|journal| journal.verified_epoch().is_some());
         let Self { socket, names, frames, events, refused, .. } = self;
         socket
             .recv(&mut |from, bytes| {
@@ -84,14 +85,12 @@ impl<S: Socket> RepairServer<S> {
                 let epoch = Epoch(session.number());
                 // Archived ones are sent over TCP, by a thread that may wait for the disk.
                 let is_in_log = request.first >= log.log().first();
-                let is_in_journal = request.first >= journal.journal().first();
+                let is_in_journal = verified.is_some_and(|events| request.first >= events.journal().first());
                 let responder = match session.stream() {
                     _ if session.tag() != names.tag => None,
                     StreamKind::Sequenced if is_in_log && log.may_serve(epoch) => Some(&mut *frames),
                     StreamKind::History if is_in_log && log.may_serve_candidate(epoch) => Some(&mut *frames),
-                    StreamKind::Events if is_in_journal && log.may_serve(epoch) && are_verified => {
-                        Some(&mut *events)
-                    }
+                    StreamKind::Events if is_in_journal && log.may_serve(epoch) => Some(&mut *events),
                     _ => None,
                 };
                 match responder {

@@ -689,7 +689,7 @@ impl<T: Transport> SequencerNode<T> {
         if let SequencerState::Leader(leader) = &self.state
             && is_heartbeat_due
         {
-            self.next_leader_heartbeat_at = now.saturating_add(self.settings.leader_heartbeat_interval);
+            self.next_leader_heartbeat_at = now.next_period(self.settings.leader_heartbeat_interval);
             let commit = self.following.commit_tracker();
             let leading = LeaderHeartbeat {
                 epoch: leader.grant.epoch,
@@ -724,7 +724,7 @@ impl<T: Transport> SequencerNode<T> {
                 );
             }
             self.was_ready = ready;
-            self.next_heartbeat_at = now.saturating_add(self.settings.heartbeat_interval);
+            self.next_heartbeat_at = now.next_period(self.settings.heartbeat_interval);
             self.ports.control.send(Message::Heartbeat(NodeHeartbeat {
                 role: Role::Sequencer,
                 token: self.settings.token,

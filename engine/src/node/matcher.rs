@@ -10,13 +10,13 @@ use anyhow::Context;
 use bus::{Publication, StreamKind, Transport};
 use cluster::EngineMode;
 use cluster::status::{Detail, PositionDigest};
-use engine_state::catch_panic;
+use engine_state::{catch_panic, finish_events};
 use exchange::{EventSink, Exchange, LOOKAHEAD, LimitUsage, Limits, LimitsError, MARK_EVERY, Replica};
 use node::status::StatusReport;
 use node::{Duty, Idle, SessionNames, StatusPublisher, StreamPosition};
 use std::os::fd::RawFd;
 use std::sync::Arc;
-use wire::event::{self, PublishingEngine};
+use wire::event::PublishingEngine;
 use wire::{CommandKind, Digest, EngineHeartbeat, Epoch, Frame, Nanos, Outbound, Position, Seq, Term};
 
 /// The number of frames that are executed before their events are sent: enough to fill datagrams, and few enough not
@@ -286,18 +286,7 @@ impl<T: Transport> MatcherAgent<T> {
             self.shared.record_snapshot_digest(self.replica.position().seq, self.replica.digest());
             self.take_snapshot();
         }
-        let last_report = event::last_report(self.replica.events());
-        let count = self.replica.events().len();
-        for (index, bytes) in self.replica.events_mut().enumerate() {
-            if index + 1 < count {
-                event::mark_continued(bytes);
-            }
-            if last_report == Some(index) {
-                event::mark_last_report(bytes);
-            }
-            event::set_publisher(bytes, self.publisher);
-            self.events.publish(bytes);
-        }
+        finish_events(&mut self.replica, self.publisher, |bytes| _ = self.events.publish(bytes));
         Ok(())
     }
 
@@ -371,7 +360,7 @@ impl<T: Transport> MatcherAgent<T> {
         if self.is_muted || !self.instructions.is_hot || now < self.next_heartbeat_at {
             return Ok(0);
         }
-        self.next_heartbeat_at = now.saturating_add(self.heartbeat_interval);
+        self.next_heartbeat_at = now.next_period(self.heartbeat_interval);
         let PublishingEngine { epoch, term, .. } = self.publisher;
         let heartbeat =
             EngineHeartbeat { term, epoch, next: Outbound(self.events.next_number()), ..self.heartbeat };
@@ -397,9 +386,14 @@ impl<T: Transport> MatcherAgent<T> {
             .collect()
     }
 
+    /// Whether frames wait in the ring.
+    pub(super) fn has_waiting_frames(&self) -> bool {
+        self.ring.used() > 0
+    }
+
     /// Whether there is work for which a sleeping matching thread would not be woken.
     pub(super) fn has_urgent_work(&self, now: Nanos) -> bool {
-        self.ring.used() > 0 || self.events.next_deadline().is_some_and(|deadline| deadline <= now)
+        self.has_waiting_frames() || self.events.next_deadline().is_some_and(|deadline| deadline <= now)
     }
 
     fn status_report(&self) -> StatusReport {

@@ -213,10 +213,21 @@ impl<T: Transport> EngineNode<T> {
     }
 }
 
+/// The other nodes of a shared thread take all frames that have arrived in each cycle. With one batch a cycle the engine would fall ever
+/// further behind them under load.
+const MAX_BATCHES_PER_CYCLE: usize = 16;
+
 impl<T: Transport> Duty for EngineNode<T> {
     // The matching agent needs no wakeup: it executes frames in the cycle in which they are received.
     fn do_work(&mut self, now: Nanos) -> anyhow::Result<usize> {
-        Ok(self.receiver.do_work(now)? + self.matcher.do_work(now)?)
+        let mut work = self.receiver.do_work(now)? + self.matcher.do_work(now)?;
+        for _ in 1..MAX_BATCHES_PER_CYCLE {
+            if !self.matcher.has_waiting_frames() {
+                break;
+            }
+            work += self.matcher.do_work(now)?;
+        }
+        Ok(work)
     }
 
     fn position(&self) -> Option<StreamPosition> {

@@ -65,6 +65,19 @@ fn hot() -> (Rig, Log, Vec<Vec<u8>>) {
 }
 
 #[test]
+fn an_engine_in_a_shared_thread_executes_in_one_cycle_what_it_has_received() {
+    let (mut rig, mut log) = (Rig::new(LIMITS, 1_024), Log::new());
+    rig.sequence(1, &opening(&mut log));
+    rig.receive_leader(1, Position::GENESIS, log.last);
+    rig.run();
+    let ticks: Vec<_> = (0..500).map(|_| log.stamp(GATEWAY, INCARNATION, &Tick {})).collect();
+    rig.sequence(1, &ticks);
+    rig.receive_leader(1, Position::GENESIS, log.last);
+    rig.cycle().unwrap();
+    assert_eq!(rig.position(), log.last);
+}
+
+#[test]
 fn a_warm_engine_executes_only_committed_frames() {
     let (mut rig, log, history) = warm();
     assert_eq!(rig.position(), position(&history[9]));

@@ -19,7 +19,7 @@ use archive::{
 use bus::{Delivery, Publication, Socket, StreamKind, Subscription, Transport};
 use cluster::planted::{Fault, planted};
 use cluster::status::{Detail, Overload, Traffic};
-use cluster::{CommittedStream, GatewayInstance, LeaderHeartbeat, Message, NodeHeartbeat, Role};
+use cluster::{CommittedStream, GatewayInstance, HotEngine, LeaderHeartbeat, Message, NodeHeartbeat, Role};
 use node::status::{StatusReport, traffic_of};
 use node::{ControlGroup, StatusPublisher};
 use std::collections::VecDeque;
@@ -84,6 +84,8 @@ pub(crate) struct GatewayLink<T: Transport> {
     commit_gate: CommitGate,
     /// The last heartbeat of the followed leader.
     leader: Option<LeaderHeartbeat>,
+    /// The engine that is asked for missing events.
+    hot: Option<HotEngine>,
     /// The epoch whose events are subscribed to.
     event_epoch: Epoch,
     /// The incarnation of this process; `None` until the supervisors have issued one.
@@ -134,6 +136,7 @@ impl<T: Transport> GatewayLink<T> {
             settings,
             ports,
             leader: None,
+            hot: None,
             event_epoch: Epoch(0),
             incarnation: None,
             last_heartbeat: None,
@@ -181,7 +184,7 @@ impl<T: Transport> GatewayLink<T> {
                 Message::Drained { moves, nodes } if moves > self.known_moves => {
                     (self.known_moves, self.drained) = (moves, nodes.contains(&self.settings.node));
                 }
-                Message::HotEngine(hot) => self.backpressure.handle_hot(hot),
+                Message::HotEngine(hot) => self.handle_hot(hot),
                 Message::Heartbeat(present) if present.role == Role::Gateway => self.gateways.push(from),
                 Message::Heartbeat(present) if present.role == Role::Logger => {
                     self.quorum.handle_heartbeat(now, from);
@@ -195,6 +198,19 @@ impl<T: Transport> GatewayLink<T> {
         }
         self.follow_events();
         Ok((work, begun))
+    }
+
+    /// Requests missing events from the hot engine and the journals only. Any other engine may be wrong, and answers even when it has
+    /// stopped publishing for that reason.
+    fn handle_hot(&mut self, hot: HotEngine) {
+        self.backpressure.handle_hot(hot);
+        if self.hot.is_none_or(|known| hot.rank() > known.rank())
+            && let Some(engine) = self.settings.engines.get(&hot.engine)
+        {
+            self.hot = Some(hot);
+            let sources = [engine].into_iter().chain(&self.settings.event_loggers);
+            self.ports.events.set_repair_sources(sources.copied().collect());
+        }
     }
 
     /// Other gateways whose heartbeats were received since the last call.
@@ -223,6 +239,8 @@ impl<T: Transport> GatewayLink<T> {
         self.following.handle_leader_commit(epoch, committed);
         if let Some(first) = news {
             self.latency.handle_new_epoch();
+            // If the supervisors began with an empty control log, terms begin at 1 again.
+            self.hot = None;
             tracing::info!(%epoch, sequencer = %from, from = %first, void, "following a sequencer");
             let GatewayPorts { sequenced, commands, .. } = &mut self.ports;
             sequenced.set_repair_sources(
@@ -515,7 +533,7 @@ impl<T: Transport> GatewayLink<T> {
 
     /// Sends a heartbeat at an interval, and at once after a change.
     pub(crate) fn send_heartbeat(&mut self, now: Nanos, incarnation: Incarnation, ready: bool) -> usize {
-        let is_due = |last: SentHeartbeat| now >= last.at.saturating_add(self.settings.present);
+        let is_due = |last: SentHeartbeat| now >= last.at.next_period(self.settings.present);
         let has_changed = |last: SentHeartbeat| (last.incarnation, last.ready) != (incarnation, ready);
         if self.last_heartbeat.is_some_and(|last| !is_due(last) && !has_changed(last)) {
             return 0;

@@ -344,6 +344,11 @@ impl ClientSession {
         if self.has_backlog() { None } else { self.delivery.fetch_missing() }
     }
 
+    /// Notes an event of the session that has just come, whichever gateway owns the session.
+    pub(crate) fn note_event(&mut self, event: &Event<'_>) {
+        self.delivery.note_event(event.cause().seq, event.header().report);
+    }
+
     /// Reports an event of the session. Returns events that are to be fetched first, if some are missing.
     pub(crate) fn handle_event(
         &mut self,

@@ -11,7 +11,7 @@
 use archive::ReportRange;
 use wire::command::{MOST_UNMARKED, SessionMark};
 use wire::event::SessionNumbers;
-use wire::{ReportSeq, SessionId};
+use wire::{ReportSeq, Seq, SessionId};
 
 /// Bytes of events that wait during a fetch. Events beyond are fetched later.
 const MAX_HELD_BYTES: usize = 1 << 20;
@@ -52,6 +52,8 @@ pub(crate) struct ReportDelivery {
     uncertain_upto: ReportSeq,
     /// The last event that has come.
     latest: ReportSeq,
+    /// The highest cause of an event that has come.
+    latest_cause: Seq,
 }
 
 impl ReportDelivery {
@@ -62,6 +64,7 @@ impl ReportDelivery {
             delivered: ReportSeq(0),
             uncertain_upto: ReportSeq(0),
             latest: ReportSeq(0),
+            latest_cause: Seq(0),
         }
     }
 
@@ -92,6 +95,21 @@ impl ReportDelivery {
     /// Whether another gateway may have reported the last delivered event too.
     pub(crate) fn is_uncertain(&self) -> bool {
         self.delivered <= self.uncertain_upto
+    }
+
+    /// Notes an event that has just come, before it is handled.
+    ///
+    /// A later command's event has a higher number, unless an engine that was wrong has numbered the earlier ones. Then the numbers
+    /// continue from here: otherwise the client would miss as many right reports as that engine has sent too many, however much later.
+    pub(crate) fn note_event(&mut self, cause: Seq, report: ReportSeq) {
+        if cause > self.latest_cause && (1..=self.latest.0).contains(&report.0) {
+            self.delivered = self.delivered.min(ReportSeq(report.0 - 1));
+            self.latest = report;
+            if self.state != DeliveryState::Paused {
+                self.state = DeliveryState::Live;
+            }
+        }
+        (self.latest, self.latest_cause) = (self.latest.max(report), self.latest_cause.max(cause));
     }
 
     /// Takes an event of the session, which has just come or was fetched.
@@ -274,6 +292,19 @@ mod tests {
         assert_eq!(delivery.handle_event(ReportSeq(2), &[0]), DeliveryDecision::Deliver);
         let rest = ReportRange { session: SESSION, behind: ReportSeq(2), upto: ReportSeq(3) };
         assert_eq!(delivery.fetch_missing(), Some(rest));
+    }
+
+    #[test]
+    fn reports_that_a_wrong_engine_has_sent_too_many_hide_no_later_one() {
+        let mut delivery = ReportDelivery::new(SESSION);
+        delivery.start();
+        let mut is_delivered = |(cause, report)| {
+            delivery.note_event(Seq(cause), ReportSeq(report));
+            delivery.handle_event(ReportSeq(report), &[0]) == DeliveryDecision::Deliver
+        };
+        // Command 5 has one event, and the wrong engine has sent three.
+        let events = [(5, 1), (5, 2), (5, 3), (5, 1), (9, 2), (9, 3), (9, 3)];
+        assert_eq!(events.map(&mut is_delivered), [true, true, true, false, true, true, false]);
     }
 
     proptest! {

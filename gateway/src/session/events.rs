@@ -118,6 +118,18 @@ impl ClientSessions {
         self.last_event = header.outbound;
         let data = event.data()?;
         self.used_ids.handle_event(event, &data);
+        let index = self.by_session.get(&{ header.session }).copied();
+        if let Some(index) = index {
+            self.clients[index].note_event(event);
+        }
+        // Most events are about the orders of other gateways' clients.
+        let is_of_order = matches!(
+            data,
+            EventData::Accepted(_) | EventData::Filled(_) | EventData::Cancelled(_) | EventData::Replaced(_)
+        );
+        if is_of_order && index.is_none_or(|index| !self.clients[index].is_owned) {
+            return Ok(());
+        }
         apply_definition(&data, &mut self.instruments, &mut self.accounts);
         self.definitions.handle_event(&data);
         match data {
@@ -133,7 +145,7 @@ impl ClientSessions {
         }
         self.day_began = self.day_began.max(self.instruments.day_began);
         self.ids_known_since = self.ids_known_since.max(self.day_began);
-        let Some(&index) = self.by_session.get(&{ header.session }) else { return Ok(()) };
+        let Some(index) = index else { return Ok(()) };
         match data {
             EventData::SessionNumbers(numbers) => {
                 self.clients[index].handle_numbers(header.report, numbers);

@@ -104,6 +104,8 @@ pub(crate) fn settings(gateway: NodeId, token: u64, remembered: usize) -> Gatewa
     let sequencer =
         |n: u16| (NodeId(n), SequencerAddresses { commands: at(20 + n), repair: at(30 + n).into() });
     GatewaySettings {
+        engines: std::collections::BTreeMap::new(),
+        event_loggers: Vec::new(),
         node: gateway,
         token,
         cluster: CLUSTER,

@@ -2,19 +2,17 @@
 
 use super::source::{self, Source};
 use super::{EVENTS, LOG, SNAPSHOTS};
-use crate::replay::{Span, execute, fresh};
 use anyhow::{Context, ensure};
 use archive::{SnapshotInfo, SnapshotStore};
 use cluster::Electorate;
-use engine::{limits_of, snapshot_file};
+use engine_state::EventReplay;
 use journal::{Journal, Options, Stream};
 use node::Configuration;
 use sequencer::Stamper;
 use std::ops::ControlFlow;
 use std::path::Path;
 use wire::command::{AdoptedHistory, CommitStart, EpochStart};
-use wire::event::{PublishingEngine, set_publisher};
-use wire::{Epoch, Event, Nanos, Position, Seq};
+use wire::{Epoch, Event, Nanos, Outbound, Position, Seq};
 
 /// 2026-01-01, in seconds since 1970.
 const FENCE_ORIGIN: u64 = 1_767_225_600;
@@ -183,33 +181,20 @@ impl Builder<'_> {
             (Some((directory, before, last)), _) => self.copy(directory, Stream::Events, before, last)?,
             (None, None) => self.create(Stream::Events, Position::GENESIS)?,
             (None, Some(oldest)) => {
-                tracing::warn!("the events up to {} are lost with the log's first frames", oldest.outbound);
-                self.create(Stream::Events, Position { seq: Seq(oldest.outbound.0), ..Position::GENESIS })?
+                tracing::warn!("the events before {} are lost with the log's first frames", oldest.outbound);
+                self.create(
+                    Stream::Events,
+                    Position { seq: Seq(oldest.outbound.0 - 1), ..Position::GENESIS },
+                )?
             }
         };
-        let limits = limits_of(self.configuration);
-        let mut replica = match snapshots.iter().rfind(|snapshot| snapshot.outbound.0 < events.next()) {
-            Some(snapshot) => {
-                let file =
-                    SnapshotStore::open_read_only(&self.into.join(SNAPSHOTS)).read(snapshot.position.seq)?;
-                snapshot_file::read(file, limits, snapshot.cluster)?
-            }
-            None => fresh(limits)?,
-        };
-        let mut bytes = Vec::new();
-        execute(&mut replica, Span { log: log.dir(), until: log.last_position().seq }, |replica| {
-            for event in replica.events() {
-                event.clone_into(&mut bytes);
-                set_publisher(
-                    &mut bytes,
-                    PublishingEngine { epoch: replica.position().epoch, ..Default::default() },
-                );
-                if { Event::read_verified(&bytes)?.header().outbound }.0 == events.next() {
-                    events.append(&bytes)?;
-                }
-            }
-            Ok(ControlFlow::Continue(()))
-        })?;
+        let snapshots = SnapshotStore::open_read_only(&self.into.join(SNAPSHOTS));
+        EventReplay::open(self.configuration, log.dir(), &snapshots, Outbound(events.next()))?.run(
+            |event| {
+                events.append(event)?;
+                Ok(true)
+            },
+        )?;
         events.sync_now()?;
         Ok(())
     }

@@ -5,7 +5,6 @@ use super::segments::{SegmentWriter, first_header};
 use super::{EVENTS, LOG, SNAPSHOTS};
 use anyhow::{Context, bail, ensure};
 use archive::{ClientError, EventStream, HistoryClient, SnapshotEntry, SnapshotStore};
-use cluster::Role;
 use journal::Stream;
 use node::Configuration;
 use seal::Peer;
@@ -52,7 +51,7 @@ impl BackupArgs {
         // What was acknowledged before this command must have reached the loggers' journals of events.
         std::thread::park_timeout(EVENT_DELAY);
         let (mut offers, mut errors) = (Vec::new(), Vec::new());
-        for logger in configuration.nodes_of(Role::Logger) {
+        for logger in configuration.event_loggers() {
             match Offer::of(configuration.peer(logger)) {
                 Ok(offer) => offers.push((&logger.name, offer)),
                 Err(error) => errors.push(format!("{}: {error:#}", logger.name)),

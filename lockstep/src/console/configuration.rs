@@ -79,7 +79,7 @@ pub(crate) fn check(args: &CheckArgs) -> anyhow::Result<()> {
 /// The definitions of the log up to its last event, from the first logger that answers.
 fn definitions(configuration: &Configuration) -> anyhow::Result<(Definitions, Outbound)> {
     let mut reasons = Vec::new();
-    for logger in configuration.loggers() {
+    for logger in configuration.event_peers() {
         match of_logger(logger) {
             Ok(found) => return Ok(found),
             Err(error) => reasons.push(format!("{error:#}")),

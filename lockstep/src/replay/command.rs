@@ -1,7 +1,7 @@
 //! The command `lockstep replay`: executes a log again, or compares two builds over it.
 
 use super::compare::{Checkpoint, Comparison, compare_builds};
-use super::execute::{Executed, Span, execute, fresh};
+use super::{Executed, Span, execute, fresh};
 use anyhow::{Context, ensure};
 use engine::{Exchange, Limits, Replica, StateMachine};
 use node::{Clock, Configuration};

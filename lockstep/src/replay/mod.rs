@@ -2,7 +2,6 @@
 //!
 //! | module | what it holds |
 //! |---|---|
-//! | [`execute`] | a log directory and a replica that executes it |
 //! | [`read_ahead`] | one thread reads and checks frames while another executes them |
 //! | [`compare`] | two builds over the same log |
 //! | [`command`] | the command |
@@ -11,8 +10,7 @@
 
 pub mod command;
 pub mod compare;
-pub mod execute;
-pub mod read_ahead;
 
 pub use command::ReplayArgs;
-pub use execute::{Executed, Span, execute, fresh};
+pub use engine_state::execute::{Executed, Span, execute, fresh};
+pub use engine_state::read_ahead;

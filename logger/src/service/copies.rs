@@ -20,6 +20,8 @@ const ATTEMPTS_PER_MESSAGE: u64 = 40;
 #[derive(Clone, Debug)]
 pub(super) struct Copies {
     pub(super) peers: Vec<Peer>,
+    /// Those of them that keep a journal of events.
+    pub(super) event_peers: Vec<Peer>,
     cluster: u64,
     archive: Option<PathBuf>,
     pub(super) repairs: Counter,
@@ -30,8 +32,10 @@ impl Copies {
     pub(super) fn of(started: &Started) -> Self {
         let Started { description: configuration, node, metrics, .. } = started;
         let others = configuration.nodes_of(Role::Logger).filter(|other| other.id != node.id);
+        let with_events = configuration.event_loggers().filter(|other| other.id != node.id);
         let copies = Self {
             peers: others.map(|other| configuration.peer(other)).collect(),
+            event_peers: with_events.map(|other| configuration.peer(other)).collect(),
             cluster: configuration.cluster_id(),
             archive: configuration.archive.directory.clone(),
             repairs: Counter::default(),
@@ -50,9 +54,15 @@ impl Copies {
         copies
     }
 
+    /// The peers that store this stream.
+    pub(super) fn peers_with(&self, stream: Stream) -> &[Peer] {
+        if stream == Stream::Frames { &self.peers } else { &self.event_peers }
+    }
+
     /// The peers, then the archive.
     pub(super) fn sources(&self, stream: Stream) -> Vec<Box<dyn RecordSource>> {
-        let peers = self.peers.iter().map(|peer| Box::new(PeerSource(*peer)) as Box<dyn RecordSource>);
+        let peers =
+            self.peers_with(stream).iter().map(|peer| Box::new(PeerSource(*peer)) as Box<dyn RecordSource>);
         let archived = self
             .archived(stream)
             .into_iter()
@@ -132,8 +142,10 @@ impl Copies {
     pub(super) fn await_history(&self, shutdown: &Shutdown) -> anyhow::Result<()> {
         let Some(archived) = self.archived(Stream::Frames).pop() else { return Ok(()) };
         let has_history = |peer: &Peer| {
-            HistoryClient::connect(*peer, CONNECT_TIMEOUT)
-                .is_ok_and(|mut client| client.last_synced_event().is_ok_and(|last| last.0 > 0))
+            HistoryClient::connect(*peer, CONNECT_TIMEOUT).is_ok_and(|mut client| {
+                client.last_synced_event().is_ok_and(|last| last.0 > 0)
+                    || client.list_snapshots().is_ok_and(|snapshots| !snapshots.is_empty())
+            })
         };
         let text = format!(
             "this log is empty, no other logger has shown a history, and {} has one of this cluster. Mount the data's disk, start the \

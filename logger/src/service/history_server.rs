@@ -56,7 +56,7 @@ pub(super) fn open(
         cluster: configuration.cluster_id(),
         key: configuration.network.key,
         log: log.clone(),
-        events: data.join("events"),
+        events: configuration.keeps_events(node).then(|| data.join("events")),
         events_epoch: event_epoch,
         store,
         keep,

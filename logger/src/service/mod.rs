@@ -3,6 +3,7 @@
 mod archive_mover;
 mod copies;
 mod disk_threads;
+mod event_rebuild;
 mod history_server;
 mod open;
 mod page_cache;
@@ -19,6 +20,7 @@ use mio::Waker;
 use node::configuration::Durability;
 use node::process::spawn_essential;
 use node::{Duty, Idle, Service, Shutdown, Started, StreamPosition, health};
+use std::iter::once;
 use std::net::SocketAddr;
 use std::os::fd::RawFd;
 use std::sync::{Arc, OnceLock};
@@ -49,36 +51,29 @@ pub fn open(started: &Started) -> anyhow::Result<Box<dyn Service>> {
     threads.start("service", shutdown, move |done| history_server::serve(service, done))?;
     let copies = Copies::of(started);
     let (node, Syncers { frames, events }) = open::open(started, &copies)?;
-    let scrubbed =
-        [(node.log(), Stream::Frames), (node.event_journal(), Stream::Events)].map(|(journal, stream)| {
-            ScrubbedJournal {
-                dir: journal.dir().to_owned(),
-                options: open::options(started, stream),
-                syncer: journal.syncer(),
-            }
-        });
-    let scrubber = Scrubber::new(started, scrubbed, copies, damage.clone());
+    let events_journal =
+        node.event_journal().map(|journal| ("events", journal, Stream::Events, limits.events));
+    let journals: Vec<_> =
+        once(("log", node.log(), Stream::Frames, limits.log)).chain(events_journal).collect();
+    let scrubbed = journals.iter().map(|(_, journal, stream, _)| ScrubbedJournal {
+        dir: journal.dir().to_owned(),
+        options: open::options(started, *stream),
+        syncer: journal.syncer(),
+    });
+    let scrubber = Scrubber::new(started, scrubbed.collect(), copies, damage.clone());
     threads.start("scrub", shutdown, move |done| {
         scrubber.run(done);
         Ok(())
     })?;
     let waker = Arc::new(OnceLock::new());
-    let maintained = vec![
-        MaintainedJournal {
-            journal: "log",
-            stream: Stream::Frames,
-            syncer: node.log().syncer(),
-            archive_limit: Some(limits.log),
-            freshness: Freshness::default(),
-        },
-        MaintainedJournal {
-            journal: "events",
-            stream: Stream::Events,
-            syncer: node.event_journal().syncer(),
-            archive_limit: Some(limits.events),
-            freshness: Freshness::default(),
-        },
-    ];
+    let maintained = journals.into_iter().map(|(name, journal, stream, limit)| MaintainedJournal {
+        journal: name,
+        stream,
+        syncer: journal.syncer(),
+        archive_limit: Some(limit),
+        freshness: Freshness::default(),
+    });
+    let maintained = maintained.collect();
     if let Some(root) = configuration.archive.directory.clone() {
         let mover = ArchiveMover { root, data: configuration.data_of(entry), node: entry.name.clone() };
         threads.start("archive", shutdown, move |done| {
@@ -87,15 +82,17 @@ pub fn open(started: &Started) -> anyhow::Result<Box<dyn Service>> {
         })?;
     }
     let metrics = SyncMetrics::register(&started.metrics);
-    let (frames, events) =
-        (metrics.measure("log", frames, *clock), metrics.measure("events", events, *clock));
+    let (frames, events) = (
+        metrics.measure("log", frames, *clock),
+        events.map(|events| metrics.measure("events", events, *clock)),
+    );
     let (synced, committer) = match configuration.log.durability {
-        Durability::Written => (vec![frames, events], None),
+        Durability::Written => (once(frames).chain(events).collect(), None),
         Durability::Synced => {
             let waker = Arc::clone(&waker);
             let committer = threads
                 .start("commit", shutdown, move |done| disk_threads::group_commit(frames, &waker, done))?;
-            (vec![events], Some(committer))
+            (events.into_iter().collect(), Some(committer))
         }
     };
     let voters = configuration.voters();

@@ -1,6 +1,7 @@
 //! Opens the logger's journals, promise store and ports.
 
 use super::copies::Copies;
+use super::event_rebuild::EventRebuild;
 use super::page_cache::PageCache;
 use crate::{
     IncarnationEnd, LoggerDisk, LoggerNode, LoggerPorts, LoggerSettings, PromiseFile, PromiseStore, Unsynced,
@@ -8,7 +9,7 @@ use crate::{
 use anyhow::Context;
 use archive::{EventFetcher, MetadataLoader, SnapshotStore};
 use bus::Multicast;
-use journal::{FileSystem, Journal, Options, Stream, Syncer};
+use journal::{FileSystem, Journal, Options, Stream, Syncer, Tail, TailError};
 use node::{Started, StatusPublisher};
 use std::path::Path;
 use wire::{Incarnation, Position, Seq};
@@ -19,7 +20,7 @@ pub(super) type LoggerOnDisk = LoggerNode<Multicast, Journal, PromiseFile>;
 /// They sync the journals in the disk's threads.
 pub(super) struct Syncers {
     pub(super) frames: Syncer,
-    pub(super) events: Syncer,
+    pub(super) events: Option<Syncer>,
 }
 
 /// The options of a journal of this cluster.
@@ -49,11 +50,13 @@ pub(super) fn open(started: &Started, copies: &Copies) -> anyhow::Result<(Logger
     let mut journal = |name: &str, stream| {
         open_journal(&data.join(name), name, &options(stream), others, &mut promise_store)
     };
-    let (mut frames, mut events) = (journal("log", Stream::Frames)?, journal("events", Stream::Events)?);
-    for dir in [frames.dir(), events.dir()] {
-        check_file_system(dir)?;
+    let mut frames = journal("log", Stream::Frames)?;
+    let mut events =
+        configuration.keeps_events(node).then(|| journal("events", Stream::Events)).transpose()?;
+    for journal in events.iter().chain([&frames]) {
+        check_file_system(journal.dir())?;
     }
-    let unsynced = if frames.has_failed_sync() || events.has_failed_sync() {
+    let unsynced = if events.iter().chain([&frames]).any(Journal::has_failed_sync) {
         Unsynced::Failed
     } else if cache.was_dropped() {
         Unsynced::Dropped
@@ -79,34 +82,43 @@ pub(super) fn open(started: &Started, copies: &Copies) -> anyhow::Result<(Logger
             crate::catch_up(&mut frames, &loggers, &stop)?;
         }
     }
-    if events.next() == 1
+    let rebuild = EventRebuild::new(configuration, &data);
+    if events.as_ref().is_some_and(|events| events.next() == 1)
         && frames.next() > 1
-        && let Some(first) = crate::fetch_first_event(&loggers)
+        && let Some(first) = crate::fetch_first_event(&copies.event_peers, rebuild.first_event())
     {
-        tracing::warn!(%first, "no logger has the first events any more: this journal of events begins behind them");
-        let dir = events.dir().to_owned();
+        let dir = data.join("events");
         drop(events);
         let before = Position { seq: Seq(first.0 - 1), ..Position::GENESIS };
         journal::begin_behind(&dir, &options(Stream::Events), before)?;
-        events = open_journal(&dir, "events", &options(Stream::Events), others, &mut promise_store)?;
+        events = Some(open_journal(&dir, "events", &options(Stream::Events), others, &mut promise_store)?);
     }
+    if let Some(Err(TailError::Gone { first })) =
+        events.as_ref().map(|events| Tail::open(events.dir(), Stream::Events, 1))
+    {
+        tracing::warn!(
+            first,
+            "this journal of events begins later than the history: followers and id indexes that need earlier events wait for another logger or the archive"
+        );
+    }
+    let syncers = Syncers { frames: frames.syncer(), events: events.as_ref().map(Journal::syncer) };
+    let event_stream = events.is_some().then(|| configuration.follow_events(node)).transpose()?;
     let disk = LoggerDisk { frames, events, promise_store, unsynced };
-    let syncers = Syncers { frames: disk.frames.syncer(), events: disk.events.syncer() };
     // A logger never begins with a snapshot.
     let beginnings = MetadataLoader { cluster: configuration.cluster_id(), check: |_| Ok(()) };
     let ports = LoggerPorts {
         control: started.control_group()?,
         acks: configuration.publish_acks(node)?,
         sequenced: configuration.follow_sequenced(node)?,
-        catch_up: beginnings.catch_up(loggers.clone())?,
-        events: configuration.follow_events(node)?,
-        archived_events: Box::new(EventFetcher::new(loggers)),
+        catch_up: beginnings.catch_up(loggers)?,
+        events: event_stream,
+        archived_events: Box::new(EventFetcher::new(copies.event_peers.clone()).or_computed_by(rebuild)),
         requests: configuration.receive_repair_requests(node)?,
         status_publisher: StatusPublisher::open(configuration, node)?,
     };
     let node = LoggerNode::open(LoggerSettings::of(configuration, node, started.token()), ports, disk)?;
     // The end of the affected incarnation is on the disk now.
-    for syncer in [&syncers.frames, &syncers.events] {
+    for syncer in syncers.events.iter().chain([&syncers.frames]) {
         syncer.forget_failed_sync()?;
     }
     cache.note()?;
@@ -134,7 +146,7 @@ fn open_journal(
     let (journal, opened) = crate::open_journal(
         directory,
         options,
-        copies.peers.len(),
+        copies.peers_with(options.stream).len(),
         repair,
         promise_store,
         &mut |progress| {

@@ -99,8 +99,9 @@ fn mounts(data: &Path) -> String {
     let line = |name: &&str| {
         let path = data.join(name);
         let (identity, found) = (journal::mount_identity(&path), std::fs::metadata(&path));
-        let inode = found.map_or(0, |found| found.ino());
-        format!("{name} {} inode {inode}\n", identity.as_deref().unwrap_or(UNKNOWN_MOUNT))
+        // A logger may have no journal of events. That must not weaken the test of the other directories.
+        let Ok(found) = found else { return format!("{name} absent\n") };
+        format!("{name} {} inode {}\n", identity.as_deref().unwrap_or(UNKNOWN_MOUNT), found.ino())
     };
     DIRECTORIES.iter().map(line).collect()
 }

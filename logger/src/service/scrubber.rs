@@ -38,7 +38,7 @@ enum ScrubbedFile {
 }
 
 pub(super) struct Scrubber {
-    journals: [ScrubbedJournal; 2],
+    journals: Vec<ScrubbedJournal>,
     snapshots: SnapshotStore,
     copies: Copies,
     reports: DamageReports,
@@ -52,7 +52,7 @@ pub(super) struct Scrubber {
 impl Scrubber {
     pub(super) fn new(
         started: &Started,
-        journals: [ScrubbedJournal; 2],
+        journals: Vec<ScrubbedJournal>,
         copies: Copies,
         reports: DamageReports,
     ) -> Self {

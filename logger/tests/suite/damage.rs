@@ -20,7 +20,7 @@ fn stopped_logger(history: &History) -> TempDir {
     process.follow(history, 300);
     assert_eq!(process.acks().last(), Some(&history.last()));
     assert_eq!(process.events().len(), 200);
-    for mut syncer in [process.node.log().syncer(), process.node.event_journal().syncer()] {
+    for mut syncer in [process.node.log().syncer(), process.node.event_journal().unwrap().syncer()] {
         syncer.sync_once().unwrap();
         while syncer.seal_once().unwrap().is_some() {}
     }

@@ -62,7 +62,7 @@ impl Other {
             };
             store.begin(about, b"", b"").unwrap().commit().unwrap();
         }
-        let events = log.with_file_name("events");
+        let events = Some(log.with_file_name("events"));
         let settings = HistoryServerSettings {
             damage: Default::default(),
             cluster: cluster(),

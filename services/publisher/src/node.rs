@@ -82,7 +82,7 @@ impl PublisherNode {
             depth,
             candles,
             closed_candles: Vec::new(),
-            loggers: configuration.loggers(),
+            loggers: configuration.event_peers(),
             limits,
             checkpoints: Some(Checkpoints::of(started, checkpoint::version(format))),
             data: configuration.data_of(&started.node),

@@ -4,6 +4,7 @@
 use crate::history_client::{ClientError, HistoryClient};
 use seal::Peer;
 use std::fmt::Debug;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, sync_channel};
 use std::time::Duration;
 use wire::{Outbound, prelude};
@@ -62,10 +63,18 @@ enum Piece {
     Gone(Outbound),
 }
 
+/// Computes events that no other logger sends.
+pub trait EventComputer: Debug + Send + Sync {
+    /// Passes on the events from this one on, until `send` returns false. Each piece has whole events, padded to a multiple of eight
+    /// bytes. Returns whether there were any.
+    fn compute(&self, from: Outbound, send: &mut dyn FnMut(Vec<u8>) -> bool) -> bool;
+}
+
 /// Fetches events from the loggers. Each request has a thread, which ends with the request.
 #[derive(Debug)]
 pub struct EventFetcher {
     loggers: Vec<Peer>,
+    computer: Option<Arc<dyn EventComputer>>,
     pieces: Option<Receiver<Piece>>,
     events: Vec<u8>,
     /// The number of consumed bytes of `events`.
@@ -77,7 +86,13 @@ impl EventFetcher {
     /// A source that asks these loggers, in their order.
     #[must_use]
     pub fn new(loggers: Vec<Peer>) -> Self {
-        Self { loggers, pieces: None, events: Vec::new(), consumed: 0, gone: None }
+        Self { loggers, computer: None, pieces: None, events: Vec::new(), consumed: 0, gone: None }
+    }
+
+    /// The same, with a last resort.
+    #[must_use]
+    pub fn or_computed_by(self, computer: impl EventComputer + 'static) -> Self {
+        Self { computer: Some(Arc::new(computer)), ..self }
     }
 
     /// The length of the next event.
@@ -90,8 +105,8 @@ impl EventFetcher {
 impl EventSource for EventFetcher {
     fn request(&mut self, from: Outbound) {
         let (sender, pieces) = sync_channel(MAX_WAITING_PIECES);
-        let loggers = self.loggers.clone();
-        let work = move || fetch(&loggers, from, &sender);
+        let (loggers, computer) = (self.loggers.clone(), self.computer.clone());
+        let work = move || fetch(&loggers, computer.as_deref(), from, &sender);
         let started = std::thread::Builder::new().name("fetch events".to_owned()).spawn(work);
         if let Err(error) = &started {
             tracing::warn!(%error, "no thread can be started to fetch events");
@@ -123,7 +138,7 @@ impl EventSource for EventFetcher {
 }
 
 /// Sends what the first logger has that can send anything. The receiver may end it at any time.
-fn fetch(loggers: &[Peer], from: Outbound, to: &SyncSender<Piece>) {
+fn fetch(loggers: &[Peer], computer: Option<&dyn EventComputer>, from: Outbound, to: &SyncSender<Piece>) {
     let mut gone = None;
     for logger in loggers {
         match fetch_from(*logger, from, to) {
@@ -134,6 +149,11 @@ fn fetch(loggers: &[Peer], from: Outbound, to: &SyncSender<Piece>) {
             }
             Err(error) => tracing::info!(%logger, %error, %from, "this logger sends no events"),
         }
+    }
+    if computer
+        .is_some_and(|computer| computer.compute(from, &mut |events| to.send(Piece::Events(events)).is_ok()))
+    {
+        return;
     }
     if let Some(first) = gone {
         // Without a receiver the answer does not matter.

@@ -26,6 +26,7 @@ use zerocopy::FromBytes;
 
 /// After an accepted loss a journal may end with events that are void.
 const UNVERIFIED: &str = "it is not known yet whether all events held here are of the present history";
+const NO_JOURNAL: &str = "this logger keeps no journal of events (`events = false`)";
 /// The highest number of connections.
 pub const MAX_CONNECTIONS: usize = 64;
 /// The highest number of sessions in one request for reports.
@@ -52,8 +53,8 @@ pub struct HistoryServerSettings {
     pub key: Option<Key>,
     /// The journal of frames.
     pub log: PathBuf,
-    /// The journal of events.
-    pub events: PathBuf,
+    /// The journal of events, if this logger keeps one.
+    pub events: Option<PathBuf>,
     /// The epoch to which the events belong.
     pub events_epoch: JournalEpoch,
     /// The snapshots. Only this process writes there.
@@ -206,8 +207,11 @@ impl HistoryServerSettings {
                 }
                 Request::Log { after, upto } => self.log(connection, after, upto)?,
                 Request::Events => {
-                    let last = journal::read_watermark(&self.events).unwrap_or(0);
-                    write_message(connection, &Reply::Events(Outbound(last)))?;
+                    let reply = match &self.events {
+                        Some(events) => Reply::Events(Outbound(journal::read_watermark(events).unwrap_or(0))),
+                        None => Reply::Refused(NO_JOURNAL.to_owned()),
+                    };
+                    write_message(connection, &reply)?;
                 }
                 Request::Reports { upto, count } => self.reports(connection, upto, count)?,
                 Request::Follow { from } => self.follow(connection, from)?,
@@ -245,8 +249,8 @@ impl HistoryServerSettings {
         Ok(())
     }
 
-    fn journal(&self, of_events: bool) -> (&std::path::Path, Stream) {
-        if of_events { (&self.events, Stream::Events) } else { (&self.log, Stream::Frames) }
+    fn journal(&self, of_events: bool) -> (Option<&PathBuf>, Stream) {
+        if of_events { (self.events.as_ref(), Stream::Events) } else { (Some(&self.log), Stream::Frames) }
     }
 
     /// Sends intact records, each padded to a multiple of eight bytes.
@@ -256,7 +260,9 @@ impl HistoryServerSettings {
         are_events: bool,
         numbers: std::ops::RangeInclusive<u64>,
     ) -> Result<(), MessageError> {
-        let (dir, stream) = self.journal(are_events);
+        let (Some(dir), stream) = self.journal(are_events) else {
+            return write_message(connection, &Reply::Bytes(0));
+        };
         if numbers.end().saturating_sub(*numbers.start()) > MAX_SALVAGED {
             return write_message(
                 connection,
@@ -343,11 +349,14 @@ impl HistoryServerSettings {
         let ranges =
             <[PackedReportRange]>::ref_from_bytes(&ranges).expect("a whole number of them, of no alignment");
         let wanted: Vec<ReportRange> = ranges.iter().map(|range| (*range).into()).collect();
+        let Some(events) = &self.events else {
+            return write_message(connection, &Reply::Refused(NO_JOURNAL.to_owned()));
+        };
         if self.events_epoch.epoch().is_none() {
             return write_message(connection, &Reply::Refused(UNVERIFIED.to_owned()));
         }
-        let found = journal::last_event(&self.events).and_then(|last| {
-            if last < upto { Ok(Err(last)) } else { journal::reports(&self.events, &wanted).map(Ok) }
+        let found = journal::last_event(events).and_then(|last| {
+            if last < upto { Ok(Err(last)) } else { journal::reports(events, &wanted).map(Ok) }
         });
         match found {
             Ok(Ok(bytes)) => {
@@ -366,10 +375,14 @@ impl HistoryServerSettings {
 
     /// Sends events as they are written, until the connection ends.
     fn follow(&self, connection: &mut Connection, from: Outbound) -> Result<(), MessageError> {
+        let Some(events) = &self.events else {
+            // Followers then ask the next logger, and still notice when none has the event.
+            return write_message(connection, &Reply::Begins(Outbound(u64::MAX)));
+        };
         let Some(epoch) = self.events_epoch.epoch() else {
             return write_message(connection, &Reply::Refused(UNVERIFIED.to_owned()));
         };
-        let mut tail = match Tail::open(&self.events, Stream::Events, from.0) {
+        let mut tail = match Tail::open(events, Stream::Events, from.0) {
             Ok(tail) => tail,
             Err(TailError::Gone { first }) => {
                 return write_message(connection, &Reply::Begins(Outbound(first)));

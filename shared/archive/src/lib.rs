@@ -41,7 +41,7 @@ pub use catch_up::{Action, CatchUp, Held, MAX_ACTIONS_PER_CYCLE, Progress};
 pub use checkpoint::{CheckpointError, CheckpointInfo, decode_checkpoint, encode_checkpoint, write_whole};
 pub use damage_reports::DamageReports;
 pub use error::{SnapshotError, SnapshotFault};
-pub use event_source::{EventFetcher, EventSource, FetchedEvent, NoEventSource};
+pub use event_source::{EventComputer, EventFetcher, EventSource, FetchedEvent, NoEventSource};
 pub use history_client::{ClientError, EventStream, FrameStream, HistoryClient, PeerSource};
 pub use history_server::{HistoryServer, HistoryServerSettings, JournalEpoch, MAX_CONNECTIONS};
 pub use history_source::{

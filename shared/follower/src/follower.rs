@@ -121,7 +121,7 @@ impl Follower {
     /// The follower of a node. Nodes begin with different loggers.
     #[must_use]
     pub fn of_node(started: &node::Started, position: EventPosition) -> Self {
-        Self::new(started.description.loggers(), position).beginning_with(started.node.id.0.into())
+        Self::new(started.description.event_peers(), position).beginning_with(started.node.id.0.into())
     }
 
     /// Begins with another logger, so that several followers do not all use one.

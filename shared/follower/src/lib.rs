@@ -28,7 +28,7 @@
 //! # fn main() -> Result<(), follower::FollowError<std::convert::Infallible>> {
 //! let configuration = node::Configuration::load("cluster.toml".as_ref()).expect("the cluster's configuration");
 //! let mut count = Count::default();
-//! let mut follower = Follower::new(configuration.loggers(), EventPosition::default());
+//! let mut follower = Follower::new(configuration.event_peers(), EventPosition::default());
 //! while follower.receive(&mut count)? != Received::Quiet {}
 //! println!("{} events so far", count.0);
 //! # Ok(()) }

@@ -38,6 +38,8 @@ pub struct LocalPlan {
     pub engines: usize,
     /// Loggers.
     pub loggers: usize,
+    /// How many of them, from the first one on, keep a journal of events. Releases up to `45bf03f1` need one on each.
+    pub event_journals: usize,
     /// Gateways.
     pub gateways: usize,
     /// Supervisors.
@@ -94,6 +96,7 @@ impl Default for LocalPlan {
             sequencers: 2,
             engines: 2,
             loggers: 3,
+            event_journals: usize::MAX,
             gateways: 1,
             supervisors: 3,
             publishers: 0,
@@ -132,6 +135,7 @@ impl LocalPlan {
                 sequencers: hosts,
                 engines: hosts,
                 loggers: hosts,
+                event_journals: 2,
                 gateways: hosts,
                 supervisors: hosts,
                 ..plan
@@ -228,7 +232,8 @@ impl LocalPlan {
             node(&mut text, format!("engine-{n}"), "engine", format!("\nmode = \"{mode}\""), ports.udp()?)?;
         }
         for n in 1..=self.loggers {
-            node(&mut text, format!("logger-{n}"), "logger", String::new(), ports.both()?)?;
+            let events = if n > self.event_journals { "\nevents = false" } else { "" };
+            node(&mut text, format!("logger-{n}"), "logger", events.to_owned(), ports.both()?)?;
         }
         for n in 1..=self.gateways {
             let fix = format!("\nfix = \"127.0.0.1:{}\"", ports.tcp()?);

@@ -105,7 +105,7 @@ impl<S: Socket> StatusPublisher<S> {
 
     /// Sends a status. A lost one is not sent again: the next one follows soon.
     pub fn publish(&mut self, now: Nanos, report: StatusReport) {
-        self.due = now.saturating_add(self.interval);
+        self.due = now.next_period(self.interval);
         let StatusReport { epoch, position, lag, traffic, detail } = report;
         let (cluster, node, process) = (self.cluster, self.node, self.process);
         let status = Status { cluster, node, process, at: now, epoch, position, lag, traffic, detail };

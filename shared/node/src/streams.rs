@@ -203,7 +203,7 @@ impl Configuration {
 
     /// The events stream, for a receiver. Gaps are repaired by the engines, then by the loggers.
     pub fn follow_events(&self, node: &NodeEntry) -> Result<MulticastSubscription, BusError> {
-        let sources = self.nodes_of(Role::Engine).chain(self.nodes_of(Role::Logger));
+        let sources = self.nodes_of(Role::Engine).chain(self.event_loggers());
         self.subscription(node, self.streams.events, StreamKind::Events, sources, 6)
     }
 

@@ -41,6 +41,8 @@ type Source = (u32, SocketAddr);
 struct NodeState {
     status: Status,
     heard_at: Nanos,
+    /// When the first status of this process arrived.
+    first_heard_at: Nanos,
     /// The number of statuses of the node that have arrived.
     count: u64,
     source: Source,
@@ -308,6 +310,7 @@ fn record(nodes: &mut BTreeMap<NodeId, NodeState>, status: Status, peer: SocketA
             reports.push(&status);
             let state = NodeState {
                 heard_at: now,
+                first_heard_at: now,
                 count: count + 1,
                 source,
                 former,

@@ -59,6 +59,13 @@ impl Cursor {
     }
 }
 
+/// The loggers that keep a journal of events. If none does, all of them, so that reading fails.
+fn with_journal(loggers: &[Logger]) -> impl Iterator<Item = &Logger> {
+    let has_journal = |logger: &Logger| logger.directory.join("events").exists();
+    let has_none = !loggers.iter().any(has_journal);
+    loggers.iter().filter(move |logger| has_none || has_journal(logger))
+}
+
 /// All journals as one stream, with each number once.
 pub(crate) struct MergedJournals {
     cursors: Vec<Cursor>,
@@ -70,7 +77,7 @@ impl MergedJournals {
     /// Opens all journals at the first event.
     pub(crate) fn open(loggers: &[Logger], verdict: &mut Verdict) -> Result<Self, CheckError> {
         let mut cursors = Vec::new();
-        for logger in loggers {
+        for logger in with_journal(loggers) {
             let mut cursor = Cursor {
                 name: logger.name.clone(),
                 segments: JournalReader::open(&logger.directory.join("events"), Stream::Events)?,
@@ -290,7 +297,7 @@ impl ExpectedReports {
     ) -> Result<BTreeMap<u64, String>, CheckError> {
         let mut descriptions = BTreeMap::new();
         let mut missing: Vec<u64> = numbers.to_vec();
-        for logger in loggers {
+        for logger in with_journal(loggers) {
             if missing.is_empty() {
                 break;
             }

@@ -140,7 +140,8 @@ impl Simulation {
                 Process::Logger(_) => self.disks[at].as_ref().is_some_and(|disk| {
                     disk.frames.borrow().last() != last
                         || disk.frames.borrow().first_damaged().is_some()
-                        || !self.checker.has_all(disk.events.borrow().written().len() as u64)
+                        || self.configuration.keeps_events(&self.configuration.nodes[at])
+                            && !self.checker.has_all(disk.events.borrow().written().len() as u64)
                         || disk.durable_state().incarnation == Incarnation(0)
                 }),
                 Process::Supervisor(_) => false,

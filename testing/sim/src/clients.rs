@@ -54,6 +54,8 @@ struct PendingRequest {
     times: u32,
     /// Its MsgSeqNum (34) on the present connection; 0 if it was not sent there.
     seq: u64,
+    /// The highest event that the client had received then.
+    after_event: u64,
     /// When it was sent last.
     at: Nanos,
     /// When it is to be sent again, if it is.
@@ -250,7 +252,8 @@ impl Clients {
             return false;
         }
         fields.insert(0, (tags::LEDGER_REQ_ID, id.to_owned()));
-        let request = PendingRequest { msg_type, fields, times: 0, seq: 0, at: now, again: Some(now) };
+        let request =
+            PendingRequest { msg_type, fields, times: 0, seq: 0, after_event: 0, at: now, again: Some(now) };
         pending.insert(id.to_owned(), request);
         true
     }
@@ -439,8 +442,9 @@ impl Client {
     }
 
     fn send_request(&mut self, now: Nanos, name: &str) {
-        let Self { fix, pending, .. } = self;
+        let Self { fix, pending, received_events, .. } = self;
         let Some(request) = pending.get_mut(name) else { return };
+        request.after_event = received_events.last().copied().unwrap_or(0);
         request.times += 1;
         (request.at, request.again) = (now, None);
         request.seq = fix.send(local_time(now), request.msg_type, |f| {
@@ -498,7 +502,7 @@ impl Client {
                     let message = ClientMessage::of(&message, self.session);
                     self.reports += 1;
                     if let ClientMessage::Report(report @ ClientReport { exec_type: '0', .. }) = &message {
-                        self.check_acceptance(&report.cl_ord_id, party.as_ref())?;
+                        self.check_acceptance(&report.cl_ord_id, party.as_ref(), checker)?;
                     }
                     self.handle_message(now, message, checker)?;
                 }
@@ -551,12 +555,12 @@ impl Client {
             }
             ClientMessage::Status { report, question, known } => {
                 checker.check_report(&report)?;
-                self.check_duplicate(&report)?;
+                self.check_duplicate(&report, checker)?;
                 self.handle_status(&question, known);
             }
             ClientMessage::Report(report) => {
                 checker.check_report(&report)?;
-                self.check_duplicate(&report)?;
+                self.check_duplicate(&report, checker)?;
                 let request = self.pending.get(&report.cl_ord_id);
                 let answers = request.is_some_and(|request| match report.exec_type {
                     '0' => request.msg_type == "D",
@@ -583,7 +587,7 @@ impl Client {
     }
 
     /// Checks that an accepted order has its party, and has overtaken no request: that would have been lost on a working connection.
-    fn check_acceptance(&self, name: &str, party: Option<&String>) -> Verdict {
+    fn check_acceptance(&self, name: &str, party: Option<&String>, checker: &HistoryChecker) -> Verdict {
         let Some(order) = self.pending.get(name).filter(|order| order.times == 1 && !self.history_lost)
         else {
             return Ok(());
@@ -594,8 +598,11 @@ impl Client {
                 format_args!("{}'s {name} came back with the party {party:?}", self.comp_id),
             ));
         }
-        let is_overtaken =
-            |request: &PendingRequest| (1..order.seq).contains(&request.seq) && request.again.is_none();
+        let is_overtaken = |request: &PendingRequest| {
+            (1..order.seq).contains(&request.seq)
+                && request.again.is_none()
+                && !checker.is_excused_from(request.after_event)
+        };
         match self
             .pending
             .iter()
@@ -611,9 +618,10 @@ impl Client {
 
     /// Checks that each event is reported once. A gateway may repeat what one that died may have sent, if it
     /// says so.
-    fn check_duplicate(&mut self, report: &ClientReport) -> Verdict {
+    fn check_duplicate(&mut self, report: &ClientReport, checker: &HistoryChecker) -> Verdict {
         let Ok(number) = report.exec_id.parse() else { return Ok(()) };
-        if self.received_events.insert(number) {
+        // A diverged engine gives its numbers to other events.
+        if self.received_events.insert(number) || checker.is_excused(number) {
             return Ok(());
         }
         if report.possible_resend {

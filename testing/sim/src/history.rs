@@ -124,8 +124,15 @@ impl HistoryChecker {
         }
     }
 
-    fn is_excused(&self, number: u64) -> bool {
+    /// Whether a diverged engine has published an event of this number.
+    pub(crate) fn is_excused(&self, number: u64) -> bool {
         self.excused.iter().any(|(first, next)| (*first..*next).contains(&number))
+    }
+
+    /// Whether a diverged engine has published this event or a later one. Until the right engines have passed its last number, gateways
+    /// drop their events.
+    pub(crate) fn is_excused_from(&self, number: u64) -> bool {
+        self.excused.iter().any(|(_, next)| number < *next)
     }
 
     /// Whether this many events are all there are. A diverged engine may have published more than the history

@@ -2,10 +2,10 @@
 //! binaries, over simulated sockets.
 
 use crate::clock::SimSystemClock;
-use crate::net::{HostId, ReaderId, SharedNetwork, SocketId};
+use crate::net::{Datagram, HostId, ReaderId, SharedNetwork, SocketId};
 use bus::{
     Destination, GapConfig, MulticastPublication, MulticastSubscription, Publication, Publisher,
-    PublisherConfig, Receiver, SendOutcome, Socket, StreamKind, Transmit, Transport,
+    PublisherConfig, Receiver, SendOutcome, Socket, StreamKind, Transmit, Transport, Verdict,
 };
 use cluster::Role;
 use node::{Configuration, ControlGroup, MulticastSender, NodeEntry, StatusPublisher};
@@ -33,7 +33,7 @@ impl Transport for Simulated {
 pub struct SimSocket {
     network: SharedNetwork,
     id: SocketId,
-    taken: Vec<(SocketAddr, Rc<[u8]>)>,
+    taken: Vec<Rc<Datagram>>,
 }
 
 impl SimSocket {
@@ -62,10 +62,14 @@ impl fmt::Debug for SimSocket {
 
 impl Socket for SimSocket {
     fn recv(&mut self, show: &mut dyn FnMut(SocketAddr, &[u8])) -> io::Result<usize> {
+        self.recv_shared(&mut |from, bytes, _| show(from, bytes))
+    }
+
+    fn recv_shared(&mut self, show: &mut dyn FnMut(SocketAddr, &[u8], &Verdict)) -> io::Result<usize> {
         self.network.borrow_mut().take(self.id, BATCH, &mut self.taken);
         let count = self.taken.len();
-        for (from, bytes) in self.taken.drain(..) {
-            show(from, &bytes);
+        for datagram in self.taken.drain(..) {
+            show(datagram.from, &datagram.bytes, &datagram.verdict);
         }
         Ok(count)
     }
@@ -197,8 +201,10 @@ impl HostNetwork<'_> {
     ) -> <Simulated as Transport>::Subscription {
         let session = self.configuration.session_names().of(stream, Epoch(0));
         let gap: GapConfig = self.configuration.gap();
-        let sources =
-            self.configuration.nodes_of(publishers).chain(self.configuration.nodes_of(Role::Logger));
+        let has_stream =
+            |logger: &&NodeEntry| stream != StreamKind::Events || self.configuration.keeps_events(logger);
+        let loggers = self.configuration.nodes_of(Role::Logger).filter(has_stream);
+        let sources = self.configuration.nodes_of(publishers).chain(loggers);
         let repair = sources
             .filter(|other| other.id != self.entry.id)
             .map(|other| SocketAddr::V4(other.address))

@@ -30,6 +30,9 @@ struct Arguments {
     /// Add wrong clocks and bit rot to the faults.
     #[arg(long)]
     host_faults: bool,
+    /// Nodes share three processes, and two loggers keep a journal of events.
+    #[arg(long, global = true, conflicts_with = "host_faults")]
+    processes: bool,
     /// Print everything that happens.
     #[arg(long)]
     trace: bool,
@@ -52,8 +55,13 @@ enum Command {
     },
 }
 
-fn run(seed: u64, host_faults: bool, trace: bool) -> Outcome {
-    run_plan(if host_faults { Plan::with_host_faults(seed) } else { Plan::of(seed) }, trace)
+fn run(seed: u64, arguments: &Arguments) -> Outcome {
+    let plan = match (arguments.host_faults, arguments.processes) {
+        (true, _) => Plan::with_host_faults(seed),
+        (_, true) => Plan::with_shared_processes(seed),
+        _ => Plan::of(seed),
+    };
+    run_plan(plan, arguments.trace)
 }
 
 fn main() -> ExitCode {
@@ -84,7 +92,9 @@ fn planted(seeds: u64, only: &str) -> ExitCode {
     for fault in Fault::ALL.into_iter().filter(|fault| format!("{fault:?}").contains(only)) {
         plant(Some(fault));
         let caught = (0..seeds).find_map(|seed| {
-            run(seed, Fault::OF_HOSTS.contains(&fault), false).violation.map(|violation| (seed, violation))
+            let plan =
+                if Fault::OF_HOSTS.contains(&fault) { Plan::with_host_faults(seed) } else { Plan::of(seed) };
+            run_plan(plan, false).violation.map(|violation| (seed, violation))
         });
         match caught {
             Some((seed, violation)) => println!("{fault:?}: caught within {} seeds by {violation}", seed + 1),
@@ -99,7 +109,7 @@ fn planted(seeds: u64, only: &str) -> ExitCode {
 }
 
 fn run_seed(seed: u64, arguments: &Arguments) -> ExitCode {
-    let outcome = run(seed, arguments.host_faults, arguments.trace);
+    let outcome = run(seed, arguments);
     let Outcome { took, frames, requests, reports, datagrams, cycles, fingerprint, .. } = outcome;
     println!(
         "seed {seed}: {} ms, {frames} frames, {requests} requests, {reports} reports, {datagrams} datagrams, {cycles} cycles, \
@@ -133,7 +143,13 @@ struct Tally {
 fn campaign(arguments: &Arguments) -> ExitCode {
     let next = AtomicU64::new(arguments.from);
     let end = arguments.from + arguments.seeds;
-    let option = if arguments.host_faults { " --host-faults" } else { "" };
+    let option = if arguments.host_faults {
+        " --host-faults"
+    } else if arguments.processes {
+        " --processes"
+    } else {
+        ""
+    };
     let tally = Mutex::new(Tally::default());
     std::thread::scope(|scope| {
         for _ in 0..arguments.jobs.max(1) {
@@ -143,7 +159,7 @@ fn campaign(arguments: &Arguments) -> ExitCode {
                     if seed >= end {
                         return;
                     }
-                    let outcome = run(seed, arguments.host_faults, arguments.trace);
+                    let outcome = run(seed, arguments);
                     let mut tally = tally.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
                     for (what, times) in &outcome.counts {
                         *tally.counts.entry(what).or_default() += times;

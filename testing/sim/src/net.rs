@@ -1,7 +1,7 @@
 //! The network: datagrams take time, are lost, duplicated and reordered, and links are cut.
 
 use crate::random::Random;
-use bus::SendOutcome;
+use bus::{SendOutcome, Verdict};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use std::cell::RefCell;
@@ -68,12 +68,23 @@ pub type ReaderId = usize;
 /// The network as its hosts share it.
 pub type SharedNetwork = Rc<RefCell<Network>>;
 
+/// A datagram as a process has received it. Its nodes borrow the same bytes, and share the result of checking them.
+#[derive(Debug)]
+pub struct Datagram {
+    /// Its sender.
+    pub from: SocketAddr,
+    /// Its bytes.
+    pub bytes: Rc<[u8]>,
+    /// Whether they are damaged, once a node has checked that.
+    pub verdict: Verdict,
+}
+
 #[derive(Debug)]
 struct Endpoint {
     host: HostId,
     reader: ReaderId,
     address: SocketAddr,
-    queue: VecDeque<(SocketAddr, Rc<[u8]>)>,
+    queue: VecDeque<Rc<Datagram>>,
     /// Whether a datagram wakes the reader.
     waking: bool,
     /// Whether the reader has polled the socket and not yet read everything.
@@ -90,14 +101,36 @@ impl Endpoint {
 }
 
 /// Ordered by arrival, then by sending.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug)]
 struct InFlight {
     at: Nanos,
     order: u64,
     to: SocketId,
-    from: SocketAddr,
-    bytes: Rc<[u8]>,
+    datagram: Rc<Datagram>,
 }
+
+impl PartialEq for InFlight {
+    fn eq(&self, other: &Self) -> bool {
+        self.order == other.order
+    }
+}
+
+impl Eq for InFlight {}
+
+impl PartialOrd for InFlight {
+    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Ord for InFlight {
+    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
+        (self.at, self.order).cmp(&(other.at, other.order))
+    }
+}
+
+/// When the copies of a datagram reach a process.
+type Arrivals = [Option<(Nanos, Rc<Datagram>)>; 2];
 
 /// The network.
 #[derive(Debug)]
@@ -110,11 +143,15 @@ pub struct Network {
     pub tally: Tally,
     random: Random,
     hosts: usize,
+    /// The process of each host's node. Its nodes have one socket for a group, and lose nothing of what they send to each other.
+    pub processes: Vec<usize>,
     /// Whether a link is cut, from a host (row) to a host (column).
     cut: Vec<bool>,
     endpoints: Vec<Option<Endpoint>>,
     by_address: HashMap<SocketAddr, Vec<SocketId>, FxBuildHasher>,
     scheduled: BinaryHeap<Reverse<InFlight>>,
+    /// Memory for the arrivals of one datagram, by process.
+    arrivals: Vec<(usize, Arrivals)>,
     order: u64,
     next_port: u16,
     /// Datagrams to this address are lost according to `heartbeat_loss` too.
@@ -136,10 +173,12 @@ impl Network {
             tally: Tally::default(),
             random,
             hosts,
+            processes: (0..hosts).collect(),
             cut: vec![false; hosts * hosts],
             endpoints: Vec::new(),
             by_address: HashMap::default(),
             scheduled: BinaryHeap::new(),
+            arrivals: Vec::new(),
             order: 0,
             next_port: FIRST_FREE_PORT,
             lossy_group: None,
@@ -186,7 +225,7 @@ impl Network {
     }
 
     /// Takes the next datagrams out of a socket, at most a batch.
-    pub fn take(&mut self, socket: SocketId, most: usize, into: &mut Vec<(SocketAddr, Rc<[u8]>)>) {
+    pub fn take(&mut self, socket: SocketId, most: usize, into: &mut Vec<Rc<Datagram>>) {
         let now = self.now;
         if let Some(endpoint) = &mut self.endpoints[socket] {
             if !endpoint.is_due(now) {
@@ -245,43 +284,74 @@ impl Network {
         }
         let readers = self.by_address.get(&to).map_or(0, Vec::len);
         let lossy_group = self.lossy_group == Some(to);
+        let mut arrivals = std::mem::take(&mut self.arrivals);
         for at in 0..readers {
             let reader = self.by_address[&to][at];
             if lossy_group && self.random.per_mille(self.quality.heartbeat_loss) {
                 self.tally.lost += 1;
-            } else {
-                self.schedule_delivery(host, from, reader, &bytes);
+                continue;
+            }
+            let Some(receiver) = self.endpoints[reader].as_ref().map(|endpoint| endpoint.host) else {
+                continue;
+            };
+            if self.is_cut(host, receiver) {
+                self.tally.cut += 1;
+                continue;
+            }
+            let process = self.processes[receiver];
+            if arrivals.iter().all(|(known, _)| *known != process) {
+                let copies = self.draw_arrivals(self.processes[host], process, (from, to), &bytes);
+                arrivals.push((process, copies));
+            }
+            let copies =
+                arrivals.iter().filter(|(known, _)| *known == process).flat_map(|(_, copies)| copies);
+            for (at, datagram) in copies.flatten() {
+                self.order += 1;
+                let scheduled =
+                    InFlight { at: *at, order: self.order, to: reader, datagram: Rc::clone(datagram) };
+                self.scheduled.push(Reverse(scheduled));
             }
         }
+        arrivals.clear();
+        self.arrivals = arrivals;
         Ok(SendOutcome::Sent)
     }
 
-    fn schedule_delivery(&mut self, host: HostId, from: SocketAddr, to: SocketId, bytes: &Rc<[u8]>) {
-        let Some(reader) = &self.endpoints[to] else { return };
-        if self.cut[host * self.hosts + reader.host] {
-            self.tally.cut += 1;
-            return;
-        }
+    /// Decides when a datagram reaches a process, and how often.
+    fn draw_arrivals(
+        &mut self,
+        sender: usize,
+        process: usize,
+        (from, to): (SocketAddr, SocketAddr),
+        bytes: &Rc<[u8]>,
+    ) -> Arrivals {
         let Quality { delay, jitter, loss, duplicate, late, max_lateness, .. } = self.quality;
-        let random = &mut self.random;
-        // A host loses no datagrams to itself, but they may be late.
-        let local = host == reader.host;
+        let (random, mut bytes) = (&mut self.random, Rc::clone(bytes));
+        // A process loses no datagrams to itself, but they may be late.
+        let local = sender == process;
         if !local && random.per_mille(loss) {
             self.tally.lost += 1;
-            return;
-        }
-        let copies = if !local && random.per_mille(duplicate) { 2 } else { 1 };
-        for _ in 0..copies {
-            let random = &mut self.random;
-            let mut takes = delay.0 + random.tailed(jitter).0;
-            if random.per_mille(late) {
-                takes += random.below(max_lateness.0);
+            let is_shared = self.processes.iter().filter(|other| **other == process).count() > 1;
+            if !(is_shared && to.ip().is_multicast() && random.per_mille(500)) {
+                return [None, None];
             }
-            self.order += 1;
-            let at = Nanos(self.now.0 + takes);
-            let scheduled = InFlight { at, order: self.order, to, from, bytes: Rc::clone(bytes) };
-            self.scheduled.push(Reverse(scheduled));
+            // Only the first node that reads it finds the damage by itself.
+            crate::trace::count("damaged datagram shared in a process");
+            let mut damaged = bytes.to_vec();
+            damaged.iter_mut().rev().take(1).for_each(|last| *last ^= 1);
+            bytes = damaged.into();
         }
+        let is_duplicated = !local && random.per_mille(duplicate);
+        [true, is_duplicated].map(|arrives| {
+            arrives.then(|| {
+                let mut takes = delay.0 + random.tailed(jitter).0;
+                if random.per_mille(late) {
+                    takes += random.below(max_lateness.0);
+                }
+                let datagram = Datagram { from, bytes: Rc::clone(&bytes), verdict: Verdict::default() };
+                (Nanos(self.now.0 + takes), Rc::new(datagram))
+            })
+        })
     }
 
     /// When the next datagram arrives.
@@ -300,7 +370,7 @@ impl Network {
             return None;
         }
         self.tally.delivered += 1;
-        endpoint.queue.push_back((next.from, next.bytes));
+        endpoint.queue.push_back(next.datagram);
         endpoint.waking.then_some(endpoint.reader)
     }
 
@@ -350,7 +420,7 @@ mod tests {
     fn read(network: &mut Network, socket: SocketId) -> Vec<Vec<u8>> {
         let mut taken = Vec::new();
         network.take(socket, usize::MAX, &mut taken);
-        taken.into_iter().map(|(_, bytes)| bytes.to_vec()).collect()
+        taken.into_iter().map(|datagram| datagram.bytes.to_vec()).collect()
     }
 
     fn run(quality: Quality, seed: u64) -> Vec<Vec<u8>> {

@@ -1,11 +1,11 @@
 //! What a seed decides before the run begins: the cluster, its network, its disks, its load.
 
-use crate::faults::PlannedFault;
+use crate::faults::{InjectedFault, PlannedFault};
 use crate::net::Quality;
 use crate::raft::RaftTiming;
 use crate::random::Random;
 use node::Configuration;
-use node::configuration::{Durability, Standby};
+use node::configuration::{Durability, ProcessEntry, Standby};
 use std::fmt::Write;
 use std::path::Path;
 use wire::Nanos;
@@ -99,6 +99,37 @@ close = "08:01:00"
     /// If the cluster's configuration is refused, which is a bug of the simulator.
     #[must_use]
     pub fn of(seed: u64) -> Self {
+        Self::with_text(seed, |text| text)
+    }
+
+    /// The plan of a seed in the shape of `lockstep init`: the nth node of each role is in the nth process, and two loggers keep a
+    /// journal of events. Beside the other faults, one process dies as a whole.
+    ///
+    /// # Panics
+    /// As [`Plan::of`].
+    #[must_use]
+    pub fn with_shared_processes(seed: u64) -> Self {
+        let without_events = |text: String, n| {
+            let name = format!("name = \"logger-{n}\"\n");
+            text.replace(&name, &format!("{name}events = false\n"))
+        };
+        let mut plan = Self::with_text(seed, |text| (3..=5).fold(text, without_events));
+        let nodes = &plan.configuration.nodes;
+        let members = |n: u64| (0..nodes.len()).filter(move |at| nodes[*at].name.ends_with(&format!("-{n}")));
+        let process = |n| ProcessEntry {
+            name: format!("host-{n}"),
+            threads: vec![members(n).map(|at| nodes[at].name.clone()).collect()],
+        };
+        let (at, lasts) = (Nanos(plan.fault_period.0 / 2), Nanos::from_millis(20 + seed % 200));
+        let crashes =
+            members(1 + seed % 3).map(|node| PlannedFault { at, lasts, fault: InjectedFault::Crash(node) });
+        plan.extra_faults = crashes.collect();
+        plan.configuration.processes = (1..=3).map(process).collect();
+        plan
+    }
+
+    /// The plan of a seed, with a change to its configuration file.
+    fn with_text(seed: u64, change: impl FnOnce(String) -> String) -> Self {
         let mut random = Random::new(seed);
         let loggers = *random.pick(&[1, 3, 3, 3, 3, 3, 3, 3, 5, 5]);
         let supervisors = *random.pick(&[1, 3, 3, 3]);
@@ -125,7 +156,7 @@ close = "08:01:00"
         if engine_random.per_mille(300) {
             text += "[[node]]\nname = \"engine-3\"\nid = 30\nrole = \"engine\"\naddress = \"10.0.0.30:2000\"\nmode = \"warm\"\n";
         }
-        let mut configuration = Configuration::parse(Path::new("simulated.toml"), &text)
+        let mut configuration = Configuration::parse(Path::new("simulated.toml"), &change(text))
             .unwrap_or_else(|error| panic!("the simulator's configuration is refused: {error}"));
         if engine_random.per_mille(300) {
             configuration.standby = Standby::Muted;

@@ -95,19 +95,20 @@ impl Process {
                 )?))
             }
             (Role::Logger, Some(disk), _) => {
+                let keeps_events = configuration.keeps_events(entry);
                 let ports = LoggerPorts {
                     control: network.control(),
                     acks: network.speaker(configuration.streams.acks),
                     sequenced: network.follow_sequenced(),
                     catch_up: CatchUp::new(Box::new(background.catch_up.source())),
-                    events: network.follow_events(),
+                    events: keeps_events.then(|| network.follow_events()),
                     archived_events: Box::new(NoEventSource),
                     requests: network.socket(entry.address),
                     status_publisher: network.beacon(),
                 };
                 let disk = LoggerDisk {
                     frames: disk.open_frames(),
-                    events: disk.open_events(),
+                    events: keeps_events.then(|| disk.open_events()),
                     promise_store: disk.promise_store(),
                     unsynced: disk.unsynced,
                 };

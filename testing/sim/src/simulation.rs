@@ -165,6 +165,13 @@ impl Simulation {
         let configuration = Rc::new(plan.configuration.clone());
         let host_count = configuration.nodes.len();
         let mut network = Network::new(host_count, plan.quality, random.fork());
+        let process_of = |node| {
+            configuration
+                .nodes
+                .iter()
+                .position(|first| configuration.process_name(first) == configuration.process_name(node))
+        };
+        network.processes = configuration.nodes.iter().filter_map(process_of).collect();
         network.record(SocketAddr::V4(configuration.streams.acks));
         network.lossy_group = Some(SocketAddr::V4(configuration.streams.engines));
         let supervisors = configuration.nodes_of(Role::Supervisor).count();

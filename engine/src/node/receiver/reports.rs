@@ -181,7 +181,7 @@ impl<T: Transport> ReceiverAgent<T> {
             self.control.send(Message::HotEngine(hot));
         }
         self.last_heartbeat = Some(heartbeat);
-        self.next_heartbeat_at = now.saturating_add(self.settings.heartbeat_interval);
+        self.next_heartbeat_at = now.next_period(self.settings.heartbeat_interval);
         1
     }
 }

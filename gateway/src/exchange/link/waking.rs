@@ -60,7 +60,7 @@ impl<T: Transport> GatewayLink<T> {
             catch_up.next_deadline(),
         ];
         let heartbeat =
-            self.last_heartbeat.map_or(Nanos(0), |last| last.at.saturating_add(self.settings.present));
+            self.last_heartbeat.map_or(Nanos(0), |last| last.at.next_period(self.settings.present));
         let reports = (self.pending_reports > 0).then_some(self.report_poll_at);
         streams.into_iter().flatten().chain([beacon.next_deadline(), heartbeat]).chain(reports).min()
     }

@@ -249,6 +249,12 @@ fn text(cluster: NewCluster<'_>, keys_file: &str, mut ports: PortChooser) -> any
                 writeln!(text, "mode = \"hot\"         # exactly one engine; the others are warm")?;
             }
             "engine" => writeln!(text, "mode = \"warm\"")?,
+            "logger" if node.number > 2 => {
+                writeln!(
+                    text,
+                    "events = false       # two journals of events are enough: they follow from the log"
+                )?;
+            }
             "gateway" => writeln!(text, "fix = \"{address}:{}\" # where clients connect", port(FIX_PORT))?,
             "web" => {
                 writeln!(text, "api = \"{address}:{}\" # the page, HTTP and WebSocket", port(HTTP_PORT))?;
@@ -327,6 +333,7 @@ mod tests {
                 configuration.log.durability == node::configuration::Durability::Synced,
                 processes > 1
             );
+            assert_eq!(configuration.event_loggers().count(), processes.min(2), "{shape:?}");
             let first = configuration.nodes.iter().find_map(|node| node.fix).unwrap();
             assert_eq!(first.to_string(), "127.0.0.1:9878", "`lockstep load` and the manual use this port");
         }

@@ -184,7 +184,7 @@ impl InstructionClient {
     /// The events that a command has caused, from a logger that has all behind `after` up to `upto`. Nodes of one host may send
     /// them to each other through memory, where the console would not receive them.
     fn events_of(&self, seq: Seq, after: u64, upto: u64) -> Option<Vec<Vec<u8>>> {
-        self.monitor.configuration.nodes_of(Role::Logger).find_map(|logger| {
+        self.monitor.configuration.event_loggers().find_map(|logger| {
             let client =
                 HistoryClient::connect(self.monitor.configuration.peer(logger), CONNECT_TIMEOUT).ok()?;
             let mut stream = client.follow_events(Outbound(after + 1)).ok()?;

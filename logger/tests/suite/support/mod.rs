@@ -473,12 +473,12 @@ impl Process {
             acks: speaker(ACKS),
             sequenced: deaf(StreamKind::Sequenced),
             catch_up: CatchUp::new(Box::new(search)),
-            events: deaf(StreamKind::Events),
+            events: Some(deaf(StreamKind::Events)),
             archived_events: Box::new(archived_events),
             requests: port(Inbox::Requests),
             status_publisher: StatusPublisher::new(cluster(), LOGGER, 1, Nanos::SECOND, speaker(STATUS)),
         };
-        let disk = LoggerDisk { frames, events, promise_store, unsynced: start.unsynced };
+        let disk = LoggerDisk { frames, events: Some(events), promise_store, unsynced: start.unsynced };
         let settings = LoggerSettings {
             cluster: cluster(),
             node: LOGGER,
@@ -492,6 +492,7 @@ impl Process {
             sequencers: BTreeMap::new(),
             engines: BTreeMap::new(),
             loggers: Vec::new(),
+            event_loggers: Vec::new(),
         };
         let node = LoggerNode::open(settings, ports, disk)?;
         Ok(Self { node, network, other_log, other_events, now: Nanos::SECOND })
@@ -666,7 +667,7 @@ impl Process {
 
     /// The stored events.
     pub(crate) fn events(&self) -> Vec<Vec<u8>> {
-        self.node.event_journal().iter_from(1).map(<[u8]>::to_vec).collect()
+        self.node.event_journal().unwrap().iter_from(1).map(<[u8]>::to_vec).collect()
     }
 }
 

@@ -111,7 +111,7 @@ const _: () = assert!(MAX_MESSAGE_LEN <= u16::MAX as usize);
 /// How many slots ahead the memory is loaded.
 const PREFETCHED_SLOTS: usize = 2;
 
-/// Frame `n` is in slot `n % slots`. The owner ensures that no two live frames share a slot.
+/// Frame `n` is in slot `(n - origin) % slots`. The owner ensures that no two live frames share a slot.
 #[derive(Clone)]
 pub(crate) struct FrameSlots {
     /// Length of the frame in each slot; 0 for an empty slot, since no frame is empty.
@@ -120,6 +120,8 @@ pub(crate) struct FrameSlots {
     bytes: Box<[u8]>,
     /// For each slot, the last frame that was too long for it. Empty until there is one.
     long: Vec<Vec<u8>>,
+    /// The number of a frame that has the first slot.
+    origin: u64,
 }
 
 impl FrameSlots {
@@ -128,7 +130,12 @@ impl FrameSlots {
         // frame reaches it, and a burst would wait.
         let mut bytes = with_huge_pages(Vec::with_capacity(slots * MAX_FRAME_LEN));
         bytes.resize(slots * MAX_FRAME_LEN, u8::MAX);
-        Self { lens: vec![0; slots].into_boxed_slice(), bytes: bytes.into_boxed_slice(), long: Vec::new() }
+        Self {
+            lens: vec![0; slots].into_boxed_slice(),
+            bytes: bytes.into_boxed_slice(),
+            long: Vec::new(),
+            origin: 0,
+        }
     }
 
     /// Slots that are there at once. The kernel maps each page when the first frame reaches it.
@@ -137,11 +144,19 @@ impl FrameSlots {
             lens: vec![0; slots].into_boxed_slice(),
             bytes: vec![0; slots * MAX_FRAME_LEN].into_boxed_slice(),
             long: Vec::new(),
+            origin: 0,
         }
     }
 
     pub(crate) const fn len(&self) -> usize {
         self.lens.len()
+    }
+
+    /// Gives this frame the first slot. All slots must be empty, and no earlier frame may follow.
+    ///
+    /// A window that is emptied again and again then uses the same few slots, which stay in the caches.
+    pub(crate) fn begin_at(&mut self, number: u64) {
+        self.origin = number;
     }
 
     /// Copies the frame into its slot and overwrites the previous one.
@@ -190,11 +205,13 @@ impl FrameSlots {
 
     fn slot(&self, number: u64) -> usize {
         // The remainder fits a usize.
-        (number % self.lens.len() as u64) as usize
+        (number.wrapping_sub(self.origin) % self.lens.len() as u64) as usize
     }
 
     fn frames(&self) -> impl Iterator<Item = &[u8]> {
-        (0..self.lens.len()).map(|slot| self.frame(slot))
+        // In the order of `number % slots`, so that equality does not depend on the origin.
+        let (len, shift) = (self.lens.len(), (self.origin % self.lens.len() as u64) as usize);
+        (0..len).map(move |slot| self.frame((slot + len - shift) % len))
     }
 }
 
@@ -210,7 +227,7 @@ pub(crate) fn assert_frame(number: u64, frame: &[u8]) {
 // Bytes behind a frame are left over from earlier ones, so they do not count for equality.
 impl PartialEq for FrameSlots {
     fn eq(&self, other: &Self) -> bool {
-        self.lens == other.lens && self.frames().eq(other.frames())
+        self.frames().eq(other.frames())
     }
 }
 

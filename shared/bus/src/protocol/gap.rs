@@ -395,6 +395,9 @@ impl GapRepair {
         } else if number - self.expected < self.config.window as u64
             && let Some(window) = &mut self.window
         {
+            if self.buffered == 0 {
+                window.begin_at(self.expected);
+            }
             window.put(number, frame);
             self.buffered += 1;
             self.stats.out_of_order += 1;

@@ -66,7 +66,7 @@ impl Logger {
             cluster: wire::cluster_id("test"),
             key: None,
             log: dir.path().join("log"),
-            events: dir.path().join("events"),
+            events: Some(dir.path().join("events")),
             events_epoch: events_epoch.clone(),
             store: SnapshotStore::open(&dir.path().join("snapshots")).unwrap(),
             keep: 1,

@@ -14,6 +14,7 @@ mod archive;
 mod calendar;
 mod comparison;
 mod definitions;
+mod event_journals;
 mod host_names;
 mod instruments;
 mod market;
@@ -185,6 +186,7 @@ pub struct Extensions {
     /// The self-trade prevention of each participant's orders that name none.
     pub self_trade: std::collections::BTreeMap<wire::ParticipantId, wire::terms::SelfTrade>,
     host_names: host_names::HostNames,
+    loggers_without_events: std::collections::BTreeSet<NodeId>,
     publishers: BTreeMap<NodeId, PublisherSettings>,
 }
 

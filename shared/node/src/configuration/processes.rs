@@ -174,6 +174,7 @@ impl Configuration {
                 ));
             }
         }
+        warnings.extend(self.event_journal_warning());
         warnings
     }
 }

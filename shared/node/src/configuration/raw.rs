@@ -295,6 +295,7 @@ pub(super) struct Node {
     pub(super) address: HostPort,
     pub(super) mode: Option<EngineMode>,
     pub(super) commands: Option<HostPort>,
+    pub(super) events: Option<bool>,
     pub(super) fix: Option<HostPort>,
     pub(super) fix_tls: Option<HostPort>,
     pub(super) feed: Option<SocketAddrV4>,

@@ -66,6 +66,7 @@ pub(super) fn configuration(path: &Path, text: &str) -> Result<Configuration, Co
     let rings = rings(&source, &file.rings)?;
     let timing = timing(&source, &file.timing, file.engine.standby)?;
     let Nodes { nodes, host_names, publishers } = nodes(&source, &file)?;
+    let loggers_without_events = super::event_journals::loggers_without(&source, &file)?;
     let processes = processes(&source, &file, &nodes)?;
     let network = network(&source, &file, &nodes)?;
     if file.log.segment.0 < 1 << 16 || !file.log.segment.0.is_multiple_of(4_096) {
@@ -146,6 +147,7 @@ pub(super) fn configuration(path: &Path, text: &str) -> Result<Configuration, Co
         sessions,
         instruments,
         extensions: super::Extensions {
+            loggers_without_events,
             scrub_rate: file.log.scrub_rate.0,
             price_controls,
             self_trade: self_trade.collect(),

@@ -79,3 +79,23 @@ fn an_operator_is_warned_of_a_process_whose_end_stops_the_exchange() {
     let warnings = with(engines).unwrap().process_warnings();
     assert!(warnings[0].contains("hosts 2 of the 2 engines"), "{warnings:?}");
 }
+
+#[test]
+fn two_loggers_on_different_hosts_must_keep_a_journal_of_events() {
+    let without = |nodes: &[&str], more: &str| {
+        let text = nodes.iter().fold(include_str!("../../../../cluster.toml").to_owned(), |text, node| {
+            let name = format!("name = \"{node}\"");
+            text.replace(&name, &format!("events = false\n{name}"))
+        });
+        node::Configuration::parse(std::path::Path::new("cluster.toml"), &(text + more))
+            .map_err(|error| error.to_string())
+    };
+    assert_eq!(without(&[], "").unwrap().event_loggers().count(), 3);
+    assert_eq!(without(&["logger-3"], "").unwrap().event_loggers().count(), 2);
+    let refusal = without(&["logger-2", "logger-3"], "").unwrap_err();
+    assert!(refusal.contains("node \"logger-3\": two loggers must keep"), "{refusal}");
+    assert!(without(&["gateway-1"], "").unwrap_err().contains("events belongs to loggers only"));
+    let together = "\n[[process]]\nname = \"both\"\nnodes = [\"logger-1\", \"logger-2\"]\n";
+    let warnings = without(&["logger-3"], together).unwrap().process_warnings().join("\n");
+    assert!(warnings.contains("all journals of events are on the host of \"logger-1\""), "{warnings}");
+}

@@ -10,6 +10,9 @@ use wire::{Nanos, NodeId, Outbound, Seq};
 /// stamped by this time.
 const MAX_TIME_IN_FLIGHT: Nanos = Nanos::SECOND;
 
+/// A node's problems travel in the supplement of its status, which is sent less often. The first release sends none.
+const SUPPLEMENT_TIMEOUT: Nanos = Nanos::SECOND;
+
 /// Waits until the cluster has settled. It has settled once
 ///
 /// - every configured node has reported since the wait began, and has no problem; every logger votes;
@@ -67,8 +70,15 @@ impl Settling {
         for node in &board.configuration.nodes {
             let lacks = match fresh.get(&node.id) {
                 None => Some("has not reported since".to_owned()),
-                Some((status, _)) => self.lacks(status, node.role, target),
+                Some((status, _)) => {
+                    self.lacks(status, board.configuration.keeps_events(node), node.role, target)
+                }
             };
+            let lacks = lacks.or_else(|| {
+                let known = board.nodes.get(&node.id).filter(|_| board.supplement(node.id).is_none())?;
+                (known.heard_at.since(known.first_heard_at) < SUPPLEMENT_TIMEOUT)
+                    .then(|| "has not reported its problems yet".to_owned())
+            });
             let problem = || board.problems(node.id).into_iter().next();
             missing.extend(lacks.or_else(problem).map(|lacks| format!("{}: {lacks}", node.name)));
         }
@@ -106,13 +116,13 @@ impl Settling {
     }
 
     /// What a node still has to reach or to do.
-    fn lacks(&self, status: &Status, role: Role, target: Seq) -> Option<String> {
+    fn lacks(&self, status: &Status, keeps_events: bool, role: Role, target: Seq) -> Option<String> {
         let at = status.position.seq;
         if role != Role::Supervisor && !role.follows() && at < target {
             return Some(format!("is at {at} of {target}"));
         }
         let events = match status.detail {
-            Detail::Logger { events, .. } => Some(events),
+            Detail::Logger { events, .. } => keeps_events.then_some(events),
             Detail::Gateway { outbound, .. } | Detail::Follower { outbound, .. } => Some(outbound),
             // The cluster does not wait for another site that is not connected.
             Detail::Relay { connected: true, outbound, .. } => Some(outbound),
@@ -243,6 +253,8 @@ mod tests {
                 traffic: Traffic::default(),
                 detail,
             };
+            let supplement = node::Supplement::new(status.cluster, node, 1, &[]);
+            self.board.supplements.entry(node).or_insert(supplement);
             record(&mut self.board.nodes, status, SocketAddr::from(([127, 0, 0, 1], 1)), self.now);
         }
 
@@ -295,6 +307,21 @@ mod tests {
         assert_eq!(cluster.missing(), format!("{}: is at 15 of 20", logger.name));
         cluster.report_one(logger.id, 20, status.detail);
         assert_eq!(cluster.missing(), "");
+    }
+
+    #[test]
+    fn a_node_whose_problems_are_not_known_yet_has_not_settled() {
+        let mut cluster = Cluster::new();
+        let sequencer = cluster.board.configuration.sequencer().clone();
+        let mut round = || {
+            cluster.report(10, 0);
+            cluster.attest(10);
+            cluster.board.supplements.remove(&sequencer.id);
+            cluster.missing()
+        };
+        let missing: Vec<_> = (0..12).map(|_| round()).collect();
+        assert_eq!(missing[5], format!("{}: has not reported its problems yet", sequencer.name));
+        assert_eq!(missing[11], "", "it is of a release without supplements");
     }
 
     #[test]

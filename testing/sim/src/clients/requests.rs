@@ -54,7 +54,8 @@ impl Client {
             }
         };
         fields.insert(0, (11, name.clone()));
-        let request = PendingRequest { msg_type, fields, times: 0, seq: 0, at: now, again: None };
+        let request =
+            PendingRequest { msg_type, fields, times: 0, seq: 0, after_event: 0, at: now, again: None };
         self.pending.insert(name.clone(), request);
         name
     }

@@ -9,6 +9,7 @@
 //! a report leaves once two of three loggers have acknowledged it. Messages have their usual sizes, one per datagram, over blocking sockets.
 //! The difference to a cluster is the cost of the exchange itself.
 
+use super::order_path::{self, HostArgs};
 use anyhow::Context;
 use hdrhistogram::Histogram;
 use node::{Clock, ThreadConfig, quantity};
@@ -42,6 +43,8 @@ const READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// The role of one process of the baseline.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum BaselineProcess {
+    /// One of three hosts that do the work of an order.
+    Host(HostArgs),
     /// The gateway: TCP in, UDP out; groups in, TCP out.
     Front {
         /// The address for the client.
@@ -104,7 +107,7 @@ pub enum BaselineProcess {
     },
 }
 
-fn member(group: SocketAddrV4) -> anyhow::Result<UdpSocket> {
+pub(super) fn member(group: SocketAddrV4) -> anyhow::Result<UdpSocket> {
     bound(group, &[group])
 }
 
@@ -119,7 +122,7 @@ fn bound(to: SocketAddrV4, groups: &[SocketAddrV4]) -> anyhow::Result<UdpSocket>
     Ok(socket.into())
 }
 
-fn sender(at: SocketAddrV4) -> anyhow::Result<UdpSocket> {
+pub(super) fn sender(at: SocketAddrV4) -> anyhow::Result<UdpSocket> {
     let socket = Socket::new(Domain::IPV4, Type::DGRAM, Some(Protocol::UDP))?;
     socket.set_recv_buffer_size(BUFFER)?;
     socket.bind(&SocketAddr::V4(at).into())?;
@@ -134,6 +137,7 @@ impl BaselineProcess {
     /// Forwards bytes until the process is killed.
     pub fn run(&self) -> anyhow::Result<()> {
         match self {
+            Self::Host(args) => order_path::run(args),
             Self::Front { listen, stamp, events, acks } => front(*listen, *stamp, [*events, *acks]),
             Self::Stamp { at, commands } => forward(&sender(*at)?, &sender(ANY_PORT)?, *commands, COMMAND),
             Self::Match { commands, events } => {
@@ -172,6 +176,10 @@ impl BaselineProcess {
 
     fn arguments(&self) -> Vec<String> {
         let (name, addresses) = match self {
+            Self::Host(HostArgs { host, listen, stamp, group, directory }) => {
+                let values: [&dyn ToString; 6] = [&"host", host, listen, stamp, group, &directory.display()];
+                return values.map(ToString::to_string).into();
+            }
             Self::Front { listen, stamp, events, acks } => ("front", vec![listen, stamp, events, acks]),
             Self::Stamp { at, commands } => ("stamp", vec![at, commands]),
             Self::Match { commands, events } => ("match", vec![commands, events]),
@@ -334,6 +342,38 @@ impl Baseline {
             ])
             .collect();
         Self::of(this_program, listen, &roles)
+    }
+
+    /// Starts three hosts that do the work of an order, with their files in this directory. Returns their addresses for FIX.
+    pub fn order_path(this_program: &Path, directory: &Path) -> anyhow::Result<(Self, Vec<SocketAddrV4>)> {
+        let mut ports = launcher::Ports::default();
+        let local = |port| SocketAddrV4::new(Ipv4Addr::LOCALHOST, port);
+        let [_, _, a, b] = std::process::id().to_be_bytes();
+        let (stamp, group) =
+            (local(ports.udp()?), SocketAddrV4::new(Ipv4Addr::new(239, 254, a, b), ports.udp()?));
+        let fronts =
+            (0..order_path::HOSTS).map(|_| Ok(local(ports.tcp()?))).collect::<anyhow::Result<Vec<_>>>()?;
+        let host = |(host, listen): (u8, &SocketAddrV4)| {
+            BaselineProcess::Host(HostArgs {
+                host,
+                listen: *listen,
+                stamp,
+                group,
+                directory: directory.to_owned(),
+            })
+        };
+        let mut baseline = Self::of(this_program, stamp, &(0..).zip(&fronts).map(host).collect::<Vec<_>>())?;
+        for front in &fronts {
+            baseline.front = *front;
+            baseline.connect(Clock::start())?;
+        }
+        Ok((baseline, fronts))
+    }
+
+    /// Its processes.
+    #[must_use]
+    pub fn processes(&self) -> Vec<rustix::process::Pid> {
+        self.processes.iter().map(rustix::process::Pid::from_child).collect()
     }
 
     /// Starts a single process that answers at once: sockets and nothing else.

@@ -10,6 +10,7 @@ mod gateway;
 mod hour;
 mod latency;
 mod machine;
+mod order_path;
 mod outages;
 mod payments;
 mod rate;

@@ -144,7 +144,12 @@ fn search(
     let directory = temporary_directory()?;
     // Every run has new sessions, which receive no reports about resting orders of earlier runs.
     let more = format!("[threads]\npriority = {priority}\n{network}");
-    let plan = LocalPlan { sessions: MAX_RATES * TRIES * sessions, more, ..LocalPlan::of(shape) };
+    let plan = LocalPlan {
+        sessions: MAX_RATES * TRIES * sessions,
+        more,
+        event_journals: if args.binaries.is_some() { usize::MAX } else { 2 },
+        ..LocalPlan::of(shape)
+    };
     let configuration = Configuration::load(&plan.write(directory.path())?)?;
     let mut cluster = LocalCluster::start(configuration.clone(), binaries)?;
     cluster.wait_until_ready(shutdown)?;

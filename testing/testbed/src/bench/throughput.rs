@@ -1,13 +1,15 @@
 //! `lockstep bench throughput`: what a cluster answers and what that costs, under a load that takes little of the machine. Each run has a
-//! new cluster, in turns with the same cluster of another build.
+//! new cluster, in turns with a baseline that does only the work of an order, and with the same cluster of another build.
 
+use super::baseline::Baseline;
 use super::machine::{thread_times, written_bytes};
 use super::{Pairs, from_seconds, micros, temporary_directory};
 use crate::load::{Pace, Plan, RunLength, fix_addresses, lean};
 use launcher::{LocalCluster, LocalPlan, Shape, binaries_beside_this_one};
-use node::{Configuration, Shutdown};
+use node::{Clock, Configuration, Shutdown};
 use rustix::process::{Pid, getpid};
 use std::io::Write;
+use std::net::SocketAddr;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -48,10 +50,22 @@ pub struct ThroughputArgs {
     /// With a cluster key and datagrams of 1,472 bytes, as between real hosts.
     #[arg(long)]
     keyed: bool,
-    /// Compare with the same cluster of the binaries in this directory.
+    /// Compare with the same cluster of the binaries in this directory. It has a journal of events on each logger, as releases need it.
     #[arg(long, value_name = "DIRECTORY")]
     binaries: Option<PathBuf>,
 }
+
+impl ThroughputArgs {
+    fn load(&self, gateways: Vec<SocketAddr>, plan: &LocalPlan) -> Plan {
+        Plan {
+            pace: self.rate.map_or(Pace::Window(self.window), Pace::Rate),
+            amount: RunLength::Time(from_seconds(self.seconds)),
+            ..Plan::new(gateways, plan.comp_ids(), plan.instruments.clone())
+        }
+    }
+}
+
+type Figures = [f64; ROWS.len()];
 
 /// Nanoseconds of CPU time of these processes since their start.
 fn cpu_time(processes: &[Pid]) -> anyhow::Result<f64> {
@@ -59,9 +73,14 @@ fn cpu_time(processes: &[Pid]) -> anyhow::Result<f64> {
 }
 
 /// Starts a cluster, and returns the values of [`ROWS`].
-fn measure(args: &ThroughputArgs, binaries: &Path, shutdown: &Shutdown) -> anyhow::Result<[f64; ROWS.len()]> {
+fn measure(
+    args: &ThroughputArgs,
+    binaries: &Path,
+    event_journals: usize,
+    shutdown: &Shutdown,
+) -> anyhow::Result<Figures> {
     let directory = temporary_directory()?;
-    let mut plan = LocalPlan { sessions: args.sessions, ..LocalPlan::of(args.shape) };
+    let mut plan = LocalPlan { sessions: args.sessions, event_journals, ..LocalPlan::of(args.shape) };
     if args.keyed {
         let path = directory.path().join("cluster.key");
         let mut file = std::fs::File::options().write(true).create_new(true).mode(0o600).open(path)?;
@@ -69,30 +88,40 @@ fn measure(args: &ThroughputArgs, binaries: &Path, shutdown: &Shutdown) -> anyho
         plan.more = "[network]\nkey = \"cluster.key\"\nmax_datagram = \"1472B\"\n".to_owned();
     }
     let configuration = Configuration::load(&plan.write(directory.path())?)?;
-    let load = Plan {
-        pace: args.rate.map_or(Pace::Window(args.window), Pace::Rate),
-        amount: RunLength::Time(from_seconds(args.seconds)),
-        ..Plan::new(fix_addresses(&configuration), plan.comp_ids(), plan.instruments.clone())
-    };
-    let load = load.with_accounts(&configuration);
+    let load = args.load(fix_addresses(&configuration), &plan).with_accounts(&configuration);
     let mut cluster = LocalCluster::start(configuration, binaries)?;
     cluster.wait_until_ready(shutdown)?;
     cluster.wait_until_settled(Nanos(60 * Nanos::SECOND.0), shutdown)?;
     let mut processes: Vec<Pid> = cluster.processes().into_iter().map(|(_, process)| process).collect();
     processes.sort_by_key(|process| process.as_raw_nonzero());
     processes.dedup();
+    let figures = observe(&processes, &load, shutdown);
+    cluster.kill_all();
+    figures
+}
+
+/// The same for the baseline.
+fn measure_baseline(args: &ThroughputArgs, shutdown: &Shutdown) -> anyhow::Result<Figures> {
+    let directory = temporary_directory()?;
+    let (baseline, fronts) = Baseline::order_path(&std::env::current_exe()?, directory.path())?;
+    let plan = LocalPlan { sessions: args.sessions, ..LocalPlan::default() };
+    observe(&baseline.processes(), &args.load(fronts.into_iter().map(Into::into).collect(), &plan), shutdown)
+}
+
+/// Watches processes without load, and then under it.
+fn observe(processes: &[Pid], load: &Plan, shutdown: &Shutdown) -> anyhow::Result<Figures> {
+    let clock = Clock::start();
     let counters = || -> anyhow::Result<[f64; 3]> {
         let written: anyhow::Result<u64> = processes.iter().map(|process| written_bytes(*process)).sum();
-        Ok([cpu_time(&processes)?, cpu_time(&[getpid()])?, written? as f64])
+        Ok([cpu_time(processes)?, cpu_time(&[getpid()])?, written? as f64])
     };
 
-    let (idle_since, idle_before) = (cluster.clock().now(), cpu_time(&processes)?);
+    let (idle_since, idle_before) = (clock.now(), cpu_time(processes)?);
     std::thread::park_timeout(Duration::from_secs(1));
     let before = counters()?;
-    let idle = (before[0] - idle_before) / cluster.clock().now().since(idle_since).0 as f64;
-    let outcome = lean::run(&load, shutdown)?;
+    let idle = (before[0] - idle_before) / clock.now().since(idle_since).0 as f64;
+    let outcome = lean::run(load, shutdown)?;
     let after = counters()?;
-    cluster.kill_all();
 
     let each = |counter: usize| (after[counter] - before[counter]) / outcome.answered as f64;
     Ok([
@@ -113,18 +142,30 @@ pub(super) fn run(args: &ThroughputArgs, out: &mut dyn Write, shutdown: &Shutdow
         "every number must be above zero"
     );
     let own = binaries_beside_this_one()?;
-    let mut rows = <[Pairs; ROWS.len()]>::default();
+    let mut rows = <[[Pairs; 2]; ROWS.len()]>::default();
     for pair in 1..=args.pairs {
-        let measured = measure(args, &own, shutdown)?;
-        let other = args.binaries.as_deref().map(|other| measure(args, other, shutdown)).transpose()?;
+        let (measured, baseline) = (measure(args, &own, 2, shutdown)?, measure_baseline(args, shutdown)?);
+        let other =
+            args.binaries.as_deref().map(|other| measure(args, other, usize::MAX, shutdown)).transpose()?;
         let other = other.unwrap_or([f64::NAN; ROWS.len()]);
-        writeln!(out, "pair {pair}: {} and {} answers a second", text(measured[0], 0), text(other[0], 0))?;
-        rows.iter_mut().zip(measured.into_iter().zip(other)).for_each(|(row, pair)| row.0.push(pair));
+        let rates = [measured, baseline, other].map(|figures| text(figures[0], 0));
+        writeln!(out, "pair {pair}: {} answers a second", rates.join(", "))?;
+        for (row, [with_baseline, with_other]) in rows.iter_mut().enumerate() {
+            with_baseline.0.push((measured[row], baseline[row]));
+            with_other.0.push((measured[row], other[row]));
+        }
     }
-    writeln!(out, "\n{:<44}{:>12}{:>12}{:>8}", "medians", "this build", "other", "ratio")?;
-    for (name, row) in ROWS.iter().zip(&rows) {
-        let (own, other, ratio) = (text(row.measured(), 1), text(row.baseline(), 1), text(row.ratio(), 2));
-        writeln!(out, "{name:<44}{own:>12}{other:>12}{ratio:>8}")?;
+    writeln!(
+        out,
+        "\n{:<44}{:>12}{:>12}{:>8}{:>12}{:>8}",
+        "medians", "this build", "baseline", "ratio", "other", "ratio"
+    )?;
+    for (name, rivals) in ROWS.iter().zip(&rows) {
+        write!(out, "{name:<44}{:>12}", text(rivals[0].measured(), 1))?;
+        for rival in rivals {
+            write!(out, "{:>12}{:>8}", text(rival.baseline(), 1), text(rival.ratio(), 2))?;
+        }
+        writeln!(out)?;
     }
     Ok(())
 }

@@ -138,7 +138,9 @@ impl PowerCuts {
         let first = load.finish()?;
         let persisted_percent = journal_damage::draw_persisted_percent(&mut rng);
         for logger in configuration.nodes_of(Role::Logger) {
-            for journal in ["log", "events"] {
+            for journal in
+                std::iter::once("log").chain(configuration.keeps_events(logger).then_some("events"))
+            {
                 let path = configuration.data_of(logger).join(journal);
                 let damage = journal_damage::cut_power(&path, persisted_percent, &mut rng)?;
                 let _ = writeln!(notes, "    {}/{journal}: {damage}", logger.name);

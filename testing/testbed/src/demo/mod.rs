@@ -168,7 +168,7 @@ pub fn run(args: &DemoArgs) -> anyhow::Result<()> {
     }
     for logger in configuration.nodes_of(Role::Logger) {
         let directory = configuration.data_of(logger);
-        for journal in ["log", "events"] {
+        for journal in std::iter::once("log").chain(configuration.keeps_events(logger).then_some("events")) {
             logger::verify(&directory.join(journal), &mut |_| {})
                 .with_context(|| format!("the {journal} of {} is damaged", logger.name))?;
         }

@@ -7,7 +7,7 @@ use super::messages::{ClientOrderIds, RequestId};
 use super::plan::{Pace, Plan, RunLength};
 use anyhow::{Context, bail, ensure};
 use fix::tags::{self, msg_type};
-use fix::{Fields, Header, SOH, Scan, Writer};
+use fix::{Fields, SOH, Scan, timestamp};
 use hdrhistogram::Histogram;
 use launcher::Instrument;
 use memchr::memmem::Finder;
@@ -109,34 +109,27 @@ fn value<'a>(field: &Finder<'_>, message: &'a [u8]) -> &'a [u8] {
 }
 
 /// A connection, and the bytes in both directions.
-struct Connection<'a> {
+struct Connection {
     stream: TcpStream,
-    header: Header<'a>,
-    writer: Writer,
+    /// SenderCompID and TargetCompID, already encoded.
+    parties: Vec<u8>,
+    seq: u64,
     output: Vec<u8>,
     input: Vec<u8>,
     filled: usize,
 }
 
-impl<'a> Connection<'a> {
-    fn log_on(plan: &'a Plan, index: usize, now: Nanos) -> anyhow::Result<Self> {
+impl Connection {
+    fn log_on(plan: &Plan, index: usize, now: Nanos) -> anyhow::Result<Self> {
         let (client, gateway) = (&plan.clients[index], plan.gateways[index % plan.gateways.len()]);
         let stream = TcpStream::connect(gateway).with_context(|| format!("cannot connect to {gateway}"))?;
         stream.set_nodelay(true)?;
         stream.set_read_timeout(Some(Duration::from_nanos(plan.logon_timeout.0)))?;
-        let header = Header {
-            begin_string: "FIX.4.4",
-            msg_type: b"",
-            sender: client.as_bytes(),
-            target: plan.exchange.as_bytes(),
-            seq: 0,
-            sending_time: now,
-            original_sending_time: None,
-            possible_resend: false,
-        };
-        let (writer, input) = (Writer::new(), vec![0; READ_BUFFER]);
-        let mut connection = Self { stream, header, writer, output: Vec::new(), input, filled: 0 };
-        connection.send(now, msg_type::LOGON, |fields| fields.raw(b"98=0\x01108=120\x01141=Y\x01"));
+        let parties = format!("49={client}\x0156={}\x01", plan.exchange).into_bytes();
+        let input = vec![0; READ_BUFFER];
+        let mut connection = Self { stream, parties, seq: 0, output: Vec::new(), input, filled: 0 };
+        let logon = |fields: &mut Fields<'_>| fields.raw(b"98=0\x01108=120\x01141=Y\x01");
+        connection.send(&timestamp::to_text(now), msg_type::LOGON, logon);
         connection.flush()?;
         while fix::scan(&connection.input[..connection.filled], READ_BUFFER) == Scan::Incomplete {
             ensure!(connection.read()? > 0, "{gateway} does not answer the logon of {client}");
@@ -148,10 +141,25 @@ impl<'a> Connection<'a> {
         Ok(connection)
     }
 
-    fn send(&mut self, now: Nanos, kind: &'static str, body: impl FnOnce(&mut Fields<'_>)) {
-        let header = &mut self.header;
-        (header.msg_type, header.seq, header.sending_time) = (kind.as_bytes(), header.seq + 1, now);
-        self.writer.write(&mut self.output, header, body);
+    /// Writes a message in place: its BodyLength has three digits, whatever its value.
+    fn send(&mut self, time: &[u8], kind: &'static str, body: impl FnOnce(&mut Fields<'_>)) {
+        let three_digits = |number: usize| {
+            [number / 100 % 10, number / 10 % 10, number % 10].map(|digit| b'0' + digit as u8)
+        };
+        let start = self.output.len();
+        self.output.extend_from_slice(b"8=FIX.4.4\x019=000\x01");
+        let body_at = self.output.len();
+        self.seq += 1;
+        let mut fields = Fields::new(&mut self.output);
+        fields.str(tags::MSG_TYPE, kind);
+        fields.raw(&self.parties);
+        fields.u64(tags::MSG_SEQ_NUM, self.seq);
+        fields.bytes(tags::SENDING_TIME, time);
+        body(&mut fields);
+        let length = three_digits(self.output.len() - body_at);
+        self.output[body_at - 4..body_at - 1].copy_from_slice(&length);
+        let [a, b, c] = three_digits(fix::frame::check_sum(&self.output[start..]).into());
+        self.output.extend_from_slice(&[b'1', b'0', b'=', a, b, c, SOH]);
     }
 
     /// Writes as much as the socket takes.
@@ -181,8 +189,8 @@ fn unless_blocked(result: std::io::Result<usize>) -> anyhow::Result<Option<usize
     }
 }
 
-struct Session<'a> {
-    connection: Connection<'a>,
+struct Session {
+    connection: Connection,
     terms: Terms,
     ids: ClientOrderIds,
     sent: u32,
@@ -191,8 +199,8 @@ struct Session<'a> {
     waiting: VecDeque<Option<Nanos>>,
 }
 
-impl Session<'_> {
-    fn send(&mut self, now: Nanos, counts_from: Nanos) {
+impl Session {
+    fn send(&mut self, time: &[u8], counts_from: Nanos) {
         let id = RequestId(self.sent);
         let (terms, cancelled) = match id.0 % 10 {
             8 => (&self.terms.offer, None),
@@ -205,12 +213,12 @@ impl Session<'_> {
         };
         let kind =
             if cancelled.is_some() { msg_type::ORDER_CANCEL_REQUEST } else { msg_type::NEW_ORDER_SINGLE };
-        self.connection.send(now, kind, |fields| {
+        self.connection.send(time, kind, |fields| {
             fields.bytes(tags::CL_ORD_ID, self.ids.cl_ord_id(id).as_bytes());
             if let Some(bid) = cancelled {
                 fields.bytes(tags::ORIG_CL_ORD_ID, self.ids.cl_ord_id(bid).as_bytes());
             }
-            fields.timestamp(tags::TRANSACT_TIME, now);
+            fields.bytes(tags::TRANSACT_TIME, time);
             fields.raw(terms);
         });
         self.sent += 1;
@@ -300,6 +308,7 @@ pub fn run(plan: &Plan, shutdown: &Shutdown) -> anyhow::Result<Outcome> {
         ensure!(now.since(progress_at) < plan.answer_timeout, "{missing} requests were not answered");
         // A full socket wakes no thread when it has room again.
         let mut deadline = now.saturating_add(Nanos::MILLI);
+        let time = timestamp::to_text(now);
         match plan.pace {
             _ if now >= until || sent == most => {
                 if missing == 0 {
@@ -310,7 +319,7 @@ pub fn run(plan: &Plan, shutdown: &Shutdown) -> anyhow::Result<Outcome> {
                 let due = |request: u64| Nanos(began.0 + request * Nanos::SECOND.0 / rate);
                 while sent < most && due(sent) <= now {
                     let counts_from = if now.since(due(sent)).0 > 2 * STEP.0 { due(sent) } else { now };
-                    sessions[sent as usize % plan.clients.len()].send(now, counts_from);
+                    sessions[sent as usize % plan.clients.len()].send(&time, counts_from);
                     sent += 1;
                 }
                 deadline = due(sent).max(now.saturating_add(STEP));
@@ -318,7 +327,7 @@ pub fn run(plan: &Plan, shutdown: &Shutdown) -> anyhow::Result<Outcome> {
             Pace::Window(window) => {
                 for session in &mut sessions {
                     while sent < most && session.waiting.len() < window as usize {
-                        session.send(now, now);
+                        session.send(&time, now);
                         sent += 1;
                     }
                 }

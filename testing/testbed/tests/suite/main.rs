@@ -20,6 +20,7 @@ mod consumer;
 mod end_to_end;
 #[cfg(lockstep_planted)]
 mod engine_panic;
+mod event_journals;
 mod failover;
 mod fix_client;
 mod followers;

@@ -31,5 +31,8 @@ fn the_benchmark_compares_two_builds_with_a_cluster_key() {
     let text = String::from_utf8(output.stdout).unwrap();
     let row = text.lines().find_map(|line| line.strip_prefix("answers a second")).unwrap();
     let figures: Vec<f64> = row.split_whitespace().filter_map(|word| word.parse().ok()).collect();
-    assert!(matches!(figures[..], [own, other, _] if own > 0.0 && other > 0.0), "{text}");
+    assert!(
+        matches!(figures[..], [own, baseline, _, other, _] if own > 0.0 && baseline > 0.0 && other > 0.0),
+        "{text}"
+    );
 }

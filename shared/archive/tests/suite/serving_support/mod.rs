@@ -88,7 +88,7 @@ fn open(
         cluster: wire::cluster_id("test"),
         key: at.key,
         log: log.into(),
-        events: log.with_file_name("events"),
+        events: Some(log.with_file_name("events")),
         events_epoch,
         store,
         keep: 3,

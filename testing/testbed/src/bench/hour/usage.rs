@@ -80,7 +80,9 @@ impl UsageReader {
             if node.role == Role::Logger {
                 usage.loggers += 1;
                 let removed = self.removed.entry(node.name.clone()).or_default();
-                for journal in ["log", "events"] {
+                for journal in
+                    std::iter::once("log").chain(configuration.keeps_events(node).then_some("events"))
+                {
                     *removed += remove_segments(&data.join(journal).join("archive"))?;
                 }
                 usage.archived += *removed;

@@ -1,8 +1,8 @@
 //! Executes the log of a directory with a replica.
 
-use super::read_ahead::ReadAhead;
+use crate::read_ahead::ReadAhead;
 use anyhow::Context;
-use engine::{EventSink, Exchange, LOOKAHEAD, Limits, Replica};
+use exchange::{EventSink, Exchange, LOOKAHEAD, Limits, Replica};
 use journal::{Expected, JournalError, Stream, scan_with_archive};
 use node::Clock;
 use std::iter::repeat;
@@ -46,7 +46,10 @@ pub fn fresh(limits: Limits) -> anyhow::Result<Replica<Exchange>> {
 }
 
 /// The number of the first frame of a log, in its archive or in its segments.
-fn first_frame(log: &Path) -> Result<Seq, JournalError> {
+///
+/// # Errors
+/// The log cannot be read.
+pub fn first_frame(log: &Path) -> Result<Seq, JournalError> {
     let expected = Expected { stream: Some(Stream::Frames), ..Expected::default() };
     let scanned = scan_with_archive(log, expected, 0, &mut |_| ControlFlow::Break(()))?;
     Ok(scanned.before.seq.next())
@@ -59,7 +62,7 @@ fn first_frame(log: &Path) -> Result<Seq, JournalError> {
 pub fn execute(
     replica: &mut Replica<Exchange>,
     span: Span<'_>,
-    mut each: impl FnMut(&Replica<Exchange>) -> anyhow::Result<ControlFlow<()>>,
+    mut each: impl FnMut(&mut Replica<Exchange>) -> anyhow::Result<ControlFlow<()>>,
 ) -> anyhow::Result<Executed> {
     let (log, until) = (span.log.to_owned(), span.until);
     let from = replica.position().seq.next();

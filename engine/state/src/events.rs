@@ -1,0 +1,113 @@
+//! Events as they are published and stored, and how lost ones are computed again from the log.
+
+use crate::execute::{Span, execute, first_frame};
+use crate::{catch_panic, limits_of, snapshot_file};
+use anyhow::{Context, anyhow};
+use archive::SnapshotStore;
+use exchange::{EventSink, Exchange, Replica};
+use node::Configuration;
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+use wire::event::{self, PublishingEngine};
+use wire::{Outbound, Seq};
+
+/// Completes the events of the last frame with their flags, publisher and checksum, and passes each on.
+#[inline]
+pub fn finish_events(
+    replica: &mut Replica<Exchange>,
+    publisher: PublishingEngine,
+    mut to: impl FnMut(&[u8]),
+) {
+    let last_report = event::last_report(replica.events());
+    let count = replica.events().len();
+    for (index, bytes) in replica.events_mut().enumerate() {
+        if index + 1 < count {
+            event::mark_continued(bytes);
+        }
+        if last_report == Some(index) {
+            event::mark_last_report(bytes);
+        }
+        event::set_publisher(bytes, publisher);
+        to(bytes);
+    }
+}
+
+/// Computes events from a logger's files.
+#[derive(Debug)]
+pub struct EventReplay {
+    log: PathBuf,
+    replica: Replica<Exchange>,
+    next: Outbound,
+}
+
+impl EventReplay {
+    /// The first event that follows from this log and these snapshots; `None` if the log continues none of them.
+    #[must_use]
+    pub fn first_event(log: &Path, snapshots: &SnapshotStore) -> Option<Outbound> {
+        if first_frame(log).ok()? == Seq(1) {
+            return Some(Outbound(1));
+        }
+        continued(log, snapshots).map(|(_, next)| next).min()
+    }
+
+    /// Begins with the newest snapshot before this event, or else with the first frame.
+    ///
+    /// # Errors
+    /// A limit is too high.
+    pub fn open(
+        configuration: &Configuration,
+        log: &Path,
+        snapshots: &SnapshotStore,
+        from: Outbound,
+    ) -> anyhow::Result<Self> {
+        let limits = limits_of(configuration);
+        let read =
+            |seq| anyhow::Ok(snapshot_file::read(snapshots.read(seq)?, limits, configuration.cluster_id())?);
+        let restored = continued(log, snapshots).filter(|(_, next)| *next <= from).find_map(|(seq, _)| {
+            read(seq)
+                .inspect_err(
+                    |error| tracing::warn!(snapshot = %seq, "not begun with this snapshot: {error:#}"),
+                )
+                .ok()
+        });
+        let replica = match restored {
+            Some(replica) => replica,
+            None => Replica::new(
+                Exchange::new(limits)?,
+                EventSink::with_capacity(limits.events_reserved as usize),
+            ),
+        };
+        Ok(Self { log: log.to_owned(), replica, next: from })
+    }
+
+    /// Executes the log up to its present end and passes on each event, until `each` returns false. Returns the number of frames.
+    ///
+    /// # Errors
+    /// The log lacks a frame or cannot be executed, or `each` has failed. The replay must not be used again.
+    pub fn run(&mut self, mut each: impl FnMut(&[u8]) -> anyhow::Result<bool>) -> anyhow::Result<u64> {
+        let Self { log, replica, next } = self;
+        let pass_on = |replica: &mut Replica<Exchange>| {
+            let publisher = PublishingEngine { epoch: replica.position().epoch, ..Default::default() };
+            let mut number = replica.outbound().0 - replica.events().len() as u64;
+            let mut result = Ok(true);
+            finish_events(replica, publisher, |bytes| {
+                if number == next.0 && matches!(result, Ok(true)) {
+                    (result, *next) = (each(bytes), next.next());
+                }
+                number += 1;
+            });
+            Ok(if result? { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
+        };
+        let executed = catch_panic(|| execute(replica, Span { log, until: Seq(u64::MAX) }, pass_on))
+            .map_err(|words| anyhow!("a command makes the execution panic: {words}"))?;
+        Ok(executed.context("cannot compute the events from the log")?.frames)
+    }
+}
+
+/// The snapshots whose position the log holds, the newest first, each with the number of its next event.
+fn continued(log: &Path, snapshots: &SnapshotStore) -> impl Iterator<Item = (Seq, Outbound)> {
+    let heads =
+        snapshots.list().unwrap_or_default().into_iter().rev().filter_map(|seq| snapshots.head(seq).ok());
+    let held = heads.filter(move |head| journal::holds(log, head.info.position).is_ok());
+    held.map(|head| (head.info.position.seq, head.info.outbound))
+}

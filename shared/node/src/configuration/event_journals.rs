@@ -1,0 +1,70 @@
+//! Which loggers keep a journal of events. Events follow from the log, so fewer copies of them are needed than of the log.
+
+use super::raw::File;
+use super::source::SourceFile;
+use super::{Configuration, ConfigurationError, NodeEntry};
+use cluster::Role;
+use seal::Peer;
+use std::collections::BTreeSet;
+use wire::NodeId;
+
+/// With fewer, followers and missed reports would wait while one host is down.
+const MIN_JOURNALS: usize = 2;
+
+/// The loggers with `events = false`.
+pub(super) fn loggers_without(
+    source: &SourceFile<'_>,
+    file: &File,
+) -> Result<BTreeSet<NodeId>, ConfigurationError> {
+    let loggers = file.node.iter().filter(|entry| entry.get_ref().role == Role::Logger).count();
+    let mut without = BTreeSet::new();
+    for entry in &file.node {
+        let node = entry.get_ref();
+        let refused = |reason| Err(source.error_at(entry, format!("node \"{}\": {reason}", node.name)));
+        if node.events.is_some() && node.role != Role::Logger {
+            return refused("events belongs to loggers only");
+        }
+        if node.events == Some(false) {
+            without.insert(NodeId(node.id));
+            if loggers - without.len() < MIN_JOURNALS {
+                return refused(
+                    "two loggers must keep a journal of events, or the only one: remove events = false",
+                );
+            }
+        }
+    }
+    Ok(without)
+}
+
+impl Configuration {
+    /// Whether this is a logger with a journal of events.
+    #[must_use]
+    pub fn keeps_events(&self, node: &NodeEntry) -> bool {
+        node.role == Role::Logger && !self.extensions.loggers_without_events.contains(&node.id)
+    }
+
+    /// The loggers with a journal of events, in the order of the file.
+    pub fn event_loggers(&self) -> impl Iterator<Item = &NodeEntry> {
+        self.nodes.iter().filter(|node| self.keeps_events(node))
+    }
+
+    /// Where they serve the events over TCP.
+    #[must_use]
+    pub fn event_peers(&self) -> Vec<Peer> {
+        self.event_loggers().map(|logger| self.peer(logger)).collect()
+    }
+
+    /// A warning if all journals are on one host, and a logger is on another.
+    pub(super) fn event_journal_warning(&self) -> Option<String> {
+        let first = self.event_loggers().next()?;
+        let elsewhere = |logger: &&NodeEntry| !self.share_host(first, logger);
+        let other = self.nodes_of(Role::Logger).find(elsewhere)?;
+        self.event_loggers().find(elsewhere).is_none().then(|| {
+            format!(
+                "all journals of events are on the host of \"{}\": while it is down, followers and missed reports wait; remove \
+                 events = false from \"{}\"",
+                first.name, other.name
+            )
+        })
+    }
+}

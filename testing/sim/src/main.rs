@@ -31,7 +31,7 @@ struct Arguments {
     #[arg(long)]
     host_faults: bool,
     /// Nodes share three processes, and two loggers keep a journal of events.
-    #[arg(long, global = true, conflicts_with = "host_faults")]
+    #[arg(long, conflicts_with = "host_faults")]
     processes: bool,
     /// Print everything that happens.
     #[arg(long)]

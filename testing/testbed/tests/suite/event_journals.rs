@@ -1,6 +1,6 @@
 //! Two of three loggers keep a journal of events, as `lockstep init` configures them. Hosts and journals are lost.
 
-use crate::support::client::wait_until;
+use crate::support::client::{Client, wait_until};
 use crate::support::hosts::Hosts;
 use follower::{EventPosition, FollowError, Follower, Received, View};
 use node::Clock;
@@ -41,19 +41,27 @@ fn remove(hosts: &Hosts, directory: &str) {
 }
 
 #[test]
-fn followers_and_clients_survive_the_loss_of_any_host() {
+fn followers_and_missed_reports_survive_the_loss_of_any_host() {
     let mut hosts = Hosts::new(3, SMALL);
     hosts.start_all();
     assert!(!hosts.path("data/logger-3/events").exists());
     for lost in 1..=3 {
         let other = lost % 3 + 1;
-        let orders = hosts.place(other, &format!("host{lost}-"), 300);
+        hosts.place(other, &format!("host{lost}-"), 300);
+        hosts.settle();
+        // One of them is filled while its client is away.
+        let address = hosts.configuration.node(&format!("gateway-{other}")).unwrap().fix.unwrap();
+        let mut seller = Client::log_on_as("CLIENT2", Box::new(Client::connect(address)));
+        let time = String::from_utf8_lossy(&fix::timestamp::to_text(Clock::start().now())).into_owned();
+        seller.send("D", &format!("11=sale{lost}|55=AMZN|54=2|60={time}|38=10|40=2|44=100.00|"));
+        seller.wait_for_report(&format!("sale{lost}"), 'F');
+        drop(seller);
         hosts.settle();
         let before = follow(&hosts, 300 * lost).unwrap().0;
         hosts.kill(lost);
         remove(&hosts, &format!("data/logger-{lost}"));
         assert!(follow(&hosts, before.len()).unwrap().0.starts_with(&before));
-        assert_eq!(hosts.count_open(other % 3 + 1, &orders[..3]), 3);
+        hosts.client(other % 3 + 1).wait_for("|150=F|");
         hosts.start_all();
     }
 }

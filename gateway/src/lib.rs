@@ -1,11 +1,11 @@
-//! Between clients and the exchange: FIX requests become commands, events become FIX reports.
+//! Between clients and the exchange: requests become commands, and events become reports, in FIX or in the binary protocol.
 //!
 //! | folder | job |
 //! |---|---|
 //! | `io`, `service` | the clients' sockets, TLS, the thread that checks passwords; the gateway as its process runs it |
 //! | `logon` | connections that have not logged on: authentication, the throttle for wrong passwords, duplicate logons |
 //! | `session` | the clients' sessions: their requests, and the delivery of their reports |
-//! | `fix` | reads requests from FIX messages, and writes events as FIX messages |
+//! | `fix`, `binary` | the two codecs: each reads requests from its messages, and writes events as its messages |
 //! | `exchange` | the way to the sequencer and back: admission, the link, the commit rule, backpressure |
 //!
 //! The rest does no I/O but through ports. A driver, `service` or the simulator, hands in the
@@ -31,6 +31,7 @@
 
 #![forbid(unsafe_code)]
 
+mod binary;
 mod exchange;
 mod fix;
 mod io;

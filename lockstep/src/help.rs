@@ -12,7 +12,7 @@ Start with `lockstep up` in an empty folder: it runs an exchange on this machine
 
 /// The commands in the order of the help. Those that a build leaves out are not shown.
 const GROUPS: [(&str, &[&str]); 6] = [
-    ("Get started", &["up", "init", "demo"]),
+    ("Get started", &["up", "init", "demo", "order", "transfer"]),
     (
         "Run",
         &["node", "payments", "coordinate", "relay", "promote", "drain", "return", "credential", "operator"],

@@ -58,6 +58,10 @@ enum Command {
     Up(up::UpArgs),
     /// Runs one node of a cluster, or all nodes of a process, until it is stopped. For service managers.
     Node(host::HostArgs),
+    /// Enters, cancels or shows orders, as a client of the binary protocol.
+    Order(console::client::OrderArgs),
+    /// Moves money between two accounts, as a client of the binary protocol.
+    Transfer(console::client::TransferArgs),
     /// Shows the status of a running cluster.
     Status {
         /// The cluster's configuration.
@@ -188,6 +192,8 @@ fn run(command: Command) -> ExitCode {
         Command::Status { config, interface, once, json, .. } => {
             status::status(&config, interface, once || json, OutputFormat::of(json))
         }
+        Command::Order(args) => args.run(),
+        Command::Transfer(args) => args.run(),
         Command::Hops(args) => status::hops(&args),
         Command::Calendar(args) => configuration::calendar(&args),
         Command::Check(args) => configuration::check(&args),

@@ -53,7 +53,7 @@ pub(crate) struct Instruments {
     by_symbol: HashMap<Symbol, InstrumentId, FxBuildHasher>,
     by_id: BTreeMap<InstrumentId, Instrument>,
     /// A currency is defined before the instruments that use it.
-    currencies: HashMap<CurrencyId, Currency, FxBuildHasher>,
+    currencies: BTreeMap<CurrencyId, Currency>,
     /// The version of the rules that engines follow.
     pub(crate) rules: Rules,
     /// Start of the present trading day; 0 if it is not known.
@@ -86,9 +86,13 @@ impl Instruments {
         self.currencies.get(&id).copied()
     }
 
+    /// All currencies, in the order of their numbers.
+    pub(crate) fn currencies(&self) -> impl Iterator<Item = (CurrencyId, Currency)> {
+        self.currencies.iter().map(|(id, currency)| (*id, *currency))
+    }
+
     pub(crate) fn find_currency(&self, code: &[u8]) -> Option<(CurrencyId, Currency)> {
-        let found = self.currencies.iter().find(|(_, currency)| currency.code.as_bytes() == code);
-        found.map(|(id, currency)| (*id, *currency))
+        self.currencies().find(|(_, currency)| currency.code.as_bytes() == code)
     }
 
     pub(crate) fn change_phase(&mut self, changed: &PhaseChanged) {
@@ -103,6 +107,11 @@ impl Instruments {
 
     pub(crate) fn get(&self, id: InstrumentId) -> Option<&Instrument> {
         self.by_id.get(&id)
+    }
+
+    /// The instruments from this number on.
+    pub(crate) fn starting_at(&self, first: InstrumentId) -> impl Iterator<Item = &Instrument> {
+        self.by_id.range(first..).map(|(_, instrument)| instrument)
     }
 
     /// All instruments, in the order of their numbers.

@@ -7,6 +7,8 @@
 use crate::logon::pending::IdentifiedConnection;
 use crate::session::ConnectionId;
 use fix::{Config, MemoryOutbox, Output, Session};
+use sbe::Message;
+use sbe::session::Logout;
 use std::collections::BTreeMap;
 use wire::Nanos;
 
@@ -93,6 +95,11 @@ pub(crate) fn refuse_duplicate(
     text: &str,
     send: &mut dyn FnMut(&[u8]),
 ) {
+    if sbe::begins_message(logon) {
+        let mut logout = Vec::new();
+        Logout { text: text.into() }.encode(&mut logout);
+        return send(&logout);
+    }
     let mut fix = Session::new(config.clone(), MemoryOutbox::default());
     fix.resume(1, next_out);
     fix.connected(now);

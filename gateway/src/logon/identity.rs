@@ -5,7 +5,9 @@ use crate::session::ConnectionId;
 use fix::frame::check_sum;
 use fix::tags::{self, msg_type};
 use fix::{FieldTable, Garbled, Scan, Secret, Version, scan};
+use sbe::{ClientMessage, FramingError};
 use wire::Nanos;
+use zeroize::Zeroize;
 
 /// `10=`, three digits and SOH.
 const TRAILER: usize = 7;
@@ -37,6 +39,9 @@ pub struct LogonCredentials {
 /// Reads the first message of a connection, which may have `longest` bytes. Its password is overwritten in
 /// place: the session core never sees it.
 pub(crate) fn read_first_message(unread: &mut [u8], longest: usize, fields: &mut FieldTable) -> FirstMessage {
+    if sbe::begins_message(unread) {
+        return read_binary_logon(unread, longest);
+    }
     let len = match scan(unread, longest) {
         Scan::Incomplete if unread.len() < longest => return FirstMessage::Incomplete,
         Scan::Incomplete | Scan::Garbled { reason: Garbled::TooLong, .. } => return FirstMessage::TooLong,
@@ -58,6 +63,30 @@ pub(crate) fn read_first_message(unread: &mut [u8], longest: usize, fields: &mut
     let secrets = message.fields().filter(|(tag, _)| matches!(*tag, tags::PASSWORD | tags::RAW_DATA));
     let ranges: Vec<_> = secrets.map(|(_, value)| (value.as_ptr() as usize - start, value.len())).collect();
     mask(&mut unread[..len], &ranges);
+    FirstMessage::Logon(credentials)
+}
+
+fn read_binary_logon(unread: &mut [u8], longest: usize) -> FirstMessage {
+    let frame = match sbe::scan(unread) {
+        Ok(None) if unread.len() < longest => return FirstMessage::Incomplete,
+        Ok(Some(frame)) if frame.header.len <= longest => frame,
+        Ok(_) | Err(FramingError::TooLong(_)) => return FirstMessage::TooLong,
+        Err(_) => return FirstMessage::NotLogon,
+    };
+    let Ok(ClientMessage::Logon(mut logon)) = ClientMessage::decode(frame) else {
+        return FirstMessage::NotLogon;
+    };
+    let credentials = LogonCredentials {
+        comp_id: logon.comp_id.to_vec(),
+        username: None,
+        password: Secret::new(&logon.password),
+    };
+    // After the block come the CompID and the password, each behind its length.
+    let body_at = frame.header.len - frame.body.len();
+    let password_at =
+        body_at + usize::from(frame.header.block_len) + 2 * size_of::<u16>() + logon.comp_id.len();
+    unread[password_at..][..logon.password.len()].fill(b'*');
+    logon.password.zeroize();
     FirstMessage::Logon(credentials)
 }
 

@@ -1,5 +1,6 @@
 //! One client's session: its FIX session, who owns it among the gateways, and the delivery of its reports.
 
+use crate::binary::{self, connection::BinaryConnection};
 use crate::fix::reports::{self, ReportContext};
 use crate::session::delivery::{DeliveryDecision, DeliveryMark, DeliveryMarks, ReportDelivery};
 use crate::session::held::HeldRequest;
@@ -20,6 +21,10 @@ pub(crate) struct ClientSession {
     pub(crate) id: SessionId,
     pub(crate) comp_id: String,
     pub(crate) fix: Session<MemoryOutbox>,
+    /// The present connection, if it is of the binary protocol.
+    pub(crate) binary: Option<Box<BinaryConnection>>,
+    /// Messages that earlier such connections have received.
+    pub(crate) binary_messages: u64,
     /// Applies where a Logon says nothing else.
     pub(crate) cancel_on_disconnect: CancelOnDisconnect,
     /// When the session may be logged on, and when its numbers begin at 1.
@@ -165,6 +170,8 @@ impl ClientSession {
             closes_at: None,
             max_waiting: MAX_WAITING.min(outbox.capacity() / 2),
             fix: Session::new(config, outbox),
+            binary: None,
+            binary_messages: 0,
             connection: None,
             address: None,
             received_at: Nanos(0),
@@ -294,12 +301,30 @@ impl ClientSession {
         self.takeovers.until = Nanos(0);
     }
 
-    /// Refuses the pending Logon with a text.
-    pub(crate) fn refuse_logon(&mut self, now: Nanos, text: &str) {
-        self.queued_logon = None;
-        self.refused_logons += u64::from(!self.is_owned);
-        // This fails if the client is gone, and then needs no answer.
-        let _ = self.fix.refuse_logon(now, Some(format_args!("{text}")));
+    /// A binary logon was sent, which resets the numbers of FIX. What its earlier requests have left open is void.
+    pub(crate) fn reset_fix(&mut self) {
+        self.fix.reset();
+        self.poss_dup = PossDupRequests::default();
+        (self.last_request, self.last_forwarded, self.refused_logons, self.refused_upto) = (0, 0, 0, None);
+    }
+
+    /// Answers the Logon that the exchange has sequenced as report `opened`, and starts the reports.
+    pub(crate) fn accept_logon(&mut self, now: Nanos, opened: ReportSeq) {
+        let is_accepted = match &mut self.binary {
+            Some(binary) => {
+                let after = binary.accept_logon(now, self.delivery.delivered(), opened);
+                after.map(|after| self.delivery.continue_after(after)).is_some()
+            }
+            None => self.fix.accept_logon(now).is_ok(),
+        };
+        if !is_accepted {
+            tracing::debug!(client = self.comp_id, "the client was gone before its logon was sequenced");
+        }
+        if self.is_logged_on() {
+            self.has_delivered = true;
+            self.delivery.start();
+            self.begin_hours(now);
+        }
     }
 
     // -- the session's schedule -----------------------------------------------------------------------------
@@ -313,7 +338,7 @@ impl ClientSession {
     }
 
     /// The session is logged on: its schedule says until when.
-    pub(crate) fn begin_hours(&mut self, now: Nanos) {
+    fn begin_hours(&mut self, now: Nanos) {
         self.closes_at = match self.schedule.state(now) {
             SessionState::Open(Some(period)) => Some(period.ends),
             SessionState::Closed { .. } => Some(now),
@@ -322,11 +347,6 @@ impl ClientSession {
     }
 
     // -- reports --------------------------------------------------------------------------------------------
-
-    pub(crate) fn start_reports(&mut self) {
-        self.has_delivered = true;
-        self.delivery.start();
-    }
 
     pub(crate) fn stop_reports(&mut self) {
         self.delivery.pause();
@@ -372,6 +392,11 @@ impl ClientSession {
         let header = *event.header();
         match self.delivery.handle_event(header.report, event.bytes()) {
             DeliveryDecision::Deliver => {
+                if let Some(connection) = &mut self.binary {
+                    binary::reports::report(connection, now, event)?;
+                    connection.handle_delivered(now, header.report);
+                    return Ok(None);
+                }
                 self.inherit_refusals(event, self.has_recorded_refusals, context);
                 if !self.poss_dup.handle_event(&event.data()?) {
                     self.fix.set_possible_resend(self.delivery.is_uncertain());
@@ -411,10 +436,10 @@ impl ClientSession {
         }
         for event in events(fetched) {
             let event = event?;
-            self.skip_lost(ReportSeq({ event.header().report }.0 - 1));
+            self.skip_lost(now, ReportSeq({ event.header().report }.0 - 1));
             self.report(now, &event, context)?;
         }
-        self.skip_lost(wanted.upto);
+        self.skip_lost(now, wanted.upto);
         let mut missing = None;
         for event in events(&held) {
             missing = missing.or(self.handle_event(now, &event?, context)?);
@@ -423,7 +448,7 @@ impl ClientSession {
     }
 
     /// Skips events up to this one that no log has any more.
-    fn skip_lost(&mut self, upto: ReportSeq) {
+    fn skip_lost(&mut self, now: Nanos, upto: ReportSeq) {
         let delivered = self.delivery.delivered();
         if delivered < upto {
             let (client, missing) = (&self.comp_id, upto.0 - delivered.0);
@@ -434,6 +459,10 @@ impl ClientSession {
                 "events of this session are in no log any more: its client gets no reports of them"
             );
             self.delivery.skip_to(upto);
+            if let Some(connection) = &mut self.binary {
+                connection.handle_lost_reports();
+                connection.handle_delivered(now, upto);
+            }
         }
     }
 

@@ -78,6 +78,11 @@ impl ReportDelivery {
         }
     }
 
+    /// The client has said itself which report it has got last.
+    pub(crate) fn continue_after(&mut self, report: ReportSeq) {
+        self.delivered = report;
+    }
+
     /// The client is logged on.
     pub(crate) fn start(&mut self) {
         self.state = DeliveryState::Live;

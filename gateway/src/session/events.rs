@@ -9,7 +9,7 @@ use archive::FetchedReports;
 use cluster::GatewayInstance;
 use wire::auction::Call;
 use wire::command::{GatewayOpen, OperatorAction};
-use wire::{Event, EventData, FrameError, Incarnation, InstrumentId, Nanos, NodeId, Seq};
+use wire::{Event, EventData, FrameError, Incarnation, InstrumentId, Nanos, NodeId, ReportSeq, Seq};
 
 impl ClientSessions {
     // -- this gateway's instance ----------------------------------------------------------------------------
@@ -152,7 +152,7 @@ impl ClientSessions {
             }
             EventData::SessionOpened(opened) => {
                 let owner = GatewayInstance { gateway: opened.gateway, incarnation: opened.incarnation };
-                self.handle_session_opened(now, index, owner);
+                self.handle_session_opened(now, index, owner, header.report);
                 self.clients[index].handle_opened(owner);
             }
             EventData::SessionReset(reset) => self.handle_session_reset(now, index, &reset.act),
@@ -216,7 +216,7 @@ impl ClientSessions {
     // -- the sessions' owners -------------------------------------------------------------------------------
 
     /// A session was logged on through a gateway. If it was this one, the client's Logon is answered.
-    fn handle_session_opened(&mut self, now: Nanos, index: usize, owner: GatewayInstance) {
+    fn handle_session_opened(&mut self, now: Nanos, index: usize, owner: GatewayInstance, report: ReportSeq) {
         let client = &mut self.clients[index];
         if owner == self.commands.instance {
             // This holds even if the client is gone already: no other gateway numbers its messages from here
@@ -230,23 +230,14 @@ impl ClientSessions {
                 && client.queued_logon.is_none()
                 && client.logon_requested_at.take().is_some()
             {
-                if client.fix.accept_logon(now).is_err() {
-                    tracing::debug!(
-                        client = client.comp_id,
-                        "the client was gone before its logon was sequenced"
-                    );
-                }
-                if client.fix.is_logged_on() {
-                    client.start_reports();
-                    client.begin_hours(now);
-                }
+                client.accept_logon(now, report);
                 self.enqueue(index);
             }
         } else if client.is_owned {
             client.release_ownership();
             client.is_open_at_exchange = client.logon_requested_at.is_some();
             tracing::warn!(client = client.comp_id, gateway = %owner.gateway, "the session was taken over through another gateway");
-            client.fix.logout(now, format_args!("logged on through another gateway"));
+            client.logout(now, format_args!("logged on through another gateway"));
             self.enqueue(index);
         }
     }
@@ -256,7 +247,7 @@ impl ClientSessions {
     fn handle_session_reset(&mut self, now: Nanos, index: usize, act: &OperatorAction) {
         let client = &mut self.clients[index];
         client.handle_reset();
-        if !client.fix.is_logged_on() {
+        if !client.is_logged_on() {
             return;
         }
         let (by, why) = (act.by, act.why);
@@ -266,7 +257,8 @@ impl ClientSessions {
             format!("the exchange has reset the numbers of this session ({by}: {why})")
         };
         tracing::warn!(client = client.comp_id, text, "logging the client out");
-        client.fix.logout(now, format_args!("{text}: log on with MsgSeqNum(34)=1"));
+        let remedy = if client.binary.is_some() { "log on again" } else { "log on with MsgSeqNum(34)=1" };
+        client.logout(now, format_args!("{text}: {remedy}"));
         self.enqueue(index);
     }
 }

@@ -92,7 +92,7 @@ impl ClientSessions {
             self.pending_logons.log_refusal(now, ConnectionRefusal::AlreadyConnected, &identified);
             return out(SessionOutput::Close(connection));
         }
-        client.fix.send_test_request(now);
+        client.probe(now);
         let earlier = self.duplicate_logons.add(now, connection, index, identified);
         earlier.into_iter().for_each(|earlier| out(SessionOutput::Close(earlier)));
         self.enqueue(index);
@@ -114,8 +114,7 @@ impl ClientSessions {
         let explains =
             identified.is_authenticated || is_addressed_to(&self.comp_id, &identified.received, now);
         client.fix.set_explains_refusals(explains);
-        client.fix.connected(now);
-        client.fix.handle_bytes(now, &identified.received);
+        client.connected(now, &identified.received);
         self.process_outputs(now, index, out);
     }
 
@@ -151,7 +150,7 @@ impl ClientSessions {
                 client = client.comp_id,
                 "the client has connected again, and its former connection is silent: that one is closed"
             );
-            client.fix.disconnected(now);
+            client.disconnected(now);
             self.close(now, index, fix::DisconnectReason::HeartbeatTimeout, out);
         }
         self.connect_session(now, index, connection, &identified, out);
@@ -265,6 +264,9 @@ impl ClientSessions {
                     break;
                 }
                 let client = &mut self.clients[index];
+                if client.binary.is_some() {
+                    client.reset_fix();
+                }
                 client.queued_logon = None;
                 client.logons_in_flight += 1;
                 client.is_open_at_exchange = true;

@@ -3,7 +3,6 @@
 use crate::exchange::used_ids::RequestIds;
 use crate::session::{ClientSessions, ConnectionId, Out, SessionOutput};
 use fix::DisconnectReason;
-use fix::session::Counters;
 use wire::Nanos;
 use wire::command::{LogoutReason, SessionLogout};
 
@@ -27,7 +26,7 @@ impl ClientSessions {
         self.pending_logons.handle_disconnected(connection);
         self.duplicate_logons.remove(connection);
         if let Some(index) = self.by_connection.remove(&connection) {
-            self.clients[index].fix.disconnected(now);
+            self.clients[index].disconnected(now);
             self.end_session(now, index, LogoutReason::Disconnected, out);
         }
     }
@@ -48,7 +47,7 @@ impl ClientSessions {
     /// Closes the connection of a session without waiting for the client's answer to a Logout.
     fn close_now(&mut self, now: Nanos, index: usize, out: Out<'_>) {
         if self.clients[index].connection.is_some() {
-            self.clients[index].fix.disconnected(now);
+            self.clients[index].disconnected(now);
             self.close(now, index, DisconnectReason::LogoutTimeout, out);
         }
     }
@@ -104,8 +103,9 @@ impl ClientSessions {
     /// Logs a client out that sends more messages than its hard limit allows.
     pub(super) fn enforce_hard_limit(&mut self, now: Nanos, index: usize, bytes: usize, out: Out<'_>) {
         let client = &mut self.clients[index];
-        let Counters { received, garbled, .. } = client.fix.counters();
-        let Some(limit) = self.quotas.count_received(now, index, received + garbled, bytes) else { return };
+        let Some(limit) = self.quotas.count_received(now, index, client.received_messages(), bytes) else {
+            return;
+        };
         tracing::warn!(
             client = client.comp_id,
             limit,
@@ -113,7 +113,7 @@ impl ClientSessions {
         );
         self.release_held(now, index, RequestIds::Unchecked, out);
         let client = &mut self.clients[index];
-        client.fix.logout(
+        client.logout(
             now,
             format_args!(
                 "too many messages: more than {limit} a second end a session; log on again, and send less"
@@ -133,7 +133,7 @@ impl ClientSessions {
         self.release_held(now, index, RequestIds::Unchecked, out);
         let client = &mut self.clients[index];
         tracing::warn!(client = client.comp_id, "a client does not read what it is told: logging it out");
-        client.fix.logout(now, format_args!("{SLOW_READER}"));
+        client.logout(now, format_args!("{SLOW_READER}"));
         self.process_outputs(now, index, out);
         self.close_now(now, index, out);
     }
@@ -146,7 +146,7 @@ impl ClientSessions {
             client = client.comp_id,
             "closing the connection: the client got so many messages since the last committed delivery mark that no other gateway could continue its numbers"
         );
-        client.fix.disconnected(now);
+        client.disconnected(now);
         self.close(now, index, DisconnectReason::LogoutTimeout, out);
     }
 
@@ -155,12 +155,12 @@ impl ClientSessions {
     /// Logs a client out when its schedule ends the session.
     pub(super) fn end_hours(&mut self, now: Nanos, index: usize) {
         let client = &mut self.clients[index];
-        if client.closes_at.is_some_and(|closes| closes <= now) && client.fix.is_logged_on() {
+        if client.closes_at.is_some_and(|closes| closes <= now) && client.is_logged_on() {
             client.closes_at = None;
             let text = client
                 .closed_text(now)
                 .unwrap_or_else(|| "the session's day is over: log on again".to_owned());
-            client.fix.logout(now, format_args!("{text}"));
+            client.logout(now, format_args!("{text}"));
         }
     }
 
@@ -181,7 +181,8 @@ impl ClientSessions {
         for index in std::mem::take(&mut self.pending_logouts) {
             let client = &mut self.clients[index];
             client.pending_logout = None;
-            client.fix.handle_bytes(now, &std::mem::take(&mut client.unprocessed));
+            let unprocessed = std::mem::take(&mut client.unprocessed);
+            client.handle_bytes(now, &unprocessed);
             self.process_outputs(now, index, out);
         }
         tracing::info!("an operator has ended the drain of this gateway: it accepts clients again");
@@ -218,8 +219,9 @@ impl ClientSessions {
             self.pending_logouts.remove(index);
             let client = &mut self.clients[*index];
             let Some((text, _)) = client.pending_logout.take() else { continue };
-            client.fix.logout(now, format_args!("{text}"));
-            client.fix.handle_bytes(now, &std::mem::take(&mut client.unprocessed));
+            client.logout(now, format_args!("{text}"));
+            let unprocessed = std::mem::take(&mut client.unprocessed);
+            client.handle_bytes(now, &unprocessed);
             self.process_outputs(now, *index, out);
         }
         due.len()
@@ -230,7 +232,7 @@ impl ClientSessions {
     pub fn handle_shutdown(&mut self, now: Nanos, out: Out<'_>) {
         for index in 0..self.clients.len() {
             self.release_held(now, index, RequestIds::Unchecked, out);
-            self.clients[index].fix.logout(now, format_args!("{SHUTDOWN}"));
+            self.clients[index].logout(now, format_args!("{SHUTDOWN}"));
             self.process_outputs(now, index, out);
             self.close_now(now, index, out);
         }

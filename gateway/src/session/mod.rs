@@ -1,9 +1,10 @@
-//! All clients' sessions of a gateway: what their connections and the exchange do goes in, commands and FIX
+//! All clients' sessions of a gateway: what their connections and the exchange do goes in, commands and
 //! messages come out.
 //!
 //! | file | job |
 //! |---|---|
 //! | `requests` | what a client sends: its requests go to the exchange, or are refused |
+//! | `binary`, `protocol` | the same in the binary protocol; what a session does alike in both |
 //! | `events` | what the exchange answers: events become reports |
 //! | `logons`, `logouts` | how a session begins and ends |
 //! | `client` | the state of one session |
@@ -14,6 +15,7 @@
 //! | `quotas` | how much a client may ask for |
 //! | `subscriptions` | clients that are told of trading phases |
 
+mod binary;
 mod client;
 mod delivery;
 mod events;
@@ -21,6 +23,7 @@ mod held;
 mod logons;
 mod logouts;
 mod poss_dup;
+mod protocol;
 mod quotas;
 mod refusal_log;
 mod requests;
@@ -172,7 +175,7 @@ pub struct ClientSessions {
     day_began: Nanos,
     /// The engine has the ids of all requests since then.
     ids_known_since: Nanos,
-    /// Sessions whose FIX core has outputs.
+    /// Sessions that have outputs.
     queue: Vec<usize>,
     /// Sessions that go on with a resend in the next cycle.
     resend_queue: Vec<usize>,
@@ -416,7 +419,7 @@ impl ClientSessions {
             self.clients[index].timer = None;
             self.give_up_logon(now, index);
             self.end_hours(now, index);
-            self.clients[index].fix.handle_timeout(now);
+            self.clients[index].handle_timeout(now);
             self.process_outputs(now, index, out);
         }
         while let Some(connection) = self.pending_logons.poll_closed(now) {
@@ -491,8 +494,8 @@ impl ClientSessions {
     fn set_timer(&mut self, index: usize) {
         let client = &mut self.clients[index];
         let logon = client.logon_requested_at.map(|since| since.saturating_add(logons::LOGON_TIMEOUT));
-        let closes = client.closes_at.filter(|_| client.fix.is_logged_on());
-        let Some(due) = client.fix.next_deadline().into_iter().chain(logon).chain(closes).min() else {
+        let closes = client.closes_at.filter(|_| client.is_logged_on());
+        let Some(due) = client.next_deadline().into_iter().chain(logon).chain(closes).min() else {
             return;
         };
         if client.timer.is_none_or(|set| due < set) {
@@ -513,7 +516,7 @@ impl ClientSessions {
     /// Updates the number of sessions that are logged on.
     fn update_count(&mut self, index: usize) {
         let client = &mut self.clients[index];
-        let is_logged_on = client.connection.is_some() && client.fix.is_logged_on();
+        let is_logged_on = client.connection.is_some() && client.is_logged_on();
         match (std::mem::replace(&mut client.is_counted, is_logged_on), is_logged_on) {
             (false, true) => self.logged_on += 1,
             (true, false) => self.logged_on -= 1,

@@ -83,7 +83,8 @@ impl Quotas {
                 | Request::PossResend(PossResendRequest::Cancel(_)))
                 | Err(_)
         );
-        let is_mass_request = matches!(request, Ok(Request::MassCancel(_) | Request::MassStatus(_)));
+        let is_mass_request =
+            matches!(request, Ok(Request::MassCancel(_) | Request::MassStatus(_) | Request::Definitions(_)));
         let quota = &mut self.sessions[client];
         let weight = match request {
             Ok(Request::Ledger(LedgerRequest::Batch(batch))) => batch.operations,

@@ -74,7 +74,11 @@ impl RefusedRequest {
                 ..
             })) => (b'G', client_seq, none),
             Request::MassCancel(MassCancel { client_seq, .. }) => (b'q', client_seq, none),
-            Request::Status(_) | Request::MassStatus(_) | Request::Ledger(_) | Request::ReferenceData(_) => {
+            Request::Status(_)
+            | Request::MassStatus(_)
+            | Request::Ledger(_)
+            | Request::ReferenceData(_)
+            | Request::Definitions(_) => {
                 return None;
             }
         };
@@ -118,9 +122,9 @@ pub(super) fn recorded(
 impl ClientSessions {
     /// This gateway answers a request without the exchange.
     pub(super) fn note_refusal(&mut self, now: Nanos, index: usize, request: &Request) {
-        if let Some(refused) =
-            RefusedRequest::of(request, now).filter(|_| self.instruments.rules.has_attachments())
-        {
+        // A binary client learns at its next logon that the request was not executed.
+        let is_recorded = self.instruments.rules.has_attachments() && self.clients[index].binary.is_none();
+        if let Some(refused) = RefusedRequest::of(request, now).filter(|_| is_recorded) {
             self.clients[index].refusals.add(refused);
         }
     }

@@ -4,6 +4,7 @@
 //!
 //! [`CommandSender::send`]: crate::exchange::admission::CommandSender::send
 
+use crate::binary;
 use crate::exchange::admission::Pressure;
 use crate::exchange::used_ids::RequestIds;
 use crate::fix::reports::{self, GatewayReportId};
@@ -11,6 +12,7 @@ use crate::fix::requests::{
     self, InvalidRequest, LedgerRequest, PossResendRequest, Refusal, RefusalReason, RefusedOrder, Request,
 };
 use crate::session::poss_dup::{IdRetention, PossDupRequest, is_of_former_day, refused_upto};
+use crate::session::protocol::Obstacle;
 use crate::session::quotas::QuotaExceeded;
 use crate::session::{ClientSessions, Out, SessionOutput};
 use fix::{Message, tags};
@@ -104,12 +106,12 @@ impl ClientSessions {
             client.unprocessed.extend_from_slice(bytes);
             return;
         }
-        client.fix.handle_bytes(now, bytes);
+        client.handle_bytes(now, bytes);
         self.process_outputs(now, index, out);
         self.enforce_hard_limit(now, index, bytes.len(), out);
     }
 
-    /// Carries out what a client's FIX session wants done.
+    /// Handles what a client has sent, and sends what waits for it.
     pub(super) fn process_outputs(&mut self, now: Nanos, index: usize, out: Out<'_>) {
         let client = &mut self.clients[index];
         if let Some(upto) = client.refused_upto
@@ -117,10 +119,25 @@ impl ClientSessions {
         {
             client.refused_upto = None;
         }
+        if client.binary.is_some() {
+            self.process_binary(now, index, out);
+        } else if !self.process_fix(now, index, out) {
+            return self.close_unmarked(now, index, out);
+        }
+        let missing = self.clients[index].fetch_missing();
+        self.missing_events.extend(missing.map(|reports| (reports, self.last_event)));
+        self.send_mark_if_due(now, index, out);
+        self.set_timer(index);
+        self.update_count(index);
+        self.queue_resend(index);
+    }
+
+    /// Carries out what a client's FIX session wants done. Returns false if it has sent too much since the last delivery mark.
+    fn process_fix(&mut self, now: Nanos, index: usize, out: Out<'_>) -> bool {
         loop {
             let client = &mut self.clients[index];
             if !client.may_send_more(self.commands.admission.committed()) {
-                return self.close_unmarked(now, index, out);
+                return false;
             }
             if client.held.is_some() {
                 break;
@@ -201,12 +218,7 @@ impl ClientSessions {
                 }
             }
         }
-        let missing = self.clients[index].fetch_missing();
-        self.missing_events.extend(missing.map(|reports| (reports, self.last_event)));
-        self.send_mark_if_due(now, index, out);
-        self.set_timer(index);
-        self.update_count(index);
-        self.queue_resend(index);
+        true
     }
 
     pub(super) fn handle_message(
@@ -283,13 +295,7 @@ impl ClientSessions {
             Ok(request) => match exceeded {
                 None => self.forward(now, index, *request, ids, out),
                 Some(exceeded) => {
-                    let fix = &mut self.clients[index].fix;
-                    fix.business_reject_current(
-                        now,
-                        0,
-                        request.id().text().as_str(),
-                        format_args!("{exceeded}"),
-                    );
+                    self.clients[index].refuse_for_now(now, Obstacle::Quota, request.id(), exceeded)
                 }
             },
             Err(refusal) => self.refuse(now, index, refusal),
@@ -343,7 +349,7 @@ impl ClientSessions {
             self.commands.send_checked(now, *order, ids, out);
         } else {
             let text = format_args!("{text}. An earlier order has this ClOrdID(11), and is not affected");
-            self.clients[index].fix.business_reject_current(now, 0, order.cl_ord_id.text().as_str(), text);
+            self.clients[index].refuse_for_now(now, Obstacle::Quota, order.cl_ord_id, text);
         }
     }
 
@@ -376,16 +382,16 @@ impl ClientSessions {
                 reports::answer(&mut client.fix, now, &id, &request, &self.instruments);
                 self.subscriptions.handle_request(index, &request);
             }
+            Request::Definitions(first) => {
+                if let Some(connection) = &mut client.binary {
+                    binary::reports::send_reference_data(connection, now, first, &self.instruments);
+                }
+            }
             Request::Ledger(ledger)
                 if self.is_halted || commands.admission.overload().is_some() && !ledger.ends_hold() =>
             {
                 let text = if self.is_halted { LEDGER_HALTED } else { LEDGER_BUSY };
-                client.fix.business_reject_current(
-                    now,
-                    4,
-                    request.id().text().as_str(),
-                    format_args!("{text}"),
-                );
+                client.refuse_for_now(now, Obstacle::Unavailable, request.id(), text);
             }
             _ if is_full => {
                 let text = if request.is_query() {
@@ -393,12 +399,7 @@ impl ClientSessions {
                 } else {
                     "the exchange core cannot be reached; nothing was changed, try again later"
                 };
-                client.fix.business_reject_current(
-                    now,
-                    4,
-                    request.id().text().as_str(),
-                    format_args!("{text}"),
-                );
+                client.refuse_for_now(now, Obstacle::Unavailable, request.id(), text);
             }
             // The engine refuses it, and reports how the order stands.
             Request::Replace(body)
@@ -468,6 +469,9 @@ impl ClientSessions {
     fn refuse_order(&mut self, now: Nanos, index: usize, refused: &RefusedOrder, is_current: bool) {
         let id = self.next_report_id();
         let client = &mut self.clients[index];
+        if client.binary.is_some() {
+            return client.refuse_for_now(now, Obstacle::Unavailable, refused.cl_ord_id, &refused.text);
+        }
         let attached = if is_current { client.attached.get() } else { Attachments::NONE };
         reports::refuse_order(&mut client.fix, now, &id, refused, attached);
     }

@@ -43,6 +43,8 @@ struct TestConnection {
     loses_output: bool,
     /// The client uses another connection by now, and only answers a Logout here.
     is_left: bool,
+    /// It has begun with a message of the binary protocol. Its output stays in `to_client`.
+    is_binary: bool,
 }
 
 /// The process of a gateway.
@@ -439,6 +441,18 @@ impl Harness {
         self.connections.get_mut(&connection).unwrap().to_gateway.extend_from_slice(bytes);
     }
 
+    /// Opens a connection for the binary protocol.
+    pub(crate) fn open_binary_connection(&mut self, gateway: usize) -> ConnectionId {
+        let connection = self.open(gateway, HOME);
+        self.connections.get_mut(&connection).unwrap().is_binary = true;
+        connection
+    }
+
+    /// Takes the gateway's bytes on such a connection.
+    pub(crate) fn take_bytes(&mut self, connection: ConnectionId) -> Vec<u8> {
+        std::mem::take(&mut self.connections.get_mut(&connection).unwrap().to_client)
+    }
+
     pub(crate) fn is_closed(&self, connection: ConnectionId) -> bool {
         self.connections[&connection].is_closed
     }
@@ -698,6 +712,9 @@ fn carry_out(output: ClientOutput<'_>, connections: &mut BTreeMap<ConnectionId, 
             assert!(!entry.is_closed, "no message is sent over a closed connection");
             if !entry.loses_output {
                 entry.to_client.extend_from_slice(bytes);
+            }
+            if entry.is_binary {
+                return;
             }
             let messages = FixMessage::all_of(bytes);
             messages.iter().for_each(FixMessage::check);

@@ -4,6 +4,7 @@
 
 mod any_order;
 mod beginning;
+mod binary;
 mod broker_fields;
 mod cancel_on_disconnect;
 mod commit;

@@ -51,7 +51,7 @@ pub(crate) fn gateway(args: &GatewayArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn listener(node: &NodeEntry, tls: bool) -> Option<SocketAddr> {
+pub(super) fn listener(node: &NodeEntry, tls: bool) -> Option<SocketAddr> {
     if tls { node.listeners.fix_tls } else { node.listeners.fix }
 }
 

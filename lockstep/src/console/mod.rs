@@ -1,5 +1,6 @@
 //! The operators' console, one module for each command or group of commands.
 
+pub(crate) mod client;
 pub(crate) mod configuration;
 pub(crate) mod copy_ids;
 pub(crate) mod credential;

@@ -2,8 +2,8 @@
 //! arrive up to `timing.lead` later. Reads wait for them, and an order can be changed at once.
 
 use crate::app::App;
-use crate::json::{Decimals, Order, Status, names};
-use crate::pending::OrderReport;
+use crate::json::{Decimals, Order, Status, average_price, names};
+use crate::pending::{AveragePrice, OrderReport};
 use crate::state::{ExchangeState, entered_as};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -42,7 +42,10 @@ impl KnownOrder {
         self.json.quantity = self.decimals.qty_text(self.terms.qty);
         self.json.filled_quantity = self.decimals.qty_text(report.filled);
         self.json.remaining_quantity = self.decimals.qty_text(report.open);
-        self.json.average_price = (report.filled > Qty(0)).then(|| report.average.clone());
+        self.json.average_price = (report.filled > Qty(0)).then(|| match &report.average {
+            AveragePrice::Text(text) => text.clone(),
+            AveragePrice::Of(notional) => average_price(*notional, report.filled, self.decimals.price),
+        });
         self.json.status = Status::from(report.status);
         self
     }

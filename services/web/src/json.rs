@@ -11,7 +11,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 use wire::event::{Liquidity, OrderStatus, OrderView};
 use wire::terms::{self, InstrumentTerms, PostOnly, Terms};
-use wire::{ClOrdId, InstrumentId, Nanos, Price, Qty, SessionId};
+use wire::{ClOrdId, InstrumentId, Nanos, Notional, Price, Qty, SessionId};
 
 pub(crate) use fix::amount::format as amount;
 
@@ -242,17 +242,7 @@ impl Order {
         let terms = view.terms;
         let (symbol, decimals) = names(state, terms.instrument);
         let price = |price: Price| (price != Price(0)).then(|| decimals.price_text(price));
-        let average = ({ view.cum } > Qty(0)).then(|| {
-            let mut text = Vec::with_capacity(24);
-            decimal::write_average(
-                &mut text,
-                { view.notional }.0,
-                { view.cum }.0,
-                decimals.price,
-                decimals.price + 2,
-            );
-            String::from_utf8(text).expect("digits and a point")
-        });
+        let average = ({ view.cum } > Qty(0)).then(|| average_price(view.notional, view.cum, decimals.price));
         Self {
             id: { view.order }.to_string(),
             client_order_id: state.hashed_keys.text(entered_as),
@@ -615,4 +605,11 @@ pub(crate) fn names(state: &ExchangeState, instrument: InstrumentId) -> (String,
         || (instrument.to_string(), Decimals::default()),
         |it| ({ it.terms.symbol }.to_string(), Decimals::of(&it.terms)),
     )
+}
+
+/// An order's average price, with two more decimals than prices have.
+pub(crate) fn average_price(notional: Notional, filled: Qty, price_decimals: u8) -> String {
+    let mut text = Vec::with_capacity(24);
+    decimal::write_average(&mut text, notional.0, filled.0, price_decimals, price_decimals + 2);
+    String::from_utf8(text).expect("digits and a point")
 }

@@ -15,7 +15,7 @@ use crate::keys::ApiKeys;
 use crate::pending::{OutcomeTracker, PendingRequests};
 use crate::rate_limit::RateLimiter;
 use crate::rebuild::Rebuild;
-use crate::router::{OrderRouter, SessionConfig, TlsTrust};
+use crate::router::{OrderRouter, Protocol, SessionConfig, TlsTrust};
 use crate::state::ExchangeState;
 use anyhow::Context;
 use axum::Router;
@@ -67,9 +67,15 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
         (Arc::<PendingRequests>::default(), Arc::<Channels>::default(), Arc::<LatencySamples>::default());
     let progress = Progress::default();
     let (public, private) = (runtime()?, runtime()?);
+    let protocol = tokio::sync::watch::Sender::new(None);
     let router = node.api.map(|_| {
         let _inside = private.enter();
-        anyhow::Ok(OrderRouter::open(session_configs(configuration, &keys)?, *clock, &pending))
+        anyhow::Ok(OrderRouter::open(
+            session_configs(configuration, &keys)?,
+            *clock,
+            &pending,
+            &protocol.subscribe(),
+        ))
     });
     let router = router.transpose()?;
     let conflator = FeedConflator::new(&state, *clock);
@@ -129,6 +135,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     let mut handler = EventHandler {
         state,
         pending,
+        protocol,
         channels,
         latency,
         clock: *clock,
@@ -224,7 +231,7 @@ fn start_server(runtime: Runtime, name: &str, shutdown: &Shutdown) -> anyhow::Re
     })
 }
 
-/// The FIX sessions of the keys, distributed over the gateways.
+/// The sessions of the keys, distributed over the gateways.
 fn session_configs(configuration: &Configuration, keys: &ApiKeys) -> anyhow::Result<Vec<SessionConfig>> {
     let trust = configuration.web.gateways.as_ref().map(trust).transpose()?;
     let listens = |node: &NodeEntry| {
@@ -273,6 +280,8 @@ fn limits(configuration: &Configuration) -> market::Limits {
 pub(crate) struct EventHandler {
     pub(crate) state: Arc<RwLock<ExchangeState>>,
     pub(crate) pending: Arc<PendingRequests>,
+    /// Tells the router what the rules allow.
+    protocol: tokio::sync::watch::Sender<Option<Protocol>>,
     pub(crate) channels: Arc<Channels>,
     pub(crate) latency: Arc<LatencySamples>,
     pub(crate) clock: Clock,
@@ -312,6 +321,18 @@ impl EventHandler {
     fn close(self) {
         let (position, state) = self.save();
         self.checkpoints.write_last(position, || (state, vec![self.files]));
+    }
+
+    /// Earlier rules count only once the state is current: the events may be those of the past.
+    fn choose_protocol(&self, is_current: bool) {
+        if *self.protocol.borrow() == Some(Protocol::Binary) {
+            return;
+        }
+        let has_rules_6 = self.state.read().unwrap_or_else(PoisonError::into_inner).has_rules_6();
+        if has_rules_6 || is_current {
+            let protocol = Some(if has_rules_6 { Protocol::Binary } else { Protocol::Fix });
+            self.protocol.send_if_modified(|known| std::mem::replace(known, protocol) != protocol);
+        }
     }
 
     /// Applies the events of a command under one lock.
@@ -409,6 +430,7 @@ impl FollowerNode for EventHandler {
             self.checkpoints.write(now, position, state, vec![self.files.clone()]);
         }
         let current = self.progress.is_current(now);
+        self.choose_protocol(current);
         let begins = current && !self.channels.is_current();
         if self.outcomes.is_idle() && !self.conflator.is_due(now) && !begins {
             return Ok(());

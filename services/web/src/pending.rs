@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use tokio::sync::oneshot;
 use wire::event::{Event, EventData, OrderStatus, RejectReason};
-use wire::{ClOrdId, EventExtension, Nanos, OrderId, Outbound, Qty, Seq, SessionId};
+use wire::{ClOrdId, EventExtension, Nanos, Notional, OrderId, Outbound, Qty, Seq, SessionId};
 
 /// An order behind a request, as its reports show it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,7 +23,15 @@ pub(crate) struct OrderReport {
     pub(crate) filled: Qty,
     pub(crate) open: Qty,
     /// The average price of its fills.
-    pub(crate) average: String,
+    pub(crate) average: AveragePrice,
+}
+
+/// An average price, as the protocol has it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum AveragePrice {
+    Text(String),
+    /// It follows from price times quantity, summed over the fills.
+    Of(Notional),
 }
 
 /// The outcome of a request.

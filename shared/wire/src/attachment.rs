@@ -10,7 +10,7 @@ use crate::{MAX_MESSAGE_LEN, Money, OrderId, Price};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// Bytes of the kind and the length before each attachment.
-const HEAD_LEN: usize = 3;
+pub(crate) const HEAD_LEN: usize = 3;
 /// Bytes of the length of all attachments, with which the message ends.
 pub const TRAILER_LEN: usize = 2;
 /// Attachments of a request whose kind is below this one come back in its events.

@@ -10,9 +10,11 @@ use fix::{Config, DisconnectReason, MemoryOutbox, Output, Session, tags};
 use std::collections::{BTreeMap, BTreeSet};
 use wire::{ClOrdId, Nanos, SessionId};
 
+pub(crate) mod binary;
 mod messages;
 mod requests;
 
+use binary::BinaryClient;
 use messages::ClientMessage;
 
 /// A connection between a client and a gateway. Numbers are not used again.
@@ -137,6 +139,8 @@ struct Client {
 #[derive(Debug)]
 pub struct Clients {
     clients: Vec<Client>,
+    /// Its index follows those of the others.
+    binary: Option<BinaryClient>,
     next_connection: Connection,
 }
 
@@ -175,13 +179,19 @@ impl Clients {
                 reports: 0,
             }
         };
-        Self { clients: (0..plan.clients).map(|n| client(n, random.fork())).collect(), next_connection: 0 }
+        let clients = (0..plan.clients).map(|n| client(n, random.fork())).collect();
+        let has_binary = plan.configuration.sessions.iter().any(|session| session.comp_id == binary::COMP_ID);
+        Self {
+            clients,
+            binary: has_binary.then(|| BinaryClient::new(plan, random.fork())),
+            next_connection: 0,
+        }
     }
 
     /// The number of clients.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.clients.len()
+        self.clients.len() + self.binary.iter().len()
     }
 
     /// Whether there are no clients.
@@ -193,19 +203,25 @@ impl Clients {
     /// Reports that all clients have received.
     #[must_use]
     pub fn reports(&self) -> u64 {
-        self.clients.iter().map(|client| client.reports).sum()
+        self.clients
+            .iter()
+            .map(|client| client.reports)
+            .chain(self.binary.iter().map(|client| client.reports))
+            .sum()
     }
 
     /// Requests that all clients have made.
     #[must_use]
     pub fn requests(&self) -> u64 {
-        self.clients.iter().map(|client| u64::from(client.requests)).sum()
+        let binary = self.binary.iter().map(|client| client.requests);
+        self.clients.iter().map(|client| client.requests).chain(binary).map(u64::from).sum()
     }
 
     /// Whether all requests are made and answered.
     #[must_use]
     pub fn all_answered(&self) -> bool {
         self.clients.iter().all(|client| client.requests_left == 0 && client.pending.is_empty())
+            && self.binary.iter().all(BinaryClient::all_answered)
     }
 
     /// A client that lacks a report, as text.
@@ -220,6 +236,7 @@ impl Clients {
                 Some(format!("{} was not told of event {missing}", client.comp_id))
             })
             .next()
+            .or_else(|| self.binary.as_ref()?.missing_report(checker))
     }
 
     /// The state of every client, as text.
@@ -235,7 +252,12 @@ impl Clients {
                 fix.is_logged_on()
             )
         };
-        self.clients.iter().map(waits).collect::<Vec<_>>().join("; ")
+        self.clients
+            .iter()
+            .map(waits)
+            .chain(self.binary.iter().map(|client| format!("{client:?}")))
+            .collect::<Vec<_>>()
+            .join("; ")
     }
 
     /// Has a client send a request to the ledger until it is answered. Returns false if one with this id waits.
@@ -266,7 +288,12 @@ impl Clients {
     /// The client that has this connection.
     #[must_use]
     pub fn client_of(&self, connection: Connection) -> Option<usize> {
-        self.clients.iter().position(|client| client.connection == Some(connection))
+        let binary = self.binary.iter().map(|client| client.connection);
+        self.clients
+            .iter()
+            .map(|client| client.connection)
+            .chain(binary)
+            .position(|own| own == Some(connection))
     }
 
     /// Runs a client. `gateways` has the process of each gateway that listens.
@@ -278,8 +305,12 @@ impl Clients {
         checker: &HistoryChecker,
         actions: &mut Vec<ClientAction>,
     ) -> Verdict {
-        let Self { clients, next_connection } = self;
-        let client = &mut clients[client];
+        let Self { clients, binary, next_connection } = self;
+        let Some(client) = clients.get_mut(client) else {
+            return binary
+                .iter_mut()
+                .try_for_each(|client| client.run(now, (gateways, next_connection), checker, actions));
+        };
         client.connect(now, gateways, next_connection, actions);
         client.fix.handle_timeout(local_time(now));
         client.handle_outputs(now, checker, actions)?;
@@ -289,14 +320,18 @@ impl Clients {
 
     /// A gateway has sent bytes.
     pub fn handle_bytes(&mut self, connection: Connection, now: Nanos, bytes: &[u8]) {
-        if let Some(at) = self.client_of(connection) {
+        if let Some(binary) = self.binary.as_mut().filter(|binary| binary.connection == Some(connection)) {
+            binary.handle_bytes(now, bytes);
+        } else if let Some(at) = self.client_of(connection) {
             self.clients[at].fix.handle_bytes(local_time(now), bytes);
         }
     }
 
     /// A gateway has closed a connection, or its process has ended.
     pub fn handle_closed(&mut self, connection: Connection, now: Nanos) {
-        if let Some(at) = self.client_of(connection) {
+        if let Some(binary) = self.binary.as_mut().filter(|binary| binary.connection == Some(connection)) {
+            binary.handle_closed(now);
+        } else if let Some(at) = self.client_of(connection) {
             let client = &mut self.clients[at];
             client.fix.disconnected(local_time(now));
             client.schedule_reconnect(now);
@@ -306,11 +341,15 @@ impl Clients {
     /// When a client runs next if no message arrives.
     #[must_use]
     pub fn next_deadline(&self, client: usize, now: Nanos) -> Nanos {
-        self.clients[client].next_deadline(now)
+        match &self.binary {
+            Some(binary) if client == self.clients.len() => binary.next_deadline(now),
+            _ => self.clients[client].next_deadline(now),
+        }
     }
 
     /// Acknowledged history may be lost: the outcomes so far are not checked.
     pub fn forget_history(&mut self) {
+        self.binary.iter_mut().for_each(BinaryClient::forget_history);
         for client in &mut self.clients {
             client.outcomes.clear();
             client.status_requests.clear();
@@ -341,7 +380,7 @@ impl Clients {
                 }
             }
         }
-        Ok(())
+        self.binary.iter().try_for_each(|client| client.check_outcomes(checker))
     }
 }
 

@@ -181,6 +181,11 @@ impl HistoryChecker {
         self.is_after_loss
     }
 
+    /// Whether an engine has published events that are not those of the history.
+    pub(crate) fn has_diverged(&self) -> bool {
+        !self.excused.is_empty()
+    }
+
     /// How often a request is in the history.
     #[must_use]
     pub fn times_requested(&self, session: SessionId, name: ClOrdId) -> u64 {

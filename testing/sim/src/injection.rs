@@ -315,9 +315,13 @@ impl Simulation {
         let voting = |at: usize| {
             let incarnation =
                 self.disks[at].as_ref().map_or(Incarnation(0), |disk| disk.durable_state().incarnation);
-            self.control
-                .current_voters()
-                .contains(Voter { node: self.configuration.nodes[at].id, incarnation })
+            let node = self.configuration.nodes[at].id;
+            // A logger that is back with a replaced incarnation is about to give its vote up (L6).
+            self.control.current_voters().contains(Voter { node, incarnation })
+                && self
+                    .control
+                    .issued_incarnation(node)
+                    .is_none_or(|issued| issued.incarnation <= incarnation)
         };
         let loggers: Vec<_> =
             (0..self.hosts.len()).filter(|at| self.hosts[*at].role == Role::Logger).collect();

@@ -33,6 +33,9 @@ struct Arguments {
     /// Nodes share three processes, and two loggers keep a journal of events.
     #[arg(long, conflicts_with = "host_faults")]
     processes: bool,
+    /// A client of the binary protocol trades and transfers money beside those of FIX.
+    #[arg(long, conflicts_with_all = ["host_faults", "processes"])]
+    binary: bool,
     /// Print everything that happens.
     #[arg(long)]
     trace: bool,
@@ -59,6 +62,7 @@ fn run(seed: u64, arguments: &Arguments) -> Outcome {
     let plan = match (arguments.host_faults, arguments.processes) {
         (true, _) => Plan::with_host_faults(seed),
         (_, true) => Plan::with_shared_processes(seed),
+        _ if arguments.binary => Plan::with_binary_client(seed),
         _ => Plan::of(seed),
     };
     run_plan(plan, arguments.trace)
@@ -147,6 +151,8 @@ fn campaign(arguments: &Arguments) -> ExitCode {
         " --host-faults"
     } else if arguments.processes {
         " --processes"
+    } else if arguments.binary {
+        " --binary"
     } else {
         ""
     };

@@ -102,6 +102,35 @@ close = "08:01:00"
         Self::with_text(seed, |text| text)
     }
 
+    /// The plan of a seed with a client of the binary protocol beside those of FIX.
+    ///
+    /// # Panics
+    /// As [`Plan::of`].
+    #[must_use]
+    pub fn with_binary_client(seed: u64) -> Self {
+        use crate::clients::binary::{COMP_ID, NUMBER};
+        let session = format!(
+            r#"
+[[participant]]
+id = {NUMBER}
+name = "Binary"
+
+[[account]]
+id = {NUMBER}
+participant = {NUMBER}
+money = [{{ currency = "USD", amount = "100000" }}]
+shares = [{{ symbol = "ABC", qty = 300 }}]
+
+[[session]]
+id = {NUMBER}
+comp_id = "{COMP_ID}"
+participant = {NUMBER}
+"#
+        );
+        // The configuration's commands must fit into the frames that can be uncommitted.
+        Self::with_text(seed, |text| text.replace("uncommitted = 48", "uncommitted = 56") + &session)
+    }
+
     /// The plan of a seed in the shape of `lockstep init`: the nth node of each role is in the nth process, and two loggers keep a
     /// journal of events. Beside the other faults, one process dies as a whole.
     ///

@@ -44,6 +44,26 @@ pub(crate) struct BatchRequest {
     only_ends_holds: bool,
 }
 
+impl BatchRequest {
+    /// Attaches the operations. What the client says of their ids is dropped: only the gateway's index is trusted.
+    pub(crate) fn attach(
+        command: LedgerBatch,
+        id: ClOrdId,
+        operations: Operations<'_>,
+        attached: &mut AttachmentBuffer,
+    ) -> Self {
+        let mut request = Self { command, id, operations: 0, only_ends_holds: true };
+        attached.add_with(AttachmentKind::Operations, |to| {
+            for Operation { action, attachments, is_linked, .. } in operations.iter() {
+                request.operations += 1;
+                request.only_ends_holds &= matches!(action, Action::Resolve(_) | Action::ResolveSent(_));
+                Operation { is_linked, ..Operation::new(action, attachments) }.write(to);
+            }
+        });
+        request
+    }
+}
+
 /// A request to the ledger.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum LedgerRequest {
@@ -265,7 +285,6 @@ impl RequestReader<'_> {
         Ok(ResolveHold { session, client_seq, id: self.id, hold, amount, action, reserved: [0; 7] })
     }
 
-    /// Attaches the operations. What the client says of their ids is dropped: only the gateway's index is trusted.
     fn batch(
         &self,
         command: LedgerBatch,
@@ -277,15 +296,7 @@ impl RequestReader<'_> {
         }
         let operations = Operations::read(bytes)
             .map_err(|error| self.refused(UNSUPPORTED, format!("RawData(96): {error}")))?;
-        let mut request = BatchRequest { command, id: self.id, operations: 0, only_ends_holds: true };
-        attached.add_with(AttachmentKind::Operations, |to| {
-            for Operation { action, attachments, is_linked, .. } in operations.iter() {
-                request.operations += 1;
-                request.only_ends_holds &= matches!(action, Action::Resolve(_) | Action::ResolveSent(_));
-                Operation { is_linked, ..Operation::new(action, attachments) }.write(to);
-            }
-        });
-        Ok(LedgerRequest::Batch(request))
+        Ok(LedgerRequest::Batch(BatchRequest::attach(command, self.id, operations, attached)))
     }
 
     /// What the command with legs cannot hold becomes a batch of one operation.

@@ -24,7 +24,7 @@ const NOT_SUPPORTED: u64 = 0;
 const UNKNOWN_SECURITY: u64 = 1;
 
 /// The longest delay of a mass cancel: a day.
-const MAX_CANCEL_AFTER_MS: u32 = 86_400_000;
+pub(crate) const MAX_CANCEL_AFTER_MS: u32 = 86_400_000;
 
 /// The open orders of the session that a request selects.
 struct OrderSelection {

@@ -24,8 +24,8 @@ use wire::{
 use zerocopy::TryFromBytes;
 
 pub(crate) use attachments::repeated_fields_of;
-pub(crate) use ledger::LedgerRequest;
-pub(crate) use mass::{RefusedMassCancel, RefusedQuery};
+pub(crate) use ledger::{BatchRequest, LedgerRequest};
+pub(crate) use mass::{MAX_CANCEL_AFTER_MS, RefusedMassCancel, RefusedQuery};
 pub(crate) use reference_data::{InstrumentFilter, ReferenceDataRequest, SubscriptionType, Topic};
 
 /// A client's request.
@@ -41,6 +41,8 @@ pub(crate) enum Request {
     Ledger(LedgerRequest),
     /// Answered by the gateway.
     ReferenceData(ReferenceDataRequest),
+    /// Reference data in the binary protocol, from this instrument on. Answered by the gateway.
+    Definitions(InstrumentId),
     /// The client may have sent it before (97=Y). If it has come before, the engine reports how the order
     /// stands. Needs rules 2.
     PossResend(PossResendRequest),
@@ -91,7 +93,7 @@ pub(crate) fn refuse<B: Copy>(body: B, reason: RefusalReason, text: &str) -> Ext
 impl Request {
     /// Whether the request changes nothing.
     pub(crate) fn is_query(&self) -> bool {
-        matches!(self, Self::Status(_) | Self::MassStatus(_) | Self::ReferenceData(_))
+        matches!(self, Self::Status(_) | Self::MassStatus(_) | Self::ReferenceData(_) | Self::Definitions(_))
     }
 
     /// The client's id of the request: ClOrdID (11), or the id of a query.
@@ -103,6 +105,7 @@ impl Request {
             | Self::MassCancel(MassCancel { cl_ord_id, .. })
             | Self::Status(StatusRequest { cl_ord_id, .. }) => *cl_ord_id,
             Self::Ledger(request) => request.id(),
+            Self::Definitions(_) => ClOrdId::default(),
             Self::MassStatus(MassStatusRequest { request, .. })
             | Self::ReferenceData(ReferenceDataRequest { id: request, .. }) => *request,
             Self::PossResend(PossResendRequest::New(Extended {

@@ -14,7 +14,7 @@ use crate::history::{FinishedOrder, LogKey};
 use crate::idempotency::{self, IdempotencyKey};
 use crate::json::{Decimals, Order, millis};
 use crate::pending::RequestOutcome;
-use crate::router::{CancelScope, FixRequest, RequestError, RequestKind};
+use crate::router::{CancelScope, ExchangeRequest, RequestError, RequestKind};
 use crate::state::{ExchangeState, ExecutedRequest};
 use axum::http::StatusCode;
 use std::sync::Arc;
@@ -145,7 +145,8 @@ async fn place_order(
                 (amount, state.ledger.money_decimals(&instrument.terms)),
             )
         });
-        let request = FixRequest { cl_ord_id, symbol, side: terms.side, kind };
+        let request =
+            ExchangeRequest { cl_ord_id, instrument: terms.instrument, symbol, side: terms.side, kind };
         if let Some(key) = &key {
             app.hashed_keys.remember(cl_ord_id, key);
         }
@@ -284,7 +285,13 @@ async fn alter(
     is_same: &impl Fn(&ExecutedRequest) -> bool,
 ) -> Answered {
     let cl_ord_id = cl_ord_id_of(app, key);
-    let request = FixRequest { cl_ord_id, symbol, side: known.terms.side, kind };
+    let request = ExchangeRequest {
+        cl_ord_id,
+        instrument: known.terms.instrument,
+        symbol,
+        side: known.terms.side,
+        kind,
+    };
     match send_request(app, trader, request).await? {
         RequestOutcome::Reported(report) if report.order == id => {
             if matches!(kind, RequestKind::Replace(..)) {
@@ -326,12 +333,21 @@ pub(crate) async fn cancel_all(
     {
         return cancelled(orders);
     }
-    let (scope, symbol) = match symbol {
-        Some(symbol) => (CancelScope::Symbol, instrument(&app.state(), symbol)?.terms.symbol),
-        None => (CancelScope::Session, Symbol::default()),
+    let (scope, instrument, symbol) = match symbol {
+        Some(symbol) => {
+            let terms = instrument(&app.state(), symbol)?.terms;
+            (CancelScope::Symbol, terms.instrument, terms.symbol)
+        }
+        None => (CancelScope::Session, InstrumentId(0), Symbol::default()),
     };
     let cl_ord_id = cl_ord_id_of(app, key.as_ref());
-    let request = FixRequest { cl_ord_id, symbol, side: Side::Buy, kind: RequestKind::CancelAll(scope) };
+    let request = ExchangeRequest {
+        cl_ord_id,
+        instrument,
+        symbol,
+        side: Side::Buy,
+        kind: RequestKind::CancelAll(scope),
+    };
     match send_request(app, trader, request).await? {
         RequestOutcome::CancelledAll { orders, event } => {
             app.answered.record_event(event);
@@ -359,7 +375,13 @@ pub(crate) async fn cancel_after(
     delay_ms: u64,
 ) -> Result<(), Problem> {
     let kind = RequestKind::CancelAll(CancelScope::SessionAfter(delay_ms));
-    let request = FixRequest { cl_ord_id, symbol: Symbol::default(), side: Side::Buy, kind };
+    let request = ExchangeRequest {
+        cl_ord_id,
+        instrument: InstrumentId(0),
+        symbol: Symbol::default(),
+        side: Side::Buy,
+        kind,
+    };
     executed_order(app, InstrumentId(0), send_request(app, trader, request).await?).map(|_| ())
 }
 
@@ -446,7 +468,11 @@ fn read_own_key(fields: &mut Fields) -> Result<Option<IdempotencyKey>, Problem> 
     IdempotencyKey::new(&text).map(Some).ok_or_else(wrong)
 }
 
-async fn send_request(app: &App, trader: Trader, request: FixRequest) -> Result<RequestOutcome, Problem> {
+async fn send_request(
+    app: &App,
+    trader: Trader,
+    request: ExchangeRequest,
+) -> Result<RequestOutcome, Problem> {
     let Some(router) = &app.router else {
         let detail = "no orders are taken here";
         return Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail));

@@ -2,7 +2,6 @@
 //!
 //! The exchange executes each id once, so a request is simply sent again after its connection was lost.
 
-use super::batch::BatchOutcome;
 use super::report::{LedgerReport, LedgerResult};
 use super::session::FixClient;
 use fix::tags::{self, msg_type};
@@ -300,13 +299,10 @@ impl FixClient {
     /// Handles the outcome of a request to the ledger. Returns false for any other message.
     pub(super) fn handle_ledger_message(&mut self, message: &Message<'_>) -> bool {
         let get = |tag| message.get(tag).unwrap_or_default();
-        let number = |tag| message.str(tag).ok()?.parse::<u64>().ok();
         let session = self.config.session;
         if message.msg_type() == msg_type::LEDGER_REPORT.as_bytes() {
             let Some(report) = self.reports.read(message) else { return true };
-            if let Some((token, place)) = number(tags::BATCH_ID).zip(number(tags::OPERATION_NUMBER)) {
-                self.batches.handle_report(token, place, report);
-            } else if let Some(Ok(id)) = message.get(tags::LEDGER_REQ_ID).map(ClOrdId::encode) {
+            if let Some(Ok(id)) = message.get(tags::LEDGER_REQ_ID).map(ClOrdId::encode) {
                 self.ledger.resolve(session, id, LedgerOutcome::Reported(Box::new(report)));
             }
             return true;
@@ -318,11 +314,7 @@ impl FixClient {
         }
         let reason = String::from_utf8_lossy(get(tags::TEXT)).into_owned();
         let retryable = get(tags::BUSINESS_REJECT_REASON) != b"3";
-        if get(tags::REF_MSG_TYPE) == msg_type::LEDGER_BATCH_REQUEST.as_bytes() {
-            if let Some(token) = number(tags::BUSINESS_REJECT_REF_ID) {
-                self.batches.resolve(token, BatchOutcome::GatewayRejected { reason, retryable });
-            }
-        } else if let Ok(id) = ClOrdId::encode(get(tags::BUSINESS_REJECT_REF_ID)) {
+        if let Ok(id) = ClOrdId::encode(get(tags::BUSINESS_REJECT_REF_ID)) {
             self.ledger.resolve(session, id, LedgerOutcome::GatewayRejected { reason, retryable });
         }
         true

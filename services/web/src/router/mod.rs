@@ -1,31 +1,32 @@
-//! Routes requests to the exchange. Each API key belongs to a FIX session, so its orders have the same
-//! admission, limits and permissions as any others, and the exchange needs no knowledge of HTTP.
+//! Routes requests to the exchange. Each API key belongs to a session, so its orders have the same admission, limits and permissions
+//! as any others, and the exchange needs no knowledge of HTTP. Sessions use the binary protocol (`binary`); before rules 6, when
+//! gateways may be of an earlier release, they use FIX (the other files).
 
-mod batch;
+mod binary;
 mod ledger;
 mod operation;
 mod report;
 mod request;
 mod session;
 
-pub(crate) use batch::fits_batch;
+pub(crate) use binary::request_operations;
 pub(crate) use ledger::{Currency, LedgerOutcome, LedgerRequest};
-pub(crate) use operation::OwnedOperation;
+pub(crate) use operation::{OwnedOperation, fits_batch};
 pub(crate) use report::{LedgerReport, LedgerResult, ReportedBalance};
-pub(crate) use request::{CancelScope, FixRequest, RequestKind};
+pub(crate) use request::{CancelScope, ExchangeRequest, RequestKind};
 pub(crate) use session::{SessionConfig, TlsTrust};
 
 use crate::pending::{PendingRequests, RequestOutcome};
-use batch::{Batch, BatchOutcome, PendingBatch};
+use client::Client;
 use node::Clock;
-use session::{FixClient, Submission};
+use session::FixClient;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{mpsc, oneshot, watch};
-use tokio::time::{Instant, timeout_at};
+use tokio::sync::{mpsc, watch};
+use tokio::time::{Instant, timeout, timeout_at};
 use wire::terms::Side;
-use wire::{ClOrdId, SessionId, Symbol};
+use wire::{ClOrdId, InstrumentId, SessionId, Symbol};
 
 /// The requests of a session that may wait to be sent. Those that are sent together count as one.
 const QUEUED_REQUESTS: usize = 256;
@@ -51,16 +52,31 @@ pub(crate) enum RequestError {
     Unknown,
 }
 
-/// The connection of one session.
-#[derive(Debug)]
-struct SessionHandle {
-    requests: mpsc::Sender<Submission>,
+/// How sessions talk to the gateways.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Protocol {
+    Fix,
+    Binary,
+}
+
+/// The way of one session's requests.
+#[derive(Clone, Debug)]
+pub(crate) enum Route {
+    Fix(FixHandle),
+    Binary(Client),
+}
+
+/// Takes requests for a FIX session, which ends when no handle is left.
+#[derive(Clone, Debug)]
+pub(crate) struct FixHandle {
+    /// Requests that are sent in their order, and over one connection.
+    requests: mpsc::Sender<Vec<ExchangeRequest>>,
     is_up: watch::Receiver<bool>,
 }
 
-impl SessionHandle {
+impl FixHandle {
     /// Hands requests to the session once it is logged on.
-    async fn submit(&self, requests: Submission, until: Instant) -> Result<(), RequestError> {
+    async fn submit(&self, requests: Vec<ExchangeRequest>, until: Instant) -> Result<(), RequestError> {
         let mut is_up = self.is_up.clone();
         if !timeout_at(until, is_up.wait_for(|up| *up)).await.is_ok_and(|up| up.is_ok()) {
             return Err(RequestError::Unreachable);
@@ -72,31 +88,59 @@ impl SessionHandle {
 /// Sends requests to the exchange and returns their outcomes.
 #[derive(Debug)]
 pub(crate) struct OrderRouter {
-    sessions: BTreeMap<SessionId, SessionHandle>,
+    /// `None` until the rules are known, and while a session changes its protocol.
+    sessions: BTreeMap<SessionId, watch::Receiver<Option<Route>>>,
     pending: Arc<PendingRequests>,
     /// Requests to the ledger, whose ids are others than those of orders.
     ledger: Arc<PendingRequests<LedgerOutcome>>,
 }
 
 impl OrderRouter {
-    /// Starts a FIX session for each configuration, in a task of its own.
+    /// Starts a session for each configuration, in a task of its own, once `protocol` is known.
     ///
     /// # Panics
     /// There is no runtime.
     #[must_use]
-    pub(crate) fn open(configs: Vec<SessionConfig>, clock: Clock, pending: &Arc<PendingRequests>) -> Self {
+    pub(crate) fn open(
+        configs: Vec<SessionConfig>,
+        clock: Clock,
+        pending: &Arc<PendingRequests>,
+        protocol: &watch::Receiver<Option<Protocol>>,
+    ) -> Self {
         let ledger = Arc::<PendingRequests<LedgerOutcome>>::default();
         let open = |config: SessionConfig| {
-            let (requests, inbox) = mpsc::channel(QUEUED_REQUESTS);
-            let (tell, is_up) = watch::channel(false);
-            let session = config.session;
-            let mut client = FixClient::new(config, clock, inbox, Arc::clone(pending), tell);
-            client.ledger = Arc::clone(&ledger);
-            tokio::spawn(client.run());
-            (session, SessionHandle { requests, is_up })
+            let (session, (route, routes)) = (config.session, watch::channel(None));
+            let (pending, ledger, mut protocol) =
+                (Arc::clone(pending), Arc::clone(&ledger), protocol.clone());
+            tokio::spawn(async move {
+                if *protocol.wait_for(Option::is_some).await.ok()? == Some(Protocol::Fix) {
+                    let ((requests, inbox), (up, is_up)) =
+                        (mpsc::channel(QUEUED_REQUESTS), watch::channel(false));
+                    let mut client = FixClient::new(config.clone(), clock, inbox, Arc::clone(&pending), up);
+                    client.ledger = ledger;
+                    let fix = tokio::spawn(client.run());
+                    route.send_replace(Some(Route::Fix(FixHandle { requests, is_up })));
+                    protocol.wait_for(|now| *now == Some(Protocol::Binary)).await.ok()?;
+                    // The requests that have a handle are still answered.
+                    route.send_replace(None);
+                    fix.await.ok()?;
+                }
+                route.send_replace(Some(Route::Binary(binary::start(config, pending))))
+            });
+            (session, routes)
         };
         let sessions = configs.into_iter().map(open).collect();
         Self { sessions, pending: Arc::clone(pending), ledger }
+    }
+
+    /// The way of a session's requests. With `needs_binary` it waits until the session has changed to that.
+    pub(crate) async fn route(&self, session: SessionId, needs_binary: bool) -> Result<Route, RequestError> {
+        let mut routes = self.sessions.get(&session).ok_or(RequestError::Unreachable)?.clone();
+        let fits = |route: &Option<Route>| {
+            route.as_ref().is_some_and(|route| !needs_binary || matches!(route, Route::Binary(_)))
+        };
+        let route = timeout(REQUEST_TIMEOUT, routes.wait_for(fits)).await;
+        route.ok().and_then(|route| route.ok()?.clone()).ok_or(RequestError::Unreachable)
     }
 
     /// Sends a request and waits for its outcome. A request that was lost with a gateway is sent again with
@@ -107,15 +151,20 @@ impl OrderRouter {
     pub(crate) async fn request(
         &self,
         session: SessionId,
-        request: FixRequest,
+        request: ExchangeRequest,
     ) -> Result<RequestOutcome, RequestError> {
-        let session_handle = self.sessions.get(&session).ok_or(RequestError::Unreachable)?;
+        let session_handle = match self.route(session, false).await? {
+            Route::Fix(handle) => handle,
+            Route::Binary(client) => {
+                return binary::request(&client, (session, &self.pending), &request).await;
+            }
+        };
         let until = Instant::now() + REQUEST_TIMEOUT;
         let mut was_sent = false;
         loop {
             let mut pending_request =
                 self.pending.register(session, request.cl_ord_id).ok_or(RequestError::Duplicate)?;
-            let submitted = session_handle.submit(Submission::Requests(vec![request]), until).await;
+            let submitted = session_handle.submit(vec![request], until).await;
             // A lost request may have been executed, so the client must not be told that nothing was done.
             submitted.map_err(|error| if was_sent { RequestError::Unknown } else { error })?;
             was_sent = true;
@@ -127,62 +176,14 @@ impl OrderRouter {
         }
     }
 
-    /// Sends operations in their order and in few batches, and returns the outcome of each. Batches that were lost with a gateway are
-    /// sent again in the same order: the exchange executes each id once.
-    pub(crate) async fn request_operations(
-        &self,
-        session: SessionId,
-        operations: &[OwnedOperation],
-    ) -> Vec<Result<LedgerOutcome, RequestError>> {
-        let Some(handle) = self.sessions.get(&session) else {
-            return vec![Err(RequestError::Unreachable); operations.len()];
-        };
-        let batches: Vec<_> = Batch::pack(operations).into_iter().map(Arc::new).collect();
-        let mut outcomes: Vec<_> = batches.iter().map(|_| Err(RequestError::Unreachable)).collect();
-        let until = Instant::now() + REQUEST_TIMEOUT;
-        let mut unanswered: Vec<usize> = (0..batches.len()).collect();
-        while !unanswered.is_empty() {
-            let prepare = |at: usize| {
-                let (outcome, answer) = oneshot::channel();
-                (PendingBatch { batch: Arc::clone(&batches[at]), outcome }, (at, answer))
-            };
-            let (pending, answers): (Vec<_>, Vec<_>) = unanswered.drain(..).map(prepare).unzip();
-            let submitted = handle.submit(Submission::Batches(pending), until).await;
-            for (at, answer) in answers {
-                outcomes[at] = match (submitted, &outcomes[at]) {
-                    // A lost batch may have been executed.
-                    (Err(_), Ok(BatchOutcome::Lost)) => continue,
-                    (Err(error), _) => Err(error),
-                    (Ok(()), _) => {
-                        timeout_at(until, answer).await.ok().and_then(Result::ok).ok_or(RequestError::Unknown)
-                    }
-                };
-                if outcomes[at] == Ok(BatchOutcome::Lost) {
-                    unanswered.push(at);
-                }
-            }
-        }
-        let of_each = |(outcome, batch): (_, Arc<Batch>)| match outcome {
-            Ok(BatchOutcome::Reported(reports)) => {
-                reports.into_iter().map(|report| Ok(LedgerOutcome::Reported(Box::new(report)))).collect()
-            }
-            Ok(BatchOutcome::GatewayRejected { reason, retryable }) => {
-                vec![Ok(LedgerOutcome::GatewayRejected { reason, retryable }); batch.len]
-            }
-            Ok(BatchOutcome::Lost) => vec![Err(RequestError::Unknown); batch.len],
-            Err(error) => vec![Err(error); batch.len],
-        };
-        outcomes.into_iter().zip(batches).flat_map(of_each).collect()
-    }
-
-    /// The same with one message for each request, as rules 3 to 5 need it.
+    /// Sends requests to the ledger in their order, one FIX message for each, and returns their outcomes. Those that were lost with a
+    /// gateway are sent again in the same order: the exchange executes each id once.
     pub(crate) async fn request_ledger_in_order(
         &self,
-        session: SessionId,
+        (session, handle): (SessionId, &FixHandle),
         requests: &[(ClOrdId, LedgerRequest)],
     ) -> Vec<Result<LedgerOutcome, RequestError>> {
         let mut outcomes = vec![Err(RequestError::Unreachable); requests.len()];
-        let Some(handle) = self.sessions.get(&session) else { return outcomes };
         let until = Instant::now() + REQUEST_TIMEOUT;
         let mut unanswered: Vec<usize> = (0..requests.len()).collect();
         while !unanswered.is_empty() {
@@ -194,7 +195,7 @@ impl OrderRouter {
                 }
             }
             let sent = waiting.iter().map(|(at, _)| ledger_request(requests[*at].0, requests[*at].1));
-            if let Err(error) = handle.submit(Submission::Requests(sent.collect()), until).await {
+            if let Err(error) = handle.submit(sent.collect(), until).await {
                 for (at, _) in waiting {
                     // A lost request may have been executed.
                     if outcomes[at] != Err(RequestError::Unknown) {
@@ -218,9 +219,10 @@ impl OrderRouter {
     }
 }
 
-fn ledger_request(id: ClOrdId, request: LedgerRequest) -> FixRequest {
-    FixRequest {
+fn ledger_request(id: ClOrdId, request: LedgerRequest) -> ExchangeRequest {
+    ExchangeRequest {
         cl_ord_id: id,
+        instrument: InstrumentId(0),
         symbol: Symbol::default(),
         side: Side::Buy,
         kind: RequestKind::Ledger(request),
@@ -234,45 +236,26 @@ mod tests {
 
     const SESSION: SessionId = SessionId(3);
 
-    /// Runs requests against a session that loses all of them with its connection, and never returns.
-    fn after_the_last_gateway_is_lost<T>(requests: impl AsyncFnOnce(&OrderRouter) -> T) -> T {
-        let ((sender, mut inbox), (tell, is_up)) = (mpsc::channel(1), watch::channel(true));
-        let sessions = BTreeMap::from([(SESSION, SessionHandle { requests: sender, is_up })]);
-        let router = OrderRouter { sessions, pending: Arc::default(), ledger: Arc::default() };
-        let session = async {
-            let sent = inbox.recv().await.expect("the router sends");
-            tell.send_replace(false);
-            drop(tell);
-            match sent {
-                Submission::Requests(requests) => {
-                    for request in requests {
-                        router.ledger.resolve(SESSION, request.cl_ord_id, LedgerOutcome::Lost);
-                    }
-                }
-                Submission::Batches(batches) => {
-                    for batch in batches {
-                        batch.outcome.send(BatchOutcome::Lost).expect("the router waits");
-                    }
-                }
-            }
-        };
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
-        runtime.expect("it needs no threads").block_on(async { tokio::join!(requests(&router), session).0 })
-    }
-
     #[test]
     fn a_request_that_was_sent_is_never_answered_as_not_sent() {
         let id = ClOrdId::new(b"t-1").expect("short");
-        let name = AccountName::encode(b"alice").expect("short");
-        let operations = [OwnedOperation::new(&wire::batch::Open { name, id })];
-        let in_batch = after_the_last_gateway_is_lost(async |router| {
-            router.request_operations(SESSION, &operations).await
+        let open = LedgerRequest::Open(AccountName::encode(b"alice").expect("short"));
+        let ((requests, mut inbox), (up, is_up)) = (mpsc::channel(1), watch::channel(true));
+        let router =
+            OrderRouter { sessions: BTreeMap::new(), pending: Arc::default(), ledger: Arc::default() };
+        let (handle, sent) = (FixHandle { requests, is_up }, [(id, open), (id, open)]);
+        let last_gateway_is_lost = async {
+            let sent = inbox.recv().await.expect("the router sends");
+            up.send_replace(false);
+            drop(up);
+            sent.iter()
+                .for_each(|request| router.ledger.resolve(SESSION, request.cl_ord_id, LedgerOutcome::Lost));
+        };
+        let runtime =
+            tokio::runtime::Builder::new_current_thread().enable_time().build().expect("it needs no threads");
+        let outcomes = runtime.block_on(async {
+            tokio::join!(router.request_ledger_in_order((SESSION, &handle), &sent), last_gateway_is_lost).0
         });
-        assert_eq!(in_batch, [Err(RequestError::Unknown)]);
-        let open = LedgerRequest::Open(name);
-        let in_order = after_the_last_gateway_is_lost(async |router| {
-            router.request_ledger_in_order(SESSION, &[(id, open), (id, open)]).await
-        });
-        assert_eq!(in_order, [Err(RequestError::Unknown), Err(RequestError::Duplicate)]);
+        assert_eq!(outcomes, [Err(RequestError::Unknown), Err(RequestError::Duplicate)]);
     }
 }

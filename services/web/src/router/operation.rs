@@ -1,7 +1,9 @@
 //! An operation on the ledger that owns its bytes.
 
 use wire::attachment::Attachment;
-use wire::batch::{Action, ActionBody, ActionKind, Operation};
+use wire::batch::{
+    Action, ActionBody, ActionKind, MAX_OPERATIONS, MAX_OPERATIONS_LEN, Operation, operation_len,
+};
 use wire::{AttachmentBuffer, AttachmentKind, ClOrdId};
 
 /// An operation with its attachments.
@@ -58,4 +60,12 @@ impl OwnedOperation {
         let action = Action::read(self.kind as u8, &self.body).expect("these are the bytes of a body");
         Operation { is_linked: self.is_linked, ..Operation::new(action, self.attachments.get()) }
     }
+}
+
+/// Whether these operations fit into one batch.
+pub(crate) fn fits_batch(chain: &[OwnedOperation]) -> bool {
+    let len = |operation: &OwnedOperation| {
+        operation_len(operation.body.len(), []) + operation.attachments.get().bytes().len()
+    };
+    chain.len() <= MAX_OPERATIONS && chain.iter().map(len).sum::<usize>() <= MAX_OPERATIONS_LEN
 }

@@ -1,4 +1,4 @@
-//! LedgerReport (UX): what the ledger has decided about an operation.
+//! What the ledger has decided about an operation, and how FIX reports it: LedgerReport (UX).
 
 use fix::Message;
 use fix::tags;
@@ -99,7 +99,6 @@ fn read_message(message: &Message<'_>) -> Option<LedgerReport> {
     let number = |tag| message.u64(tag).ok();
     let narrow = |tag| number(tag).and_then(|number| u32::try_from(number).ok()).unwrap_or(0);
     let byte = |tag| number(tag).and_then(|number| u8::try_from(number).ok());
-    let hash = |tag| message.str(tag).ok()?.parse::<u64>().ok();
     // The gateway writes all decimals of the currency.
     let money = |tag| message.str(tag).ok()?.replacen('.', "", 1).parse().ok().map(Money);
     let event = Outbound(number(tags::EXEC_ID)?);
@@ -116,26 +115,20 @@ fn read_message(message: &Message<'_>) -> Option<LedgerReport> {
     let balance = |account, available, withheld| {
         Some(ReportedBalance { account: AccountId(account), available: money(available)?, withheld })
     };
-    // A hold and a void leave the receiver's balance as it is.
-    let is_credited = get(tags::TRANSFER_MODE) != b"2" && get(tags::HOLD_ACTION) != b"2";
-    let balances = [
-        balance(accounts[0], tags::AVAILABLE_BALANCE, money(tags::WITHHELD_BALANCE)),
-        balance(accounts[1], tags::CREDIT_AVAILABLE, None).filter(|_| is_credited),
-    ];
+    let balance = balance(accounts[0], tags::AVAILABLE_BALANCE, money(tags::WITHHELD_BALANCE));
     let amount = money(tags::TRANSFER_UNITS).or_else(|| money(tags::TRANSFER_AMOUNT));
     let choice = [tags::HOLD_ACTION, tags::TRANSFER_MODE, tags::LEG_COUNT];
     Some(LedgerReport {
         event,
-        position: number(tags::LOG_POSITION).map_or(event, Outbound),
+        position: event,
         result,
-        detail: byte(tags::LEDGER_REJ_DETAIL)
-            .and_then(|code| RefusalDetail::try_read_from_bytes(&[code]).ok()),
-        fingerprint: hash(tags::REQUEST_HASH),
-        history: hash(tags::HISTORY_ID).map(|chain| HistoryId { chain }),
+        detail: None,
+        fingerprint: None,
+        history: None,
         first: number(tags::FIRST_REQUEST).map(Seq),
         amount,
         currency: message.get(tags::CURRENCY).and_then(|code| CurrencyCode::new(code).ok()),
-        balances: balances.into_iter().flatten().collect(),
+        balances: balance.into_iter().collect(),
         executed: ExecutedFields {
             msg_type: get(tags::REF_MSG_TYPE).into(),
             accounts,
@@ -178,16 +171,5 @@ pub(super) mod tests {
             withheld: Some(Money(withheld)),
         };
         assert_eq!(report.balances, [balance(1, -50, 100), balance(3, 25, 0)]);
-    }
-
-    #[test]
-    fn a_refusal_has_its_detail_and_hashes_of_all_64_bits() {
-        let (reason, most) = (RejectReason::OutOfRange, u64::MAX);
-        let fields = format!("35=UX|17=9|5015=8|5022=2|5024={}|5034=3|5033={most}|5036={most}", reason as u8);
-        let report =
-            with_message(&fields, |message| ReportReader::default().read(message)).expect("complete");
-        assert_eq!(report.result, LedgerResult::Rejected { reason, leg: 2 });
-        assert_eq!(report.detail, Some(RefusalDetail::UpperBound));
-        assert_eq!((report.fingerprint, report.history), (Some(most), Some(HistoryId { chain: most })));
     }
 }

@@ -1,17 +1,19 @@
-//! Requests to the exchange as FIX messages.
+//! Requests to the exchange, and their FIX messages.
 
 use super::ledger::LedgerRequest;
 use crate::json::{Decimals, amount};
 use fix::Fields;
 use fix::tags::{self, msg_type};
 use wire::terms::{OrderType, PostOnly, Side, Terms, TimeInForce};
-use wire::{ClOrdId, Money, Nanos, Qty, Symbol};
+use wire::{ClOrdId, InstrumentId, Money, Nanos, Qty, Symbol};
 
 /// A request with its ClOrdID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct FixRequest {
+pub(crate) struct ExchangeRequest {
     /// ClOrdID (11).
     pub(crate) cl_ord_id: ClOrdId,
+    /// The instrument of the symbol.
+    pub(crate) instrument: InstrumentId,
     /// Symbol (55).
     pub(crate) symbol: Symbol,
     /// Side (54).
@@ -30,7 +32,7 @@ pub(crate) enum RequestKind {
     Cancel(ClOrdId),
     /// OrderCancelReplaceRequest (G) for the order with this ClOrdID, with its new terms.
     Replace(ClOrdId, Terms, Decimals),
-    /// OrderMassCancelRequest (q) for all open orders of the session, or for those of [`FixRequest::symbol`].
+    /// OrderMassCancelRequest (q) for all open orders of the session, or for those of [`ExchangeRequest::symbol`].
     CancelAll(CancelScope),
     /// OrderStatusRequest (H) for the outcome of an earlier request with this ClOrdID.
     Status,
@@ -47,7 +49,7 @@ pub(crate) enum CancelScope {
     SessionAfter(u64),
 }
 
-impl FixRequest {
+impl ExchangeRequest {
     /// MsgType (35).
     #[must_use]
     pub(crate) const fn msg_type(&self) -> &'static str {
@@ -147,7 +149,13 @@ mod tests {
     fn written(kind: RequestKind) -> String {
         let name = |text: &str| ClOrdId::new(text.as_bytes()).expect("short");
         let symbol = Symbol::new(b"AMZN").expect("short");
-        let request = FixRequest { cl_ord_id: name("mine"), symbol, side: Side::Sell, kind };
+        let request = ExchangeRequest {
+            cl_ord_id: name("mine"),
+            instrument: InstrumentId(1),
+            symbol,
+            side: Side::Sell,
+            kind,
+        };
         let mut bytes = Vec::new();
         request.write(&mut Fields::new(&mut bytes), Nanos(0));
         String::from_utf8(bytes).expect("digits and letters").replace('\x01', "|")

@@ -5,11 +5,11 @@
 //! request is blindly repeated, sequence numbers can start at 1 with every Logon, and a web node stores
 //! nothing on disk.
 
-use super::batch::{BatchOutcome, PendingBatch, SentBatches};
 use super::ledger::LedgerOutcome;
 use super::report::ReportReader;
-use super::request::{FixRequest, RequestKind};
-use crate::pending::{OrderReport, PendingRequests, RequestOutcome};
+use super::request::{ExchangeRequest, RequestKind};
+use crate::pending::{AveragePrice, OrderReport, PendingRequests, RequestOutcome};
+use client::Stream;
 use fix::tags::{self, msg_type};
 use fix::{Config, MemoryOutbox, Message, Output, Secret, Session};
 use node::Clock;
@@ -18,7 +18,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::mpsc::Receiver;
 use tokio::sync::watch::Sender;
@@ -59,12 +59,7 @@ pub(crate) struct TlsTrust {
     pub(crate) name: Option<ServerName<'static>>,
 }
 
-/// A connection to a gateway, with or without TLS.
-trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
-
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for T {}
-
-/// The configuration of a FIX session.
+/// The configuration of a session.
 #[derive(Clone)]
 pub(crate) struct SessionConfig {
     pub(crate) session: SessionId,
@@ -80,27 +75,29 @@ pub(crate) struct SessionConfig {
     pub(crate) trust: Option<TlsTrust>,
 }
 
-/// Requests that are sent in this order, and over one connection.
-#[derive(Debug)]
-pub(super) enum Submission {
-    Requests(Vec<FixRequest>),
-    Batches(Vec<PendingBatch>),
+impl SessionConfig {
+    pub(super) async fn open_stream(&self, gateway: SocketAddr) -> io::Result<Box<dyn Stream>> {
+        let stream = TcpStream::connect(node::names::resolve_to_connect(gateway)?).await?;
+        stream.set_nodelay(true)?;
+        let Some(TlsTrust { connector, name }) = &self.trust else { return Ok(Box::new(stream)) };
+        let name = name.clone().unwrap_or_else(|| gateway.ip().into());
+        Ok(Box::new(connector.connect(name, stream).await?))
+    }
 }
 
 /// A FIX session and its requests.
 pub(super) struct FixClient {
     pub(super) config: SessionConfig,
     pub(super) clock: Clock,
-    pub(super) requests: Receiver<Submission>,
+    pub(super) requests: Receiver<Vec<ExchangeRequest>>,
     pub(super) pending: Arc<PendingRequests>,
     /// Requests to the ledger.
     pub(super) ledger: Arc<PendingRequests<LedgerOutcome>>,
-    pub(super) batches: SentBatches,
     pub(super) reports: ReportReader,
     /// Whether the session is logged on.
     pub(super) is_up: Sender<bool>,
     /// The sent requests by MsgSeqNum (34), from the oldest unanswered one on.
-    sent: VecDeque<(u64, FixRequest)>,
+    sent: VecDeque<(u64, ExchangeRequest)>,
     /// The request whose reports are arriving, and its order so far. The reports of a request are never
     /// interrupted by others.
     reporting: Option<(ClOrdId, OrderReport)>,
@@ -129,7 +126,7 @@ impl FixClient {
     pub(super) fn new(
         config: SessionConfig,
         clock: Clock,
-        requests: Receiver<Submission>,
+        requests: Receiver<Vec<ExchangeRequest>>,
         pending: Arc<PendingRequests>,
         is_up: Sender<bool>,
     ) -> Self {
@@ -140,7 +137,6 @@ impl FixClient {
             requests,
             pending,
             ledger,
-            batches: SentBatches::new(clock.now()),
             reports: ReportReader::default(),
             is_up,
             sent: VecDeque::new(),
@@ -172,7 +168,7 @@ impl FixClient {
     }
 
     async fn connect(&mut self, gateway: SocketAddr) -> Result<ConnectionEnd, ConnectionEnd> {
-        let connected = timeout(CONNECT_TIMEOUT, self.open_stream(gateway)).await;
+        let connected = timeout(CONNECT_TIMEOUT, self.config.open_stream(gateway)).await;
         let mut stream = connected.map_err(|_| ConnectionEnd::Lost("it does not answer".to_owned()))??;
         let config = Config {
             heartbeat_secs: HEARTBEAT_SECS,
@@ -242,26 +238,17 @@ impl FixClient {
     }
 
     fn has_unanswered(&self) -> bool {
-        !self.sent.is_empty() || !self.batches.is_empty()
+        !self.sent.is_empty()
     }
 
     fn forget_answered(&mut self) {
-        self.batches.forget_abandoned();
         while self.sent.front().is_some_and(|(_, request)| !self.is_pending(request)) {
             self.sent.pop_front();
         }
     }
 
-    async fn open_stream(&self, gateway: SocketAddr) -> io::Result<Box<dyn ByteStream>> {
-        let stream = TcpStream::connect(node::names::resolve_to_connect(gateway)?).await?;
-        stream.set_nodelay(true)?;
-        let Some(TlsTrust { connector, name }) = &self.config.trust else { return Ok(Box::new(stream)) };
-        let name = name.clone().unwrap_or_else(|| gateway.ip().into());
-        Ok(Box::new(connector.connect(name, stream).await?))
-    }
-
     /// Whether a client waits for the outcome of this request.
-    fn is_pending(&self, request: &FixRequest) -> bool {
+    fn is_pending(&self, request: &ExchangeRequest) -> bool {
         match request.kind {
             RequestKind::Ledger(_) => self.ledger.is_pending(self.config.session, request.cl_ord_id),
             _ => self.pending.is_pending(self.config.session, request.cl_ord_id),
@@ -269,25 +256,20 @@ impl FixClient {
     }
 
     /// Sends these requests and all others that wait, so that one write carries them.
-    fn send_waiting(&mut self, session: &mut Session<MemoryOutbox>, first: Submission) {
+    fn send_waiting(&mut self, session: &mut Session<MemoryOutbox>, first: Vec<ExchangeRequest>) {
         self.forget_answered();
         if !self.has_unanswered() && !self.is_probed {
             self.restart_silence();
         }
         let mut next = Some(first);
-        while let Some(submission) = next {
-            match submission {
-                Submission::Requests(requests) => requests.into_iter().for_each(|it| self.send(session, it)),
-                Submission::Batches(batches) => {
-                    batches.into_iter().for_each(|it| self.send_batch(session, it));
-                }
-            }
+        while let Some(requests) = next {
+            requests.into_iter().for_each(|request| self.send(session, request));
             next = self.requests.try_recv().ok();
         }
     }
 
     /// Sends a request, unless its client has stopped waiting.
-    fn send(&mut self, session: &mut Session<MemoryOutbox>, request: FixRequest) {
+    fn send(&mut self, session: &mut Session<MemoryOutbox>, request: ExchangeRequest) {
         if !self.is_pending(&request) {
             return;
         }
@@ -296,18 +278,11 @@ impl FixClient {
         self.sent.push_back((number, request));
     }
 
-    fn send_batch(&mut self, session: &mut Session<MemoryOutbox>, pending: PendingBatch) {
-        let now = self.clock.now();
-        self.batches.send(pending, |batch, token| {
-            session.send(now, msg_type::LEDGER_BATCH_REQUEST, |fields| batch.write(token, fields))
-        });
-    }
-
     /// Carries out the outputs of the session.
     async fn run_outputs(
         &mut self,
         session: &mut Session<MemoryOutbox>,
-        stream: &mut dyn ByteStream,
+        stream: &mut dyn Stream,
         gateway: SocketAddr,
     ) -> Result<(), ConnectionEnd> {
         let mut logout_text = None;
@@ -346,7 +321,6 @@ impl FixClient {
 
     /// Asks for the outcomes of all unanswered requests of the last connection.
     fn request_outcomes(&mut self, session: &mut Session<MemoryOutbox>) {
-        self.batches.lose_all();
         for (_, request) in std::mem::take(&mut self.sent) {
             if matches!(request.kind, RequestKind::Ledger(_)) {
                 // The exchange executes it once, however often it comes.
@@ -355,7 +329,7 @@ impl FixClient {
                 // It may be repeated, and its outcome cannot be asked for.
                 self.pending.resolve(self.config.session, request.cl_ord_id, RequestOutcome::Lost);
             } else {
-                self.send(session, FixRequest { kind: RequestKind::Status, ..request });
+                self.send(session, ExchangeRequest { kind: RequestKind::Status, ..request });
             }
         }
     }
@@ -444,9 +418,6 @@ impl FixClient {
         let number = message.u64(tags::REF_SEQ_NUM).ok();
         let reason = String::from_utf8_lossy(message.get(tags::TEXT).unwrap_or_default()).into_owned();
         tracing::error!(session = %self.config.comp_id, %reason, "a gateway took a request for malformed");
-        if let Some(token) = number.and_then(|number| self.batches.token_of(number)) {
-            return self.batches.resolve(token, BatchOutcome::GatewayRejected { reason, retryable: false });
-        }
         let Some((_, request)) = self.sent.iter().find(|(sent, _)| Some(*sent) == number) else { return };
         if matches!(request.kind, RequestKind::Ledger(_)) {
             let outcome = LedgerOutcome::GatewayRejected { reason, retryable: false };
@@ -494,7 +465,7 @@ fn read_report(message: &Message<'_>) -> Option<OrderReport> {
         qty: quantity(tags::ORDER_QTY).unwrap_or_default(),
         filled: quantity(tags::CUM_QTY)?,
         open: quantity(tags::LEAVES_QTY)?,
-        average: String::from_utf8_lossy(message.get(tags::AVG_PX)?).into_owned(),
+        average: AveragePrice::Text(String::from_utf8_lossy(message.get(tags::AVG_PX)?).into_owned()),
     })
 }
 
@@ -550,7 +521,7 @@ mod tests {
         let outcomes = reported(&[&report("a", "0", 50, 0, ""), &own_fill, &other_order]);
         let [Some(RequestOutcome::Reported(answer)), None] = &outcomes[..] else { panic!("{outcomes:?}") };
         assert_eq!((answer.order, answer.filled, answer.open), (OrderId(50), Qty(4), Qty(5)));
-        assert_eq!((answer.event, answer.average.as_str()), (Outbound(74), "5.00"));
+        assert_eq!((answer.event, &answer.average), (Outbound(74), &AveragePrice::Text("5.00".to_owned())));
     }
 
     #[test]

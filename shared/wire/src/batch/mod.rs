@@ -45,6 +45,13 @@ struct Head {
     check: LedgerIdCheck,
 }
 
+/// The bytes of an operation with a body and attachments of these lengths. One of length 0 is left out.
+#[inline]
+pub fn operation_len(body: usize, attachments: impl IntoIterator<Item = usize>) -> usize {
+    let attachments = attachments.into_iter().filter(|len| *len > 0);
+    size_of::<Head>() + body + attachments.map(|len| crate::attachment::HEAD_LEN + len).sum::<usize>()
+}
+
 /// Why bytes are no batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]

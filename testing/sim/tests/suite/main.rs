@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that panics has failed")]
 
+mod binary_clients;
 mod catch_up;
 mod clusters;
 #[cfg(lockstep_planted)]

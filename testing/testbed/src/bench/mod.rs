@@ -12,6 +12,7 @@ mod latency;
 mod machine;
 mod order_path;
 mod outages;
+mod payers;
 mod payments;
 mod rate;
 mod resting;
@@ -102,11 +103,15 @@ fn micros(nanos: u64) -> f64 {
 #[derive(Default)]
 struct Pairs(Vec<(f64, f64)>);
 
+fn median(values: impl IntoIterator<Item = f64>) -> f64 {
+    let mut values: Vec<f64> = values.into_iter().collect();
+    values.sort_by(f64::total_cmp);
+    values.get(values.len() / 2).copied().unwrap_or(f64::NAN)
+}
+
 impl Pairs {
     fn median_of(&self, value: impl Fn(&(f64, f64)) -> f64) -> f64 {
-        let mut values: Vec<f64> = self.0.iter().map(value).collect();
-        values.sort_by(f64::total_cmp);
-        values.get(values.len() / 2).copied().unwrap_or(f64::NAN)
+        median(self.0.iter().map(value))
     }
 
     fn measured(&self) -> f64 {

@@ -4,6 +4,7 @@
 use super::baseline::Baseline;
 use super::machine::{thread_times, written_bytes};
 use super::{Pairs, from_seconds, micros, temporary_directory};
+use crate::load::lean::Protocol;
 use crate::load::{Pace, Plan, RunLength, fix_addresses, lean};
 use launcher::{LocalCluster, LocalPlan, Shape, binaries_beside_this_one};
 use node::{Clock, Configuration, Shutdown};
@@ -53,6 +54,9 @@ pub struct ThroughputArgs {
     /// Compare with the same cluster of the binaries in this directory. It has a journal of events on each logger, as releases need it.
     #[arg(long, value_name = "DIRECTORY")]
     binaries: Option<PathBuf>,
+    /// Send the orders in the binary protocol, and compare with FIX in the same build.
+    #[arg(long, conflicts_with = "binaries")]
+    binary_protocol: bool,
 }
 
 impl ThroughputArgs {
@@ -75,7 +79,7 @@ fn cpu_time(processes: &[Pid]) -> anyhow::Result<f64> {
 /// Starts a cluster, and returns the values of [`ROWS`].
 fn measure(
     args: &ThroughputArgs,
-    binaries: &Path,
+    (binaries, protocol): (&Path, Protocol),
     event_journals: usize,
     shutdown: &Shutdown,
 ) -> anyhow::Result<Figures> {
@@ -95,7 +99,7 @@ fn measure(
     let mut processes: Vec<Pid> = cluster.processes().into_iter().map(|(_, process)| process).collect();
     processes.sort_by_key(|process| process.as_raw_nonzero());
     processes.dedup();
-    let figures = observe(&processes, &load, shutdown);
+    let figures = observe(&processes, (&load, protocol), shutdown);
     cluster.kill_all();
     figures
 }
@@ -105,11 +109,16 @@ fn measure_baseline(args: &ThroughputArgs, shutdown: &Shutdown) -> anyhow::Resul
     let directory = temporary_directory()?;
     let (baseline, fronts) = Baseline::order_path(&std::env::current_exe()?, directory.path())?;
     let plan = LocalPlan { sessions: args.sessions, ..LocalPlan::default() };
-    observe(&baseline.processes(), &args.load(fronts.into_iter().map(Into::into).collect(), &plan), shutdown)
+    let load = args.load(fronts.into_iter().map(Into::into).collect(), &plan);
+    observe(&baseline.processes(), (&load, Protocol::Fix), shutdown)
 }
 
 /// Watches processes without load, and then under it.
-fn observe(processes: &[Pid], load: &Plan, shutdown: &Shutdown) -> anyhow::Result<Figures> {
+fn observe(
+    processes: &[Pid],
+    (load, protocol): (&Plan, Protocol),
+    shutdown: &Shutdown,
+) -> anyhow::Result<Figures> {
     let clock = Clock::start();
     let counters = || -> anyhow::Result<[f64; 3]> {
         let written: anyhow::Result<u64> = processes.iter().map(|process| written_bytes(*process)).sum();
@@ -120,7 +129,7 @@ fn observe(processes: &[Pid], load: &Plan, shutdown: &Shutdown) -> anyhow::Resul
     std::thread::park_timeout(Duration::from_secs(1));
     let before = counters()?;
     let idle = (before[0] - idle_before) / clock.now().since(idle_since).0 as f64;
-    let outcome = lean::run(load, shutdown)?;
+    let outcome = lean::run(load, protocol, shutdown)?;
     let after = counters()?;
 
     let each = |counter: usize| (after[counter] - before[counter]) / outcome.answered as f64;
@@ -144,10 +153,14 @@ pub(super) fn run(args: &ThroughputArgs, out: &mut dyn Write, shutdown: &Shutdow
     let own = binaries_beside_this_one()?;
     let mut rows = <[[Pairs; 2]; ROWS.len()]>::default();
     for pair in 1..=args.pairs {
-        let (measured, baseline) = (measure(args, &own, 2, shutdown)?, measure_baseline(args, shutdown)?);
-        let other =
-            args.binaries.as_deref().map(|other| measure(args, other, usize::MAX, shutdown)).transpose()?;
-        let other = other.unwrap_or([f64::NAN; ROWS.len()]);
+        let protocol = if args.binary_protocol { Protocol::Binary } else { Protocol::Fix };
+        let (measured, baseline) =
+            (measure(args, (&own, protocol), 2, shutdown)?, measure_baseline(args, shutdown)?);
+        let other = match &args.binaries {
+            Some(other) => measure(args, (other, Protocol::Fix), usize::MAX, shutdown)?,
+            None if args.binary_protocol => measure(args, (&own, Protocol::Fix), 2, shutdown)?,
+            None => [f64::NAN; ROWS.len()],
+        };
         let rates = [measured, baseline, other].map(|figures| text(figures[0], 0));
         writeln!(out, "pair {pair}: {} answers a second", rates.join(", "))?;
         for (row, [with_baseline, with_other]) in rows.iter_mut().enumerate() {
@@ -158,7 +171,12 @@ pub(super) fn run(args: &ThroughputArgs, out: &mut dyn Write, shutdown: &Shutdow
     writeln!(
         out,
         "\n{:<44}{:>12}{:>12}{:>8}{:>12}{:>8}",
-        "medians", "this build", "baseline", "ratio", "other", "ratio"
+        "medians",
+        "this build",
+        "baseline",
+        "ratio",
+        if args.binary_protocol { "over FIX" } else { "other" },
+        "ratio"
     )?;
     for (name, rivals) in ROWS.iter().zip(&rows) {
         write!(out, "{name:<44}{:>12}", text(rivals[0].measured(), 1))?;

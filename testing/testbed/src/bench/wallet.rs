@@ -1,16 +1,18 @@
-//! `lockstep bench wallet`: bulks of transfers over HTTP in one, two and three clusters, and balances of the past.
+//! `lockstep bench wallet`: bulks of transfers over HTTP in one, two and three clusters, batches of the binary protocol, and balances of
+//! the past.
 //!
 //! The clusters share this machine, so together they do no more than one. What clusters with hosts of their own can do follows from the CPU
 //! time that the busiest thread needs for a transfer.
 
 use super::machine::thread_times;
+use super::payers::{Accounts, Demand, Payers, Usage};
 use super::transfers::RINGS;
-use super::{from_seconds, temporary_directory};
+use super::{from_seconds, median, temporary_directory};
 use crate::clients::web::HttpConnection;
 use crate::wallet::{self, CLUSTER_NAMES, Coordinators, NO_RATE_LIMITS, Wallets, account_name};
 use anyhow::{Context, ensure};
 use launcher::{LocalCluster, LocalPlan, Shape, binaries_beside_this_one, token_of};
-use node::Shutdown;
+use node::{Configuration, Shutdown};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use rustix::process::Pid;
@@ -46,7 +48,9 @@ pub struct WalletArgs {
 const BULK_LEN: usize = 1_000;
 /// Balances of the past that are asked for.
 const PAST_BALANCES: usize = 200;
-/// The rate for which the hosts are counted.
+/// Unanswered transfers over the binary protocol.
+const BINARY_WINDOW: usize = 8_192;
+/// The rate for which the clusters are counted.
 const GOAL: f64 = 1e6;
 
 /// What a run has measured. Times are CPU times in microseconds for each transfer that a cluster was asked for.
@@ -125,13 +129,33 @@ fn past_balances(wallets: &Wallets, args: WalletArgs) -> anyhow::Result<f64> {
     Ok(longest.0 as f64 / 1e6)
 }
 
+fn plan() -> LocalPlan {
+    let more = format!("[log]\ndurability = \"synced\"\n{RINGS}{NO_RATE_LIMITS}");
+    LocalPlan { webs: 1, sessions: 1, more, ..LocalPlan::of(Shape::ThreeHosts) }
+}
+
+/// One run over the binary protocol, on a new cluster whose web node only follows.
+fn measure_binary(args: WalletArgs, shutdown: &Shutdown) -> anyhow::Result<Figures> {
+    let directory = temporary_directory()?;
+    let configuration = Configuration::load(&plan().write(directory.path())?)?;
+    let mut cluster = LocalCluster::start(configuration.clone(), &binaries_beside_this_one()?)?;
+    cluster.wait_until_ready(shutdown)?;
+    let payers = Payers::start(&configuration, 1, Accounts { count: args.accounts, is_zipf: false })?;
+    let (before, began) = (Usage::of(&cluster)?, cluster.clock().now());
+    let transfers =
+        payers.transfer(Demand::batches(1, BINARY_WINDOW), from_seconds(args.seconds), &|_, _| {})?.len();
+    let rate = transfers as f64 * 1e9 / cluster.clock().now().since(began).0 as f64;
+    let cost = Usage::of(&cluster)?.since(&before, transfers);
+    drop(payers);
+    cluster.stop()?;
+    Ok(Figures { rate, all: cost.cluster, busiest: cost.busiest_thread, ..Figures::default() })
+}
+
 /// One run on so many new clusters.
 fn measure(args: WalletArgs, count: usize, shutdown: &Shutdown) -> anyhow::Result<Figures> {
     let (directory, binaries) = (temporary_directory()?, binaries_beside_this_one()?);
-    let more = format!("[log]\ndurability = \"synced\"\n{RINGS}{NO_RATE_LIMITS}");
-    let plan = LocalPlan { webs: 1, sessions: 1, more, ..LocalPlan::of(Shape::ThreeHosts) };
     let files = (binaries.as_path(), directory.path());
-    let clusters = wallet::start_clusters(&plan, &CLUSTER_NAMES[..count], files, shutdown)?;
+    let clusters = wallet::start_clusters(&plan(), &CLUSTER_NAMES[..count], files, shutdown)?;
     let wallets = Wallets::of(&clusters, args.accounts * count)?;
     wallets.open_accounts(shutdown)?;
     let start = || Coordinators::start(&binaries.join("lockstep"), directory.path(), &clusters, &wallets, 1);
@@ -184,7 +208,9 @@ pub(super) fn run(args: WalletArgs, out: &mut dyn Write, shutdown: &Shutdown) ->
          {BULK_LEN} over {connections} connections; {between} % go to another cluster"
     )?;
     let mut measured = vec![Vec::new(); usize::from(args.clusters)];
+    let mut binary = Vec::new();
     for _ in 0..runs {
+        binary.push(measure_binary(args, shutdown).context("over the binary protocol")?);
         for (count, figures) in (1..).zip(&mut measured) {
             figures.push(measure(args, count, shutdown).with_context(|| format!("with {count} clusters"))?);
         }
@@ -199,28 +225,25 @@ pub(super) fn run(args: WalletArgs, out: &mut dyn Write, shutdown: &Shutdown) ->
         "in all",
         "busiest thread",
         "coordinator",
-        "hosts for a million",
+        "clusters for a million",
         "longest past balance, ms"
     )?;
-    let median = |figures: &[Figures], value: fn(&Figures) -> f64| {
-        let mut values: Vec<f64> = figures.iter().map(value).collect();
-        values.sort_by(f64::total_cmp);
-        values[values.len() / 2]
-    };
-    for (count, figures) in (1..).zip(&measured) {
+    let median = |figures: &[Figures], value: fn(&Figures) -> f64| median(figures.iter().map(value));
+    let rows = (1..).zip(&measured).map(|(count, figures): (u8, _)| (count.to_string(), figures));
+    for (count, figures) in rows.chain([("1, binary".to_owned(), &binary)]) {
         let (rate, busiest) = (median(figures, |run| run.rate), median(figures, |run| run.busiest));
         let ratio = rate / median(&measured[0], |run| run.rate);
         let (all, coordinator) = (median(figures, |run| run.all), median(figures, |run| run.coordinator));
-        let hosts = (GOAL * busiest / 1e6).ceil() * Shape::ThreeHosts.hosts() as f64;
+        let clusters = (GOAL * busiest / 1e6).ceil();
         let past = figures.iter().map(|run| run.past_balance).fold(0.0, f64::max);
         writeln!(
             out,
-            "{count:<10}{rate:>14.0}{ratio:>14.2}{all:>10.1}{busiest:>18.1}{coordinator:>14.1}{hosts:>24.0}{past:>28.1}"
+            "{count:<10}{rate:>14.0}{ratio:>14.2}{all:>10.1}{busiest:>18.1}{coordinator:>14.1}{clusters:>24.0}{past:>28.1}"
         )?;
     }
     writeln!(
         out,
-        "\nThe hosts are computed, not measured: clusters of three, with a core for each busy thread."
+        "\nThe clusters for a million transfers a second are computed from the busiest thread, not measured: each has three hosts, with a core for each busy thread."
     )?;
     Ok(())
 }

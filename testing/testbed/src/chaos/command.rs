@@ -218,7 +218,9 @@ impl ChaosArgs {
             "the hosts of a lab have no media drivers: leave out --transport"
         );
         let transport = self.transport.start()?;
-        let plan = LocalPlan { aeron: transport.driver_directory(), ..self.plan(in_lab)? };
+        // The guest uses the binary protocol, which earlier releases lack.
+        let guests = usize::from(self.other_binaries.is_none() && self.scenario != Scenario::Upgrade);
+        let plan = LocalPlan { aeron: transport.driver_directory(), guests, ..self.plan(in_lab)? };
         if let Some(directory) = &self.describe {
             plan.write(directory)?;
             return Ok(());

@@ -19,6 +19,7 @@
 //! The checker judges all promises but one, which is judged here: no request is executed while a majority of the loggers, all sequencers, all
 //! engines or all gateways are gone ([`fault::Expectation::Stall`]).
 
+mod binary_load;
 pub mod command;
 pub mod decisions;
 pub mod fault;

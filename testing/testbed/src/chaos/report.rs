@@ -1,5 +1,6 @@
 //! What came of a run: the table for people, the goals, and a row for each round.
 
+use super::binary_load::BinaryCounts;
 use super::fault::{Fault, FaultKind};
 use super::measure::ClientImpact;
 use super::rounds::Round;
@@ -92,6 +93,8 @@ pub struct ChaosReport {
     pub failover: Nanos,
     /// The report of the load; `None` if it failed.
     pub load: Option<Report>,
+    /// What the client of the binary protocol has executed, if there was one and it has not failed.
+    pub binary: Option<BinaryCounts>,
     /// What the checker found.
     pub verdict: Verdict,
     /// Whether the engines' digests were compared and never differed.
@@ -167,6 +170,15 @@ impl ChaosReport {
         let acknowledged = self.verdict.counts.acknowledged;
         let judged = self.load.is_some() && acknowledged > 0;
         goals.add(Weight::Safety, "acknowledged_orders_judged", acknowledged, ">0", judged);
+        if let Some(BinaryCounts { transfers, orders }) = self.binary {
+            goals.add(
+                Weight::Safety,
+                "binary_requests_executed_once",
+                transfers + orders,
+                ">0",
+                transfers > 0 && orders > 0,
+            );
+        }
         let only_sequencer = |(round, _): &&(Round, ClientImpact)| {
             round.struck(Role::Sequencer) && round.targets.len() == 1 && !round.fault.lossy
         };

@@ -33,6 +33,8 @@ pub struct Settings {
     pub patience: Nanos,
     /// Sessions of the load: the first ones of the configuration.
     pub sessions: usize,
+    /// The session of a client of the binary protocol beside them.
+    pub binary_client: Option<String>,
     /// Directories with the records of clients that traded before the run. The checker reads them as well.
     pub earlier_records: Vec<PathBuf>,
     /// The shortest and the longest time of load between two faults.
@@ -52,16 +54,18 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Repeats the faults so many times on this cluster, with the load of all its sessions.
+    /// Repeats the faults so many times on this cluster, with the load of all its sessions. The first guest uses the binary protocol.
     #[must_use]
     pub fn new(configuration: &Configuration, faults: Vec<Fault>, times: u64) -> Self {
+        let guest = configuration.sessions.iter().position(|session| session.comp_id == "GUEST1");
         Self {
             faults,
             times,
             seed: 1,
             failover: configuration.timing.failover,
             patience: Nanos(30 * Nanos::SECOND.0),
-            sessions: configuration.sessions.len(),
+            sessions: guest.unwrap_or(configuration.sessions.len()),
+            binary_client: guest.map(|at| configuration.sessions[at].comp_id.clone()),
             earlier_records: Vec::new(),
             pause: (Nanos::from_millis(300), Nanos::from_millis(1_500)),
             outage: (Nanos::from_millis(50), Nanos::from_millis(300)),

@@ -1,5 +1,6 @@
 //! A run on a cluster that is up: load in a thread of its own, the rounds, and the report.
 
+use super::binary_load::BinaryLoad;
 use super::decisions;
 use super::measure::Records;
 use super::report::ChaosReport;
@@ -39,6 +40,8 @@ pub fn run(
 ) -> anyhow::Result<ChaosReport> {
     let configuration = cluster.configuration().clone();
     let mut load = BackgroundLoad::start(load_plan(&configuration, settings, rate, directory))?;
+    let start = |comp_id| BinaryLoad::start(&configuration, comp_id, settings.patience);
+    let binary = settings.binary_client.as_deref().map(start).transpose()?;
     let mut done = Vec::new();
     let mut failures = Vec::new();
     let mut note = |result: anyhow::Result<()>| {
@@ -47,6 +50,7 @@ pub fn run(
         }
     };
     note(Rounds::new(&mut *cluster, &mut load, settings, shutdown).run(&mut done, out));
+    let binary = binary.and_then(|binary| binary.finish().map_err(|error| note(Err(error))).ok());
     let report = match load.finish() {
         Ok(report) => Some(report),
         Err(error) => {
@@ -76,6 +80,7 @@ pub fn run(
         },
         failover: configuration.timing.failover,
         load: report,
+        binary,
         verdict,
         engines_agree,
         copied: None,

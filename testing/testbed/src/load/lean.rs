@@ -3,6 +3,8 @@
 //!
 //! Of ten requests four are bids that rest, four cancel earlier bids, one is an offer, and one buys that offer: twelve reports.
 
+mod binary;
+
 use super::messages::{ClientOrderIds, RequestId};
 use super::plan::{Pace, Plan, RunLength};
 use anyhow::{Context, bail, ensure};
@@ -25,6 +27,38 @@ const BID_PRICES: u32 = 101;
 const READ_BUFFER: usize = 128 << 10;
 /// A rate is followed in steps of at least this time. A request that is more than two steps late counts from when it was due.
 const STEP: Nanos = Nanos(100_000);
+
+/// The protocol of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Protocol {
+    /// FIX 4.4.
+    Fix,
+    /// The binary protocol.
+    Binary,
+}
+
+/// What a request does.
+#[derive(Clone, Copy)]
+enum Step {
+    /// A bid so many ticks below the offer.
+    Bid(u32),
+    Cancel(RequestId),
+    Offer,
+    Purchase,
+}
+
+/// What a session needs to write its requests.
+enum Codec {
+    Fix(Terms),
+    Binary(binary::Terms),
+}
+
+/// A message that may be the first report of a request.
+struct Reported {
+    request: Option<RequestId>,
+    is_fill: bool,
+    is_refusal: bool,
+}
 
 /// The result of a run. Every request was answered.
 #[derive(Debug)]
@@ -120,25 +154,27 @@ struct Connection {
 }
 
 impl Connection {
-    fn log_on(plan: &Plan, index: usize, now: Nanos) -> anyhow::Result<Self> {
+    fn open(plan: &Plan, index: usize) -> anyhow::Result<Self> {
         let (client, gateway) = (&plan.clients[index], plan.gateways[index % plan.gateways.len()]);
         let stream = TcpStream::connect(gateway).with_context(|| format!("cannot connect to {gateway}"))?;
         stream.set_nodelay(true)?;
         stream.set_read_timeout(Some(Duration::from_nanos(plan.logon_timeout.0)))?;
         let parties = format!("49={client}\x0156={}\x01", plan.exchange).into_bytes();
         let input = vec![0; READ_BUFFER];
-        let mut connection = Self { stream, parties, seq: 0, output: Vec::new(), input, filled: 0 };
+        Ok(Self { stream, parties, seq: 0, output: Vec::new(), input, filled: 0 })
+    }
+
+    fn log_on(&mut self, now: Nanos) -> anyhow::Result<()> {
         let logon = |fields: &mut Fields<'_>| fields.raw(b"98=0\x01108=120\x01141=Y\x01");
-        connection.send(&timestamp::to_text(now), msg_type::LOGON, logon);
-        connection.flush()?;
-        while fix::scan(&connection.input[..connection.filled], READ_BUFFER) == Scan::Incomplete {
-            ensure!(connection.read()? > 0, "{gateway} does not answer the logon of {client}");
+        self.send(&timestamp::to_text(now), msg_type::LOGON, logon);
+        self.flush()?;
+        while fix::scan(&self.input[..self.filled], READ_BUFFER) == Scan::Incomplete {
+            ensure!(self.read()? > 0, "the gateway does not answer");
         }
-        let answer = &connection.input[..connection.filled];
+        let answer = &self.input[..self.filled];
         let is_accepted = value(&Finders::new().msg_type, answer) == msg_type::LOGON.as_bytes();
-        ensure!(is_accepted, "{client} cannot log on at {gateway}: {}", answer.escape_ascii());
-        connection.stream.set_nonblocking(true)?;
-        Ok(connection)
+        ensure!(is_accepted, "the gateway has sent {}", answer.escape_ascii());
+        Ok(())
     }
 
     /// Writes a message in place: its BodyLength has three digits, whatever its value.
@@ -191,7 +227,7 @@ fn unless_blocked(result: std::io::Result<usize>) -> anyhow::Result<Option<usize
 
 struct Session {
     connection: Connection,
-    terms: Terms,
+    codec: Codec,
     ids: ClientOrderIds,
     sent: u32,
     bids: VecDeque<RequestId>,
@@ -202,14 +238,30 @@ struct Session {
 impl Session {
     fn send(&mut self, time: &[u8], counts_from: Nanos) {
         let id = RequestId(self.sent);
-        let (terms, cancelled) = match id.0 % 10 {
-            8 => (&self.terms.offer, None),
-            9 => (&self.terms.purchase, None),
-            step if step % 2 == 1 && self.bids.len() > RESTING => (&self.terms.cancel, self.bids.pop_front()),
-            _ => {
-                self.bids.push_back(id);
-                (&self.terms.bids[(id.0.wrapping_mul(37) % BID_PRICES) as usize], None)
+        let step = match id.0 % 10 {
+            8 => Step::Offer,
+            9 => Step::Purchase,
+            step => match self.bids.front().copied().filter(|_| step % 2 == 1 && self.bids.len() > RESTING) {
+                Some(oldest) => {
+                    self.bids.pop_front();
+                    Step::Cancel(oldest)
+                }
+                None => {
+                    self.bids.push_back(id);
+                    Step::Bid(1 + id.0.wrapping_mul(37) % BID_PRICES)
+                }
+            },
+        };
+        self.sent += 1;
+        self.waiting.push_back(Some(counts_from));
+        let (terms, cancelled) = match (&self.codec, step) {
+            (Codec::Binary(terms), _) => {
+                return terms.write(step, id, &self.ids, &mut self.connection.output);
             }
+            (Codec::Fix(terms), Step::Bid(below)) => (&terms.bids[below as usize - 1], None),
+            (Codec::Fix(terms), Step::Cancel(bid)) => (&terms.cancel, Some(bid)),
+            (Codec::Fix(terms), Step::Offer) => (&terms.offer, None),
+            (Codec::Fix(terms), Step::Purchase) => (&terms.purchase, None),
         };
         let kind =
             if cancelled.is_some() { msg_type::ORDER_CANCEL_REQUEST } else { msg_type::NEW_ORDER_SINGLE };
@@ -221,8 +273,6 @@ impl Session {
             fields.bytes(tags::TRANSACT_TIME, time);
             fields.raw(terms);
         });
-        self.sent += 1;
-        self.waiting.push_back(Some(counts_from));
     }
 
     /// Returns whether the socket may have more.
@@ -232,24 +282,17 @@ impl Session {
         let (has_more, mut at) = (*filled == input.len(), 0);
         let oldest = self.sent as usize - self.waiting.len();
         loop {
-            let message = match fix::scan(&input[at..*filled], READ_BUFFER) {
-                Scan::Message { len } => &input[at..at + len],
-                Scan::Incomplete => break,
-                Scan::Garbled { reason, .. } => bail!("the gateway sent a garbled message: {reason}"),
+            let next = match self.codec {
+                Codec::Fix(_) => read_fix(&input[at..*filled], finders, &self.ids)?,
+                Codec::Binary(_) => binary::read(&input[at..*filled], &self.ids)?,
             };
-            at += message.len();
-            let exec_type = match value(&finders.msg_type, message) {
-                b"8" => value(&finders.exec_type, message),
-                b"9" => b"8",
-                b"3" | b"5" | b"j" => bail!("the gateway sent {}", message.escape_ascii()),
-                _ => continue,
-            };
-            outcome.fills += u64::from(exec_type == b"F");
-            let request = self.ids.find(value(&finders.cl_ord_id, message));
+            let Some((len, Reported { request, is_fill, is_refusal })) = next else { break };
+            at += len;
+            outcome.fills += u64::from(is_fill);
             let place = request.and_then(|request| (request.0 as usize).checked_sub(oldest));
             let Some(sent) = place.and_then(|place| self.waiting.get_mut(place)?.take()) else { continue };
             outcome.answered += 1;
-            if exec_type == b"8" {
+            if is_refusal {
                 outcome.refused += 1;
             } else {
                 outcome.latency.saturating_record(now.since(sent).0);
@@ -264,17 +307,51 @@ impl Session {
     }
 }
 
+/// The length of the first message, and what it reports; `None` if it is not complete.
+fn read_fix(
+    bytes: &[u8],
+    finders: &Finders,
+    ids: &ClientOrderIds,
+) -> anyhow::Result<Option<(usize, Reported)>> {
+    let message = match fix::scan(bytes, READ_BUFFER) {
+        Scan::Message { len } => &bytes[..len],
+        Scan::Incomplete => return Ok(None),
+        Scan::Garbled { reason, .. } => bail!("the gateway sent a garbled message: {reason}"),
+    };
+    let exec_type = match value(&finders.msg_type, message) {
+        b"8" => value(&finders.exec_type, message),
+        b"9" => b"8",
+        b"3" | b"5" | b"j" => bail!("the gateway sent {}", message.escape_ascii()),
+        _ => b"",
+    };
+    let request = ids.find(value(&finders.cl_ord_id, message));
+    Ok(Some((message.len(), Reported { request, is_fill: exec_type == b"F", is_refusal: exec_type == b"8" })))
+}
+
 /// Sends the flow for the first instrument of the plan, at its pace and for its length. Its bids stay in the book.
 ///
 /// # Errors
 /// The plan is invalid, a session cannot log on or is lost, or a request is not answered.
-pub fn run(plan: &Plan, shutdown: &Shutdown) -> anyhow::Result<Outcome> {
+pub fn run(plan: &Plan, protocol: Protocol, shutdown: &Shutdown) -> anyhow::Result<Outcome> {
     plan.check_flow()?;
     let (clock, finders) = (Clock::start(), Finders::new());
     let log_on = |index: usize| {
+        let (client, mut connection) = (&plan.clients[index], Connection::open(plan, index)?);
+        let (instrument, account) =
+            (&plan.instruments[0], plan.accounts.get(index).copied().unwrap_or_default());
+        let codec = match protocol {
+            Protocol::Fix => {
+                connection.log_on(clock.now()).map(|()| Codec::Fix(Terms::new(instrument, account)))
+            }
+            Protocol::Binary => {
+                binary::log_on(&mut connection, client, instrument, account).map(Codec::Binary)
+            }
+        };
+        let codec = codec.with_context(|| format!("{client} cannot log on"))?;
+        connection.stream.set_nonblocking(true)?;
         anyhow::Ok(Session {
-            connection: Connection::log_on(plan, index, clock.now())?,
-            terms: Terms::new(&plan.instruments[0], plan.accounts.get(index).copied().unwrap_or_default()),
+            connection,
+            codec,
             ids: ClientOrderIds::new(clock.now()),
             sent: 0,
             bids: VecDeque::new(),

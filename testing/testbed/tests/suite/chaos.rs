@@ -31,7 +31,9 @@ fn three_hosts_must_survive(faults: Vec<Fault>, times: u64) -> ChaosReport {
 }
 
 fn cluster_must_survive(plan: &LocalPlan, faults: Vec<Fault>, times: u64) -> ChaosReport {
-    let (report, output) = inject(plan, faults, times, &[]);
+    // The guest is a client of the binary protocol.
+    let (report, output) = inject(&LocalPlan { guests: 1, ..plan.clone() }, faults, times, &[]);
+    assert!(report.binary.is_some(), "{output}");
     assert!(report.goals().check().is_ok(), "{output}");
     assert!(report.verdict.is_clean(), "{output}");
     report

@@ -8,6 +8,10 @@ use wire::Nanos;
 
 #[test]
 fn the_exchange_executes_the_orders_and_cancels_of_the_lean_load() {
+    [lean::Protocol::Fix, lean::Protocol::Binary].into_iter().for_each(run_lean_load);
+}
+
+fn run_lean_load(protocol: lean::Protocol) {
     let running = Cluster::start(&LocalPlan { sessions: 1, ..LocalPlan::of(Shape::Development) });
     let plan = Plan {
         pace: Pace::Window(64),
@@ -15,7 +19,7 @@ fn the_exchange_executes_the_orders_and_cancels_of_the_lean_load() {
         answer_timeout: Nanos(60 * Nanos::SECOND.0),
         ..plan_for_cluster(running.cluster.configuration())
     };
-    let outcome = lean::run(&plan, &Shutdown::default()).unwrap();
+    let outcome = lean::run(&plan, protocol, &Shutdown::default()).unwrap();
     assert_eq!((outcome.answered, outcome.latency.len() + outcome.refused), (5_000, 5_000));
     // More than a quarter are cancels. Some requests may be refused on a busy machine.
     assert!(outcome.refused < 1_000 && (500..=1_000).contains(&outcome.fills), "{outcome:?}");
@@ -35,4 +39,18 @@ fn the_benchmark_compares_two_builds_with_a_cluster_key() {
         matches!(figures[..], [own, baseline, _, other, _] if own > 0.0 && baseline > 0.0 && other > 0.0),
         "{text}"
     );
+}
+
+#[test]
+fn the_benchmark_of_transfers_has_a_rate_for_each_part() {
+    let mut command = std::process::Command::new(support::lockstep());
+    let options =
+        "--runs 1 --seconds 1 --accounts 100 --window 200 --shape development --durability written --web";
+    let output = command.args(["bench", "transfers"]).args(options.split(' ')).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let text = String::from_utf8(output.stdout).unwrap();
+    for part in ["1 sessions, 200 unanswered each", "one at a time  ", "one at a time by 64 callers"] {
+        let row = text.lines().find_map(|line| line.strip_prefix(part)).unwrap_or_else(|| panic!("{text}"));
+        assert!(row.split_whitespace().next().unwrap().parse::<u64>().unwrap() > 0, "{text}");
+    }
 }

@@ -8,8 +8,8 @@ use crate::api::problem::{Code, Problem};
 use crate::api::trading::unanswered;
 use crate::app::App;
 use crate::router::{
-    Currency, LedgerOutcome, LedgerReport, LedgerRequest, LedgerResult, OrderRouter, OwnedOperation,
-    RequestError,
+    Currency, FixHandle, LedgerOutcome, LedgerReport, LedgerRequest, LedgerResult, OrderRouter,
+    OwnedOperation, RequestError, Route, request_operations,
 };
 use crate::state::ExchangeState;
 use axum::http::StatusCode;
@@ -29,17 +29,24 @@ pub(super) async fn submit(
         let problem = Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail);
         return vec![Err(problem); operations.len()];
     };
-    if !app.state().has_rules_6() {
-        return submit_as_messages(app, router, trader, operations).await;
-    }
-    let outcomes = router.request_operations(trader.session, operations).await;
+    let has_batches = app.state().has_rules_6();
+    let outcomes = match router.route(trader.session, has_batches).await {
+        Ok(Route::Binary(client)) => {
+            request_operations(&client, operations, |id| currency(&app.state(), id).map(|found| found.code))
+                .await
+        }
+        Ok(Route::Fix(handle)) => {
+            return submit_as_messages(app, (router, &handle), trader, operations).await;
+        }
+        Err(error) => vec![Err(error); operations.len()],
+    };
     outcomes.into_iter().map(|outcome| report_of(app, outcome)).collect()
 }
 
 /// The same under rules 3 to 5, which have no batches.
 async fn submit_as_messages(
     app: &App,
-    router: &OrderRouter,
+    (router, handle): (&OrderRouter, &FixHandle),
     trader: Trader,
     operations: &[OwnedOperation],
 ) -> Vec<Result<LedgerReport, Problem>> {
@@ -52,7 +59,7 @@ async fn submit_as_messages(
     });
     let requests: Vec<_> = requests.collect();
     let sent: Vec<_> = requests.iter().copied().flatten().collect();
-    let mut outcomes = router.request_ledger_in_order(trader.session, &sent).await.into_iter();
+    let mut outcomes = router.request_ledger_in_order((trader.session, handle), &sent).await.into_iter();
     let result = |request: Option<(_, LedgerRequest)>| {
         let (_, request) = request.ok_or_else(problems::needs_rules_6)?;
         let report = report_of(app, outcomes.next().unwrap_or(Err(RequestError::Unknown)))?;

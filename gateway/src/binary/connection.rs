@@ -1,0 +1,289 @@
+//! The gateway's end of a binary connection: logon, heartbeats and logout. Nothing of it outlives the connection, since a client that
+//! comes back names its last report, and the log has the rest.
+
+use fix::DisconnectReason;
+use sbe::ledger::{LedgerResult, LedgerResults};
+use sbe::session::{Heartbeat, Logon, LogonAccepted, Logout, Reject, RejectCode, Synchronized};
+use sbe::{ClientMessage, Connection, FramingError, Header, Message, SCHEMA_VERSION};
+use std::fmt;
+use wire::{Nanos, ReportSeq};
+
+/// Bytes that may wait unread while the logon or a request is being decided.
+const MAX_UNREAD_BYTES: usize = 16 << 20;
+/// Time for the client's answer to a Logout.
+const LOGOUT_TIMEOUT: Nanos = Nanos(5 * Nanos::SECOND.0);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum State {
+    AwaitingLogon,
+    /// The exchange has not sequenced the logon yet. Later messages wait.
+    LogonPending,
+    Active,
+    LogoutSent(Nanos),
+    Closing(DisconnectReason),
+}
+
+/// What the session has to handle.
+#[allow(clippy::large_enum_variant, reason = "the large variant is the usual one")]
+pub(crate) enum Input {
+    Logon(Logon),
+    Request(ClientMessage),
+    /// The client has sent or answered a Logout.
+    LoggedOut,
+}
+
+pub(crate) struct BinaryConnection {
+    connection: Connection,
+    state: State,
+    heartbeat_interval: Nanos,
+    /// When the client was asked for a heartbeat, if it has sent nothing since.
+    probed_at: Option<Nanos>,
+    /// The templateId of the last message.
+    current: u16,
+    /// The last report that the client has, by its Logon.
+    last_report: u64,
+    /// What the client gets once it has all reports up to its logon.
+    synchronized: Option<Synchronized>,
+    /// Results of one batch that are not written yet.
+    results: LedgerResults,
+}
+
+impl BinaryConnection {
+    pub(crate) fn new(now: Nanos) -> Self {
+        Self {
+            connection: Connection::new(now),
+            state: State::AwaitingLogon,
+            heartbeat_interval: Nanos(0),
+            probed_at: None,
+            current: 0,
+            last_report: 0,
+            synchronized: None,
+            results: LedgerResults::default(),
+        }
+    }
+
+    pub(crate) fn is_logged_on(&self) -> bool {
+        self.state == State::Active
+    }
+
+    /// Why the connection is to be closed, if it is.
+    pub(crate) fn closing(&self) -> Option<DisconnectReason> {
+        if let State::Closing(why) = self.state { Some(why) } else { None }
+    }
+
+    /// The number of the last message that was read.
+    pub(crate) fn received(&self) -> u64 {
+        self.connection.received()
+    }
+
+    pub(crate) fn handle_bytes(&mut self, now: Nanos, bytes: &[u8]) {
+        self.probed_at = None;
+        if self.connection.unread() + bytes.len() > MAX_UNREAD_BYTES {
+            let text = "too much was sent without waiting for answers";
+            return self.close(now, DisconnectReason::InboxOverflow, text);
+        }
+        self.connection.handle_bytes(now, bytes);
+    }
+
+    /// Reads messages up to the next one that the session has to handle.
+    pub(crate) fn poll(&mut self, now: Nanos) -> Option<Input> {
+        while !matches!(self.state, State::LogonPending | State::Closing(_)) {
+            let (header, message) = match self.connection.next_frame() {
+                Ok(frame) => frame.map(|frame| (frame.header, ClientMessage::decode(frame)))?,
+                Err(error @ FramingError::TooLong(header)) => {
+                    self.current = header.template;
+                    self.reject(now, RejectCode::TooLong, error);
+                    continue;
+                }
+                Err(error) => {
+                    self.close(now, DisconnectReason::NoSeqNum, error);
+                    return None;
+                }
+            };
+            self.current = header.template;
+            match (self.state, message) {
+                (_, Ok(ClientMessage::Logout(_))) => return Some(self.handle_logout(now)),
+                (State::LogoutSent(_), _) => {}
+                (State::AwaitingLogon, Ok(ClientMessage::Logon(logon))) => {
+                    return self.handle_logon(now, header, logon);
+                }
+                (_, Ok(ClientMessage::Logon(_))) => {
+                    self.reject(now, RejectCode::Invalid, "the session is logged on already")
+                }
+                (_, Ok(ClientMessage::Heartbeat(Heartbeat { reply }))) => {
+                    if reply {
+                        self.send(now, &Heartbeat { reply: false });
+                    }
+                }
+                (_, Ok(request)) => return Some(Input::Request(request)),
+                (_, Err(error)) => self.reject(now, RejectCode::Malformed, error),
+            }
+        }
+        None
+    }
+
+    fn handle_logon(&mut self, now: Nanos, Header { version, .. }: Header, logon: Logon) -> Option<Input> {
+        // Its later fields would be ignored, and the client relies on them.
+        if version != SCHEMA_VERSION {
+            let text = format_args!(
+                "this gateway has version {SCHEMA_VERSION} of the schema, not {version}: use its schema"
+            );
+            self.close(now, DisconnectReason::BadLogon, text);
+            return None;
+        }
+        self.heartbeat_interval = Nanos(u64::from(logon.heartbeat_seconds) * Nanos::SECOND.0);
+        (self.state, self.last_report) = (State::LogonPending, logon.last_report);
+        Some(Input::Logon(logon))
+    }
+
+    fn handle_logout(&mut self, now: Nanos) -> Input {
+        match self.state {
+            State::LogoutSent(_) => self.state = State::Closing(DisconnectReason::LogoutComplete),
+            _ => self.close(now, DisconnectReason::PeerLogout, "logged out"),
+        }
+        Input::LoggedOut
+    }
+
+    /// The exchange has sequenced the logon as report `opened`; gateways have delivered up to `delivered`. Returns the report after which
+    /// the delivery continues; `None` if no logon waits.
+    pub(crate) fn accept_logon(
+        &mut self,
+        now: Nanos,
+        delivered: ReportSeq,
+        opened: ReportSeq,
+    ) -> Option<ReportSeq> {
+        if self.state != State::LogonPending {
+            return None;
+        }
+        // A client that has more reports than the log knows a history that was lost.
+        let named = u32::try_from(self.last_report).ok().map(ReportSeq).filter(|named| *named < opened);
+        let after = named.filter(|named| named.0 > 0).unwrap_or(delivered);
+        self.state = State::Active;
+        self.synchronized = Some(Synchronized { last_report: opened.0.into(), complete: named.is_some() });
+        self.send(now, &LogonAccepted { last_report: after.0.into() });
+        Some(after)
+    }
+
+    pub(crate) fn refuse_logon(&mut self, now: Nanos, text: &str) {
+        if self.state == State::LogonPending {
+            self.close(now, DisconnectReason::Refused, text);
+        }
+    }
+
+    /// The reports up to this one are sent.
+    #[inline]
+    pub(crate) fn handle_delivered(&mut self, now: Nanos, delivered: ReportSeq) {
+        if let Some(synchronized) =
+            self.synchronized.take_if(|message| message.last_report <= delivered.0.into())
+        {
+            self.send(now, &synchronized);
+        }
+    }
+
+    /// Some missed reports are in no log any more.
+    pub(crate) fn handle_lost_reports(&mut self) {
+        self.synchronized.iter_mut().for_each(|message| message.complete = false);
+    }
+
+    pub(crate) fn logout(&mut self, now: Nanos, text: impl fmt::Display) {
+        if self.state == State::Active {
+            self.send(now, &Logout { text: text.to_string().into() });
+            self.state = State::LogoutSent(now);
+        }
+    }
+
+    fn close(&mut self, now: Nanos, why: DisconnectReason, text: impl fmt::Display) {
+        if !matches!(self.state, State::LogoutSent(_) | State::Closing(_)) {
+            self.send(now, &Logout { text: text.to_string().into() });
+        }
+        self.state = State::Closing(why);
+    }
+
+    /// Refuses the last message that was read.
+    pub(crate) fn reject(&mut self, now: Nanos, code: RejectCode, text: impl fmt::Display) {
+        let (message_number, rejected_template) = (self.received(), self.current);
+        self.send(now, &Reject { message_number, rejected_template, code, text: text.to_string().into() });
+    }
+
+    #[inline]
+    pub(crate) fn send(&mut self, now: Nanos, message: &impl Message) {
+        self.write_results(now);
+        self.connection.send(now, message);
+    }
+
+    /// Sends a result of the batch with this token, in one message with those before it.
+    #[inline]
+    pub(crate) fn send_result(
+        &mut self,
+        now: Nanos,
+        (report, token, time): (ReportSeq, u64, Nanos),
+        result: LedgerResult,
+    ) {
+        // A client may use a token again, for a batch that comes right after the first.
+        if self.results.token != token || result.number == 1 && result.leg <= 1 {
+            self.write_results(now);
+        }
+        (self.results.report, self.results.token, self.results.transact_time) =
+            (report.0.into(), token, time);
+        self.results.results.push(result);
+    }
+
+    fn write_results(&mut self, now: Nanos) {
+        if !self.results.results.is_empty() {
+            self.connection.send(now, &self.results);
+            self.results.results.clear();
+        }
+    }
+
+    /// Hands everything that is to be written to `transmit`.
+    pub(crate) fn flush(&mut self, now: Nanos, transmit: impl FnOnce(&[u8])) {
+        self.write_results(now);
+        let bytes = self.connection.output();
+        if !bytes.is_empty() {
+            transmit(bytes);
+            self.connection.advance_output(bytes.len());
+        }
+    }
+
+    /// Asks the client for a sign of life.
+    pub(crate) fn probe(&mut self, now: Nanos) {
+        if self.state == State::Active && self.probed_at.is_none() {
+            self.probed_at = Some(now);
+            self.send(now, &Heartbeat { reply: true });
+        }
+    }
+
+    /// A fifth of the interval is allowed for the way, as in FIX.
+    fn silence_deadline(&self) -> Nanos {
+        let since = self.probed_at.unwrap_or(self.connection.received_at());
+        since.saturating_add(Nanos(self.heartbeat_interval.0 / 5 * 6))
+    }
+
+    pub(crate) fn next_deadline(&self) -> Option<Nanos> {
+        match self.state {
+            State::Active if self.heartbeat_interval > Nanos(0) => Some(
+                self.silence_deadline()
+                    .min(self.connection.sent_at().saturating_add(self.heartbeat_interval)),
+            ),
+            State::LogoutSent(since) => Some(since.saturating_add(LOGOUT_TIMEOUT)),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn handle_timeout(&mut self, now: Nanos) {
+        if self.next_deadline().is_none_or(|deadline| now < deadline) {
+            return;
+        }
+        if self.state != State::Active {
+            self.state = State::Closing(DisconnectReason::LogoutTimeout);
+        } else if now < self.silence_deadline() {
+            self.connection.shrink();
+            self.results.results.shrink_to_fit();
+            self.send(now, &Heartbeat { reply: false });
+        } else if self.probed_at.is_none() {
+            self.probe(now);
+        } else {
+            self.close(now, DisconnectReason::HeartbeatTimeout, "the client has sent no heartbeat");
+        }
+    }
+}

@@ -1,0 +1,207 @@
+//! ExecutionReport, RequestRejected and MassCancelReport.
+
+use super::text;
+use crate::binary::connection::BinaryConnection;
+use sbe::Text;
+use sbe::orders::{ExecutionKind, ExecutionReport, MassCancelReport, RequestKind, RequestRejected};
+use wire::event::{EventHeader, OrderStatus, OrderView, RejectReason, ResponseTo, TradeSide};
+use wire::terms::{Side, Terms};
+use wire::{
+    AccountId, ClOrdId, Event, EventData, EventExtension, InstrumentId, Money, Nanos, Notional, OrderId,
+    Outbound, Price, Qty, SessionId, TradeId,
+};
+
+/// Sends the report of an event about orders.
+pub(super) fn report(connection: &mut BinaryConnection, now: Nanos, event: &Event<'_>, data: &EventData<'_>) {
+    let header = event.header();
+    if let Some(report) = execution(event, data) {
+        connection.send(now, &report);
+    } else if let Some(report) =
+        rejection(event, data).filter(|report| report.reason != RejectReason::NotLoggedOn)
+    {
+        connection.send(now, &report);
+    } else if let EventData::MassCancelled(done) = data {
+        let (report, event, transact_time) = ({ header.report }.0.into(), header.outbound, header.timestamp);
+        connection.send(
+            now,
+            &MassCancelReport {
+                report,
+                event,
+                transact_time,
+                cancelled: done.count,
+                request_id: text(done.request),
+            },
+        );
+    }
+}
+
+/// The event's number and the session that it is a copy of. A copy has the number of its original.
+fn origin(header: &EventHeader) -> (Outbound, SessionId) {
+    header.copied().unwrap_or((header.outbound, SessionId(0)))
+}
+
+#[inline]
+fn execution(event: &Event<'_>, data: &EventData<'_>) -> Option<ExecutionReport> {
+    let of = |kind, order: &OrderView, request| order_report(event.header(), kind, order, request);
+    let none = ClOrdId::default();
+    Some(match *data {
+        EventData::Accepted(body) => of(ExecutionKind::Accepted, &body.order, body.order.cl_ord_id),
+        EventData::Replaced(body) => of(ExecutionKind::Replaced, &body.order, body.order.cl_ord_id),
+        EventData::Triggered(body) => of(ExecutionKind::Triggered, &body.order, none),
+        EventData::Restated(body) => of(ExecutionKind::Restated, &body.order, none),
+        EventData::Cancelled(body) => ExecutionReport {
+            cancel_reason: Some(body.reason),
+            ..of(ExecutionKind::Cancelled, &body.order, body.request)
+        },
+        EventData::Filled(body) => ExecutionReport {
+            trade_id: body.trade,
+            trade_price: body.last_price,
+            trade_quantity: body.last_qty,
+            fee: body.fee,
+            liquidity: Some(body.liquidity),
+            ..of(ExecutionKind::Filled, &body.order, none)
+        },
+        EventData::StatusReported(body) => of(ExecutionKind::Status, &body.order, body.request),
+        EventData::MassStatusReported(body) => ExecutionReport {
+            remaining: body.total - body.nth,
+            ..of(ExecutionKind::Status, &body.order, body.request)
+        },
+        EventData::DoneReported(body) => {
+            let order = ended_order(body.order, body.cl_ord_id, body.instrument, body.side);
+            of(
+                ExecutionKind::Status,
+                &OrderView { status: body.status, cum: body.cum, notional: body.notional, ..order },
+                body.request,
+            )
+        }
+        EventData::TradeBusted(body) => changed_trade(event, ExecutionKind::Busted, &body.trade),
+        EventData::TradeCorrected(body) => changed_trade(event, ExecutionKind::Corrected, &body.trade),
+        _ => return None,
+    })
+}
+
+#[inline]
+fn order_report(
+    header: &EventHeader,
+    kind: ExecutionKind,
+    order: &OrderView,
+    request: ClOrdId,
+) -> ExecutionReport {
+    let (event, copy_of) = origin(header);
+    ExecutionReport {
+        report: { header.report }.0.into(),
+        event,
+        transact_time: header.timestamp,
+        kind,
+        status: order.status,
+        last: header.is_last_report(),
+        copy_of,
+        order_id: order.order,
+        account: order.account,
+        terms: order.terms.into(),
+        filled_quantity: order.cum,
+        open_quantity: order.leaves,
+        notional: order.notional,
+        trade_id: TradeId(0),
+        trade_price: Price(0),
+        trade_quantity: Qty(0),
+        fee: Money(0),
+        liquidity: None,
+        cancel_reason: None,
+        remaining: 0,
+        client_order_id: text(order.cl_ord_id),
+        request_id: text(request),
+    }
+}
+
+/// An order whose terms the engine no longer has.
+fn ended_order(order: OrderId, cl_ord_id: ClOrdId, instrument: InstrumentId, side: Side) -> OrderView {
+    OrderView {
+        order,
+        terms: Terms::limit(instrument, side, Price(0), Qty(0)),
+        status: OrderStatus::Filled,
+        reserved: [0; 3],
+        cum: Qty(0),
+        leaves: Qty(0),
+        notional: Notional(0),
+        cl_ord_id,
+        account: AccountId(0),
+    }
+}
+
+fn changed_trade(event: &Event<'_>, kind: ExecutionKind, trade: &TradeSide) -> ExecutionReport {
+    let mut order = OrderView {
+        account: trade.account,
+        ..ended_order(trade.order, trade.cl_ord_id, trade.instrument, trade.side)
+    };
+    if let Some(EventExtension::Execution(change)) = event.extension() {
+        let state = change.order;
+        order = OrderView {
+            status: state.status,
+            cum: state.cum,
+            leaves: state.leaves,
+            notional: state.notional,
+            ..order
+        };
+    }
+    ExecutionReport {
+        trade_id: trade.trade,
+        trade_price: trade.price,
+        trade_quantity: trade.qty,
+        fee: trade.fee,
+        ..order_report(event.header(), kind, &order, ClOrdId::default())
+    }
+}
+
+fn rejection(event: &Event<'_>, data: &EventData<'_>) -> Option<RequestRejected> {
+    let (request, id, reason, order_id, status) = match *data {
+        EventData::Rejected(body) => {
+            (RequestKind::NewOrder, body.order.cl_ord_id, body.reason, body.original, None)
+        }
+        EventData::CancelRejected(body) => {
+            let request = if body.response_to == ResponseTo::Cancel {
+                RequestKind::CancelOrder
+            } else {
+                RequestKind::ReplaceOrder
+            };
+            (
+                request,
+                body.request,
+                body.reason,
+                body.order,
+                Some(body.status).filter(|status| *status != OrderStatus::Rejected),
+            )
+        }
+        EventData::MassCancelRejected(body) => {
+            (RequestKind::MassCancel, body.request, body.reason, OrderId(0), None)
+        }
+        EventData::StatusRejected(body) => {
+            (RequestKind::OrderStatus, body.request, body.reason, OrderId(0), None)
+        }
+        EventData::MassStatusRejected(body) => {
+            (RequestKind::OpenOrders, body.request, body.reason, OrderId(0), None)
+        }
+        _ => return None,
+    };
+    let header = event.header();
+    let (number, copy_of) = origin(header);
+    let mut report = RequestRejected {
+        report: { header.report }.0.into(),
+        event: number,
+        transact_time: header.timestamp,
+        request,
+        reason,
+        copy_of,
+        order_id,
+        status,
+        request_id: text(id),
+        text: Text::default(),
+    };
+    match event.extension() {
+        Some(EventExtension::Order(state)) => report.status = Some(state.status),
+        Some(EventExtension::Ended(ended)) => report.order_id = ended.order,
+        Some(EventExtension::Text(text)) => report.text = text.as_bytes().into(),
+        _ => {}
+    }
+    Some(report)
+}

@@ -1,0 +1,333 @@
+//! Reads messages of the binary protocol as requests. The engine checks their terms; what a command cannot hold is refused here.
+
+use crate::exchange::reference_data::DefaultAccounts;
+use crate::fix::requests::{BatchRequest, LedgerRequest, MAX_CANCEL_AFTER_MS, Request};
+use sbe::ledger::{Operation, OperationKind};
+use sbe::session::{Logon, RejectCode};
+use sbe::{ClientMessage, Text};
+use wire::attachment::{Amount, CancelAfter, NamedOrder};
+use wire::batch::{self, Action, BatchError, Leg, MAX_BATCH_LEGS, MAX_METADATA_LEN, Operations, ValueDate};
+use wire::command::{
+    AmountRule, CancelOnDisconnect, CancelOrder, HoldAction, MassCancel, MassScope, MassStatusRequest,
+    NewOrder, OrderType, ReplaceOrder, SelfTrade, Side, StatusRequest, Terms, TimeInForce, TransferMode,
+};
+use wire::extra::LedgerBatch;
+use wire::{
+    AccountId, AccountName, AttachmentBuffer, AttachmentKind, ClOrdId, InstrumentId, Money, Nanos, OrderId,
+    Price, Qty, SessionId,
+};
+use zerocopy::IntoBytes;
+
+/// Binary messages have no number in the log: it keeps those of FIX, which a binary logon resets.
+pub(crate) const CLIENT_SEQ: u32 = 0;
+
+/// Why a message does not become a command.
+pub(crate) struct Invalid {
+    pub(crate) code: RejectCode,
+    pub(crate) text: String,
+}
+
+impl<T: Into<String>> From<T> for Invalid {
+    fn from(text: T) -> Self {
+        Self { code: RejectCode::Invalid, text: text.into() }
+    }
+}
+
+/// Reads the requests of one session.
+pub(crate) struct RequestReader<'a> {
+    pub(crate) session: SessionId,
+    /// For orders that name none.
+    pub(crate) self_trade: SelfTrade,
+    pub(crate) accounts: &'a DefaultAccounts,
+    /// Gets what travels beside the command.
+    pub(crate) attached: &'a mut AttachmentBuffer,
+}
+
+impl RequestReader<'_> {
+    pub(crate) fn read(mut self, message: &ClientMessage) -> Result<Request, Invalid> {
+        self.attached.clear();
+        let (session, client_seq) = (self.session, CLIENT_SEQ);
+        Ok(match message {
+            ClientMessage::NewOrder(order) => {
+                let terms = self.terms(order.terms)?;
+                if order.amount != Money(0) {
+                    if order.amount < Money(0) || { terms.qty } != Qty(0) {
+                        return Err("amount must be above 0, and goes with a quantity of 0".into());
+                    }
+                    self.attached.add(&Amount(order.amount));
+                }
+                let account =
+                    if order.account == AccountId(0) { self.accounts.get(session) } else { order.account };
+                Request::New(NewOrder {
+                    session,
+                    client_seq,
+                    terms,
+                    cl_ord_id: id("requestId", &order.request_id)?,
+                    account,
+                })
+            }
+            ClientMessage::CancelOrder(cancel) => Request::Cancel(CancelOrder {
+                session,
+                client_seq,
+                instrument: cancel.instrument,
+                side: cancel.side,
+                reserved: [0; 3],
+                cl_ord_id: id("requestId", &cancel.request_id)?,
+                orig_cl_ord_id: self.original(cancel.order_id, &cancel.original_id)?,
+            }),
+            ClientMessage::ReplaceOrder(replace) => Request::Replace(ReplaceOrder {
+                session,
+                client_seq,
+                terms: self.terms(replace.terms)?,
+                cl_ord_id: id("requestId", &replace.request_id)?,
+                orig_cl_ord_id: self.original(replace.order_id, &replace.original_id)?,
+            }),
+            ClientMessage::MassCancel(cancel) => {
+                let (scope, (instrument, account)) = (cancel.scope, subject(cancel.scope, cancel.subject)?);
+                match (cancel.delayed, cancel.delay_ms) {
+                    (false, 0) => {}
+                    (true, ..=MAX_CANCEL_AFTER_MS) if scope == MassScope::Session => self.attached.add(&CancelAfter(cancel.delay_ms)),
+                    _ => return Err(format!("delayMs goes with delayed and the scope Session, and is at most {MAX_CANCEL_AFTER_MS}").into()),
+                }
+                let cl_ord_id = id("requestId", &cancel.request_id)?;
+                Request::MassCancel(MassCancel {
+                    session,
+                    client_seq,
+                    scope,
+                    reserved: [0; 3],
+                    instrument,
+                    account,
+                    cl_ord_id,
+                })
+            }
+            ClientMessage::OrderStatusRequest(query) => Request::Status(StatusRequest {
+                session,
+                client_seq,
+                instrument: InstrumentId::ALL,
+                side: Side::Buy,
+                reserved: [0; 3],
+                cl_ord_id: id("originalId", &query.original_id)?,
+                request: id("requestId", &query.request_id)?,
+            }),
+            ClientMessage::OpenOrdersRequest(query) => {
+                let (scope, (instrument, account)) = (query.scope, subject(query.scope, query.subject)?);
+                let request = id("requestId", &query.request_id)?;
+                Request::MassStatus(MassStatusRequest {
+                    session,
+                    client_seq,
+                    scope,
+                    reserved: [0; 3],
+                    instrument,
+                    account,
+                    request,
+                })
+            }
+            ClientMessage::ReferenceDataRequest(request) => Request::Definitions(request.first_instrument),
+            ClientMessage::LedgerBatch(batch) => {
+                self.batch(batch.token, &encode_operations(&batch.operations)?)?
+            }
+            ClientMessage::EncodedLedgerBatch(batch) => self.batch(batch.token, &batch.operations)?,
+            _ => return Err("this message is no request".into()),
+        })
+    }
+
+    /// The engine ignores a value that the order's type does not use. The order would do something else than its client expects.
+    fn terms(&self, terms: sbe::orders::OrderTerms) -> Result<Terms, Invalid> {
+        let has_limit = matches!(terms.order_type, OrderType::Limit | OrderType::StopLimit);
+        let has_stop = matches!(terms.order_type, OrderType::Stop | OrderType::StopLimit);
+        if !has_limit && terms.price != Price(0) {
+            Err("price must be 0 unless the orderType is Limit or StopLimit".into())
+        } else if !has_stop && terms.stop_price != Price(0) {
+            Err("stopPrice must be 0 unless the orderType is Stop or StopLimit".into())
+        } else if terms.time_in_force != TimeInForce::GoodTillDate && terms.expire_time != Nanos(0) {
+            Err("expireTime must be 0 unless the timeInForce is GoodTillDate".into())
+        } else {
+            Ok(terms.to_terms(self.self_trade))
+        }
+    }
+
+    /// The client order id by which a cancel or replace names its order.
+    fn original(&mut self, order: OrderId, text: &Text) -> Result<ClOrdId, Invalid> {
+        if order == OrderId(0) {
+            return id("originalId", text);
+        }
+        self.attached.add(&NamedOrder(order));
+        id("originalId", if text.is_empty() { b"NONE" } else { text })
+    }
+
+    fn batch(&mut self, token: u64, operations: &[u8]) -> Result<Request, Invalid> {
+        if token == 0 {
+            return Err("token must be above 0".into());
+        }
+        let operations = Operations::read(operations).map_err(|error| match error {
+            BatchError::Size if !operations.is_empty() => Invalid {
+                code: RejectCode::TooLong,
+                text: format!("{error}, a transfer 117 and its metadata: divide it"),
+            },
+            _ => error.to_string().into(),
+        })?;
+        let command = LedgerBatch { session: self.session, client_seq: CLIENT_SEQ, token };
+        Ok(Request::Ledger(LedgerRequest::Batch(BatchRequest::attach(
+            command,
+            ClOrdId::default(),
+            operations,
+            self.attached,
+        ))))
+    }
+}
+
+#[inline]
+fn id(field: &str, text: &[u8]) -> Result<ClOrdId, Invalid> {
+    ClOrdId::encode(text).map_err(|error| format!("{field} {error}").into())
+}
+
+#[inline]
+fn name(field: &str, text: &[u8]) -> Result<AccountName, Invalid> {
+    AccountName::encode(text).map_err(|error| format!("{field} {error}").into())
+}
+
+fn subject(scope: MassScope, subject: u32) -> Result<(InstrumentId, AccountId), Invalid> {
+    match (scope, subject) {
+        (MassScope::Session, 0) => Ok((InstrumentId(0), AccountId(0))),
+        (MassScope::Instrument, _) => Ok((InstrumentId(subject), AccountId(0))),
+        (MassScope::Account, _) => Ok((InstrumentId(0), AccountId(subject))),
+        _ => Err("scope must be Instrument or Account, or Session with a subject of 0".into()),
+    }
+}
+
+/// The operations as the log has them.
+fn encode_operations(operations: &[Operation]) -> Result<Vec<u8>, Invalid> {
+    let (mut bytes, mut details) =
+        (Vec::with_capacity(batch::MAX_OPERATIONS_LEN), AttachmentBuffer::default());
+    for (number, operation) in (1..).zip(operations) {
+        encode_operation(operation, &mut details, &mut bytes).map_err(|Invalid { code, text }| Invalid {
+            code,
+            text: format!("operation {number}: {text}"),
+        })?;
+    }
+    Ok(bytes)
+}
+
+/// A field that is given although the operation's kind does not use it.
+fn unused_field(operation: &Operation) -> Option<&'static str> {
+    use OperationKind::{Hold, Legs, Open, Post, Send, Transfer, Void};
+    let kind = operation.kind;
+    let (is_between_two, moves_money) =
+        (matches!(kind, Transfer | Hold | Send), matches!(kind, Transfer | Hold | Send | Legs));
+    let fields = [
+        ("upToAvailable", operation.up_to_available && !matches!(kind, Transfer | Hold)),
+        ("code", operation.code != 0 && !moves_money),
+        ("timeoutSeconds", operation.timeout_seconds != 0 && kind != Hold),
+        ("valueDate", operation.value_date != Nanos(0) && !moves_money),
+        ("amount", operation.amount != Money(0) && !is_between_two && kind != Post),
+        ("reference", !moves_money && operation.reference != [0; 16]),
+        ("legs", !operation.legs.is_empty() && kind != Legs),
+        ("fromAccount", !is_between_two && kind != Open && !operation.from_account.is_empty()),
+        ("toAccount", !is_between_two && !operation.to_account.is_empty()),
+        ("target", !operation.target.is_empty() && !matches!(kind, Post | Void | Send)),
+    ];
+    fields.into_iter().find_map(|(name, is_unused)| is_unused.then_some(name))
+}
+
+fn encode_operation(
+    operation: &Operation,
+    details: &mut AttachmentBuffer,
+    to: &mut Vec<u8>,
+) -> Result<(), Invalid> {
+    let Operation { kind, currency, code, amount, reference, .. } = *operation;
+    if let Some(field) = unused_field(operation) {
+        return Err(format!("{field} does not go with the kind {kind:?}").into());
+    }
+    attach_details(operation, details)?;
+    let mut write = |action: Action<'_>| {
+        batch::Operation { is_linked: operation.linked, ..batch::Operation::new(action, details.get()) }
+            .write(to)
+    };
+    let (debit, credit) =
+        (|| name("fromAccount", &operation.from_account), || name("toAccount", &operation.to_account));
+    let hold = || id("target", &operation.target);
+    let id = id("operationId", &operation.operation_id)?;
+    match kind {
+        OperationKind::Open => write(Action::Open(&batch::Open { name: debit()?, id })),
+        OperationKind::Transfer | OperationKind::Hold => write(Action::Transfer(&batch::Transfer {
+            id,
+            debit: debit()?,
+            credit: credit()?,
+            amount,
+            currency,
+            code,
+            mode: if kind == OperationKind::Hold { TransferMode::Hold } else { TransferMode::Immediate },
+            rule: if operation.up_to_available { AmountRule::UpToAvailable } else { AmountRule::Exact },
+            reserved: [0; 2],
+            timeout: operation.timeout_seconds,
+            reference,
+        })),
+        OperationKind::Post | OperationKind::Void => {
+            let action = if kind == OperationKind::Post { HoldAction::Post } else { HoldAction::Void };
+            write(Action::Resolve(&batch::Resolve { id, hold: hold()?, amount, action, reserved: [0; 7] }));
+        }
+        OperationKind::Legs => write(Action::Legs(&batch::Legs { id, currency, code, reference })),
+        OperationKind::Send => {
+            let via = AccountName::of_cluster(&operation.target.to_string())
+                .map_err(|error| format!("target {error}"))?;
+            let (debit, credit) = (debit()?, credit()?);
+            write(Action::Remit(&batch::Remit {
+                id,
+                debit,
+                via,
+                credit,
+                amount,
+                currency,
+                code,
+                reserved: [0; 4],
+                reference,
+            }));
+        }
+        _ => return Err(format!("the kind {kind:?} is not supported").into()),
+    }
+    Ok(())
+}
+
+fn attach_details(operation: &Operation, details: &mut AttachmentBuffer) -> Result<(), Invalid> {
+    details.clear();
+    if operation.kind == OperationKind::Legs {
+        if !(2..=MAX_BATCH_LEGS).contains(&operation.legs.len()) {
+            return Err(format!("legs must have 2 to {MAX_BATCH_LEGS} entries").into());
+        }
+        let leg = |leg: &sbe::ledger::Leg| {
+            Ok(Leg { account: name("legAccount", &leg.leg_account)?, amount: leg.leg_amount })
+        };
+        let legs = operation.legs.iter().map(leg).collect::<Result<Vec<_>, Invalid>>()?;
+        details.add_bytes(AttachmentKind::Legs, legs.as_bytes());
+    }
+    match operation.metadata.len() {
+        0 => {}
+        1..=MAX_METADATA_LEN => details.add_bytes(AttachmentKind::Metadata, &operation.metadata),
+        len => return Err(format!("metadata has {len} bytes, and {MAX_METADATA_LEN} are the limit").into()),
+    }
+    if operation.value_date != Nanos(0) {
+        details.add(&ValueDate { at: operation.value_date });
+    }
+    Ok(())
+}
+
+/// Checks a Logon, and returns what becomes of the session's orders when its client is gone.
+pub(crate) fn read_logon(
+    logon: &Logon,
+    (least, most): (u64, u64),
+    configured: CancelOnDisconnect,
+) -> Result<CancelOnDisconnect, String> {
+    if !(least..=most).contains(&logon.heartbeat_seconds.into()) {
+        return Err(format!("heartbeatSeconds must be {least} to {most}"));
+    }
+    match (logon.cancel_when, logon.cancel_after_ms) {
+        (None, 0) => Ok(configured),
+        (Some(when), after_ms @ ..=CancelOnDisconnect::MOST_AFTER_MS) => {
+            Ok(CancelOnDisconnect { when, reserved: 0, after_ms })
+        }
+        _ => Err(format!(
+            "cancelAfterMs goes with cancelWhen, and is at most {}",
+            CancelOnDisconnect::MOST_AFTER_MS
+        )),
+    }
+}

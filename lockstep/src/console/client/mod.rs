@@ -1,0 +1,136 @@
+//! `lockstep order` and `lockstep transfer`: a client of the binary protocol, for shells and scripts.
+
+mod order;
+mod transfer;
+
+pub(crate) use order::OrderArgs;
+pub(crate) use transfer::TransferArgs;
+
+use anyhow::{Context, anyhow, ensure};
+use client::{Client, Config, Error, Gateways};
+use cluster::Role;
+use node::{Configuration, NodeEntry};
+use serde_json::Value;
+use std::io::Write;
+use std::path::PathBuf;
+use std::time::Duration;
+use wire::terms::CancelWhen;
+
+/// Which session is used, and how it reaches the exchange.
+#[derive(clap::Args)]
+struct SessionArgs {
+    /// The CompID to log on with. Use a session of its own: this logon resets the sequence numbers of FIX.
+    #[arg(long, global = true, value_name = "COMPID")]
+    session: Option<String>,
+    /// The cluster's configuration, for the gateways' addresses.
+    #[arg(long, global = true, value_name = "FILE", default_value = "cluster.toml")]
+    config: PathBuf,
+    /// A gateway's address, in place of a configuration. Can be repeated.
+    #[arg(long, global = true, value_name = "HOST:PORT")]
+    gateway: Vec<String>,
+    /// A file with the session's password.
+    #[arg(long, global = true, value_name = "FILE")]
+    password_file: Option<PathBuf>,
+    /// Connect with TLS, and trust this authority.
+    #[arg(long, global = true, value_name = "FILE")]
+    ca: Option<PathBuf>,
+    /// The client's own certificate for TLS.
+    #[arg(long, global = true, value_name = "FILE", requires_all = ["ca", "key"])]
+    certificate: Option<PathBuf>,
+    /// The key of that certificate.
+    #[arg(long, global = true, value_name = "FILE", requires = "certificate")]
+    key: Option<PathBuf>,
+    /// The id of the request. With the same one again, nothing is done twice. Default: a new one.
+    #[arg(long, global = true)]
+    id: Option<String>,
+    /// Seconds to wait for each answer.
+    #[arg(long, global = true, default_value_t = 10)]
+    patience: u64,
+    /// Print JSON, an object a line.
+    #[arg(long, global = true)]
+    json: bool,
+}
+
+impl SessionArgs {
+    fn gateways(&self) -> anyhow::Result<Gateways> {
+        let mut addresses = self.gateway.clone();
+        if addresses.is_empty() {
+            let configuration = Configuration::load(&self.config)
+                .context("name a gateway with --gateway, or a configuration with --config")?;
+            let address = |node: &NodeEntry| {
+                Some(node.reachable(super::gateway::listener(node, self.ca.is_some())?).to_string())
+            };
+            addresses.extend(configuration.nodes_of(Role::Gateway).filter_map(address));
+            ensure!(
+                !addresses.is_empty(),
+                "no gateway takes clients {} TLS (--ca)",
+                if self.ca.is_some() { "with" } else { "without" }
+            );
+        }
+        let Some(authority) = &self.ca else { return Ok(Gateways::new(addresses)) };
+        let own = self.certificate.as_deref().zip(self.key.as_deref());
+        Ok(Gateways::new(addresses).with_tls(secrets::client_config(authority, own)?.into(), None))
+    }
+
+    /// Logs on, runs `work` with the id of the request, and logs out.
+    fn run(&self, work: impl AsyncFnOnce(&Client, &str) -> anyhow::Result<()>) -> anyhow::Result<()> {
+        let mut config =
+            Config::new(self.session.as_ref().context("name the session to log on with: --session COMPID")?);
+        if let Some(file) = &self.password_file {
+            config.password.extend(
+                secrets::read(file)?.trim_start_matches('\u{feff}').trim_end_matches(['\n', '\r']).bytes(),
+            );
+        }
+        // An order is meant to outlast this command.
+        (config.timeout, config.cancel_on_disconnect) =
+            (Duration::from_secs(self.patience), Some((CancelWhen::Never, 0)));
+        let (id, gateways) = (self.id.clone().unwrap_or_else(new_id), self.gateways()?);
+        tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
+            let client = Client::start(config, gateways, |_| {});
+            let result = work(&client, &id).await;
+            client.close().await;
+            result.map_err(|error| match error.downcast_ref() {
+                Some(Error::Unknown) => anyhow!("the exchange has not answered in time, and may have done it: repeat this command with --id {id}"),
+                _ => error,
+            })
+        })
+    }
+
+    /// Prints fields, without those that are null.
+    fn print(&self, fields: &[(&str, Value)]) -> anyhow::Result<()> {
+        let fields = fields.iter().filter(|(_, value)| !value.is_null());
+        let line = if self.json {
+            Value::Object(fields.map(|(name, value)| ((*name).to_owned(), value.clone())).collect())
+                .to_string()
+        } else {
+            let shown = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+            fields.map(|(name, value)| format!("{name}={}", shown(value))).collect::<Vec<_>>().join(" ")
+        };
+        Ok(writeln!(launcher::stdout(), "{line}")?)
+    }
+}
+
+fn new_id() -> String {
+    format!("{:016x}", rand::random::<u64>())
+}
+
+/// A decimal number in units of 10^-decimals.
+fn units<T: TryFrom<i128>>(what: &str, text: &str, decimals: u8) -> anyhow::Result<T> {
+    let units = fix::amount::parse(text.as_bytes(), decimals)
+        .ok()
+        .filter(|units| *units > 0)
+        .and_then(|units| units.try_into().ok());
+    units.with_context(|| format!("the {what} \"{text}\" must be a number above 0 with at most {decimals} decimals, and within the limits"))
+}
+
+/// The name of a value, in lower-case words.
+fn words(value: impl std::fmt::Debug) -> String {
+    let mut words = String::new();
+    for letter in format!("{value:?}").chars() {
+        if letter.is_ascii_uppercase() && !words.is_empty() {
+            words.push('-');
+        }
+        words.push(letter.to_ascii_lowercase());
+    }
+    words
+}

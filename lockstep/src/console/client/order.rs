@@ -1,0 +1,197 @@
+//! `lockstep order`: enters, cancels and shows the orders of a session.
+
+use super::{SessionArgs, new_id, units, words};
+use anyhow::{Context, bail};
+use client::sbe::session::Instrument;
+use client::{
+    Answer, CancelOrder, Client, ExecutionReport, NewOrder, OpenOrdersRequest, OrderStatusRequest,
+    OrderTerms, ReferenceData,
+};
+use fix::amount;
+use serde_json::Value;
+use wire::event::RejectReason;
+use wire::terms::{MassScope, OrderType, Side, TimeInForce};
+use wire::{AccountId, Price, Qty};
+
+/// The options of the command.
+#[derive(clap::Args)]
+pub(crate) struct OrderArgs {
+    #[command(subcommand)]
+    action: Action,
+    #[command(flatten)]
+    session: SessionArgs,
+}
+
+#[derive(clap::Subcommand)]
+enum Action {
+    /// Enters an order to buy, and shows how it stands.
+    Buy(Entry),
+    /// Enters an order to sell, and shows how it stands.
+    Sell(Entry),
+    /// Cancels an order.
+    Cancel {
+        /// The id with which it was entered.
+        order: String,
+    },
+    /// Shows an order of the day.
+    Status {
+        /// The id with which it was entered.
+        order: String,
+    },
+    /// Shows the open orders.
+    List,
+}
+
+#[derive(clap::Args)]
+struct Entry {
+    /// The instrument.
+    symbol: String,
+    /// How much.
+    quantity: String,
+    /// The limit. Without one it is a market order.
+    price: Option<String>,
+    /// How long it stays.
+    #[arg(long, value_enum, default_value = "day")]
+    time_in_force: Lifetime,
+    /// Reject it if it would trade at once.
+    #[arg(long)]
+    post_only: bool,
+    /// The number of the account. Default: the participant's first one.
+    #[arg(long, default_value_t = 0, hide_default_value = true)]
+    account: u32,
+}
+
+#[derive(Clone, Copy, clap::ValueEnum)]
+enum Lifetime {
+    /// Until the end of the trading day.
+    Day,
+    /// Good till cancel.
+    Gtc,
+    /// Immediate or cancel.
+    Ioc,
+    /// Fill or kill.
+    Fok,
+}
+
+impl Entry {
+    fn order(&self, id: &str, side: Side, definitions: &ReferenceData) -> anyhow::Result<NewOrder> {
+        let instrument =
+            definitions.instruments.iter().find(|found| *found.symbol == *self.symbol.as_bytes());
+        let instrument = instrument.with_context(|| format!("{} is not traded here", self.symbol))?;
+        let price =
+            self.price.as_ref().map(|price| units("price", price, instrument.price_decimals)).transpose()?;
+        let quantity = Qty(units("quantity", &self.quantity, instrument.quantity_decimals)?);
+        let terms = OrderTerms {
+            order_type: if price.is_some() { OrderType::Limit } else { OrderType::Market },
+            time_in_force: match self.time_in_force {
+                Lifetime::Day => TimeInForce::Day,
+                Lifetime::Gtc => TimeInForce::GoodTillCancel,
+                Lifetime::Ioc => TimeInForce::ImmediateOrCancel,
+                Lifetime::Fok => TimeInForce::FillOrKill,
+            },
+            post_only: self.post_only,
+            ..OrderTerms::limit(instrument.instrument, side, Price(price.unwrap_or(0)), quantity)
+        };
+        Ok(NewOrder { account: AccountId(self.account), ..NewOrder::new(id, terms) })
+    }
+}
+
+impl OrderArgs {
+    pub(crate) fn run(&self) -> anyhow::Result<()> {
+        self.session.run(async |client, id| {
+            let definitions = client.reference_data().await?;
+            let orders = match &self.action {
+                Action::Buy(entry) => enter(client, entry.order(id, Side::Buy, &definitions)?).await?,
+                Action::Sell(entry) => enter(client, entry.order(id, Side::Sell, &definitions)?).await?,
+                Action::Status { order } => status(client, order).await?,
+                Action::Cancel { order } => {
+                    let known = status(client, order).await?.swap_remove(0);
+                    let (instrument, side, order_id) =
+                        (known.terms.instrument, known.terms.side, known.order_id);
+                    orders(
+                        client
+                            .request(CancelOrder {
+                                instrument,
+                                side,
+                                order_id,
+                                request_id: id.into(),
+                                original_id: known.client_order_id,
+                            })
+                            .await?,
+                    )?
+                }
+                Action::List => orders(
+                    client
+                        .request(OpenOrdersRequest {
+                            scope: MassScope::Session,
+                            subject: 0,
+                            request_id: id.into(),
+                        })
+                        .await?,
+                )?,
+            };
+            orders.iter().try_for_each(|order| {
+                let instrument =
+                    definitions.instruments.iter().find(|found| found.instrument == order.terms.instrument);
+                self.session.print(&fields(order, instrument.context("the order's instrument is not known")?))
+            })
+        })
+    }
+}
+
+/// Returns the order after the trades that it has made at once. If its id is that of an earlier order, it is an error that names that one.
+async fn enter(client: &Client, order: NewOrder) -> anyhow::Result<Vec<ExecutionReport>> {
+    let id = order.request_id.to_string();
+    let accepted = orders(client.request(order).await?)?;
+    Ok(status(client, &id).await.unwrap_or(accepted))
+}
+
+async fn status(client: &Client, order: &str) -> anyhow::Result<Vec<ExecutionReport>> {
+    orders(
+        client.request(OrderStatusRequest { request_id: new_id().into(), original_id: order.into() }).await?,
+    )
+}
+
+fn orders(answer: Answer) -> anyhow::Result<Vec<ExecutionReport>> {
+    match answer {
+        Answer::Order(order) => Ok(vec![order]),
+        Answer::OpenOrders(orders) => Ok(orders),
+        Answer::Rejected(rejected) if rejected.reason == RejectReason::DuplicateClOrdId => {
+            let (id, order) = (rejected.request_id, rejected.order_id);
+            bail!(
+                "nothing was done now: order {order} has used the id {id} before. `lockstep order status {id}` shows it"
+            )
+        }
+        Answer::Rejected(rejected) => bail!("rejected: {}", words(rejected.reason)),
+        other => bail!("the gateway has answered with {other:?}"),
+    }
+}
+
+fn fields(order: &ExecutionReport, instrument: &Instrument) -> [(&'static str, Value); 9] {
+    let quantity = |quantity: Qty| Value::from(amount::format(quantity.0, instrument.quantity_decimals));
+    let (terms, filled) = (order.terms, order.filled_quantity);
+    let mut average = Vec::new();
+    fix::decimal::write_average(
+        &mut average,
+        order.notional.0,
+        filled.0,
+        instrument.price_decimals,
+        instrument.price_decimals + 2,
+    );
+    [
+        ("id", order.client_order_id.to_string().into()),
+        ("order", order.order_id.0.into()),
+        ("status", words(order.status).into()),
+        ("side", words(terms.side).into()),
+        ("symbol", instrument.symbol.to_string().into()),
+        (
+            "price",
+            (terms.price != Price(0))
+                .then(|| amount::format(terms.price.0, instrument.price_decimals))
+                .into(),
+        ),
+        ("open", quantity(order.open_quantity)),
+        ("filled", quantity(filled)),
+        ("average", (filled > Qty(0)).then(|| String::from_utf8_lossy(&average).into_owned()).into()),
+    ]
+}

@@ -1,0 +1,326 @@
+//! A [`Session`] in a task of tokio, and the handle through which a program uses it.
+
+use crate::session::nanos;
+use crate::{
+    Answer, Config, Connector, Error, OperationResult, Operations, Output, Report, Request, Session, Stream,
+};
+use sbe::session::{ReferenceData, ReferenceDataRequest};
+use std::future::poll_fn;
+use std::io;
+use std::pin::{Pin, pin};
+use std::task::{Context, Poll, ready};
+use std::time::{Duration, SystemTime};
+use tokio::io::ReadBuf;
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::{Instant, Sleep, sleep, timeout};
+use wire::{InstrumentId, Nanos};
+
+/// The time limit for a connection, with its TLS handshake.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// The pause after an attempt that has not led to a session.
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+/// A failed attempt is logged at once, and then after so many more.
+const LOG_EVERY_FAILURES: u32 = 100;
+/// Bytes of one read.
+const READ_BYTES: usize = 64 << 10;
+
+type Results = Vec<Result<OperationResult, Error>>;
+
+enum Command {
+    Request(Box<Request>, oneshot::Sender<Result<Answer, Error>>),
+    Ledger(Operations, oneshot::Sender<Results>),
+    Close,
+}
+
+enum Ticket {
+    Request(oneshot::Sender<Result<Answer, Error>>),
+    Ledger(oneshot::Sender<Results>),
+}
+
+/// A session with the exchange. Clones share it. It ends with [`Client::close`], or when the last clone is dropped.
+///
+/// A request is on its way when its method returns, in the order of the calls, whether or not its future is awaited.
+#[derive(Clone, Debug)]
+pub struct Client {
+    commands: mpsc::UnboundedSender<Command>,
+    is_ready: watch::Receiver<bool>,
+}
+
+impl Client {
+    /// Starts a task that keeps the session logged on. It calls `on_report` for every report, which must not block.
+    ///
+    /// # Panics
+    /// Outside of a tokio runtime.
+    pub fn start(
+        config: Config,
+        gateways: impl Connector,
+        on_report: impl FnMut(Report) + Send + 'static,
+    ) -> Self {
+        let (commands, inbox) = mpsc::unbounded_channel();
+        let (ready, is_ready) = watch::channel(false);
+        #[expect(clippy::disallowed_methods, reason = "tokens must differ from those of earlier processes")]
+        let since_1970 = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+        let driver = Driver {
+            comp_id: config.comp_id.clone(),
+            session: Session::new(config, nanos(since_1970).0),
+            inbox,
+            ready,
+            on_report,
+            is_ending: false,
+            began: Instant::now(),
+            timer: Box::pin(sleep(Duration::ZERO)),
+        };
+        tokio::spawn(driver.run(gateways));
+        Self { commands, is_ready }
+    }
+
+    /// Sends an order, a cancel or another request.
+    pub fn request<R: Into<Request>>(
+        &self,
+        request: R,
+    ) -> impl Future<Output = Result<Answer, Error>> + use<R> {
+        let (ticket, answer) = oneshot::channel();
+        let is_sent = self.commands.send(Command::Request(Box::new(request.into()), ticket)).is_ok();
+        async move { answer.await.unwrap_or_else(|_| Err(ended(is_sent))) }
+    }
+
+    /// Sends operations on the ledger, and returns the result of each. They share batches with those of other calls.
+    pub fn ledger<I>(&self, operations: I) -> impl Future<Output = Results> + use<I>
+    where
+        I: IntoIterator,
+        Operations: FromIterator<I::Item>,
+    {
+        self.send_operations(operations.into_iter().collect())
+    }
+
+    /// The same for operations that are collected already.
+    pub fn send_operations(&self, operations: Operations) -> impl Future<Output = Results> + use<> {
+        let (len, (ticket, results)) = (operations.len(), oneshot::channel());
+        let is_sent = self.commands.send(Command::Ledger(operations, ticket)).is_ok();
+        async move { results.await.unwrap_or_else(|_| vec![Err(ended(is_sent)); len]) }
+    }
+
+    /// All currencies and instruments.
+    ///
+    /// # Errors
+    /// No gateway has answered.
+    pub async fn reference_data(&self) -> Result<ReferenceData, Error> {
+        let mut all = ReferenceData::default();
+        loop {
+            let request =
+                Request::ReferenceData(ReferenceDataRequest { first_instrument: all.next_instrument });
+            let Answer::ReferenceData(page) = self.request(request).await? else {
+                return Err(Error::Unknown);
+            };
+            all.instruments.extend(page.instruments);
+            (all.currencies, all.next_instrument) = (page.currencies, page.next_instrument);
+            if all.next_instrument == InstrumentId(0) {
+                return Ok(all);
+            }
+        }
+    }
+
+    /// Whether the session is logged on and has all reports. Requests can be made at any time, and wait for that.
+    #[must_use]
+    pub fn is_ready(&self) -> bool {
+        *self.is_ready.borrow()
+    }
+
+    /// Waits for the answers to all requests so far, and logs out.
+    pub async fn close(mut self) {
+        if self.commands.send(Command::Close).is_ok() {
+            // The task holds the other end until it is done.
+            while self.is_ready.changed().await.is_ok() {}
+        }
+    }
+}
+
+/// The error for a request to a task that has ended.
+fn ended(was_taken: bool) -> Error {
+    if was_taken { Error::Unknown } else { Error::NotSent("the client is closed".into()) }
+}
+
+struct Driver<F> {
+    comp_id: String,
+    session: Session<Ticket>,
+    inbox: mpsc::UnboundedReceiver<Command>,
+    ready: watch::Sender<bool>,
+    on_report: F,
+    /// No more requests come.
+    is_ending: bool,
+    began: Instant,
+    timer: Pin<Box<Sleep>>,
+}
+
+impl<F: FnMut(Report)> Driver<F> {
+    async fn run(mut self, gateways: impl Connector) {
+        let (mut failures, mut buffer) = (0, vec![0; READ_BYTES]);
+        for attempt in 0.. {
+            let pause = if failures == 0 { Duration::ZERO } else { RETRY_PAUSE };
+            let connecting = timeout(pause + CONNECT_TIMEOUT, after(pause, gateways.connect(attempt)));
+            let why = match self.meanwhile(connecting).await {
+                None => return,
+                Some(Ok(Ok(mut stream))) => {
+                    self.session.connected(self.now());
+                    poll_fn(|context| self.poll_connection(context, &mut *stream, &mut buffer))
+                        .await
+                        .to_string()
+                }
+                Some(Ok(Err(error))) => error.to_string(),
+                Some(Err(_)) => "a gateway does not accept the connection in time".to_owned(),
+            };
+            self.session.disconnected(&why);
+            failures = if self.ready.send_replace(false) { 0 } else { failures + 1 };
+            if self.is_done() {
+                return;
+            }
+            if failures % LOG_EVERY_FAILURES <= 1 {
+                tracing::warn!(
+                    session = self.comp_id,
+                    why = self.session.problem(),
+                    "not logged on; trying the next gateway"
+                );
+            }
+        }
+    }
+
+    fn now(&self) -> Nanos {
+        nanos(self.began.elapsed())
+    }
+
+    fn is_done(&self) -> bool {
+        self.is_ending && self.session.pending() == 0
+    }
+
+    /// Takes requests and answers late ones while `future` runs. `None` if the client has ended before it.
+    async fn meanwhile<T>(&mut self, future: impl Future<Output = T>) -> Option<T> {
+        let mut future = pin!(future);
+        poll_fn(|context| {
+            self.work(context);
+            if self.is_done() {
+                return Poll::Ready(None);
+            }
+            self.set_timer(context);
+            future.as_mut().poll(context).map(Some)
+        })
+        .await
+    }
+
+    /// Serves a connection until it ends, and returns why it has.
+    fn poll_connection(
+        &mut self,
+        context: &mut Context<'_>,
+        stream: &mut dyn Stream,
+        buffer: &mut [u8],
+    ) -> Poll<io::Error> {
+        // Reading comes first: if this process stood still, what has arrived meanwhile counts before the time.
+        let read = self.poll_read(context, stream, buffer);
+        self.work(context);
+        if self.is_done() {
+            self.session.log_out(self.now());
+        }
+        if self.session.is_ready() && !*self.ready.borrow() {
+            tracing::info!(session = self.comp_id, "logged on");
+            self.ready.send_replace(true);
+        }
+        match (read, self.poll_write(context, stream)) {
+            (Poll::Ready(Err(error)), _) | (_, Poll::Ready(Err(error))) => Poll::Ready(error),
+            _ if self.session.is_closing() => Poll::Ready(io::ErrorKind::ConnectionAborted.into()),
+            (read, _) => {
+                if read.is_ready() {
+                    // There may be more, after the tasks that have just got their answers.
+                    context.waker().wake_by_ref();
+                }
+                self.set_timer(context);
+                Poll::Pending
+            }
+        }
+    }
+
+    fn poll_read(
+        &mut self,
+        context: &mut Context<'_>,
+        stream: &mut dyn Stream,
+        buffer: &mut [u8],
+    ) -> Poll<io::Result<()>> {
+        let mut buffer = ReadBuf::new(buffer);
+        ready!(Pin::new(stream).poll_read(context, &mut buffer))?;
+        if buffer.filled().is_empty() {
+            return Poll::Ready(Err(io::Error::other("the gateway has closed the connection")));
+        }
+        self.session.handle_bytes(self.now(), buffer.filled());
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_write(&mut self, context: &mut Context<'_>, stream: &mut dyn Stream) -> Poll<io::Result<()>> {
+        let now = self.now();
+        loop {
+            let bytes = self.session.transmit(now);
+            if bytes.is_empty() {
+                self.deliver();
+                // TLS may have kept a part.
+                return Pin::new(stream).poll_flush(context);
+            }
+            match ready!(Pin::new(&mut *stream).poll_write(context, bytes))? {
+                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+                written => self.session.transmitted(written),
+            }
+        }
+    }
+
+    /// Hands requests and the time to the session, and its answers to those who wait.
+    fn work(&mut self, context: &mut Context<'_>) {
+        let now = self.now();
+        while !self.is_ending
+            && let Poll::Ready(command) = self.inbox.poll_recv(context)
+        {
+            match command {
+                Some(Command::Request(request, ticket)) => {
+                    self.session.request(now, *request, Ticket::Request(ticket))
+                }
+                Some(Command::Ledger(operations, ticket)) => {
+                    self.session.ledger(now, operations, Ticket::Ledger(ticket))
+                }
+                // What was sent before is still received.
+                Some(Command::Close) => self.inbox.close(),
+                None => self.is_ending = true,
+            }
+        }
+        self.session.handle_timeout(now);
+        self.deliver();
+    }
+
+    fn deliver(&mut self) {
+        while let Some(output) = self.session.poll() {
+            // A caller may have stopped waiting.
+            match output {
+                Output::Answer(Ticket::Request(ticket), answer) => _ = ticket.send(answer),
+                Output::Results(Ticket::Ledger(ticket), results) => _ = ticket.send(results),
+                Output::Report(report) => (self.on_report)(report),
+                Output::Answer(..) | Output::Results(..) => {
+                    unreachable!("a ticket comes back with the kind of its request")
+                }
+            }
+        }
+    }
+
+    /// A timer that fires too early only sets itself again, so it is not moved for each message.
+    fn set_timer(&mut self, context: &mut Context<'_>) {
+        let due =
+            self.session.next_deadline().and_then(|due| self.began.checked_add(Duration::from_nanos(due.0)));
+        let Some(due) = due else { return };
+        if due < self.timer.deadline() || self.timer.is_elapsed() {
+            self.timer.as_mut().reset(due);
+        }
+        if self.timer.as_mut().poll(context).is_ready() {
+            context.waker().wake_by_ref();
+        }
+    }
+}
+
+async fn after<T>(pause: Duration, future: impl Future<Output = T>) -> T {
+    if !pause.is_zero() {
+        sleep(pause).await;
+    }
+    future.await
+}

@@ -1,0 +1,52 @@
+//! A client of the binary protocol (`docs/BINARY.md`). It puts operations on the ledger into batches, continues at another gateway
+//! when one fails, and gives every request exactly one final answer.
+//!
+//! ```no_run
+//! use client::{Client, Config, Gateways, Operation, Outcome};
+//! use client::wire::Money;
+//!
+//! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
+//! let gateways = Gateways::new(["127.0.0.1:9878", "127.0.0.1:9879"]);
+//! let client = Client::start(Config::new("CLIENT1"), gateways, |report| println!("{report:?}"));
+//! let definitions = client.reference_data().await?;
+//! let usd = definitions.currencies.iter().find(|found| *found.code == *b"USD").ok_or("no USD")?.currency;
+//! let results = client.ledger([Operation::open("open-1", "alice"), Operation::transfer("pay-1", "1", "alice", Money(2_500), usd)]).await;
+//! for result in results {
+//!     assert_ne!(result?.first.outcome, Outcome::Rejected);
+//! }
+//! client.close().await;
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! | file | job |
+//! |---|---|
+//! | `driver`, `gateways` | [`Client`]: a [`Session`] on tokio, over TCP or TLS |
+//! | `session` | the connection's state, without I/O: logon, heartbeats, when to give a gateway up |
+//! | `requests` | the requests without an answer: batches, the window, what is sent again |
+//! | `operations`, `answer` | what goes in and what comes out |
+//!
+//! Invariants:
+//!
+//! - Requests are sent in the order in which they were made, and a chain of linked operations is never divided or joined to another.
+//! - A request is sent again only after the gateway has said that it was not executed, or if the exchange executes it once anyway.
+//! - [`Error::Refused`] and [`Error::NotSent`] mean that nothing was done, and nothing will be.
+
+#![forbid(unsafe_code)]
+
+mod answer;
+mod driver;
+mod gateways;
+mod operations;
+mod requests;
+mod session;
+
+pub use answer::{Answer, Error, OperationResult, Report, Request};
+pub use driver::Client;
+pub use gateways::{Connector, Gateways, Stream};
+pub use operations::Operations;
+pub use sbe::ledger::{HoldEnded, LedgerResult, Leg, Operation, OperationKind, Outcome};
+pub use sbe::orders::*;
+pub use sbe::session::{ReferenceData, RejectCode};
+pub use session::{Config, Output, Session};
+pub use {sbe, wire};

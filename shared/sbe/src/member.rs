@@ -1,0 +1,322 @@
+//! The types that a record's members can have: fields of fixed size, groups, and data of variable length.
+
+use crate::record::{DecodeError, Record};
+use crate::schema::{MemberName, Schema};
+use smallvec::SmallVec;
+use std::fmt;
+use wire::batch::RefusalDetail;
+use wire::event::{CancelReason, Liquidity, OrderStatus, RejectReason};
+use wire::terms::{CancelWhen, HoldAction, MassScope, OrderType, Phase, SelfTrade, Side, TimeInForce};
+use wire::{
+    AccountId, CurrencyId, InstrumentId, Money, Nanos, Notional, OrderId, Outbound, Price, Qty, Seq,
+    SessionId, TradeId,
+};
+use zerocopy::TryFromBytes;
+
+/// SBE's value for an absent enum.
+const NULL: u8 = u8::MAX;
+
+pub(crate) trait Member: Sized {
+    /// Its bytes in the block of fixed fields; 0 for a group and for data.
+    const BLOCK_LEN: usize;
+
+    /// Reads it from the beginning of the block, or else of what follows the block.
+    fn read(block: &mut &[u8], rest: &mut &[u8]) -> Result<Self, DecodeError>;
+    fn write(&self, to: &mut Vec<u8>);
+    fn describe(schema: &mut Schema, name: MemberName);
+}
+
+#[inline]
+fn take<const N: usize>(from: &mut &[u8]) -> Result<[u8; N], DecodeError> {
+    let (bytes, rest) = from.split_first_chunk().ok_or(DecodeError::CUT_OFF)?;
+    *from = rest;
+    Ok(*bytes)
+}
+
+macro_rules! numbers {
+    ($($type:ty = $name:literal,)*) => {$(
+        impl Member for $type {
+            const BLOCK_LEN: usize = size_of::<Self>();
+
+            #[inline]
+            fn read(block: &mut &[u8], _: &mut &[u8]) -> Result<Self, DecodeError> {
+                take(block).map(Self::from_le_bytes)
+            }
+
+            #[inline]
+            fn write(&self, to: &mut Vec<u8>) {
+                to.extend_from_slice(&self.to_le_bytes());
+            }
+
+            fn describe(schema: &mut Schema, name: MemberName) {
+                schema.field(name, $name, false);
+            }
+        }
+    )*};
+}
+numbers!(
+    u8 = "uint8",
+    u16 = "uint16",
+    u32 = "uint32",
+    u64 = "uint64",
+    i64 = "int64",
+    i128 = "Int128",
+    u128 = "Uint128",
+);
+
+macro_rules! newtypes {
+    ($($type:ident($inner:ty),)*) => {$(
+        impl Member for $type {
+            const BLOCK_LEN: usize = size_of::<$inner>();
+
+            #[inline]
+            fn read(block: &mut &[u8], rest: &mut &[u8]) -> Result<Self, DecodeError> {
+                Member::read(block, rest).map(Self)
+            }
+
+            #[inline]
+            fn write(&self, to: &mut Vec<u8>) {
+                self.0.write(to);
+            }
+
+            fn describe(schema: &mut Schema, name: MemberName) {
+                <$inner>::describe(schema, name);
+            }
+        }
+    )*};
+}
+newtypes! {
+    AccountId(u32), CurrencyId(u16), InstrumentId(u32), Money(i128), Nanos(u64), Notional(u128), OrderId(u64), Outbound(u64), Price(i64),
+    Qty(u64), Seq(u64), SessionId(u32), TradeId(u64),
+}
+
+impl Member for [u8; 16] {
+    const BLOCK_LEN: usize = 16;
+
+    #[inline]
+    fn read(block: &mut &[u8], _: &mut &[u8]) -> Result<Self, DecodeError> {
+        take(block)
+    }
+
+    #[inline]
+    fn write(&self, to: &mut Vec<u8>) {
+        to.extend_from_slice(self);
+    }
+
+    fn describe(schema: &mut Schema, name: MemberName) {
+        schema.field(name, "Bytes16", false);
+    }
+}
+
+/// An enum of one byte.
+pub(crate) trait Choice: Copy + fmt::Debug {
+    const NAME: &'static str;
+
+    fn of(byte: u8) -> Option<Self>;
+    fn byte(self) -> u8;
+
+    fn describe_field(schema: &mut Schema, name: MemberName, is_optional: bool) {
+        let values = (0..NULL).filter_map(|byte| Some((format!("{:?}", Self::of(byte)?), byte)));
+        schema.choice(Self::NAME, values);
+        schema.field(name, Self::NAME, is_optional);
+    }
+}
+
+impl<T: Choice> Member for T {
+    const BLOCK_LEN: usize = 1;
+
+    #[inline]
+    fn read(block: &mut &[u8], _: &mut &[u8]) -> Result<Self, DecodeError> {
+        let [byte] = take(block)?;
+        Self::of(byte).ok_or(DecodeError::value(byte))
+    }
+
+    #[inline]
+    fn write(&self, to: &mut Vec<u8>) {
+        to.push(self.byte());
+    }
+
+    fn describe(schema: &mut Schema, name: MemberName) {
+        Self::describe_field(schema, name, false);
+    }
+}
+
+impl<T: Choice> Member for Option<T> {
+    const BLOCK_LEN: usize = 1;
+
+    #[inline]
+    fn read(block: &mut &[u8], _: &mut &[u8]) -> Result<Self, DecodeError> {
+        match take(block)? {
+            [NULL] => Ok(None),
+            [byte] => T::of(byte).map(Some).ok_or(DecodeError::value(byte)),
+        }
+    }
+
+    #[inline]
+    fn write(&self, to: &mut Vec<u8>) {
+        to.push(self.map_or(NULL, T::byte));
+    }
+
+    fn describe(schema: &mut Schema, name: MemberName) {
+        T::describe_field(schema, name, true);
+    }
+}
+
+macro_rules! choices {
+    ($($type:ty = $name:expr,)*) => {$(
+        impl $crate::member::Choice for $type {
+            const NAME: &'static str = $name;
+
+            #[inline]
+            fn of(byte: u8) -> Option<Self> {
+                Self::try_read_from_bytes(&[byte]).ok()
+            }
+
+            #[inline]
+            fn byte(self) -> u8 {
+                self as u8
+            }
+        }
+    )*};
+}
+pub(crate) use choices;
+
+choices! {
+    bool = "BooleanType",
+    CancelReason = "CancelReason",
+    CancelWhen = "CancelWhen",
+    HoldAction = "HoldAction",
+    Liquidity = "Liquidity",
+    MassScope = "MassScope",
+    OrderStatus = "OrderStatus",
+    OrderType = "OrderType",
+    Phase = "Phase",
+    RefusalDetail = "RefusalDetail",
+    RejectReason = "RejectReason",
+    SelfTrade = "SelfTrade",
+    Side = "Side",
+    TimeInForce = "TimeInForce",
+}
+
+/// Appends the header of a group. More entries than it can count make the message too long for any reader.
+#[inline]
+pub(crate) fn write_group_header<R: Record>(to: &mut Vec<u8>, entries: usize) {
+    (R::BLOCK_LEN as u16).write(to);
+    u16::try_from(entries).unwrap_or(u16::MAX).write(to);
+}
+
+impl<R: Record> Member for Vec<R> {
+    const BLOCK_LEN: usize = 0;
+
+    #[inline]
+    fn read(_: &mut &[u8], rest: &mut &[u8]) -> Result<Self, DecodeError> {
+        let block_len = usize::from(u16::from_le_bytes(take(rest)?));
+        let count = usize::from(u16::from_le_bytes(take(rest)?));
+        let mut entries = Self::with_capacity(count.min(rest.len() / R::BLOCK_LEN));
+        for number in 1..=count {
+            entries.push(R::read_record(block_len, rest).map_err(|error| error.in_entry(number))?);
+        }
+        Ok(entries)
+    }
+
+    #[inline]
+    fn write(&self, to: &mut Vec<u8>) {
+        write_group_header::<R>(to, self.len());
+        self.iter().for_each(|entry| entry.write_record(to));
+    }
+
+    fn describe(schema: &mut Schema, name: MemberName) {
+        schema.group::<R>(name);
+    }
+}
+
+macro_rules! data {
+    ($(#[$doc:meta])* $type:ident($storage:ty) = $encoding:literal) => {
+        $(#[$doc])*
+        #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        pub struct $type($storage);
+
+        impl std::ops::Deref for $type {
+            type Target = [u8];
+
+            #[inline]
+            fn deref(&self) -> &[u8] {
+                &self.0
+            }
+        }
+
+        impl std::ops::DerefMut for $type {
+            fn deref_mut(&mut self) -> &mut [u8] {
+                &mut self.0
+            }
+        }
+
+        impl fmt::Debug for $type {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                write!(f, "\"{}\"", self.escape_ascii())
+            }
+        }
+
+        impl Member for $type {
+            const BLOCK_LEN: usize = 0;
+
+            #[inline]
+            fn read(_: &mut &[u8], rest: &mut &[u8]) -> Result<Self, DecodeError> {
+                let len = usize::from(u16::from_le_bytes(take(rest)?));
+                rest.split_off(..len).map(Self::from).ok_or(DecodeError::CUT_OFF)
+            }
+
+            /// More bytes than the length can count make the message too long for any reader.
+            #[inline]
+            fn write(&self, to: &mut Vec<u8>) {
+                u16::try_from(self.len()).unwrap_or(u16::MAX).write(to);
+                to.extend_from_slice(self);
+            }
+
+            fn describe(schema: &mut Schema, name: MemberName) {
+                schema.data(name, $encoding);
+            }
+        }
+    };
+}
+data!(
+    /// A string in UTF-8. One as long as a UUID needs no allocation.
+    Text(SmallVec<[u8; 40]>) = "VarString"
+);
+data!(
+    /// Bytes of any length.
+    Bytes(Vec<u8>) = "VarData"
+);
+
+impl From<&[u8]> for Text {
+    #[inline]
+    fn from(bytes: &[u8]) -> Self {
+        Self(SmallVec::from_slice(bytes))
+    }
+}
+
+impl From<&str> for Text {
+    #[inline]
+    fn from(text: &str) -> Self {
+        text.as_bytes().into()
+    }
+}
+
+impl From<String> for Text {
+    fn from(text: String) -> Self {
+        text.as_bytes().into()
+    }
+}
+
+impl fmt::Display for Text {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        String::from_utf8_lossy(self).fmt(f)
+    }
+}
+
+impl From<&[u8]> for Bytes {
+    #[inline]
+    fn from(bytes: &[u8]) -> Self {
+        Self(bytes.to_vec())
+    }
+}

@@ -117,6 +117,19 @@
       <validValue name="ClosingAuction">5</validValue>
       <validValue name="Halted">6</validValue>
     </enum>
+    <enum name="QuoteAction" encodingType="uint8">
+      <validValue name="Quote">1</validValue>
+      <validValue name="Cancel">2</validValue>
+      <validValue name="CancelAll">3</validValue>
+    </enum>
+    <enum name="QuoteStatus" encodingType="uint8">
+      <validValue name="Accepted">1</validValue>
+      <validValue name="Cancelled">2</validValue>
+      <validValue name="CancelledAll">3</validValue>
+      <validValue name="Rejected">4</validValue>
+      <validValue name="Suspended">5</validValue>
+      <validValue name="Pulled">6</validValue>
+    </enum>
     <enum name="RefusalDetail" encodingType="uint8">
       <validValue name="LinkedFailed">1</validValue>
       <validValue name="InvalidChain">2</validValue>
@@ -322,6 +335,24 @@
     <field name="subject" id="2" type="uint32" description="The number of the instrument or the account; 0 for the session."/>
     <data name="requestId" id="3" type="VarString" description="Comes back in the answers."/>
   </sbe:message>
+  <sbe:message name="MassQuote" id="16" blockLength="16" description="Enters, changes or cancels quotes. A session has at most one bid and one offer in an instrument. Their fills, and cancels that the session has not asked for, are ExecutionReports with the id of the entry.">
+    <field name="action" id="1" type="QuoteAction" description="What it does."/>
+    <field name="account" id="2" type="uint32" description="The number of the account; 0 for the participant's first one."/>
+    <field name="selfTrade" id="3" type="SelfTrade" presence="optional" description="Self-trade prevention; null for the participant's default."/>
+    <field name="postOnly" id="4" type="BooleanType" description="A quote that would trade at once is rejected."/>
+    <field name="protectionFills" id="5" type="uint32" description="All quotes of the participant are pulled at so many fills in a window; 0 for never."/>
+    <field name="protectionWindowMs" id="6" type="uint32" description="The window in milliseconds. With 0, and 0 fills, the protection stays as it is."/>
+    <field name="resetProtection" id="7" type="BooleanType" description="The participant may quote again after its quotes were pulled."/>
+    <group name="quotes" id="8" blockLength="36" dimensionType="groupSizeEncoding" description="Up to 80. They are executed in their order.">
+      <field name="instrument" id="9" type="uint32" description="The number of the instrument."/>
+      <field name="bidPrice" id="10" type="int64" description="The limit of the bid."/>
+      <field name="bidQuantity" id="11" type="uint64" description="Its open quantity; 0 for no bid."/>
+      <field name="offerPrice" id="12" type="int64" description="The limit of the offer."/>
+      <field name="offerQuantity" id="13" type="uint64" description="Its open quantity; 0 for no offer."/>
+      <data name="entryId" id="14" type="VarString" description="The client order id in the reports of both sides. It need not be new."/>
+    </group>
+    <data name="requestId" id="15" type="VarString" description="Comes back in the answer."/>
+  </sbe:message>
   <sbe:message name="LedgerBatch" id="20" blockLength="8" description="Operations on the ledger, executed in their order in one step. Each has its own id and result.">
     <field name="token" id="1" type="uint64" description="Comes back in the results. It is above 0, and should differ from all earlier ones of the session."/>
     <group name="operations" id="2" blockLength="51" dimensionType="groupSizeEncoding" description="A field that its kind does not use is 0 or empty.">
@@ -402,6 +433,21 @@
     <field name="transactTime" id="3" type="uint64" description="Nanoseconds since 1970."/>
     <field name="cancelled" id="4" type="uint32" description="How many orders were cancelled."/>
     <data name="requestId" id="5" type="VarString" description="The id of the request."/>
+  </sbe:message>
+  <sbe:message name="QuoteReport" id="33" blockLength="30" description="The answer to a MassQuote, or the notice that the protection has pulled the quotes. Reports of fills and of pulled quotes come before it.">
+    <field name="report" id="1" type="uint64" description="The number of the report in the session."/>
+    <field name="event" id="2" type="uint64" description="The number of the event in the log."/>
+    <field name="transactTime" id="3" type="uint64" description="Nanoseconds since 1970."/>
+    <field name="status" id="4" type="QuoteStatus" description="The outcome."/>
+    <field name="reason" id="5" type="RejectReason" presence="optional" description="Why the whole request was rejected."/>
+    <field name="cancelled" id="6" type="uint32" description="How many quotes were cancelled, also for new ones."/>
+    <group name="rejected" id="7" blockLength="6" dimensionType="groupSizeEncoding" description="The entries of which a side was rejected.">
+      <field name="instrument" id="8" type="uint32" description="The number of the instrument."/>
+      <field name="bidReason" id="9" type="RejectReason" presence="optional" description="Why the bid was rejected. UnsupportedOrder: it is not below the offer."/>
+      <field name="offerReason" id="10" type="RejectReason" presence="optional" description="Why the offer was rejected."/>
+      <data name="entryId" id="11" type="VarString" description="The id of the entry."/>
+    </group>
+    <data name="requestId" id="12" type="VarString" description="The id of the request; empty in a notice."/>
   </sbe:message>
   <sbe:message name="LedgerResults" id="40" blockLength="24" description="Results of a batch, in the order of its operations. They may be spread over several messages.">
     <field name="report" id="1" type="uint64" description="The number of the last report in this message."/>

@@ -10,6 +10,7 @@ use node::FoundingCommand;
 use std::collections::BTreeMap;
 use std::fmt;
 use wire::batch::Operations;
+use wire::quotes::QuoteEntry;
 use wire::{
     AnyCommand, Attachments, CommandBody, CommandKind, ExtraCommand, Frame, FrameError, Incarnation, Nanos,
     NodeId, Position, prelude,
@@ -418,9 +419,12 @@ fn check_command(instance: GatewayInstance, number: u64, bytes: &[u8]) -> Result
     if !command.from_gateway() {
         return Err(ViolationKind::NotAllowed(frame.header().kind));
     }
-    if matches!(command, AnyCommand::Extra(ExtraCommand::LedgerBatch(_)))
-        && Operations::of(frame.attachments()).is_err()
-    {
+    let is_complete = match command {
+        AnyCommand::Extra(ExtraCommand::LedgerBatch(_)) => Operations::of(frame.attachments()).is_ok(),
+        AnyCommand::Extra(ExtraCommand::MassQuote(_)) => QuoteEntry::all_of(frame.attachments()).is_some(),
+        _ => true,
+    };
+    if !is_complete {
         let (kind, have) = (frame.header().kind, bytes.len());
         return Err(ViolationKind::Unreadable(FrameError::Body { kind, have }));
     }

@@ -325,7 +325,8 @@ impl Exchange {
         let stays =
             |time| matches!(time, TimeInForce::Day | TimeInForce::GoodTillCancel | TimeInForce::GoodTillDate);
         let (was, is) = (own.time_in_force, terms.time_in_force);
-        if terms.order_type != own.order_type || !(was == is || stays(was) && stays(is)) {
+        // A quote is changed by a mass quote.
+        if order.id().is_quote() || terms.order_type != own.order_type || !(was == is || stays(was) && stays(is)) {
             return Err(RejectReason::OrderMismatch);
         }
         // The minimum quantity counts only when the order is new.

@@ -31,8 +31,9 @@ impl Echoes {
         if attachments.is_empty() { EchoId::NONE } else { self.keep(attachments.returned()) }
     }
 
+    /// Keeps all these attachments, for one user.
     #[inline(never)]
-    fn keep(&mut self, attachments: Attachments<'_>) -> EchoId {
+    pub(crate) fn keep(&mut self, attachments: Attachments<'_>) -> EchoId {
         if attachments.is_empty() {
             return EchoId::NONE;
         }

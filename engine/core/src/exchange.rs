@@ -13,6 +13,7 @@ use crate::lookahead::Lookahead;
 use crate::machine::{Sequenced, StateMachine, UnknownRules};
 use crate::orders::{LadderKind, Order, SessionOrders};
 use crate::phases::refuse_command;
+use crate::protection::Protections;
 use crate::sessions::{Owner, Sessions};
 use crate::sink::EventSink;
 use crate::snapshot::{SNAPSHOT_VERSION, SnapshotError};
@@ -30,7 +31,7 @@ use wire::event::{
 };
 use wire::extension::{ChangeIdCheck, IdCheck};
 use wire::{
-    Attachments, Chain, Command, CommandExtension, CommandKind, Epoch, EventBody, ExtraCommand, Nanos,
+    AttachmentBuffer, Attachments, Chain, Command, CommandExtension, CommandKind, Epoch, EventBody, ExtraCommand, Nanos,
     OrderId, Price, Qty, Rules, Seq, SessionId,
 };
 
@@ -61,6 +62,7 @@ pub struct Exchange {
     pub(crate) expiries: Expiries,
     pub(crate) trades: Trades,
     pub(crate) echoes: Echoes,
+    pub(crate) protections: Protections,
     /// No call ends by itself before this time. It may be too early: then the check finds nothing. Not part of the state.
     pub(crate) next_call_end: Nanos,
     pub(crate) scratch: Scratch,
@@ -79,6 +81,8 @@ pub(crate) struct Scratch {
     pub(crate) allocations: Vec<(Slot, Qty)>,
     /// The orders that a mass command affects, by number.
     pub(crate) selected: Vec<(OrderId, Slot)>,
+    /// Attachments that are being put together.
+    pub(crate) attached: AttachmentBuffer,
 }
 
 /// What the functions that execute a command share.
@@ -155,8 +159,9 @@ impl Exchange {
             expiries: Expiries::new(limits.resting_orders, MAX_RESTING_ORDERS),
             trades: Trades::new(limits.trades),
             echoes: Echoes::default(),
+            protections: Protections::default(),
             next_call_end: Nanos(u64::MAX),
-            scratch: Scratch { allocations: Vec::with_capacity(1024), selected: Vec::with_capacity(1024) },
+            scratch: Scratch { allocations: Vec::with_capacity(1024), selected: Vec::with_capacity(1024), ..Scratch::default() },
             has_moving_entries: false,
             lookahead: Lookahead::default(),
             #[cfg(lockstep_planted)]
@@ -500,6 +505,10 @@ impl StateMachine for Exchange {
                 self.execute_batch(batch, false, context);
                 crate::audit::after_command(self, input);
             }
+            ExtraCommand::MassQuote(quote) if self.rules.has_quotes() => {
+                self.mass_quote(quote, None, context);
+                crate::audit::after_command(self, input);
+            }
             _ => {}
         }
     }
@@ -512,11 +521,12 @@ impl StateMachine for Exchange {
         events: &mut EventSink,
     ) {
         let context = &mut CommandContext { attachments, ..CommandContext::new(input, events) };
-        if let ExtraCommand::LedgerBatch(batch) = command {
-            return self.execute_batch(batch, true, context);
-        }
         let (kind, reason) = (command.kind() as u8, RejectReason::Quarantined);
-        context.events.announce(&AdministrationRefused { kind, reason, reserved: [0; 6] });
+        match command {
+            ExtraCommand::LedgerBatch(batch) => self.execute_batch(batch, true, context),
+            ExtraCommand::MassQuote(quote) => self.mass_quote(quote, Some(reason), context),
+            _ => context.events.announce(&AdministrationRefused { kind, reason, reserved: [0; 6] }),
+        }
     }
 
     fn announce(&mut self, seq: Seq, command: &Command<'_>) {

@@ -19,8 +19,8 @@
 //!   the log too. There is no I/O, no clock but the timestamp of the frame, no
 //!   floating point, and no order that depends on a hash.
 //! - Open orders withhold exactly what they need, and money and shares are neither created nor lost.
-//! - The number of an order is the sequence number of its command.
-//! - In the steady state, no command allocates memory but one that ends a call. None copies or rehashes a large store, also if a limit was raised.
+//! - The number of an order is the sequence number of its command. Quotes have numbers above all those.
+//! - In the steady state, no command allocates memory but one that ends a call or changes quotes. None copies or rehashes a large store, also if a limit was raised.
 //! - A debug build audits the whole state after every command while it is small (see [`Exchange::audit`]).
 
 #![forbid(unsafe_code)]
@@ -64,7 +64,9 @@ mod new_order;
 mod orders;
 mod phases;
 mod prices;
+mod protection;
 mod quarantine;
+mod quotes;
 mod raised_limits;
 mod registry;
 mod settlement;

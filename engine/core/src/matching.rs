@@ -299,6 +299,9 @@ impl Exchange {
         let taken = self.party(taker, rate, fee, context);
         self.echoes.share(taker.echo);
         self.report_order(context, taker.addressee(), &fill_report(taker, &matched, &side, fee));
+        for party in [&maker, &taken].into_iter().filter(|party| party.order.is_quote()) {
+            self.count_quote_fill(party.session, context.timestamp);
+        }
 
         let (buyer, seller) = match taker.side() {
             Side::Buy => (taken, maker),
@@ -411,13 +414,7 @@ impl Exchange {
                 if by == self.orders.leaves(slot) {
                     self.cancel_resting(slot, CancelReason::SelfTrade, ClOrdId::default(), context);
                 } else {
-                    self.orders.reduce(slot, by);
-                    let order = self.orders.order_mut(slot);
-                    let before = order.leaves();
-                    order.reduce(by);
-                    let (addressee, exposure, view) = (order.addressee(), order.exposure(), order.view);
-                    self.accounts.change_open_qty(market, exposure, before, Qty(before.0 - by.0));
-                    self.report_order(context, addressee, &Restated { order: view });
+                    self.reduce_resting(slot, by, market, context);
                 }
                 if by == taker.leaves() {
                     return SelfTradeAction::CancelIncoming;
@@ -431,7 +428,18 @@ impl Exchange {
         SelfTradeAction::Continue
     }
 
-    /// Applies it to all orders of the same participant on the best level, in the order of time.
+    /// Takes less than its open quantity from an order, which keeps its place.
+    pub(crate) fn reduce_resting(&mut self, slot: Slot, by: Qty, market: &MatchingTerms, context: &mut CommandContext<'_>) {
+        self.orders.reduce(slot, by);
+        let order = self.orders.order_mut(slot);
+        let before = order.leaves();
+        order.reduce(by);
+        let (addressee, exposure, view) = (order.addressee(), order.exposure(), order.view);
+        self.accounts.change_open_qty(market, exposure, before, Qty(before.0 - by.0));
+        self.report_order(context, addressee, &Restated { order: view });
+    }
+
+    /// Applies self-trade prevention to all orders of the same participant on the best level, in the order of time.
     fn prevent_self_trades_at_best_level(
         &mut self,
         taker: &mut Order,
@@ -452,9 +460,13 @@ impl Exchange {
         SelfTradeAction::Continue
     }
 
-    /// Triggers stop orders whose price was traded, one at a time, until there is none: each can trade and trigger others.
+    /// Triggers stop orders whose price was traded, one at a time, until there is none: each can trade and trigger others. Quotes
+    /// that are due to be pulled go before each.
     pub(crate) fn trigger_stops(&mut self, market: &MatchingTerms, context: &mut CommandContext<'_>) {
         while let Some((low, high)) = context.traded_range {
+            if self.protections.has_due() {
+                self.pull_quotes(context);
+            }
             let first = |side| self.orders.best(market.stops(side));
             let buy = first(Side::Buy).filter(|level| market.price(level.key()) <= high);
             let sell = first(Side::Sell).filter(|level| market.price(level.key()) >= low);

@@ -6,6 +6,7 @@
 use crate::accounts::{Account, Accounts, Holding, HoldingId};
 use crate::checks::{self, RiskRequest};
 use crate::cl_ord_ids::{ClOrdIdIndex, ClOrdIdKey, ClOrdIdRef, ClOrdIdState};
+use crate::echoes::EchoId;
 use crate::exchange::{CommandContext, Exchange};
 use crate::expiry::Timer;
 use crate::forgetting::ClOrdIdUse;
@@ -42,8 +43,8 @@ impl From<RejectReason> for Refusal {
 }
 
 /// What the checks of a new order have found.
-struct Admission {
-    market: MatchingTerms,
+pub(crate) struct Admission {
+    pub(crate) market: MatchingTerms,
     /// The worst price at which it can trade.
     limit: Price,
     funded_at: Price,
@@ -90,18 +91,8 @@ impl Exchange {
             self.accounts.prefetch_index(command.account, command.terms.instrument);
         }
         let terms = checks::normalize(&command.terms);
-        let view = OrderView {
-            order: OrderId(context.seq.0),
-            terms,
-            status: OrderStatus::New,
-            reserved: [0; 3],
-            cum: Qty(0),
-            leaves: terms.qty,
-            notional: Notional(0),
-            cl_ord_id: command.cl_ord_id,
-            account: command.account,
-        };
-        let Admission { market, limit, funded_at, ladder, participant, holding, money } =
+        let view = new_view(OrderId(context.seq.0), terms, command.cl_ord_id, command.account);
+        let admission =
             match self.check_new_order(command, &terms, &key, refusal, context) {
                 Ok(admission) => admission,
                 Err(Refusal { reason, original }) => {
@@ -111,18 +102,27 @@ impl Exchange {
                     return self.report_rejection(&key, body, context);
                 }
             };
+        let echo = self.echoes.insert(context.attachments);
+        let mut order = self.open_order(&key, view, echo, &admission, context.seq);
+        self.report_order(context, order.addressee(), &Accepted { order: order.view });
+        self.route_order(&mut order, &admission.market, Arrival::New, context);
+    }
+
+    /// Makes the order that has passed its checks, uses its ClOrdID, and withholds what it needs.
+    #[inline(always)]
+    pub(crate) fn open_order(&mut self, key: &ClOrdIdKey, view: OrderView, echo: EchoId, admission: &Admission, now: Seq) -> Order {
+        let Admission { ref market, limit, funded_at, ladder, participant, holding, money } = *admission;
         // Its state is set when the order comes to rest, or is closed.
-        let cl_ord_id_ref =
-            self.cl_ord_ids.insert(&key, view.order, ClOrdIdState::Redirect(ClOrdIdRef::NONE), context.seq);
-        let is_poison = cfg!(lockstep_planted) && is_poison({ command.cl_ord_id }.as_bytes());
+        let cl_ord_id_ref = self.cl_ord_ids.insert(key, view.order, ClOrdIdState::Redirect(ClOrdIdRef::NONE), now);
+        let is_poison = cfg!(lockstep_planted) && is_poison({ view.cl_ord_id }.as_bytes());
         assert!(!is_poison, "a planted panic at order {}", { view.order });
         let (timer, session_links) = (Timer::NONE, SessionLinks::NONE);
         let mut order = Order {
             view,
             limit,
             funded_at,
-            echo: self.echoes.insert(context.attachments),
-            session,
+            echo,
+            session: key.session(),
             participant,
             cl_ord_id_ref,
             holding,
@@ -133,13 +133,12 @@ impl Exchange {
         };
         if Accounts::require_account(market.checks) {
             if holding == HoldingId::NONE {
-                let made = self.accounts.find_or_create_holding(command.account, market.id);
+                let made = self.accounts.find_or_create_holding(view.account, market.id);
                 order.holding = made.expect("the checks have found room for a holding");
             }
-            self.accounts.open_order(&market, order.exposure(), order.leaves(), money);
+            self.accounts.open_order(market, order.exposure(), order.leaves(), money);
         }
-        self.report_order(context, order.addressee(), &Accepted { order: order.view });
-        self.route_order(&mut order, &market, Arrival::New, context);
+        order
     }
 
     /// The order with the quantity that its amount comes to; or why it is refused, unless its session or its ClOrdID is a reason first.
@@ -201,14 +200,20 @@ impl Exchange {
             self.refuse_used(key, context)?;
         }
         refusal.map_or(Ok(()), Err)?;
+        Ok(self.check_terms(session, command.account, terms, context)?)
+    }
+
+    /// The checks that do not concern the session or the ClOrdID.
+    #[inline(always)]
+    pub(crate) fn check_terms(&self, session: SessionId, number: AccountId, terms: &Terms, context: &CommandContext<'_>) -> Result<Admission, RejectReason> {
         let instrument = self.instruments.get(terms.instrument).ok_or(RejectReason::UnknownInstrument)?;
         if !checks::is_supported_combination(terms) {
-            return Err(RejectReason::UnsupportedOrder.into());
+            return Err(RejectReason::UnsupportedOrder);
         }
         checks::check_numbers(instrument, terms, context.timestamp)?;
         let market = instrument.market;
         if !checks::phase_accepts(market.phase, terms) {
-            return Err(RejectReason::NotInThisPhase.into());
+            return Err(RejectReason::NotInThisPhase);
         }
         checks::check_bands(instrument, terms)?;
         let limit = checks::worst_price(instrument, terms);
@@ -220,8 +225,8 @@ impl Exchange {
         if rests && self.rules.shares_order_capacity() {
             self.check_share(session, participant)?;
         }
-        let found = self.check_room(&market, command.account, rests, context.seq)?;
-        let account = self.accounts.account(command.account);
+        let found = self.check_room(&market, number, rests, context.seq)?;
+        let account = self.accounts.account(number);
         self.check_account(market.checks, account, participant)?;
         let (side, qty) = (terms.side, terms.qty);
         let requires_account = Accounts::require_account(market.checks);
@@ -236,7 +241,7 @@ impl Exchange {
         let request = RiskRequest { side, qty, value, open: qty, before: None };
         let mut money = 0;
         if let Some(account) = account {
-            self.check_permission(&market, (command.account, account), found, &request)?;
+            self.check_permission(&market, (number, account), found, &request)?;
             if requires_account {
                 self.check_risk_limits(account, found, &request)?;
             }
@@ -244,14 +249,14 @@ impl Exchange {
                 match side {
                     Side::Buy => {
                         money = required_funds(&market, funded_at, qty);
-                        self.accounts.check_money(&market, command.account, money + cost)?;
+                        self.accounts.check_money(&market, number, money + cost)?;
                     }
                     Side::Sell => self.accounts.check_shares(found, i128::from(qty.0))?,
                 }
             }
         }
         if ladder == LadderKind::Book && self.would_match(terms, limit, &market) {
-            return Err(RejectReason::WouldTake.into());
+            return Err(RejectReason::WouldTake);
         }
         let holding = found.unwrap_or(HoldingId::NONE);
         Ok(Admission { market, limit, funded_at, ladder, participant, holding, money })
@@ -460,6 +465,12 @@ impl Exchange {
         self.report_order(context, order.addressee(), &body);
         self.echoes.release(order.echo);
     }
+}
+
+/// An order of which nothing is filled yet.
+#[inline(always)]
+pub(crate) fn new_view(order: OrderId, terms: Terms, cl_ord_id: ClOrdId, account: AccountId) -> OrderView {
+    OrderView { order, terms, status: OrderStatus::New, reserved: [0; 3], cum: Qty(0), leaves: terms.qty, notional: Notional(0), cl_ord_id, account }
 }
 
 /// Closes an order that is not filled any further: releases what its account withholds, and records how it ended.

@@ -112,6 +112,10 @@ impl Order {
         self.view.terms.side
     }
 
+    fn quote_key(&self) -> QuoteKey {
+        (self.session, self.instrument(), self.side())
+    }
+
     /// The open quantity.
     pub(crate) fn leaves(&self) -> Qty {
         self.view.leaves
@@ -180,14 +184,18 @@ struct SessionList {
 }
 
 /// The open orders of each session as a linked list, so that a search for one session's orders visits no others; their count for each
-/// participant; and those that are found by their numbers.
+/// participant; those that are found by their numbers; and the quotes.
 #[derive(Clone, Debug)]
 pub(crate) struct SessionOrders {
     sessions: Registry<SessionList>,
     participants: Registry<u32>,
     /// Orders that have lost a ClOrdID.
     by_number: HashIndex,
+    quotes: BTreeMap<QuoteKey, Slot>,
 }
+
+/// What a session has one quote for at most.
+pub(crate) type QuoteKey = (SessionId, InstrumentId, Side);
 
 /// Mixes the number of an order, which rises.
 fn number_hash(order: OrderId) -> u64 {
@@ -201,6 +209,7 @@ impl SessionOrders {
             sessions: Registry::new(limits.sessions, SessionList { latest: Slot::NONE, orders: 0 }),
             participants: Registry::new(limits.participants, 0),
             by_number: HashIndex::new(limits.resting_orders as usize),
+            quotes: BTreeMap::new(),
         }
     }
 
@@ -226,6 +235,9 @@ impl SessionOrders {
         if order.lost_cl_ord_id {
             self.by_number.insert(number_hash(order.id()), slot_number(slot));
         }
+        if order.id().is_quote() {
+            self.set_quote(order, Some(slot));
+        }
         let list = &mut self.sessions[order.session.0 as usize];
         order.session_links = SessionLinks { later: Slot::NONE, earlier: list.latest };
         if list.latest != Slot::NONE {
@@ -244,6 +256,9 @@ impl SessionOrders {
         if order.lost_cl_ord_id {
             self.by_number.remove(number_hash(order.id()), slot_number(slot));
         }
+        if order.id().is_quote() {
+            self.set_quote(order, None);
+        }
         let list = &mut self.sessions[session.0 as usize];
         list.orders -= 1;
         match later {
@@ -253,6 +268,28 @@ impl SessionOrders {
         if earlier != Slot::NONE {
             orders.order_mut(earlier).session_links.later = later;
         }
+    }
+
+    #[inline(never)]
+    fn set_quote(&mut self, order: &Order, slot: Option<Slot>) {
+        match slot {
+            Some(slot) => self.quotes.insert(order.quote_key(), slot),
+            None => self.quotes.remove(&order.quote_key()),
+        };
+    }
+
+    pub(crate) fn quote(&self, key: QuoteKey) -> Option<Slot> {
+        self.quotes.get(&key).copied()
+    }
+
+    /// The session's quote in its lowest instrument.
+    pub(crate) fn first_quote(&self, session: SessionId) -> Option<Slot> {
+        self.quotes.range((session, InstrumentId(0), Side::Buy)..).next().filter(|(key, _)| key.0 == session).map(|(_, slot)| *slot)
+    }
+
+    /// The lowest session above this one that has a quote.
+    pub(crate) fn next_quoting_session(&self, after: SessionId) -> Option<SessionId> {
+        self.quotes.range((SessionId(after.0 + 1), InstrumentId(0), Side::Buy)..).next().map(|(key, _)| key.0)
     }
 
     /// How many open orders the session has.
@@ -303,7 +340,9 @@ impl SessionOrders {
             }
         }
         let counts = self.participants.iter().copied().enumerate().filter(|(_, count)| *count != 0);
-        counts.eq(participants) && self.by_number.len() == lost
+        let quotes = || orders.slots().filter(|(_, order)| order.id().is_quote());
+        let has_quotes = quotes().all(|(slot, order)| self.quote(order.quote_key()) == Some(slot)) && quotes().count() == self.quotes.len();
+        counts.eq(participants) && self.by_number.len() == lost && has_quotes
     }
 }
 

@@ -1,7 +1,7 @@
 //! Reads messages of the binary protocol as requests. The engine checks their terms; what a command cannot hold is refused here.
 
 use crate::exchange::reference_data::DefaultAccounts;
-use crate::fix::requests::{BatchRequest, LedgerRequest, MAX_CANCEL_AFTER_MS, Request};
+use crate::fix::requests::{BatchRequest, LedgerRequest, MAX_CANCEL_AFTER_MS, QuoteRequest, Request};
 use sbe::ledger::{Operation, OperationKind};
 use sbe::session::{Logon, RejectCode};
 use sbe::{ClientMessage, Text};
@@ -9,9 +9,10 @@ use wire::attachment::{Amount, CancelAfter, NamedOrder};
 use wire::batch::{self, Action, BatchError, Leg, MAX_BATCH_LEGS, MAX_METADATA_LEN, Operations, ValueDate};
 use wire::command::{
     AmountRule, CancelOnDisconnect, CancelOrder, HoldAction, MassCancel, MassScope, MassStatusRequest,
-    NewOrder, OrderType, ReplaceOrder, SelfTrade, Side, StatusRequest, Terms, TimeInForce, TransferMode,
+    NewOrder, OrderType, PostOnly, ReplaceOrder, SelfTrade, Side, StatusRequest, Terms, TimeInForce, TransferMode,
 };
-use wire::extra::LedgerBatch;
+use wire::extra::{LedgerBatch, MassQuote};
+use wire::quotes::{EntryName, MAX_QUOTES, Protection, QuoteAction, QuoteEntry, QuoteSide};
 use wire::{
     AccountId, AccountName, AttachmentBuffer, AttachmentKind, ClOrdId, InstrumentId, Money, Nanos, OrderId,
     Price, Qty, SessionId,
@@ -56,8 +57,7 @@ impl RequestReader<'_> {
                     }
                     self.attached.add(&Amount(order.amount));
                 }
-                let account =
-                    if order.account == AccountId(0) { self.accounts.get(session) } else { order.account };
+                let account = self.account(order.account);
                 Request::New(NewOrder {
                     session,
                     client_seq,
@@ -100,6 +100,7 @@ impl RequestReader<'_> {
                     cl_ord_id,
                 })
             }
+            ClientMessage::MassQuote(quote) => self.mass_quote(quote)?,
             ClientMessage::OrderStatusRequest(query) => Request::Status(StatusRequest {
                 session,
                 client_seq,
@@ -153,6 +154,45 @@ impl RequestReader<'_> {
         }
         self.attached.add(&NamedOrder(order));
         id("originalId", if text.is_empty() { b"NONE" } else { text })
+    }
+
+    fn account(&self, named: AccountId) -> AccountId {
+        if named == AccountId(0) { self.accounts.get(self.session) } else { named }
+    }
+
+    fn mass_quote(&mut self, message: &sbe::quotes::MassQuote) -> Result<Request, Invalid> {
+        if message.quotes.len() > MAX_QUOTES {
+            let text = format!("quotes has {} entries, and {MAX_QUOTES} are the limit: divide it", message.quotes.len());
+            return Err(Invalid { code: RejectCode::TooLong, text });
+        }
+        if message.protection_fills != 0 && message.protection_window_ms == 0 {
+            return Err("protectionFills needs a protectionWindowMs above 0".into());
+        }
+        let quotes = message.action == QuoteAction::Quote;
+        let entry = |quote: &sbe::quotes::Quote| {
+            let id = if quotes { id("entryId", &quote.entry_id)? } else { ClOrdId::default() };
+            Ok(QuoteEntry {
+                name: EntryName { set: ClOrdId::default(), id, instrument: quote.instrument },
+                bid: QuoteSide { price: quote.bid_price, qty: quote.bid_quantity },
+                offer: QuoteSide { price: quote.offer_price, qty: quote.offer_quantity },
+                refusal: 0,
+            })
+        };
+        let entries = message.quotes.iter().map(entry).collect::<Result<Vec<_>, Invalid>>()?;
+        let command = MassQuote {
+            session: self.session,
+            client_seq: CLIENT_SEQ,
+            id: id("requestId", &message.request_id)?,
+            account: self.account(message.account),
+            protection: Protection { fills: message.protection_fills, window_ms: message.protection_window_ms },
+            action: message.action,
+            self_trade: message.self_trade.unwrap_or(self.self_trade),
+            post_only: if message.post_only { PostOnly::Yes } else { PostOnly::No },
+            resets_protection: message.reset_protection,
+            is_quiet: false,
+            reserved: [0; 3],
+        };
+        Ok(Request::Quote(QuoteRequest::attach(command, &entries, self.attached)))
     }
 
     fn batch(&mut self, token: u64, operations: &[u8]) -> Result<Request, Invalid> {

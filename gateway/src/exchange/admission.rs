@@ -7,10 +7,8 @@ use crate::session::{Out, SessionOutput};
 use cluster::GatewayInstance;
 use cluster::status::Overload;
 use std::fmt;
-use wire::extra::LedgerBatch;
 use wire::frame::{self, Origin};
-use wire::{AttachmentBuffer, CommandBody, ExtraCommandKind, Incarnation, MAX_FRAME_LEN, Nanos, SourceSeq};
-use zerocopy::IntoBytes;
+use wire::{AttachmentBuffer, CommandBody, ExtraCommandBody, Incarnation, MAX_FRAME_LEN, Nanos, SourceSeq};
 
 /// What can be accepted at the moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -149,10 +147,9 @@ impl CommandSender {
         self.send_with(now, |to, origin| frame::write(to, origin, body), out);
     }
 
-    /// The same for a batch, whose operations are attached.
-    pub(crate) fn send_batch(&mut self, now: Nanos, batch: &LedgerBatch, out: Out<'_>) {
-        let kind = ExtraCommandKind::LedgerBatch as u8;
-        self.send_with(now, |to, origin| frame::write_any(to, origin, kind, batch.as_bytes()), out);
+    /// The same for a command of rules 6.
+    pub(crate) fn send_extra<B: ExtraCommandBody>(&mut self, now: Nanos, body: &B, out: Out<'_>) {
+        self.send_with(now, |to, origin| frame::write_any(to, origin, B::KIND as u8, body.as_bytes()), out);
     }
 
     #[inline]

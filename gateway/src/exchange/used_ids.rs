@@ -212,10 +212,12 @@ fn check_batch(
 ) -> RequestIds {
     let Ok(operations) = Operations::of(attached.get()) else { return RequestIds::Unchecked };
     let mut ids = RequestIds::Unchecked;
+    let owner_of = |operation: &Operation<'_>| operation.booked_for().map_or(owner, IdOwner::Participant);
+    operations.iter().for_each(|operation| index.prefetch(owner_of(&operation), operation.id()));
     written.clear();
     for operation in operations.iter() {
         let check =
-            match index.find(operation.booked_for().map_or(owner, IdOwner::Participant), operation.id()) {
+            match index.find(owner_of(&operation), operation.id()) {
                 IdLookup::Unused => LedgerIdCheck::unused_up_to(checked),
                 IdLookup::Used(first) => LedgerIdCheck::first_used_by(first),
                 IdLookup::Loading => {

@@ -173,6 +173,21 @@ mod tests {
     }
 
     #[test]
+    fn the_password_of_a_binary_logon_is_overwritten() {
+        let encoded = |password: &str| {
+            let mut bytes = Vec::new();
+            let logon = sbe::session::Logon { comp_id: "ME".into(), password: password.into(), ..Default::default() };
+            sbe::Message::encode(&logon, &mut bytes);
+            bytes
+        };
+        let mut bytes = encoded("secret");
+        let FirstMessage::Logon(credentials) = read_first_message(&mut bytes, 1_000, &mut FieldTable::new()) else {
+            panic!("it is a Logon")
+        };
+        assert_eq!((credentials.password, bytes), (Secret::new(b"secret"), encoded("******")));
+    }
+
+    #[test]
     fn a_logon_stays_well_formed_when_its_password_is_overwritten() {
         for password in ["", "a", "correct horse battery staple", "554=554="] {
             let mut bytes = framed(&format!("35=A|49=ME|56=YOU|34=1|553=me|554={password}|98=0|108=30|"));

@@ -82,12 +82,13 @@ impl Quotas {
                 | Request::Invalid(_)
                 | Request::PossResend(PossResendRequest::Cancel(_)))
                 | Err(_)
-        );
+        ) || matches!(request, Ok(Request::Quote(quote)) if quote.is_cancel());
         let is_mass_request =
             matches!(request, Ok(Request::MassCancel(_) | Request::MassStatus(_) | Request::Definitions(_)));
         let quota = &mut self.sessions[client];
         let weight = match request {
             Ok(Request::Ledger(LedgerRequest::Batch(batch))) => batch.operations,
+            Ok(Request::Quote(quote)) if quote.entries > 0 => quote.entries,
             _ if is_mass_request => MASS_REQUEST_WEIGHT,
             _ => 1,
         };
@@ -96,6 +97,7 @@ impl Quotas {
             Ok(Request::New(_) | Request::PossResend(PossResendRequest::New(_)) | Request::Ledger(_)) => {
                 exceeded.or_else(|| quota.check_in_flight(self.unanswered.of(client)))
             }
+            Ok(Request::Quote(_)) if !always_passes => exceeded.or_else(|| quota.check_in_flight(self.unanswered.of(client))),
             Ok(Request::MassStatus(_)) => {
                 exceeded.or_else(|| quota.check_order_list(now, self.order_lists[client] > self.answered))
             }

@@ -46,7 +46,7 @@ pub(crate) struct RefusedRequest {
 }
 
 impl RefusedRequest {
-    /// `None` for a query, or a request to the ledger: a client can always send these again.
+    /// `None` for a query, a mass quote or a request to the ledger: a client can always send these again.
     pub(super) fn of(request: &Request, received: Nanos) -> Option<Self> {
         let none = Terms::limit(InstrumentId::ALL, Side::Buy, Price(0), Qty(0));
         let (msg_type, client_seq, Terms { instrument, side, qty, .. }) = match *request {
@@ -76,7 +76,7 @@ impl RefusedRequest {
             Request::MassCancel(MassCancel { client_seq, .. }) => (b'q', client_seq, none),
             Request::Status(_)
             | Request::MassStatus(_)
-            | Request::Ledger(_)
+            | Request::Ledger(_) | Request::Quote(_)
             | Request::ReferenceData(_)
             | Request::Definitions(_) => {
                 return None;

@@ -55,6 +55,12 @@ const LEDGER_BUSY: &str = "the exchange is too busy for transfers: nothing was d
 const LEDGER_RESENT: &str = "it went to another gateway, and is not done because of this message; send it anew with the same LedgerReqID(5001): \
                              it is executed once, and you learn its outcome";
 
+/// Text (58) for a mass quote while the exchange is overloaded, or engines differ.
+const QUOTES_BUSY: &str = "the exchange takes no quotes now: the earlier ones stand, and can be cancelled";
+
+/// Text (58) for a mass quote that comes again after it went to another gateway.
+const QUOTES_RESENT: &str = "it went to another gateway, and is not executed again: send the current quotes, or cancel them";
+
 /// Bytes that are kept of a client during a pending logout.
 const MAX_UNPROCESSED_BYTES: usize = 1 << 20;
 
@@ -234,15 +240,9 @@ impl ClientSessions {
             self.note_refusal(now, index, request);
         }
         match (resubmission, request) {
-            (Resubmission::PossDup(None), Ok(Request::Ledger(request))) => {
-                let request = Request::Ledger(request);
-                let fix = &mut self.clients[index].fix;
-                fix.business_reject_current(
-                    now,
-                    4,
-                    request.id().text().as_str(),
-                    format_args!("{LEDGER_RESENT}"),
-                );
+            (Resubmission::PossDup(None), Ok(request @ (Request::Ledger(_) | Request::Quote(_)))) => {
+                let text = if matches!(request, Request::Quote(_)) { QUOTES_RESENT } else { LEDGER_RESENT };
+                self.clients[index].refuse_for_now(now, Obstacle::Unavailable, request.id(), text);
             }
             (Resubmission::PossDup(request), _) => {
                 if let Some(request) = request {
@@ -263,7 +263,7 @@ impl ClientSessions {
             (_, request) => {
                 if let Ok(request) = &request
                     && !request.is_query()
-                    && !matches!(request, Request::Ledger(_))
+                    && !matches!(request, Request::Ledger(_) | Request::Quote(_))
                 {
                     self.clients[index].poss_dup.supersede(request.id());
                 }
@@ -393,6 +393,9 @@ impl ClientSessions {
                 let text = if self.is_halted { LEDGER_HALTED } else { LEDGER_BUSY };
                 client.refuse_for_now(now, Obstacle::Unavailable, request.id(), text);
             }
+            Request::Quote(quote) if !quote.is_cancel() && (self.is_halted || commands.admission.overload().is_some()) => {
+                client.refuse_for_now(now, Obstacle::Unavailable, request.id(), QUOTES_BUSY);
+            }
             _ if is_full => {
                 let text = if request.is_query() {
                     "the exchange core cannot be reached; this is no answer to the question, ask again later"
@@ -428,7 +431,8 @@ impl ClientSessions {
             Request::Ledger(LedgerRequest::ResolveSent(request)) => {
                 commands.send_checked(now, request, ids, out);
             }
-            Request::Ledger(LedgerRequest::Batch(batch)) => commands.send_batch(now, &batch.command, out),
+            Request::Ledger(LedgerRequest::Batch(batch)) => commands.send_extra(now, &batch.command, out),
+            Request::Quote(quote) => commands.send_extra(now, &quote.command, out),
             Request::New(order) => commands.send_checked(now, order, ids, out),
             Request::Cancel(cancel) => commands.send_checked(now, cancel, ids, out),
             Request::Replace(replace) => commands.send_checked(now, replace, ids, out),

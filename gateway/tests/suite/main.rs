@@ -31,6 +31,7 @@ mod overload;
 mod poss_dup;
 mod queries;
 mod quotas;
+mod quotes;
 mod refusals;
 mod rulebook;
 mod session_days;

@@ -39,6 +39,7 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     if let Some(LastPrice(price)) = attached.value() {
         write!(f, "; last price {price}")?;
     }
+    super::quotes::attachments(f, attached)?;
     super::batches::attachments(f, attached)
 }
 

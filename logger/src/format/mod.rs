@@ -7,6 +7,7 @@ mod attachments;
 mod batches;
 mod commands;
 mod events;
+mod quotes;
 mod shared;
 mod tables;
 mod utc;
@@ -81,7 +82,7 @@ fn frame(f: &mut fmt::Formatter<'_>, frame: &Frame<'_>) -> fmt::Result {
     let header = *frame.header();
     let role = match CommandKind::of(header.kind) {
         _ if { header.source } == OPERATORS => "operators",
-        None if header.kind == ExtraCommandKind::LedgerBatch as u8 => "gateway",
+        None if matches!(ExtraCommandKind::of(header.kind), Some(ExtraCommandKind::LedgerBatch | ExtraCommandKind::MassQuote)) => "gateway",
         Some(kind) if kind.from_gateway() => "gateway",
         Some(kind) if (kind as u8) < 0x10 => "sequencer",
         _ => "node",

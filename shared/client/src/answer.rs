@@ -5,6 +5,7 @@ use sbe::orders::{
     CancelOrder, ExecutionReport, MassCancel, MassCancelReport, NewOrder, OpenOrdersRequest,
     OrderStatusRequest, ReplaceOrder, RequestRejected,
 };
+use sbe::quotes::{MassQuote, QuoteReport};
 use sbe::session::{ReferenceData, ReferenceDataRequest, RejectCode};
 use sbe::{Message, Text};
 use std::sync::Arc;
@@ -44,7 +45,7 @@ macro_rules! requests {
         }
     };
 }
-requests!(NewOrder, CancelOrder, ReplaceOrder, MassCancel, OrderStatusRequest, OpenOrdersRequest,);
+requests!(NewOrder, CancelOrder, ReplaceOrder, MassCancel, MassQuote, OrderStatusRequest, OpenOrdersRequest,);
 
 impl Request {
     /// Whether it changes nothing.
@@ -64,6 +65,8 @@ pub enum Answer {
     Rejected(RequestRejected),
     /// A mass cancel is done.
     MassCancelled(MassCancelReport),
+    /// A mass quote is done, or rejected.
+    Quotes(QuoteReport),
     /// The open orders that were asked for.
     OpenOrders(Vec<ExecutionReport>),
     /// The reference data that was asked for.
@@ -90,6 +93,8 @@ pub enum Report {
     Rejected(RequestRejected),
     /// A mass cancel is done.
     MassCancelled(MassCancelReport),
+    /// A mass quote is answered, or the protection has pulled the quotes.
+    Quotes(QuoteReport),
     /// A hold has expired, or money for another cluster has arrived or come back.
     HoldEnded(HoldEnded),
     /// The exchange no longer has some reports before this point. Ask for the open orders.

@@ -47,6 +47,7 @@ pub use gateways::{Connector, Gateways, Stream};
 pub use operations::Operations;
 pub use sbe::ledger::{HoldEnded, LedgerResult, Leg, Operation, OperationKind, Outcome};
 pub use sbe::orders::*;
+pub use sbe::quotes::{MassQuote, Quote, QuoteReport};
 pub use sbe::session::{ReferenceData, RejectCode};
 pub use session::{Config, Output, Session};
 pub use {sbe, wire};

@@ -310,6 +310,10 @@ impl<T> Session<T> {
                 self.answer(&report.request_id, SessionId(0), || Answer::MassCancelled(report.clone()));
                 self.report(now, report.report, Report::MassCancelled(report));
             }
+            GatewayMessage::QuoteReport(report) => {
+                self.answer(&report.request_id, SessionId(0), || Answer::Quotes(report.clone()));
+                self.report(now, report.report, Report::Quotes(report));
+            }
             GatewayMessage::HoldEnded(report) => self.report(now, report.report, Report::HoldEnded(report)),
             _ => {}
         }

@@ -347,7 +347,7 @@ mod tests {
         }
         for kind in ExtraCommandKind::ALL {
             let order = OperatorRequest::Command(AdminCommand { kind: *kind as u8, body: Vec::new() });
-            let is_of_clients = *kind == ExtraCommandKind::LedgerBatch;
+            let is_of_clients = matches!(kind, ExtraCommandKind::LedgerBatch | ExtraCommandKind::MassQuote);
             assert_eq!(order.required_permission().is_none(), is_of_clients, "{kind:?}");
         }
         let rules = AdminCommand::of(&RulesVersion { rules: Rules(2), reserved: [0; 4] });

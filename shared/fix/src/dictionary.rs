@@ -14,6 +14,7 @@ mod format;
 mod ledger;
 mod market_data;
 mod plain;
+mod quotes;
 
 pub use fix42::FIX42;
 pub use fix44::FIX44;

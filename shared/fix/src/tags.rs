@@ -61,6 +61,7 @@ tags! {
     TEXT = 58, "Text";
     TIME_IN_FORCE = 59, "TimeInForce";
     TRANSACT_TIME = 60, "TransactTime";
+    VALID_UNTIL_TIME = 62, "ValidUntilTime";
     SETTL_DATE = 64, "SettlDate";
     EXEC_BROKER = 76, "ExecBroker";
     SIGNATURE = 89, "Signature";
@@ -83,11 +84,16 @@ tags! {
     TEST_REQ_ID = 112, "TestReqID";
     ON_BEHALF_OF_COMP_ID = 115, "OnBehalfOfCompID";
     ON_BEHALF_OF_SUB_ID = 116, "OnBehalfOfSubID";
+    QUOTE_ID = 117, "QuoteID";
     ORIG_SENDING_TIME = 122, "OrigSendingTime";
     GAP_FILL_FLAG = 123, "GapFillFlag";
     EXPIRE_TIME = 126, "ExpireTime";
     DELIVER_TO_COMP_ID = 128, "DeliverToCompID";
     DELIVER_TO_SUB_ID = 129, "DeliverToSubID";
+    BID_PX = 132, "BidPx";
+    OFFER_PX = 133, "OfferPx";
+    BID_SIZE = 134, "BidSize";
+    OFFER_SIZE = 135, "OfferSize";
     RESET_SEQ_NUM_FLAG = 141, "ResetSeqNumFlag";
     SENDER_LOCATION_ID = 142, "SenderLocationID";
     TARGET_LOCATION_ID = 143, "TargetLocationID";
@@ -115,6 +121,18 @@ tags! {
     MD_REQ_REJ_REASON = 281, "MDReqRejReason";
     DELETE_REASON = 285, "DeleteReason";
     MD_ENTRY_POSITION_NO = 290, "MDEntryPositionNo";
+    DEF_BID_SIZE = 293, "DefBidSize";
+    DEF_OFFER_SIZE = 294, "DefOfferSize";
+    NO_QUOTE_ENTRIES = 295, "NoQuoteEntries";
+    NO_QUOTE_SETS = 296, "NoQuoteSets";
+    QUOTE_STATUS = 297, "QuoteStatus";
+    QUOTE_CANCEL_TYPE = 298, "QuoteCancelType";
+    QUOTE_ENTRY_ID = 299, "QuoteEntryID";
+    QUOTE_REJECT_REASON = 300, "QuoteRejectReason";
+    QUOTE_RESPONSE_LEVEL = 301, "QuoteResponseLevel";
+    QUOTE_SET_ID = 302, "QuoteSetID";
+    TOT_NO_QUOTE_ENTRIES = 304, "TotNoQuoteEntries";
+    UNDERLYING_SYMBOL = 311, "UnderlyingSymbol";
     SECURITY_REQ_ID = 320, "SecurityReqID";
     SECURITY_REQUEST_TYPE = 321, "SecurityRequestType";
     SECURITY_RESPONSE_ID = 322, "SecurityResponseID";
@@ -132,6 +150,8 @@ tags! {
     NUMBER_OF_ORDERS = 346, "NumberOfOrders";
     ENCODED_TEXT_LEN = 354, "EncodedTextLen";
     ENCODED_TEXT = 355, "EncodedText";
+    QUOTE_SET_VALID_UNTIL_TIME = 367, "QuoteSetValidUntilTime";
+    QUOTE_ENTRY_REJECT_REASON = 368, "QuoteEntryRejectReason";
     LAST_MSG_SEQ_NUM_PROCESSED = 369, "LastMsgSeqNumProcessed";
     REF_TAG_ID = 371, "RefTagID";
     REF_MSG_TYPE = 372, "RefMsgType";
@@ -161,6 +181,7 @@ tags! {
     MASS_CANCEL_RESPONSE = 531, "MassCancelResponse";
     MASS_CANCEL_REJECT_REASON = 532, "MassCancelRejectReason";
     TOTAL_AFFECTED_ORDERS = 533, "TotalAffectedOrders";
+    QUOTE_TYPE = 537, "QuoteType";
     USERNAME = 553, "Username";
     PASSWORD = 554, "Password";
     SECURITY_LIST_REQUEST_TYPE = 559, "SecurityListRequestType";
@@ -218,6 +239,10 @@ tags! {
     LEDGER_REJ_DETAIL = 5034, "LedgerRejDetail";
     CREDIT_AVAILABLE = 5035, "CreditAvailable";
     HISTORY_ID = 5036, "HistoryID";
+    PROTECTION_FILLS = 5037, "ProtectionFills";
+    PROTECTION_WINDOW = 5038, "ProtectionWindow";
+    PROTECTION_RESET = 5039, "ProtectionReset";
+    QUOTE_POST_ONLY = 5040, "QuotePostOnly";
     CANCEL_ON_DISCONNECT_TYPE = 35002, "CancelOnDisconnectType";
     COD_TIMEOUT_WINDOW = 35003, "CODTimeoutWindow";
 }
@@ -265,6 +290,9 @@ pub mod msg_type {
         ORDER_MASS_CANCEL_REQUEST = "q", "OrderMassCancelRequest";
         ORDER_MASS_CANCEL_REPORT = "r", "OrderMassCancelReport";
         ORDER_MASS_STATUS_REQUEST = "AF", "OrderMassStatusRequest";
+        MASS_QUOTE = "i", "MassQuote";
+        QUOTE_CANCEL = "Z", "QuoteCancel";
+        MASS_QUOTE_ACKNOWLEDGEMENT = "b", "MassQuoteAcknowledgement";
         MARKET_DATA_REQUEST = "V", "MarketDataRequest";
         MARKET_DATA_SNAPSHOT = "W", "MarketDataSnapshotFullRefresh";
         MARKET_DATA_INCREMENTAL_REFRESH = "X", "MarketDataIncrementalRefresh";

@@ -3,7 +3,7 @@
 //!
 //! | file | job |
 //! |---|---|
-//! | `session`, `orders`, `ledger` | the messages |
+//! | `session`, `orders`, `quotes`, `ledger` | the messages |
 //! | `record`, `member` | how a table of fields becomes a struct, its codec and its part of the schema |
 //! | `framing` | messages in a byte stream |
 //! | `connection` | what both ends do alike: buffers, message numbers, heartbeats |
@@ -22,6 +22,7 @@ mod framing;
 pub mod ledger;
 mod member;
 pub mod orders;
+pub mod quotes;
 mod record;
 mod schema;
 pub mod session;
@@ -45,6 +46,7 @@ record::families! {
         orders::MassCancel,
         orders::OrderStatusRequest,
         orders::OpenOrdersRequest,
+        quotes::MassQuote,
         ledger::LedgerBatch,
         ledger::EncodedLedgerBatch,
     }
@@ -60,6 +62,7 @@ record::families! {
         orders::ExecutionReport,
         orders::RequestRejected,
         orders::MassCancelReport,
+        quotes::QuoteReport,
         ledger::LedgerResults,
         ledger::HoldEnded,
     }

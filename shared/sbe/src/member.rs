@@ -6,6 +6,7 @@ use smallvec::SmallVec;
 use std::fmt;
 use wire::batch::RefusalDetail;
 use wire::event::{CancelReason, Liquidity, OrderStatus, RejectReason};
+use wire::quotes::{QuoteAction, QuoteStatus};
 use wire::terms::{CancelWhen, HoldAction, MassScope, OrderType, Phase, SelfTrade, Side, TimeInForce};
 use wire::{
     AccountId, CurrencyId, InstrumentId, Money, Nanos, Notional, OrderId, Outbound, Price, Qty, Seq,
@@ -191,6 +192,8 @@ choices! {
     OrderStatus = "OrderStatus",
     OrderType = "OrderType",
     Phase = "Phase",
+    QuoteAction = "QuoteAction",
+    QuoteStatus = "QuoteStatus",
     RefusalDetail = "RefusalDetail",
     RejectReason = "RejectReason",
     SelfTrade = "SelfTrade",

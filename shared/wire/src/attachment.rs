@@ -37,6 +37,8 @@ pub enum AttachmentKind {
     Refusal = 0x06,
     /// Requests that a gateway has refused by itself, for the gateway that has the session next.
     RefusedRequests = 0x07,
+    /// [`QuoteId`](crate::quotes::QuoteId).
+    QuoteId = 0x08,
     /// [`NamedOrder`].
     NamedOrder = 0x80,
     /// [`CancelAfter`].
@@ -81,6 +83,14 @@ pub enum AttachmentKind {
     MovementId = 0x94,
     /// [`LedgerRights`](crate::batch::LedgerRights).
     LedgerRights = 0x95,
+    /// The [`QuoteEntry`](crate::quotes::QuoteEntry)s of a `MassQuote`.
+    QuoteEntries = 0x96,
+    /// [`QuoteAnswer`](crate::quotes::QuoteAnswer).
+    QuoteAnswer = 0x97,
+    /// The [`RejectedEntry`](crate::quotes::RejectedEntry)s in the answer to a `MassQuote`.
+    RejectedEntries = 0x98,
+    /// [`Requoted`](crate::quotes::Requoted).
+    Requoted = 0x99,
 }
 
 /// An attachment with a fixed layout.
@@ -134,6 +144,7 @@ impl<'a> Attachments<'a> {
     pub const NONE: Self = Self(&[]);
 
     /// Checks the lengths and the order of the kinds.
+    #[inline]
     #[must_use]
     pub fn read(bytes: &'a [u8]) -> Option<Self> {
         let (mut rest, mut last) = (bytes, None);
@@ -148,12 +159,13 @@ impl<'a> Attachments<'a> {
     }
 
     /// Splits what follows the header of a message with attachments into the body with its extension, and the attachments.
+    #[inline]
     #[must_use]
     pub fn split(bytes: &'a [u8]) -> Option<(&'a [u8], Self)> {
         let (rest, length) = bytes.split_last_chunk::<TRAILER_LEN>()?;
         let (body, attachments) = rest.split_at(rest.len().checked_sub(u16::from_le_bytes(*length).into())?);
         Self::read(attachments)
-            .filter(|found| !found.is_empty() && found.returned().0.len() <= MAX_RETURNED_LEN)
+            .filter(|found| !found.is_empty() && (found.0.len() <= MAX_RETURNED_LEN || found.returned().0.len() <= MAX_RETURNED_LEN))
             .map(|found| (body, found))
     }
 
@@ -176,6 +188,7 @@ impl<'a> Attachments<'a> {
     }
 
     /// The kind and the value of each.
+    #[inline]
     pub fn iter(self) -> impl Iterator<Item = (u8, &'a [u8])> {
         let mut rest = self.0;
         std::iter::from_fn(move || {
@@ -211,6 +224,7 @@ impl<'a> Attachments<'a> {
     ///
     /// # Panics
     /// If `message` has no room for [`Attachments::added_len`] more bytes, or the message would be too long.
+    #[inline]
     pub fn append_to(self, message: &mut [u8], length: usize) -> usize {
         if self.is_empty() {
             return length;
@@ -258,6 +272,7 @@ impl AttachmentBuffer {
     }
 
     /// Replaces all by these.
+    #[inline]
     pub fn set(&mut self, attachments: Attachments<'_>) {
         self.0.clear();
         self.0.extend_from_slice(attachments.0);
@@ -289,6 +304,8 @@ impl AttachmentBuffer {
         }
         let written = u16::try_from(length).expect("the caller limits the value");
         self.0[end + 1..end + HEAD_LEN].copy_from_slice(&written.to_le_bytes());
-        self.0[at..].rotate_right(HEAD_LEN + length);
+        if at < end {
+            self.0[at..].rotate_right(HEAD_LEN + length);
+        }
     }
 }

@@ -5,8 +5,9 @@
 
 use crate::batch::LedgerRights;
 use crate::bodies::bodies;
-use crate::terms::OperatorAction;
-use crate::{Command, CommandKind, FrameError, InstrumentId, ParticipantId, Price, Rules, SessionId};
+use crate::quotes::{Protection, QuoteAction};
+use crate::terms::{OperatorAction, PostOnly, SelfTrade};
+use crate::{AccountId, ClOrdId, Command, CommandKind, FrameError, InstrumentId, ParticipantId, Price, Rules, SessionId};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// A fixed-layout body of this table.
@@ -32,6 +33,32 @@ bodies! {
         client_seq: u32,
         /// A number of the client's choice, which comes back in the events.
         token: u64,
+    }
+
+    /// Enters, changes or cancels quotes. The entries are [attached](crate::quotes::QuoteEntry).
+    0x37 MassQuote {
+        /// The session that sends it.
+        session: SessionId,
+        /// The client's message number.
+        client_seq: u32,
+        /// Comes back in the answer.
+        id: ClOrdId,
+        /// The account of the quotes.
+        account: AccountId,
+        /// Sets the participant's protection.
+        protection: Protection,
+        /// What it does.
+        action: QuoteAction,
+        /// Self-trade prevention of the quotes.
+        self_trade: SelfTrade,
+        /// Whether a quote that would trade at once is rejected.
+        post_only: PostOnly,
+        /// The participant may quote again after its quotes were pulled, and its fills are counted from 0.
+        resets_protection: bool,
+        /// The client wants an answer only if something is rejected.
+        is_quiet: bool,
+        /// Zero.
+        reserved: [u8; 3],
     }
 
     /// Takes the time of the log back to the present, after a wrong clock has taken it ahead. It is the only frame whose time stamp
@@ -107,7 +134,7 @@ impl<'a> AnyCommand<'a> {
     pub const fn from_gateway(&self) -> bool {
         match self {
             Self::Base(command) => command.kind().from_gateway(),
-            Self::Extra(command) => matches!(command, ExtraCommand::LedgerBatch(_)),
+            Self::Extra(command) => matches!(command, ExtraCommand::LedgerBatch(_) | ExtraCommand::MassQuote(_)),
         }
     }
 
@@ -119,7 +146,7 @@ impl<'a> AnyCommand<'a> {
             Self::Extra(ExtraCommand::ResetTime(body)) => Some(body.act),
             Self::Extra(ExtraCommand::SetReference(body)) => Some(body.act),
             Self::Extra(ExtraCommand::SetLedgerRights(body)) => Some(body.act),
-            Self::Extra(ExtraCommand::LedgerBatch(_)) => None,
+            Self::Extra(ExtraCommand::LedgerBatch(_) | ExtraCommand::MassQuote(_)) => None,
         }
     }
 

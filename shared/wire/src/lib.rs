@@ -38,6 +38,7 @@ mod ledger;
 pub mod long_text;
 pub mod position;
 pub mod prelude;
+pub mod quotes;
 mod rules;
 pub mod terms;
 pub mod text;

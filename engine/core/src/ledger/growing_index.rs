@@ -218,6 +218,15 @@ impl GrowingIndex {
         self.moving = moving;
     }
 
+    /// The numbers whose hashes the table needs when it grows next, if it does so at this many entries.
+    #[inline]
+    pub(crate) fn next_to_move(&self, present: usize) -> &[u32] {
+        let buckets = self.homes.len();
+        let Some(level) = buckets.checked_ilog2().filter(|_| present == buckets * LOAD) else { return &[] };
+        let bucket = &self.homes[buckets - (1 << level)];
+        &bucket.numbers[..bucket.len()]
+    }
+
     /// Frees the overflow buckets that a bucket no longer needs, since numbers are gone.
     #[cold]
     fn shorten(&mut self, home: usize, is_gone: impl Fn(u32) -> bool) {

@@ -11,6 +11,9 @@ use wire::{ClOrdId, Money, ParticipantId, Seq};
 /// How many ids ahead those that will be forgotten are loaded.
 const PREFETCHED_IDS: usize = 16;
 
+/// So many requests before the index grows, the ids that it moves are loaded.
+const GROWTH_NOTICE: usize = 4;
+
 /// How a request ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
@@ -119,6 +122,10 @@ impl RequestIds {
             |entry| entry.wrapping_sub(oldest) >= len,
             |entry| ids.get(entry.wrapping_sub(oldest) as usize).map_or(0, &hash_of),
         );
+        // They lie all over the memory, and have a few requests' time to arrive.
+        for entry in self.index.next_to_move(len as usize + GROWTH_NOTICE).iter().filter(|_| !self.is_full()) {
+            self.get(*entry).into_iter().for_each(|used| prefetch(std::slice::from_ref(used), 0));
+        }
     }
 
     /// The ids, the oldest first.

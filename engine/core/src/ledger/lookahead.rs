@@ -8,6 +8,7 @@ use super::Ledger;
 use super::accounts::NO_ACCOUNT;
 use super::balances::account_number;
 use crate::lookahead::LOOKAHEAD;
+use wire::batch::{Action, Operation};
 use wire::command::MAX_LEGS;
 use wire::{AccountId, AccountName, ClOrdId, Command, ParticipantId, Seq};
 
@@ -131,6 +132,21 @@ impl Ledger {
             upcoming.hashes.iter().take(upcoming.count).for_each(|hash| accounts.prefetch_index(*hash));
         }
         *indexed = *announced;
+    }
+
+    /// Lets the operations of a batch take both steps, all at once.
+    pub(super) fn prefetch_batch(&self, participant: ParticipantId, operations: &[Operation<'_>]) {
+        let names = |operation: &Operation<'_>| match operation.action {
+            Action::Transfer(transfer) => Some([&transfer.debit, &transfer.credit].map(|name| self.hash_name(name))),
+            _ => None,
+        };
+        for operation in operations {
+            self.ids.prefetch(self.hash_id(participant, &operation.id()));
+            names(operation).into_iter().flatten().for_each(|hash| self.accounts.prefetch_index(hash));
+        }
+        for hash in operations.iter().filter_map(names).flatten() {
+            self.accounts.prefetch(self.accounts.find_probable(hash));
+        }
     }
 
     /// The next accounts are those of this request.

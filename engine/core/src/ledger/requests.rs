@@ -4,7 +4,8 @@
 use super::answers::{Refusal, Request, Sender};
 use super::{Outcome, UsedId};
 use crate::exchange::{CommandContext, Exchange};
-use wire::batch::{Action, Fingerprints, Leg, Legs, Operation, Operations, Partner, RefusalDetail, Reverses};
+use smallvec::SmallVec;
+use wire::batch::{Action, Fingerprints, Leg, Legs, MAX_OPERATIONS, Operation, Operations, Partner, RefusalDetail, Reverses};
 use wire::command::{HoldAction, MAX_LEGS, TransferLegs};
 use wire::event::RejectReason;
 use wire::extension::LedgerIdCheck;
@@ -70,7 +71,7 @@ impl Exchange {
         let (sender, refused) = self.admit_sender(session, client_seq, 0, context);
         let operation = Operation { check: check.unwrap_or(operation.check), ..operation };
         let request = Request::new(sender, operation, fingerprint, 1, context.events.outbound());
-        self.execute_chain(&std::iter::once(request), refused, context);
+        self.execute_chain(&Some(request).into_iter(), refused, context);
     }
 
     /// Executes the chains of a batch, one after the other. With `is_quarantined` they are only refused.
@@ -85,14 +86,21 @@ impl Exchange {
         let Ok(operations) = Operations::of(context.attachments) else { return };
         let (sender, refused) = self.admit_sender(session, client_seq, token, context);
         let refused = if is_quarantined { Some(RejectReason::Quarantined) } else { refused };
+        // Each is read once: the checks of a chain go through it several times.
+        let operations: SmallVec<[Operation<'_>; MAX_OPERATIONS]> = operations.iter().collect();
+        self.ledger.prefetch_batch(sender.participant, &operations);
         let mut before = 0;
-        for chain in operations.chains() {
-            let (fingerprints, start) = (Fingerprints::of(chain.iter()), context.events.outbound());
-            let requests = (0..).zip(chain.iter()).map(move |(at, operation): (u8, _)| {
-                Request::new(sender, operation, fingerprints.at(at.into()), before + at + 1, start)
+        for chain in operations.split_inclusive(|operation| !operation.is_linked) {
+            let (fingerprints, start) = (Fingerprints::of(chain.iter().copied()), context.events.outbound());
+            let mut requests = (0..).zip(chain).map(move |(at, operation): (u8, _)| {
+                Request::new(sender, *operation, fingerprints.at(at.into()), before + at + 1, start)
             });
-            self.execute_chain(&requests, refused, context);
-            before = requests.last().map_or(before, |request| request.number);
+            if chain.len() == 1 {
+                self.execute_chain(&requests.next().into_iter(), refused, context);
+            } else {
+                self.execute_chain(&requests, refused, context);
+            }
+            before += chain.len() as u8;
         }
     }
 

@@ -5,14 +5,16 @@ use crate::calls::RunningCall;
 use crate::echoes::{EchoId, Echoes};
 use crate::exchange::Exchange;
 use crate::prices::{DatedPrice, PriceState};
+use crate::protection::ProtectionState;
 use book::Slot;
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 use wire::attachment::MAX_RETURNED_LEN;
 use wire::auction::PriceControls;
 use wire::command::Side;
+use wire::quotes::Protection;
 use wire::terms::MAX_PRICE;
-use wire::{Attachments, InstrumentId, Nanos, OrderId, Price, SessionId, TradeId};
+use wire::{Attachments, InstrumentId, Nanos, OrderId, ParticipantId, Price, SessionId, TradeId};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 records! {
@@ -38,6 +40,15 @@ records! {
         session: SessionId,
         due: Nanos,
         delay: Nanos,
+    }
+
+    ProtectionRecord {
+        participant: ParticipantId,
+        session: SessionId,
+        limit: Protection,
+        window_began: Nanos,
+        fills: u32,
+        is_suspended: Flag,
     }
 
     /// `length` bytes of attachments follow it.
@@ -105,6 +116,13 @@ impl Exchange {
         )?;
         let deadlines = self.disconnects.deadlines.iter();
         write_section(to, deadlines.map(|(&session, &(due, delay))| DeadlineRecord { session, due, delay }))?;
+        write_section(
+            to,
+            self.protections.makers.iter().map(|(&(participant, session), state)| {
+                let ProtectionState { limit, window_began, fills, is_suspended } = *state;
+                ProtectionRecord { participant, session, limit, window_began, fills, is_suspended: is_suspended.into() }
+            }),
+        )?;
         let orders = self.slots_in_queue_order().map(|slot| self.orders.order(slot));
         let estimated = orders.clone().filter(|order| order.funded_at != order.limit);
         write_section(
@@ -140,6 +158,11 @@ impl Exchange {
             self.sessions.get(session)?;
             self.disconnects.set_deadline(session, due, delay);
             Some(())
+        })?;
+        read_section(from, "protections", |record: ProtectionRecord| {
+            let ProtectionRecord { participant, session, limit, window_began, fills, is_suspended } = record;
+            let state = ProtectionState { limit, window_began, fills, is_suspended: is_suspended == Flag::Yes };
+            self.protections.makers.insert((participant, session), state).is_none().then_some(())
         })?;
         let slots: BTreeMap<OrderId, Slot> =
             self.orders.slots().map(|(slot, order)| (order.id(), slot)).collect();

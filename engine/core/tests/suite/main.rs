@@ -14,6 +14,7 @@ mod lobster;
 mod model;
 mod no_allocation;
 mod quarantine;
+mod quotes;
 mod raised_limits;
 mod replica;
 mod rules_1;

@@ -8,9 +8,10 @@ mod orders;
 
 use super::connection::BinaryConnection;
 use crate::exchange::reference_data::Instruments;
+use crate::fix::reports::is_unreported;
 use sbe::Text;
 use sbe::session::{Currency, Instrument, ReferenceData};
-use wire::{AttachmentKind, ClOrdId, Event, FrameError, InstrumentId, Nanos};
+use wire::{ClOrdId, Event, FrameError, InstrumentId, Nanos};
 
 /// Instruments in one message.
 const MAX_INSTRUMENTS: usize = 500;
@@ -26,7 +27,7 @@ pub(crate) fn report(
 ) -> Result<(), FrameError> {
     let data = event.data()?;
     if !ledger::report(connection, now, event, &data)
-        && event.attachments().get(AttachmentKind::RefusedRequests).is_none()
+        && !is_unreported(event)
     {
         orders::report(connection, now, event, &data);
     }

@@ -1,9 +1,11 @@
-//! ExecutionReport, RequestRejected and MassCancelReport.
+//! ExecutionReport, RequestRejected, MassCancelReport and QuoteReport.
 
 use super::text;
 use crate::binary::connection::BinaryConnection;
 use sbe::Text;
 use sbe::orders::{ExecutionKind, ExecutionReport, MassCancelReport, RequestKind, RequestRejected};
+use sbe::quotes::{QuoteReport, RejectedQuote};
+use wire::quotes::{QuoteAnswer, RejectedEntry, reported_id};
 use wire::event::{EventHeader, OrderStatus, OrderView, RejectReason, ResponseTo, TradeSide};
 use wire::terms::{Side, Terms};
 use wire::{
@@ -13,7 +15,7 @@ use wire::{
 
 /// Sends the report of an event about orders.
 pub(super) fn report(connection: &mut BinaryConnection, now: Nanos, event: &Event<'_>, data: &EventData<'_>) {
-    let header = event.header();
+    let (header, attached) = (event.header(), event.attachments());
     if let Some(report) = execution(event, data) {
         connection.send(now, &report);
     } else if let Some(report) =
@@ -22,17 +24,21 @@ pub(super) fn report(connection: &mut BinaryConnection, now: Nanos, event: &Even
         connection.send(now, &report);
     } else if let EventData::MassCancelled(done) = data {
         let (report, event, transact_time) = ({ header.report }.0.into(), header.outbound, header.timestamp);
-        connection.send(
-            now,
-            &MassCancelReport {
-                report,
-                event,
-                transact_time,
-                cancelled: done.count,
-                request_id: text(done.request),
-            },
-        );
+        let (cancelled, request_id) = (done.count, text(done.request));
+        match attached.value::<QuoteAnswer>().map(|answer| (answer.status, answer.reason())) {
+            None => _ = connection.send(now, &MassCancelReport { report, event, transact_time, cancelled, request_id }),
+            Some((_, Some(RejectReason::NotLoggedOn))) => {}
+            Some((status, reason)) => {
+                let rejected = RejectedEntry::all_of(attached).iter().map(rejected_quote).collect();
+                connection.send(now, &QuoteReport { report, event, transact_time, status, reason, cancelled, rejected, request_id });
+            }
+        }
     }
+}
+
+fn rejected_quote(entry: &RejectedEntry) -> RejectedQuote {
+    let [bid_reason, offer_reason] = entry.reasons();
+    RejectedQuote { instrument: entry.name.instrument, bid_reason, offer_reason, entry_id: text(entry.name.id) }
 }
 
 /// The event's number and the session that it is a copy of. A copy has the number of its original.
@@ -42,7 +48,7 @@ fn origin(header: &EventHeader) -> (Outbound, SessionId) {
 
 #[inline]
 fn execution(event: &Event<'_>, data: &EventData<'_>) -> Option<ExecutionReport> {
-    let of = |kind, order: &OrderView, request| order_report(event.header(), kind, order, request);
+    let of = |kind, order: &OrderView, request| order_report(event, kind, order, request);
     let none = ClOrdId::default();
     Some(match *data {
         EventData::Accepted(body) => of(ExecutionKind::Accepted, &body.order, body.order.cl_ord_id),
@@ -81,12 +87,12 @@ fn execution(event: &Event<'_>, data: &EventData<'_>) -> Option<ExecutionReport>
 }
 
 #[inline]
-fn order_report(
-    header: &EventHeader,
+fn order_report(event: &Event<'_>,
     kind: ExecutionKind,
     order: &OrderView,
     request: ClOrdId,
 ) -> ExecutionReport {
+    let (header, attached) = (event.header(), event.attachments());
     let (event, copy_of) = origin(header);
     ExecutionReport {
         report: { header.report }.0.into(),
@@ -109,8 +115,8 @@ fn order_report(
         liquidity: None,
         cancel_reason: None,
         remaining: 0,
-        client_order_id: text(order.cl_ord_id),
-        request_id: text(request),
+        client_order_id: text(reported_id(order.cl_ord_id, attached)),
+        request_id: text(reported_id(request, attached)),
     }
 }
 
@@ -149,7 +155,7 @@ fn changed_trade(event: &Event<'_>, kind: ExecutionKind, trade: &TradeSide) -> E
         trade_price: trade.price,
         trade_quantity: trade.qty,
         fee: trade.fee,
-        ..order_report(event.header(), kind, &order, ClOrdId::default())
+        ..order_report(event, kind, &order, ClOrdId::default())
     }
 }
 

@@ -1,9 +1,10 @@
 //! Writes events as FIX messages: ExecutionReport (8), OrderCancelReject (9), OrderMassCancelReport (r),
-//! LedgerReport (UX).
+//! MassQuoteAcknowledgement (b), LedgerReport (UX).
 
 mod codes;
 mod dialect;
 mod ledger;
+mod quotes;
 mod reference_data;
 mod refusals;
 mod status;
@@ -23,6 +24,7 @@ use wire::event::{
     MassCancelled, OrderStatus, OrderView, RejectReason, Rejected, Replaced, TradeSide,
 };
 use wire::extension::OrderState;
+use wire::quotes::reported_id;
 use wire::{
     AccountId, AttachmentKind, Attachments, ClOrdId, Event, EventExtension, FrameError, InstrumentId, Money,
     Nanos, Notional, OrderId, Outbound, Price, Qty, SessionId,
@@ -63,11 +65,19 @@ pub(crate) fn report<O: Outbox>(
 ) -> Result<bool, FrameError> {
     let (data, extension) = (event.data()?, event.extension());
     let attached = event.attachments();
-    if attached.get(AttachmentKind::RefusedRequests).is_some() {
+    if is_unreported(event) {
         return Ok(false);
     }
     let report = Report { header: event.header(), extension, attached, context, dialect: Dialect::of(fix) };
     Ok(report.send(fix, now, &data))
+}
+
+/// Whether an event has no report in any protocol, although its kind has one.
+#[inline]
+pub(crate) fn is_unreported(event: &Event<'_>) -> bool {
+    let attached = event.attachments();
+    // A drop copy lacks the answer to the mass quote, so it shows quotes as orders.
+    attached.get(AttachmentKind::RefusedRequests).is_some() || attached.get(AttachmentKind::Requoted).is_some() && event.header().copied().is_none()
 }
 
 impl Report<'_> {
@@ -139,6 +149,9 @@ impl Report<'_> {
                 report.write(fix, now, msg_type::EXECUTION_REPORT, |f| {
                     report.trade(f, ReportKind::Corrected, &corrected.trade, &corrected.act);
                 });
+            }
+            EventData::MassCancelled(done) if self.attached.get(AttachmentKind::QuoteAnswer).is_some() => {
+                return report.send_quote_answer(fix, now, done);
             }
             EventData::MassCancelled(_) | EventData::MassCancelRejected(_)
                 if !dialect.has_message(msg_type::ORDER_MASS_CANCEL_REPORT) =>
@@ -252,7 +265,7 @@ impl Report<'_> {
         let decimals = self.decimals(terms.instrument);
         self.copy(f);
         order_id(f, order.order);
-        f.bytes(tags::CL_ORD_ID, { order.cl_ord_id }.text().as_bytes());
+        f.bytes(tags::CL_ORD_ID, reported_id(order.cl_ord_id, self.attached).text().as_bytes());
         // A fill has an ExecID of its own.
         if kind != ReportKind::Filled {
             f.u64(tags::EXEC_ID, self.number().0);
@@ -421,7 +434,7 @@ impl Report<'_> {
 
     fn cancelled(&self, f: &mut Fields<'_>, cancelled: &Cancelled) {
         let mut order = cancelled.order;
-        let name = order.cl_ord_id;
+        let name = reported_id(order.cl_ord_id, self.attached);
         let requested = !{ cancelled.request }.is_empty();
         if requested {
             order.cl_ord_id = cancelled.request;
@@ -467,7 +480,7 @@ impl Report<'_> {
         };
         self.copy(f);
         order_id(f, trade.order);
-        f.bytes(tags::CL_ORD_ID, { trade.cl_ord_id }.text().as_bytes());
+        f.bytes(tags::CL_ORD_ID, reported_id(trade.cl_ord_id, self.attached).text().as_bytes());
         f.u64(tags::EXEC_ID, self.number().0);
         self.dialect.write_execution(f, trade.trade, trade.side, change);
         let status_of_trade = if kind == ReportKind::Busted { '4' } else { '2' };

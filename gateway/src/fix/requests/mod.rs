@@ -5,6 +5,7 @@ mod attachments;
 mod ledger;
 mod mass;
 mod order;
+mod quotes;
 mod reference_data;
 
 use crate::exchange::reference_data::{DefaultAccounts, Instrument, Instruments};
@@ -26,6 +27,7 @@ use zerocopy::TryFromBytes;
 pub(crate) use attachments::repeated_fields_of;
 pub(crate) use ledger::{BatchRequest, LedgerRequest};
 pub(crate) use mass::{MAX_CANCEL_AFTER_MS, RefusedMassCancel, RefusedQuery};
+pub(crate) use quotes::QuoteRequest;
 pub(crate) use reference_data::{InstrumentFilter, ReferenceDataRequest, SubscriptionType, Topic};
 
 /// A client's request.
@@ -37,6 +39,8 @@ pub(crate) enum Request {
     MassCancel(MassCancel),
     Status(StatusRequest),
     MassStatus(MassStatusRequest),
+    /// Needs rules 6.
+    Quote(QuoteRequest),
     /// Needs rules 3.
     Ledger(LedgerRequest),
     /// Answered by the gateway.
@@ -105,6 +109,7 @@ impl Request {
             | Self::MassCancel(MassCancel { cl_ord_id, .. })
             | Self::Status(StatusRequest { cl_ord_id, .. }) => *cl_ord_id,
             Self::Ledger(request) => request.id(),
+            Self::Quote(request) => request.command.id,
             Self::Definitions(_) => ClOrdId::default(),
             Self::MassStatus(MassStatusRequest { request, .. })
             | Self::ReferenceData(ReferenceDataRequest { id: request, .. }) => *request,
@@ -258,7 +263,7 @@ pub(crate) fn read(
     let is_poss_resend = has_extensions && message.flag(tags::POSS_RESEND);
     let extension = PossibleResend::Yes;
     let has_attachments = instruments.rules.has_attachments();
-    if has_attachments && matches!(message.msg_type(), b"D" | b"F" | b"G" | b"q" | b"H" | b"AF") {
+    if has_attachments && matches!(message.msg_type(), b"D" | b"F" | b"G" | b"q" | b"H" | b"AF" | b"i" | b"Z") {
         attachments::read(message, version, attached)?;
     }
     let context = order::TermsContext { instruments, calendar, self_trade };
@@ -323,6 +328,7 @@ pub(crate) fn read(
         b"q" => {
             mass::mass_cancel(message, session, client_seq, instruments, attached).map(Request::MassCancel)
         }
+        b"i" | b"Z" => quotes::read(message, (session, client_seq), context, accounts, attached).map(Request::Quote),
         b"H" => mass::status(message, session, client_seq, instruments).map(Request::Status),
         b"AF" => mass::mass_status(message, session, client_seq, instruments).map(Request::MassStatus),
         b"x" => reference_data::securities(message, instruments).map(Request::ReferenceData),
@@ -478,7 +484,13 @@ fn read_side(message: &Message<'_>, rules: Rules) -> Result<Result<Side, OrderPr
 
 /// Reads an id that the client gave to an order or a request.
 fn read_id(message: &Message<'_>, tag: u32, rules: Rules) -> Result<ClOrdId, Refusal> {
-    let problem = match ClOrdId::encode(message.required(tag)?) {
+    encode_id(message, tag, message.required(tag)?, rules)
+}
+
+/// The same for one value of a field, which may be in a group.
+#[inline]
+fn encode_id(message: &Message<'_>, tag: u32, value: &[u8], rules: Rules) -> Result<ClOrdId, Refusal> {
+    let problem = match ClOrdId::encode(value) {
         Ok(id) if id.is_encoded() && !rules.allows_long_ids() => {
             format!(
                 "it has more than 20 characters, which the exchange takes from its rules {} on",

@@ -156,7 +156,7 @@ fn is_post_only(message: &Message<'_>) -> bool {
     message.get(tags::EXEC_INST).is_some_and(|values| values.split(|b| *b == b' ').any(|value| value == b"6"))
 }
 
-fn read_self_trade(message: &Message<'_>) -> Result<Option<SelfTrade>, FieldError> {
+pub(super) fn read_self_trade(message: &Message<'_>) -> Result<Option<SelfTrade>, FieldError> {
     let tag = tags::SELF_MATCH_PREVENTION_INSTRUCTION;
     message.optional(tag, |message, tag| match message.char(tag)? {
         '0' => Ok(SelfTrade::Allow),

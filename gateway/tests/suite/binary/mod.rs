@@ -1,7 +1,9 @@
 //! The binary protocol.
 
+mod generated;
 mod ledger;
 mod orders;
+mod quotes;
 mod sessions;
 
 use crate::harness::{Harness, HarnessConfig};

@@ -1,14 +1,14 @@
 //! The dictionary of FIX 4.2: administrative messages, requests of clients, and answers of the exchange.
 
 use super::format::by_tag;
-use super::{Dictionary, Format, Group, MessageRule, ledger};
+use super::{Dictionary, Format, Group, MessageRule, ledger, quotes};
 
 /// FIX 4.2.
 pub static FIX42: Dictionary = Dictionary {
     formats: &FORMATS,
     // Self-match prevention came with an extension pack of FIX 5.0 SP2. Cancel on disconnect is in no
-    // version: these two tags are a convention of exchanges.
-    later: &[(2964, Format::OneOf("01234")), (35002, Format::WordOf("0 1 2 3")), (35003, Format::Count)],
+    // version: these two tags are a convention of exchanges. Those from 5000 on are ours.
+    later: &[(2964, Format::OneOf("01234")), (5037, Format::Count), (5038, Format::Count), (5039, Format::Bool), (5040, Format::Bool), (35002, Format::WordOf("0 1 2 3")), (35003, Format::Count)],
     last_reject_reason: 11,
     heard: &[
         MessageRule::plain("0", &[], &[112]),
@@ -66,6 +66,8 @@ pub static FIX42: Dictionary = Dictionary {
             }],
         },
         MessageRule { ignored: &[&[338, 339]], ..MessageRule::plain("g", &[335, 263], &[336]) },
+        quotes::MASS_QUOTE_42,
+        quotes::QUOTE_CANCEL_42,
         ledger::OPEN_ACCOUNT,
         ledger::TRANSFER,
         ledger::RESOLVE_HOLD,
@@ -85,6 +87,7 @@ pub static FIX42: Dictionary = Dictionary {
         MessageRule::plain("j", &[372, 380], &[45, 379, 58]),
         MessageRule::plain("d", &[320, 322, 393], &[323, 55, 107, 15, 58]),
         MessageRule::plain("h", &[336, 340], &[335, 325, 58]),
+        quotes::ACKNOWLEDGEMENT,
         ledger::LEDGER_REPORT,
     ],
 };
@@ -116,32 +119,29 @@ static FORMATS: [Format; 447] = by_tag(&[
     (Format::Char, &[156, 206, 317]),
     (
         Format::Count,
-        &[7, 9, 16, 34, 36, 45, 78, 90, 93, 95, 146, 212, 348, 350, 354, 362, 364, 369, 382, 383, 384, 386],
+        &[7, 9, 16, 34, 36, 45, 78, 90, 93, 95, 146, 212, 295, 296, 348, 350, 354, 362, 364, 369, 382, 383, 384, 386],
     ),
-    (Format::Int, &[108, 315, 371, 393]),
+    (Format::Int, &[108, 304, 315, 371, 393]),
     (
         Format::Decimal,
-        &[
-            6, 12, 14, 31, 32, 38, 44, 80, 99, 110, 111, 119, 140, 151, 152, 155, 192, 194, 195, 202, 210,
-            211, 223, 231, 316, 319, 381, 387, 389, 424, 425, 426, 435, 436, 437,
-        ],
+        &[6, 12, 14, 31, 32, 38, 44, 80, 99, 110, 111, 119, 132, 133, 134, 135, 140, 151, 152, 155, 188, 189, 190, 191, 192, 194, 195, 202, 210, 211, 223, 231, 293, 294, 316, 319, 381, 387, 389, 424, 425, 426, 435, 436, 437],
     ),
-    (Format::Timestamp, &[52, 60, 122, 126, 168, 341, 342, 343, 344, 345, 370, 438]),
+    (Format::Timestamp, &[52, 60, 62, 122, 126, 168, 341, 342, 343, 344, 345, 367, 370, 438]),
     (Format::Date, &[64, 75, 193, 432]),
     (Format::OneOf("01"), &[201, 203, 204]),
-    (Format::OneOf("012"), &[263, 427]),
+    (Format::OneOf("012"), &[263, 301, 427]),
     (Format::OneOf("0123"), &[20, 102, 321]),
-    (Format::OneOf("012345"), &[378, 380, 388]),
+    (Format::OneOf("012345"), &[297, 378, 380, 388]),
     (Format::OneOf("0123456"), &[59, 81, 98]),
     (Format::OneOf("012345678"), &[103]),
     (Format::OneOf("0123456789"), &[63]),
     (Format::OneOf("0123456789ABCDE"), &[39, 150]),
     (Format::OneOf("12"), &[434]),
     (Format::OneOf("123"), &[13, 21, 338, 339, 442]),
-    (Format::OneOf("1234"), &[29]),
+    (Format::OneOf("1234"), &[29, 298]),
     (Format::OneOf("12345"), &[340]),
     (Format::OneOf("123456"), &[323]),
-    (Format::OneOf("123456789"), &[22, 54]),
+    (Format::OneOf("123456789"), &[22, 54, 300, 368]),
     (Format::OneOf("123456789ABCDEFGHIP"), &[40]),
     (Format::OneOf("ABCDEFHIJKLMNOPRSTUWXYZ"), &[47]),
     (Format::OneOf("CO"), &[77]),

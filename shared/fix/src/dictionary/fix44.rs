@@ -1,17 +1,17 @@
 //! The dictionary of FIX 4.4: administrative messages, requests of clients, and answers of the exchange.
 
 use super::format::by_tag;
-use super::{Dictionary, Format, Group, MessageRule, ledger};
+use super::{Dictionary, Format, Group, MessageRule, ledger, quotes};
 
 /// FIX 4.4.
 pub static FIX44: Dictionary = Dictionary {
     formats: &FORMATS,
     // Self-match prevention came with an extension pack of FIX 5.0 SP2. Cancel on disconnect is in no
-    // version: these two tags are a convention of exchanges. CancelAfter is ours.
+    // version: these two tags are a convention of exchanges. Those from 5000 on are ours.
     later: &[
         (2964, Format::OneOf("01234")),
         (5029, Format::Count),
-        (35002, Format::WordOf("0 1 2 3")),
+        (5037, Format::Count), (5038, Format::Count), (5039, Format::Bool), (5040, Format::Bool), (35002, Format::WordOf("0 1 2 3")),
         (35003, Format::Count),
     ],
     last_reject_reason: 99,
@@ -111,6 +111,8 @@ pub static FIX44: Dictionary = Dictionary {
             groups: &[SECURITY_IDS, EVENTS, ATTRIBUTES, UNDERLYINGS, LEGS],
         },
         MessageRule { ignored: &[&[338, 339, 625]], ..MessageRule::plain("g", &[335, 263], &[336]) },
+        quotes::MASS_QUOTE_44,
+        quotes::QUOTE_CANCEL_44,
         ledger::OPEN_ACCOUNT,
         ledger::TRANSFER,
         ledger::RESOLVE_HOLD,
@@ -138,6 +140,7 @@ pub static FIX44: Dictionary = Dictionary {
         },
         MessageRule::plain("d", &[320, 322, 323], &[55, 107, 15, 561, 58]),
         MessageRule::plain("h", &[336, 340], &[335, 325, 58]),
+        quotes::ACKNOWLEDGEMENT,
         ledger::LEDGER_REPORT,
     ],
 };
@@ -154,9 +157,9 @@ pub(super) const INSTRUMENT: &[u32] = &[
     55, 65, 48, 22, 460, 461, 167, 762, 200, 541, 201, 224, 225, 239, 226, 227, 228, 255, 543, 470, 471, 472,
     240, 202, 947, 206, 231, 223, 207, 106, 348, 349, 107, 350, 351, 691, 667, 875, 876, 873, 874,
 ];
-const FINANCING: &[u32] = &[913, 914, 915, 918, 788, 916, 917, 919, 898];
+pub(super) const FINANCING: &[u32] = &[913, 914, 915, 918, 788, 916, 917, 919, 898];
 const QUANTITY: &[u32] = &[38, 152, 516, 468, 469];
-const UNDERLYING: &[u32] = &[
+pub(super) const UNDERLYING: &[u32] = &[
     311, 312, 309, 305, 462, 463, 310, 763, 313, 542, 315, 241, 242, 243, 244, 245, 246, 256, 595, 592, 593,
     594, 247, 316, 941, 317, 436, 435, 308, 306, 362, 363, 307, 364, 365, 877, 878, 318, 879, 810, 882, 883,
     884, 885, 886,
@@ -166,7 +169,7 @@ const fn flat(count: u32, first: u32, others: &'static [u32]) -> Group {
     Group { count, first, others, groups: &[] }
 }
 
-const PARTIES: Group =
+pub(super) const PARTIES: Group =
     Group { count: 453, first: 448, others: &[447, 452], groups: &[flat(802, 523, &[803])] };
 const NESTED_PARTIES: Group =
     Group { count: 539, first: 524, others: &[525, 538], groups: &[flat(804, 545, &[805])] };
@@ -174,8 +177,8 @@ const ALLOCATIONS: Group =
     Group { count: 78, first: 79, others: &[661, 736, 467, 80], groups: &[NESTED_PARTIES] };
 pub(super) const SECURITY_IDS: Group = flat(454, 455, &[456]);
 pub(super) const EVENTS: Group = flat(864, 865, &[866, 867, 868]);
-const UNDERLYING_IDS: Group = flat(457, 458, &[459]);
-const UNDERLYING_STIPULATIONS: Group = flat(887, 888, &[889]);
+pub(super) const UNDERLYING_IDS: Group = flat(457, 458, &[459]);
+pub(super) const UNDERLYING_STIPULATIONS: Group = flat(887, 888, &[889]);
 pub(super) const UNDERLYINGS: Group =
     Group { count: 711, first: 311, others: UNDERLYING, groups: &[UNDERLYING_IDS, UNDERLYING_STIPULATIONS] };
 pub(super) const ATTRIBUTES: Group = flat(870, 871, &[872]);
@@ -205,24 +208,14 @@ static FORMATS: [Format; 957] = by_tag(&[
     (Format::Char, &[206, 317, 525, 613, 624]),
     (
         Format::Count,
-        &[
-            7, 9, 16, 34, 36, 45, 78, 90, 93, 95, 136, 146, 212, 232, 348, 350, 354, 362, 364, 369, 382, 383,
-            384, 386, 453, 454, 457, 518, 534, 539, 555, 604, 618, 621, 627, 630, 683, 711, 789, 802, 804,
-            864, 870, 887,
-        ],
+        &[7, 9, 16, 34, 36, 45, 78, 90, 93, 95, 136, 146, 212, 232, 295, 296, 348, 350, 354, 362, 364, 369, 382, 383, 384, 386, 453, 454, 457, 518, 534, 539, 555, 604, 618, 621, 627, 630, 683, 711, 789, 802, 804, 864, 870, 887],
     ),
-    (Format::Int, &[108, 157, 226, 244, 251, 315, 371, 393, 462, 533, 538, 607, 661, 663, 698, 805, 911]),
+    (Format::Int, &[108, 157, 226, 244, 251, 304, 315, 368, 371, 393, 462, 533, 538, 607, 661, 663, 698, 805, 911]),
     (
         Format::Decimal,
-        &[
-            6, 12, 14, 31, 32, 38, 44, 80, 99, 110, 111, 118, 119, 137, 140, 151, 152, 155, 158, 159, 192,
-            194, 195, 202, 210, 211, 218, 223, 227, 228, 231, 236, 237, 238, 245, 246, 252, 253, 260, 316,
-            381, 387, 389, 424, 425, 426, 435, 436, 437, 469, 485, 516, 520, 561, 562, 612, 614, 615, 623,
-            639, 640, 641, 651, 652, 662, 669, 697, 738, 810, 839, 845, 849, 850, 867, 869, 879, 882, 883,
-            884, 885, 886, 898, 920, 921, 922,
-        ],
+        &[6, 12, 14, 31, 32, 38, 44, 80, 99, 110, 111, 118, 119, 132, 133, 134, 135, 137, 140, 151, 152, 155, 158, 159, 188, 189, 190, 191, 192, 194, 195, 202, 210, 211, 218, 223, 227, 228, 231, 236, 237, 238, 245, 246, 252, 253, 260, 293, 294, 316, 381, 387, 389, 424, 425, 426, 435, 436, 437, 469, 485, 516, 520, 561, 562, 612, 614, 615, 623, 631, 632, 633, 634, 639, 640, 641, 642, 643, 651, 652, 662, 669, 697, 738, 810, 839, 845, 849, 850, 867, 869, 879, 882, 883, 884, 885, 886, 898, 920, 921, 922],
     ),
-    (Format::Timestamp, &[52, 60, 122, 126, 168, 341, 342, 343, 344, 345, 438, 483, 515, 586, 629]),
+    (Format::Timestamp, &[52, 60, 62, 122, 126, 168, 341, 342, 343, 344, 345, 367, 438, 483, 515, 586, 629]),
     (
         Format::Date,
         &[
@@ -231,8 +224,8 @@ static FORMATS: [Format; 957] = by_tag(&[
         ],
     ),
     (Format::OneOf("01"), &[201, 203, 591, 638, 827, 835, 841, 854]),
-    (Format::OneOf("012"), &[263, 427, 468, 589, 590, 775, 837, 843, 891]),
-    (Format::OneOf("0123"), &[321, 836, 842, 919]),
+    (Format::OneOf("012"), &[263, 301, 427, 468, 589, 590, 775, 837, 843, 891]),
+    (Format::OneOf("0123"), &[321, 537, 836, 842, 919]),
     (Format::OneOf("01234"), &[559]),
     (Format::OneOf("012345"), &[560]),
     (Format::OneOf("0123456"), &[81, 98, 340, 388]),
@@ -242,7 +235,7 @@ static FORMATS: [Format; 957] = by_tag(&[
     (Format::OneOf("03456789ABCDEFGHI"), &[150]),
     (Format::OneOf("12"), &[434, 668, 838, 844]),
     (Format::OneOf("123"), &[21, 338, 339, 442, 544, 847, 851]),
-    (Format::OneOf("1234"), &[29, 549, 582, 788, 840, 846]),
+    (Format::OneOf("1234"), &[29, 298, 549, 582, 788, 840, 846]),
     (Format::OneOf("123456"), &[13]),
     (Format::OneOf("1234567"), &[530]),
     (Format::OneOf("1256"), &[323]),
@@ -260,6 +253,8 @@ static FORMATS: [Format; 957] = by_tag(&[
     (Format::OneOf("DM"), &[156]),
     (Format::OneOf("MNOY"), &[480]),
     (Format::OneOf("NY"), &[497]),
+    (Format::WordOf("0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15"), &[297]),
+    (Format::WordOf("1 2 3 4 5 6 7 8 9 99"), &[300]),
     (Format::OneOf("RS"), &[385]),
     (Format::SomeOf("0123456789ABCDEFGHIJKLMNOPQRSUVWXYZabcde"), &[18]),
     (Format::SomeOf("123456789A"), &[529]),

@@ -59,6 +59,8 @@ const VALUES: &[(u32, &str)] = &[
          H TRADE_CANCEL|I ORDER_STATUS",
     ),
     (263, "0 SNAPSHOT|1 SNAPSHOT_AND_UPDATES|2 DISABLE_PREVIOUS_SNAPSHOT"),
+    (297, "0 ACCEPTED|1 CANCELED_FOR_SYMBOL|4 CANCELED_ALL|5 REJECTED"),
+    (298, "1 CANCEL_FOR_SYMBOL|4 CANCEL_ALL_QUOTES"),
     (321, "0 REQUEST_SECURITY_IDENTITY_AND_SPECIFICATIONS|3 REQUEST_LIST_SECURITIES"),
     (
         323,
@@ -105,25 +107,36 @@ fn field(version: Version, tag: u32, required: bool) -> String {
     format!("<field name='{}' required='{}'/>\n", name(version, tag), if required { 'Y' } else { 'N' })
 }
 
-fn group(out: &mut String, version: Version, of: &Group, depth: usize) {
+/// The fields of a group's entry after the first one, but for those that are ignored: they have no names here.
+fn others(of: &Group) -> impl Iterator<Item = u32> {
+    of.others.iter().copied().filter(|tag| *tag != of.first && tags::name(*tag).is_some())
+}
+
+/// The groups that are read, and not only checked.
+fn used<'g>(groups: &'g [Group], all: bool) -> impl Iterator<Item = &'g Group> {
+    groups.iter().filter(move |group| all || [tags::NO_LEDGER_LEGS, tags::NO_QUOTE_SETS, tags::NO_QUOTE_ENTRIES].contains(&group.count))
+}
+
+fn group(out: &mut String, version: Version, of: &Group, (depth, all): (usize, bool), required: bool) {
     let indent = " ".repeat(depth);
-    writeln!(out, "{indent}<group name='{}' required='N'>", name(version, of.count)).unwrap();
+    writeln!(out, "{indent}<group name='{}' required='{}'>", name(version, of.count), if required { 'Y' } else { 'N' }).unwrap();
     *out += &format!("{indent} {}", field(version, of.first, true));
-    of.others.iter().for_each(|tag| *out += &format!("{indent} {}", field(version, *tag, false)));
-    of.groups.iter().for_each(|nested| group(out, version, nested, depth + 1));
+    others(of).for_each(|tag| *out += &format!("{indent} {}", field(version, tag, false)));
+    used(of.groups, all).for_each(|nested| group(out, version, nested, (depth + 1, all), false));
     writeln!(out, "{indent}</group>").unwrap();
 }
 
-/// Writes a message type: its required fields, then the optional ones, and with `groups` its groups.
-fn message(out: &mut String, version: Version, rule: &MessageRule, groups: bool) {
+/// Writes a message type: its required fields, then the optional ones, then the groups that are used, or `all`.
+fn message(out: &mut String, version: Version, rule: &MessageRule, all: bool) {
     let category = if tags::msg_type::is_admin(rule.msg_type.as_bytes()) { "admin" } else { "app" };
     let name_of = tags::msg_type::name(rule.msg_type);
     let name_of = name_of.unwrap_or_else(|| panic!("35={} has no name: add it to fix::tags", rule.msg_type));
     writeln!(out, "  <message name='{name_of}' msgtype='{}' msgcat='{category}'>", rule.msg_type).unwrap();
     let fields =
         rule.required.iter().map(|tag| (*tag, true)).chain(rule.optional.iter().map(|tag| (*tag, false)));
+    let fields = fields.filter(|(tag, _)| used(rule.groups, all).all(|group| group.count != *tag));
     fields.for_each(|(tag, required)| *out += &format!("   {}", field(version, tag, required)));
-    rule.groups.iter().filter(|_| groups).for_each(|of| group(out, version, of, 3));
+    used(rule.groups, all).for_each(|of| group(out, version, of, (3, all), rule.required.contains(&of.count)));
     *out += "  </message>\n";
 }
 
@@ -155,11 +168,6 @@ fn type_and_values(version: Version, tag: u32) -> (&'static str, Vec<(&'static s
     }
 }
 
-/// Whether the groups of a received message are read, and not only checked.
-fn has_used_groups(rule: &MessageRule) -> bool {
-    rule.msg_type == tags::msg_type::TRANSFER_LEGS_REQUEST
-}
-
 /// The dictionary of a version as XML.
 fn xml(version: Version) -> String {
     let dictionary = version.dictionary();
@@ -167,7 +175,7 @@ fn xml(version: Version) -> String {
     let mut out = format!("<fix type='FIX' major='{major}' minor='{minor}' servicepack='0'>\n <header>\n");
     HEADER.iter().for_each(|(tag, required)| out += &format!("  {}", field(version, *tag, *required)));
     out += " </header>\n <messages>\n";
-    dictionary.heard.iter().for_each(|rule| message(&mut out, version, rule, has_used_groups(rule)));
+    dictionary.heard.iter().for_each(|rule| message(&mut out, version, rule, false));
     dictionary.said.iter().for_each(|rule| message(&mut out, version, rule, true));
     out += " </messages>\n <trailer>\n";
     TRAILER.iter().for_each(|(tag, required)| out += &format!("  {}", field(version, *tag, *required)));
@@ -176,10 +184,11 @@ fn xml(version: Version) -> String {
     for rule in dictionary.heard.iter().chain(dictionary.said) {
         fields.extend(rule.required.iter().chain(rule.optional));
     }
-    let heard = dictionary.heard.iter().filter(|rule| has_used_groups(rule));
-    for group in dictionary.said.iter().chain(heard).flat_map(|rule| rule.groups) {
-        for group in [group].into_iter().chain(group.groups) {
-            fields.extend([group.count, group.first].iter().chain(group.others));
+    for (rules, all) in [(dictionary.heard, false), (dictionary.said, true)] {
+        for group in rules.iter().flat_map(|rule| used(rule.groups, all)) {
+            for group in [group].into_iter().chain(used(group.groups, all)) {
+                fields.extend([group.count, group.first].into_iter().chain(others(group)));
+            }
         }
     }
     for tag in fields {

@@ -8,8 +8,8 @@ use hotfix_dictionary::FixDatatype;
 use std::collections::BTreeSet;
 
 /// Fields that we support and the standard does not have in these messages: (MsgType, tag).
-const EXTENSIONS: [(&str, u32); 6] =
-    [("D", 2964), ("G", 2964), ("q", 1), ("q", 5029), ("A", 35002), ("A", 35003)];
+const EXTENSIONS: [(&str, u32); 11] =
+    [("i", 2964), ("i", 5037), ("i", 5038), ("i", 5039), ("i", 5040), ("D", 2964), ("G", 2964), ("q", 1), ("q", 5029), ("A", 35002), ("A", 35003)];
 
 /// The types of the standard. Types that begin with U are user-defined, so stock dictionaries lack them.
 fn of_standard(rules: &'static [MessageRule]) -> impl Iterator<Item = &'static MessageRule> {
@@ -46,6 +46,10 @@ fn received_messages_have_the_required_and_optional_fields_of_the_standard() {
             assert_eq!(rule.required.iter().copied().collect::<BTreeSet<_>>(), required.collect(), "{whose}");
             let mut ours = tags_of(rule);
             ours.retain(|tag| !EXTENSIONS.contains(&(rule.msg_type, *tag)));
+            if (version, rule.msg_type) == (Version::Fix42, "i") {
+                // Account (1) came with FIX 4.3.
+                ours.remove(&1);
+            }
             assert_eq!(ours, theirs.fields.keys().copied().collect(), "{whose}");
             same_groups(rule.groups, theirs, &whose);
         }

@@ -201,6 +201,7 @@ impl<'a> Action<'a> {
     }
 
     /// The id of the request.
+    #[inline]
     #[must_use]
     pub const fn id(&self) -> ClOrdId {
         match *self {
@@ -218,6 +219,7 @@ impl<'a> Action<'a> {
     }
 
     /// The bytes of the body.
+    #[inline]
     #[must_use]
     pub fn bytes(&self) -> &'a [u8] {
         match *self {

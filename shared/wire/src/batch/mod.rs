@@ -19,7 +19,7 @@ pub use fingerprint::{Fingerprints, REQUEST_ATTACHMENTS};
 
 use crate::extension::LedgerIdCheck;
 use crate::{AttachmentBuffer, AttachmentKind, Attachments, ClOrdId, ParticipantId, Seq};
-use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
+use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// The most operations of a batch.
 pub const MAX_OPERATIONS: usize = 128;
@@ -90,12 +90,14 @@ impl<'a> Operation<'a> {
     }
 
     /// The id of the request.
+    #[inline]
     #[must_use]
     pub const fn id(&self) -> ClOrdId {
         self.action.id()
     }
 
     /// The participant in whose name a repair books it; `None` for the sender's own operation.
+    #[inline]
     #[must_use]
     pub fn booked_for(&self) -> Option<ParticipantId> {
         self.attachments.value::<Rebook>().map(|rebook| rebook.participant)
@@ -112,6 +114,7 @@ impl<'a> Operation<'a> {
     ///
     /// # Panics
     /// If the attachments have more than 65,535 bytes.
+    #[inline]
     pub fn write(&self, to: &mut Vec<u8>) {
         let (body, attachments) = (self.action.bytes(), self.attachments.bytes());
         let head = Head {
@@ -127,6 +130,7 @@ impl<'a> Operation<'a> {
     }
 
     /// Reads the first operation, and returns the bytes after it.
+    #[inline(always)]
     fn read(bytes: &'a [u8]) -> Result<(Self, &'a [u8]), &'static str> {
         const CUT_OFF: &str = "is cut off";
         let (head, rest) = Head::read_from_prefix(bytes).map_err(|_| CUT_OFF)?;
@@ -135,7 +139,12 @@ impl<'a> Operation<'a> {
         if head.flags & !LINKED != 0 {
             return Err("has an unknown flag");
         }
-        let action = Action::read(head.kind, body).ok().filter(|action| action.bytes().len() == body.len());
+        let action = if head.kind == ActionKind::Transfer as u8 {
+            // Most operations are transfers, and need no call.
+            Transfer::try_ref_from_bytes(body).ok().map(Action::Transfer)
+        } else {
+            Action::read(head.kind, body).ok().filter(|action| action.bytes().len() == body.len())
+        };
         let operation = Self {
             action: action.ok_or("has an unknown kind, or a body that does not fit its kind")?,
             is_linked: head.flags == LINKED,
@@ -190,7 +199,9 @@ impl<'a> Operations<'a> {
         for number in 1..=MAX_OPERATIONS {
             let at_fault = |fault| BatchError::Operation { number, fault };
             let (operation, after) = Operation::read(rest).map_err(at_fault)?;
-            operation.check_attachments().map_err(at_fault)?;
+            if !operation.attachments.is_empty() || matches!(operation.action, Action::Legs(_)) {
+                operation.check_attachments().map_err(at_fault)?;
+            }
             if after.is_empty() {
                 return Ok(Self(bytes));
             }
@@ -214,6 +225,7 @@ impl<'a> Operations<'a> {
     }
 
     /// Each in turn.
+    #[inline]
     pub fn iter(self) -> impl Iterator<Item = Operation<'a>> + Clone {
         let mut rest = self.0;
         std::iter::from_fn(move || {
@@ -223,20 +235,6 @@ impl<'a> Operations<'a> {
         })
     }
 
-    /// The chains: each ends with an operation that is not linked, or with the batch.
-    pub fn chains(self) -> impl Iterator<Item = Self> {
-        let mut rest = self.0;
-        std::iter::from_fn(move || {
-            let chain = rest;
-            while let Ok((operation, after)) = Operation::read(rest) {
-                rest = after;
-                if !operation.is_linked {
-                    break;
-                }
-            }
-            (rest.len() < chain.len()).then(|| Self(&chain[..chain.len() - rest.len()]))
-        })
-    }
 }
 
 /// Writes the operations of a batch. [`BatchWriter::operations`] checks the limits.

@@ -17,10 +17,10 @@ fn written(links: &[bool], attachments: Attachments<'_>) -> Vec<u8> {
 }
 
 #[test]
-fn a_batch_is_divided_into_its_chains() {
+fn each_operation_says_whether_it_is_linked() {
     let bytes = written(&[false, true, true, false, true], Attachments::NONE);
-    let chains = Operations::read(&bytes).unwrap().chains().map(|chain| chain.iter().count());
-    assert_eq!(chains.collect::<Vec<_>>(), [1, 3, 1]);
+    let links = Operations::read(&bytes).unwrap().iter().map(|operation| operation.is_linked);
+    assert!(links.eq([false, true, true, false, true]));
 }
 
 #[test]
@@ -49,7 +49,7 @@ proptest! {
         bytes.truncate(cut);
         if let Ok(operations) = Operations::read(&bytes) {
             let mut again = Vec::new();
-            operations.chains().flat_map(Operations::iter).for_each(|operation| operation.write(&mut again));
+            operations.iter().for_each(|operation| operation.write(&mut again));
             prop_assert_eq!(again, bytes);
         }
     }

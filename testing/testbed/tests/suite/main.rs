@@ -6,6 +6,7 @@ mod acceptance;
 mod at;
 mod backup;
 mod bank;
+mod binary_protocol;
 mod bit_rot;
 mod burst;
 mod calendar;

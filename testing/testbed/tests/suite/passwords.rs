@@ -20,7 +20,7 @@ fn lockstep(arguments: &[&str], input: &str) -> Output {
 }
 
 /// A client's line for the file of credentials.
-fn credential(comp_id: &str, password: &str) -> String {
+pub(crate) fn credential(comp_id: &str, password: &str) -> String {
     let made = lockstep(&["credential", comp_id], &format!("{password}\n"));
     assert!(made.status.success(), "{made:?}");
     String::from_utf8(made.stdout).unwrap()

@@ -1,0 +1,102 @@
+//! MassQuoteAcknowledgement (b).
+
+use super::{Report, codes};
+use fix::tags::{self, msg_type};
+use fix::{Fields, Outbox, Session};
+use std::fmt::Write;
+use wire::Nanos;
+use wire::event::{MassCancelled, RejectReason};
+use wire::quotes::{QuoteAnswer, QuoteStatus, RejectedEntry};
+
+/// Text (58) names so many rejected sides.
+const SIDES_IN_TEXT: usize = 4;
+const RESET: &str = "send ProtectionReset(5039)=Y to quote again";
+
+impl Report<'_> {
+    /// Returns false if the client has asked for no answer.
+    pub(super) fn send_quote_answer<O: Outbox>(&self, fix: &mut Session<O>, now: Nanos, done: &MassCancelled) -> bool {
+        let Some(answer) = self.attached.value::<QuoteAnswer>().filter(|answer| !answer.is_unwanted) else { return false };
+        let rejected = RejectedEntry::all_of(self.attached);
+        self.write(fix, now, msg_type::MASS_QUOTE_ACKNOWLEDGEMENT, |f| {
+            if !{ done.request }.is_empty() {
+                f.bytes(tags::QUOTE_ID, { done.request }.text().as_bytes());
+            }
+            f.u64(tags::QUOTE_STATUS, status(answer.status));
+            if matches!(answer.status, QuoteStatus::Rejected | QuoteStatus::Suspended) {
+                f.u64(tags::QUOTE_REJECT_REASON, answer.reason().map_or(EXCEEDS_LIMIT, reject_reason));
+            }
+            match (answer.status, answer.reason()) {
+                (_, Some(reason)) => f.str(tags::TEXT, codes::reject_text(reason)),
+                (QuoteStatus::Pulled, _) => f.text(tags::TEXT, format_args!("market-maker protection has pulled all quotes: {RESET}")),
+                (QuoteStatus::Suspended, _) => f.text(tags::TEXT, format_args!("market-maker protection is in force: {RESET}")),
+                _ if !rejected.is_empty() => f.str(tags::TEXT, &rejections(rejected)),
+                _ => {}
+            }
+            self.rejected_entries(f, rejected);
+        });
+        true
+    }
+
+    fn rejected_entries(&self, f: &mut Fields<'_>, rejected: &[RejectedEntry]) {
+        // The entries of a QuoteCancel (Z) have no ids.
+        if rejected.iter().all(|entry| entry.name.set.is_empty()) {
+            return;
+        }
+        let sets = || rejected.chunk_by(|one, next| one.name.set == next.name.set);
+        f.u64(tags::NO_QUOTE_SETS, sets().count() as u64);
+        for set in sets() {
+            f.bytes(tags::QUOTE_SET_ID, set[0].name.set.text().as_bytes());
+            f.u64(tags::NO_QUOTE_ENTRIES, set.len() as u64);
+            for entry in set {
+                f.bytes(tags::QUOTE_ENTRY_ID, entry.name.id.text().as_bytes());
+                self.symbol(f, entry.name.instrument);
+                let [bid, offer] = entry.reasons();
+                f.u64(tags::QUOTE_ENTRY_REJECT_REASON, bid.or(offer).map_or(NOT_AUTHORIZED, reject_reason));
+            }
+        }
+    }
+}
+
+/// The standard has one coarse reason for both sides of an entry. This says more.
+fn rejections(rejected: &[RejectedEntry]) -> String {
+    let sides = rejected.iter().flat_map(|entry| {
+        let [bid, offer] = entry.reasons();
+        let sides = if bid == offer { [("", bid), ("", None)] } else { [(" bid", bid), (" offer", offer)] };
+        sides.into_iter().filter_map(|(side, reason)| Some((entry.name.id, side, reason?)))
+    });
+    let mut text = String::from("rejected");
+    for (id, side, reason) in sides.take(SIDES_IN_TEXT) {
+        let why = if reason == RejectReason::UnsupportedOrder { "the bid is not below the offer" } else { codes::reject_text(reason) };
+        // Writing to a string cannot fail.
+        let _ = write!(text, "; {id}{side}: {why}");
+    }
+    text
+}
+
+/// QuoteStatus (297).
+const fn status(status: QuoteStatus) -> u64 {
+    match status {
+        QuoteStatus::Accepted => 0,
+        QuoteStatus::Cancelled => 1,
+        QuoteStatus::CancelledAll | QuoteStatus::Pulled => 4,
+        _ => 5,
+    }
+}
+
+const EXCEEDS_LIMIT: u64 = 3;
+const NOT_AUTHORIZED: u64 = 9;
+
+/// QuoteRejectReason (300) and QuoteEntryRejectReason (368), among the values that FIX 4.2 has.
+const fn reject_reason(reason: RejectReason) -> u64 {
+    use RejectReason as R;
+    match reason {
+        R::UnknownInstrument => 1,
+        R::NotInThisPhase => 2,
+        R::NotLoggedOn | R::Quarantined => 4,
+        R::DuplicateClOrdId => 6,
+        R::UnsupportedOrder => 7,
+        R::PriceNotPositive | R::OffTick | R::PriceTooLarge | R::OutsideBands | R::OutsideCollar | R::WouldTake => 8,
+        R::UnknownAccount | R::AccountNotPermitted | R::ParticipantStopped | R::NotVerified | R::NotPermitted | R::DropCopyOnly => NOT_AUTHORIZED,
+        _ => EXCEEDS_LIMIT,
+    }
+}

@@ -1,0 +1,44 @@
+//! Mass quotes and market-maker protection.
+
+use super::{ABC, Peer, logon, reject, start};
+use sbe::GatewayMessage::{ExecutionReport, QuoteReport};
+use sbe::orders::ExecutionKind;
+use sbe::quotes::{MassQuote, Quote};
+use sbe::session::Logon;
+use wire::event::RejectReason;
+use wire::quotes::{MAX_QUOTES, QuoteStatus};
+use wire::{Price, Qty};
+
+fn quote(id: &str, bid: i64, offer: i64) -> Quote {
+    Quote { instrument: ABC, bid_price: Price(bid), bid_quantity: Qty(10), offer_price: Price(offer), offer_quantity: Qty(10), entry_id: id.into() }
+}
+
+#[test]
+fn a_market_maker_that_was_away_learns_of_its_fill_and_that_its_quotes_were_pulled() {
+    let mut harness = start();
+    let (peer, _) = Peer::log_on(&mut harness, 0, "CLIENT1");
+    let request = MassQuote { protection_fills: 1, protection_window_ms: 1_000, ..MassQuote::new("q", vec![quote("e", 95, 105)]) };
+    let [QuoteReport(answer)] = &peer.ask(&mut harness, &request)[..] else { panic!() };
+    assert_eq!((answer.status, answer.rejected.len()), (QuoteStatus::Accepted, 0));
+    harness.break_connection(peer.0);
+    harness.log_on([2]);
+    harness.order(2, "x", 1, 4, "1.05");
+    harness.settle();
+    let (peer, missed) = Peer::connect(&mut harness, 1, &Logon { last_report: answer.report, ..logon("CLIENT1") });
+    let [_, ExecutionReport(fill), ExecutionReport(bid), ExecutionReport(_), QuoteReport(notice), _] = &missed[..] else { panic!("{missed:?}") };
+    assert_eq!((fill.client_order_id.to_string().as_str(), fill.trade_quantity, bid.kind), ("e", Qty(4), ExecutionKind::Cancelled));
+    assert_eq!((notice.status, notice.cancelled, notice.request_id.len()), (QuoteStatus::Pulled, 2, 0));
+    assert!(matches!(&peer.ask(&mut harness, &request)[..], [QuoteReport(answer)] if answer.status == QuoteStatus::Suspended));
+}
+
+#[test]
+fn the_largest_mass_quote_has_room_for_the_rejection_of_every_entry() {
+    let mut harness = start();
+    let (peer, _) = Peer::log_on(&mut harness, 0, "CLIENT1");
+    let mut request = MassQuote::new("q", vec![quote("e", -5, 105); MAX_QUOTES]);
+    let [QuoteReport(answer)] = &peer.ask(&mut harness, &request)[..] else { panic!() };
+    let reasons = answer.rejected.iter().map(|entry| (entry.bid_reason, entry.offer_reason));
+    assert!(reasons.eq([(Some(RejectReason::PriceNotPositive), None); MAX_QUOTES]), "{answer:?}");
+    request.quotes.push(quote("e", 95, 105));
+    assert!(reject(&peer.ask(&mut harness, &request)).text.ends_with(b"80 are the limit: divide it"));
+}

@@ -119,6 +119,55 @@
    <field name='SubscriptionRequestType' required='Y'/>
    <field name='TradingSessionID' required='N'/>
   </message>
+  <message name='MassQuote' msgtype='i' msgcat='app'>
+   <field name='QuoteID' required='Y'/>
+   <field name='QuoteResponseLevel' required='N'/>
+   <field name='Account' required='N'/>
+   <field name='DefBidSize' required='N'/>
+   <field name='DefOfferSize' required='N'/>
+   <field name='SelfMatchPreventionInstruction' required='N'/>
+   <field name='ProtectionFills' required='N'/>
+   <field name='ProtectionWindow' required='N'/>
+   <field name='ProtectionReset' required='N'/>
+   <field name='QuotePostOnly' required='N'/>
+   <group name='NoQuoteSets' required='Y'>
+    <field name='QuoteSetID' required='Y'/>
+    <field name='UnderlyingSymbol' required='N'/>
+    <field name='QuoteSetValidUntilTime' required='N'/>
+    <field name='TotNoQuoteEntries' required='N'/>
+    <group name='NoQuoteEntries' required='N'>
+     <field name='QuoteEntryID' required='Y'/>
+     <field name='SecurityID' required='N'/>
+     <field name='SecurityIDSource' required='N'/>
+     <field name='SecurityType' required='N'/>
+     <field name='SecurityDesc' required='N'/>
+     <field name='Symbol' required='N'/>
+     <field name='BidPx' required='N'/>
+     <field name='OfferPx' required='N'/>
+     <field name='BidSize' required='N'/>
+     <field name='OfferSize' required='N'/>
+     <field name='ValidUntilTime' required='N'/>
+     <field name='TransactTime' required='N'/>
+     <field name='TradingSessionID' required='N'/>
+     <field name='SettlDate' required='N'/>
+     <field name='OrdType' required='N'/>
+     <field name='Currency' required='N'/>
+    </group>
+   </group>
+  </message>
+  <message name='QuoteCancel' msgtype='Z' msgcat='app'>
+   <field name='QuoteID' required='Y'/>
+   <field name='QuoteCancelType' required='Y'/>
+   <field name='QuoteResponseLevel' required='N'/>
+   <group name='NoQuoteEntries' required='Y'>
+    <field name='Symbol' required='Y'/>
+    <field name='SecurityID' required='N'/>
+    <field name='SecurityIDSource' required='N'/>
+    <field name='SecurityType' required='N'/>
+    <field name='SecurityDesc' required='N'/>
+    <field name='UnderlyingSymbol' required='N'/>
+   </group>
+  </message>
   <message name='OpenAccountRequest' msgtype='UA' msgcat='app'>
    <field name='LedgerReqID' required='Y'/>
    <field name='LedgerAccount' required='Y'/>
@@ -234,6 +283,20 @@
    <field name='UnsolicitedIndicator' required='N'/>
    <field name='Text' required='N'/>
   </message>
+  <message name='MassQuoteAcknowledgement' msgtype='b' msgcat='app'>
+   <field name='QuoteStatus' required='Y'/>
+   <field name='QuoteID' required='N'/>
+   <field name='QuoteRejectReason' required='N'/>
+   <field name='Text' required='N'/>
+   <group name='NoQuoteSets' required='N'>
+    <field name='QuoteSetID' required='Y'/>
+    <group name='NoQuoteEntries' required='N'>
+     <field name='QuoteEntryID' required='Y'/>
+     <field name='Symbol' required='N'/>
+     <field name='QuoteEntryRejectReason' required='N'/>
+    </group>
+   </group>
+  </message>
   <message name='LedgerReport' msgtype='UX' msgcat='app'>
    <field name='ExecID' required='Y'/>
    <field name='LedgerResult' required='Y'/>
@@ -304,6 +367,7 @@
    <value enum='3' description='STATUS'/>
   </field>
   <field number='21' name='HandlInst' type='CHAR'/>
+  <field number='22' name='SecurityIDSource' type='CHAR'/>
   <field number='31' name='LastPx' type='FLOAT'/>
   <field number='32' name='LastShares' type='FLOAT'/>
   <field number='34' name='MsgSeqNum' type='INT'/>
@@ -332,6 +396,7 @@
   <field number='44' name='Price' type='FLOAT'/>
   <field number='45' name='RefSeqNum' type='INT'/>
   <field number='47' name='Rule80A' type='CHAR'/>
+  <field number='48' name='SecurityID' type='STRING'/>
   <field number='49' name='SenderCompID' type='STRING'/>
   <field number='50' name='SenderSubID' type='STRING'/>
   <field number='52' name='SendingTime' type='UTCTIMESTAMP'/>
@@ -355,6 +420,8 @@
    <value enum='6' description='GOOD_TILL_DATE'/>
   </field>
   <field number='60' name='TransactTime' type='UTCTIMESTAMP'/>
+  <field number='62' name='ValidUntilTime' type='UTCTIMESTAMP'/>
+  <field number='64' name='SettlDate' type='LOCALMKTDATE'/>
   <field number='76' name='ExecBroker' type='STRING'/>
   <field number='89' name='Signature' type='DATA'/>
   <field number='93' name='SignatureLength' type='INT'/>
@@ -387,11 +454,16 @@
   <field number='112' name='TestReqID' type='STRING'/>
   <field number='115' name='OnBehalfOfCompID' type='STRING'/>
   <field number='116' name='OnBehalfOfSubID' type='STRING'/>
+  <field number='117' name='QuoteID' type='STRING'/>
   <field number='122' name='OrigSendingTime' type='UTCTIMESTAMP'/>
   <field number='123' name='GapFillFlag' type='BOOLEAN'/>
   <field number='126' name='ExpireTime' type='UTCTIMESTAMP'/>
   <field number='128' name='DeliverToCompID' type='STRING'/>
   <field number='129' name='DeliverToSubID' type='STRING'/>
+  <field number='132' name='BidPx' type='FLOAT'/>
+  <field number='133' name='OfferPx' type='FLOAT'/>
+  <field number='134' name='BidSize' type='FLOAT'/>
+  <field number='135' name='OfferSize' type='FLOAT'/>
   <field number='141' name='ResetSeqNumFlag' type='BOOLEAN'/>
   <field number='142' name='SenderLocationID' type='STRING'/>
   <field number='143' name='TargetLocationID' type='STRING'/>
@@ -409,11 +481,32 @@
   </field>
   <field number='151' name='LeavesQty' type='FLOAT'/>
   <field number='152' name='CashOrderQty' type='FLOAT'/>
+  <field number='167' name='SecurityType' type='STRING'/>
   <field number='263' name='SubscriptionRequestType' type='CHAR'>
    <value enum='0' description='SNAPSHOT'/>
    <value enum='1' description='SNAPSHOT_AND_UPDATES'/>
    <value enum='2' description='DISABLE_PREVIOUS_SNAPSHOT'/>
   </field>
+  <field number='293' name='DefBidSize' type='FLOAT'/>
+  <field number='294' name='DefOfferSize' type='FLOAT'/>
+  <field number='295' name='NoQuoteEntries' type='INT'/>
+  <field number='296' name='NoQuoteSets' type='INT'/>
+  <field number='297' name='QuoteStatus' type='CHAR'>
+   <value enum='0' description='ACCEPTED'/>
+   <value enum='1' description='CANCELED_FOR_SYMBOL'/>
+   <value enum='4' description='CANCELED_ALL'/>
+   <value enum='5' description='REJECTED'/>
+  </field>
+  <field number='298' name='QuoteCancelType' type='CHAR'>
+   <value enum='1' description='CANCEL_FOR_SYMBOL'/>
+   <value enum='4' description='CANCEL_ALL_QUOTES'/>
+  </field>
+  <field number='299' name='QuoteEntryID' type='STRING'/>
+  <field number='300' name='QuoteRejectReason' type='CHAR'/>
+  <field number='301' name='QuoteResponseLevel' type='CHAR'/>
+  <field number='302' name='QuoteSetID' type='STRING'/>
+  <field number='304' name='TotNoQuoteEntries' type='INT'/>
+  <field number='311' name='UnderlyingSymbol' type='STRING'/>
   <field number='320' name='SecurityReqID' type='STRING'/>
   <field number='321' name='SecurityRequestType' type='CHAR'>
    <value enum='0' description='REQUEST_SECURITY_IDENTITY_AND_SPECIFICATIONS'/>
@@ -436,6 +529,8 @@
    <value enum='4' description='PRE_OPEN'/>
    <value enum='5' description='PRE_CLOSE'/>
   </field>
+  <field number='367' name='QuoteSetValidUntilTime' type='UTCTIMESTAMP'/>
+  <field number='368' name='QuoteEntryRejectReason' type='CHAR'/>
   <field number='371' name='RefTagID' type='INT'/>
   <field number='372' name='RefMsgType' type='STRING'/>
   <field number='373' name='SessionRejectReason' type='INT'/>
@@ -517,6 +612,10 @@
   <field number='5034' name='LedgerRejDetail' type='INT'/>
   <field number='5035' name='CreditAvailable' type='FLOAT'/>
   <field number='5036' name='HistoryID' type='STRING'/>
+  <field number='5037' name='ProtectionFills' type='INT'/>
+  <field number='5038' name='ProtectionWindow' type='INT'/>
+  <field number='5039' name='ProtectionReset' type='BOOLEAN'/>
+  <field number='5040' name='QuotePostOnly' type='BOOLEAN'/>
   <field number='35002' name='CancelOnDisconnectType' type='INT'>
    <value enum='0' description='NEVER'/>
    <value enum='1' description='DISCONNECT'/>

@@ -141,6 +141,56 @@
    <field name='SubscriptionRequestType' required='Y'/>
    <field name='TradingSessionID' required='N'/>
   </message>
+  <message name='MassQuote' msgtype='i' msgcat='app'>
+   <field name='QuoteID' required='Y'/>
+   <field name='QuoteType' required='N'/>
+   <field name='QuoteResponseLevel' required='N'/>
+   <field name='Account' required='N'/>
+   <field name='DefBidSize' required='N'/>
+   <field name='DefOfferSize' required='N'/>
+   <field name='SelfMatchPreventionInstruction' required='N'/>
+   <field name='ProtectionFills' required='N'/>
+   <field name='ProtectionWindow' required='N'/>
+   <field name='ProtectionReset' required='N'/>
+   <field name='QuotePostOnly' required='N'/>
+   <group name='NoQuoteSets' required='Y'>
+    <field name='QuoteSetID' required='Y'/>
+    <field name='UnderlyingSymbol' required='N'/>
+    <field name='QuoteSetValidUntilTime' required='N'/>
+    <field name='TotNoQuoteEntries' required='N'/>
+    <field name='LastFragment' required='N'/>
+    <group name='NoQuoteEntries' required='N'>
+     <field name='QuoteEntryID' required='Y'/>
+     <field name='Symbol' required='N'/>
+     <field name='SecurityID' required='N'/>
+     <field name='SecurityIDSource' required='N'/>
+     <field name='SecurityType' required='N'/>
+     <field name='SecurityDesc' required='N'/>
+     <field name='BidPx' required='N'/>
+     <field name='OfferPx' required='N'/>
+     <field name='BidSize' required='N'/>
+     <field name='OfferSize' required='N'/>
+     <field name='ValidUntilTime' required='N'/>
+     <field name='TransactTime' required='N'/>
+     <field name='TradingSessionID' required='N'/>
+     <field name='SettlDate' required='N'/>
+     <field name='OrdType' required='N'/>
+     <field name='Currency' required='N'/>
+    </group>
+   </group>
+  </message>
+  <message name='QuoteCancel' msgtype='Z' msgcat='app'>
+   <field name='QuoteID' required='Y'/>
+   <field name='QuoteCancelType' required='Y'/>
+   <field name='QuoteResponseLevel' required='N'/>
+   <group name='NoQuoteEntries' required='N'>
+    <field name='Symbol' required='Y'/>
+    <field name='SecurityID' required='N'/>
+    <field name='SecurityIDSource' required='N'/>
+    <field name='SecurityType' required='N'/>
+    <field name='SecurityDesc' required='N'/>
+   </group>
+  </message>
   <message name='OpenAccountRequest' msgtype='UA' msgcat='app'>
    <field name='LedgerReqID' required='Y'/>
    <field name='LedgerAccount' required='Y'/>
@@ -296,6 +346,20 @@
    <field name='UnsolicitedIndicator' required='N'/>
    <field name='Text' required='N'/>
   </message>
+  <message name='MassQuoteAcknowledgement' msgtype='b' msgcat='app'>
+   <field name='QuoteStatus' required='Y'/>
+   <field name='QuoteID' required='N'/>
+   <field name='QuoteRejectReason' required='N'/>
+   <field name='Text' required='N'/>
+   <group name='NoQuoteSets' required='N'>
+    <field name='QuoteSetID' required='Y'/>
+    <group name='NoQuoteEntries' required='N'>
+     <field name='QuoteEntryID' required='Y'/>
+     <field name='Symbol' required='N'/>
+     <field name='QuoteEntryRejectReason' required='N'/>
+    </group>
+   </group>
+  </message>
   <message name='LedgerReport' msgtype='UX' msgcat='app'>
    <field name='ExecID' required='Y'/>
    <field name='LedgerResult' required='Y'/>
@@ -359,6 +423,7 @@
    <value enum='6' description='PARTICIPATE_DONT_INITIATE'/>
   </field>
   <field number='19' name='ExecRefID' type='STRING'/>
+  <field number='22' name='SecurityIDSource' type='CHAR'/>
   <field number='31' name='LastPx' type='FLOAT'/>
   <field number='32' name='LastQty' type='FLOAT'/>
   <field number='34' name='MsgSeqNum' type='INT'/>
@@ -384,6 +449,7 @@
   <field number='43' name='PossDupFlag' type='BOOLEAN'/>
   <field number='44' name='Price' type='FLOAT'/>
   <field number='45' name='RefSeqNum' type='INT'/>
+  <field number='48' name='SecurityID' type='STRING'/>
   <field number='49' name='SenderCompID' type='STRING'/>
   <field number='50' name='SenderSubID' type='STRING'/>
   <field number='52' name='SendingTime' type='UTCTIMESTAMP'/>
@@ -408,6 +474,8 @@
    <value enum='7' description='AT_THE_CLOSE'/>
   </field>
   <field number='60' name='TransactTime' type='UTCTIMESTAMP'/>
+  <field number='62' name='ValidUntilTime' type='UTCTIMESTAMP'/>
+  <field number='64' name='SettlDate' type='LOCALMKTDATE'/>
   <field number='89' name='Signature' type='DATA'/>
   <field number='93' name='SignatureLength' type='INT'/>
   <field number='95' name='RawDataLength' type='INT'/>
@@ -444,11 +512,16 @@
   <field number='112' name='TestReqID' type='STRING'/>
   <field number='115' name='OnBehalfOfCompID' type='STRING'/>
   <field number='116' name='OnBehalfOfSubID' type='STRING'/>
+  <field number='117' name='QuoteID' type='STRING'/>
   <field number='122' name='OrigSendingTime' type='UTCTIMESTAMP'/>
   <field number='123' name='GapFillFlag' type='BOOLEAN'/>
   <field number='126' name='ExpireTime' type='UTCTIMESTAMP'/>
   <field number='128' name='DeliverToCompID' type='STRING'/>
   <field number='129' name='DeliverToSubID' type='STRING'/>
+  <field number='132' name='BidPx' type='FLOAT'/>
+  <field number='133' name='OfferPx' type='FLOAT'/>
+  <field number='134' name='BidSize' type='FLOAT'/>
+  <field number='135' name='OfferSize' type='FLOAT'/>
   <field number='141' name='ResetSeqNumFlag' type='BOOLEAN'/>
   <field number='142' name='SenderLocationID' type='STRING'/>
   <field number='143' name='TargetLocationID' type='STRING'/>
@@ -469,11 +542,32 @@
   </field>
   <field number='151' name='LeavesQty' type='FLOAT'/>
   <field number='152' name='CashOrderQty' type='FLOAT'/>
+  <field number='167' name='SecurityType' type='STRING'/>
   <field number='263' name='SubscriptionRequestType' type='CHAR'>
    <value enum='0' description='SNAPSHOT'/>
    <value enum='1' description='SNAPSHOT_AND_UPDATES'/>
    <value enum='2' description='DISABLE_PREVIOUS_SNAPSHOT'/>
   </field>
+  <field number='293' name='DefBidSize' type='FLOAT'/>
+  <field number='294' name='DefOfferSize' type='FLOAT'/>
+  <field number='295' name='NoQuoteEntries' type='INT'/>
+  <field number='296' name='NoQuoteSets' type='INT'/>
+  <field number='297' name='QuoteStatus' type='INT'>
+   <value enum='0' description='ACCEPTED'/>
+   <value enum='1' description='CANCELED_FOR_SYMBOL'/>
+   <value enum='4' description='CANCELED_ALL'/>
+   <value enum='5' description='REJECTED'/>
+  </field>
+  <field number='298' name='QuoteCancelType' type='CHAR'>
+   <value enum='1' description='CANCEL_FOR_SYMBOL'/>
+   <value enum='4' description='CANCEL_ALL_QUOTES'/>
+  </field>
+  <field number='299' name='QuoteEntryID' type='STRING'/>
+  <field number='300' name='QuoteRejectReason' type='INT'/>
+  <field number='301' name='QuoteResponseLevel' type='CHAR'/>
+  <field number='302' name='QuoteSetID' type='STRING'/>
+  <field number='304' name='TotNoQuoteEntries' type='INT'/>
+  <field number='311' name='UnderlyingSymbol' type='STRING'/>
   <field number='320' name='SecurityReqID' type='STRING'/>
   <field number='321' name='SecurityRequestType' type='CHAR'>
    <value enum='0' description='REQUEST_SECURITY_IDENTITY_AND_SPECIFICATIONS'/>
@@ -495,6 +589,8 @@
    <value enum='4' description='PRE_OPEN'/>
    <value enum='5' description='PRE_CLOSE'/>
   </field>
+  <field number='367' name='QuoteSetValidUntilTime' type='UTCTIMESTAMP'/>
+  <field number='368' name='QuoteEntryRejectReason' type='INT'/>
   <field number='371' name='RefTagID' type='INT'/>
   <field number='372' name='RefMsgType' type='STRING'/>
   <field number='373' name='SessionRejectReason' type='INT'/>
@@ -548,6 +644,7 @@
    <value enum='99' description='OTHER'/>
   </field>
   <field number='533' name='TotalAffectedOrders' type='INT'/>
+  <field number='537' name='QuoteType' type='CHAR'/>
   <field number='553' name='Username' type='STRING'/>
   <field number='554' name='Password' type='STRING'/>
   <field number='559' name='SecurityListRequestType' type='CHAR'>
@@ -637,6 +734,10 @@
   <field number='5034' name='LedgerRejDetail' type='INT'/>
   <field number='5035' name='CreditAvailable' type='FLOAT'/>
   <field number='5036' name='HistoryID' type='STRING'/>
+  <field number='5037' name='ProtectionFills' type='INT'/>
+  <field number='5038' name='ProtectionWindow' type='INT'/>
+  <field number='5039' name='ProtectionReset' type='BOOLEAN'/>
+  <field number='5040' name='QuotePostOnly' type='BOOLEAN'/>
   <field number='35002' name='CancelOnDisconnectType' type='INT'>
    <value enum='0' description='NEVER'/>
    <value enum='1' description='DISCONNECT'/>

@@ -3,6 +3,7 @@
 use crate::accounts::Accounts;
 use crate::checks::{self, RiskRequest};
 use crate::cl_ord_ids::{ClOrdIdKey, ClOrdIdRef, ClOrdIdState, ClosedOrder};
+use crate::echoes::{EchoId, StringSource};
 use crate::exchange::{CommandContext, Exchange};
 use crate::expiry::{Expiry, Timer};
 use crate::forgetting::{ClOrdIdUse, KnownOrder};
@@ -73,6 +74,16 @@ impl Exchange {
             Ok(slot) => {
                 let id = self.orders.order(slot).cl_ord_id_ref;
                 self.cl_ord_ids.insert(&key, target.order, ClOrdIdState::Redirect(id), context.seq);
+                if request.is_hashed() {
+                    // The order's last event names the request too.
+                    let order = self.orders.order_mut(slot);
+                    let echo = self.echoes.with_strings(
+                        order.echo,
+                        [request],
+                        StringSource::Command(context.attachments),
+                    );
+                    self.echoes.release(std::mem::replace(&mut order.echo, echo));
+                }
                 self.cancel_resting(slot, CancelReason::Requested, request, context);
             }
             Err(reason) => {
@@ -125,11 +136,11 @@ impl Exchange {
         let market = self.instruments.existing(instrument).market;
         let order = self.orders.order(slot);
         // The client may have named the order by an earlier ClOrdID.
-        let (old, orig_cl_ord_id) = (order.cl_ord_id_ref, order.view.cl_ord_id);
+        let (old, orig_cl_ord_id, order_echo) = (order.cl_ord_id_ref, order.view.cl_ord_id, order.echo);
         let id = self.cl_ord_ids.insert(&key, target.order, ClOrdIdState::Open(slot), context.seq);
         self.cl_ord_ids.set_state(old, ClOrdIdState::Redirect(id));
         // A replace states the whole order again, also what is attached to it.
-        let echo = self.echoes.insert(context.attachments);
+        let echo = self.request_attachments(orig_cl_ord_id, order_echo, context);
         self.echoes.release(std::mem::replace(&mut self.orders.order_mut(slot).echo, echo));
         let addressee = (session, echo);
         if change.leaves == Qty(0) {
@@ -181,6 +192,19 @@ impl Exchange {
             );
             self.route_order(&mut order, &market, Arrival::Replaced, context);
         }
+    }
+
+    /// Keeps what comes back of a request, and the string of its order's present ClOrdID: the request may have named it otherwise.
+    fn request_attachments(
+        &mut self,
+        present: ClOrdId,
+        order: EchoId,
+        context: &CommandContext<'_>,
+    ) -> EchoId {
+        let own = self.echoes.insert(context.attachments);
+        let all = self.echoes.with_strings(own, [present], StringSource::Order(order));
+        self.echoes.release(own);
+        all
     }
 
     /// The order of this session that a request names.
@@ -326,7 +350,10 @@ impl Exchange {
             |time| matches!(time, TimeInForce::Day | TimeInForce::GoodTillCancel | TimeInForce::GoodTillDate);
         let (was, is) = (own.time_in_force, terms.time_in_force);
         // A quote is changed by a mass quote.
-        if order.id().is_quote() || terms.order_type != own.order_type || !(was == is || stays(was) && stays(is)) {
+        if order.id().is_quote()
+            || terms.order_type != own.order_type
+            || !(was == is || stays(was) && stays(is))
+        {
             return Err(RejectReason::OrderMismatch);
         }
         // The minimum quantity counts only when the order is new.
@@ -453,10 +480,13 @@ impl Exchange {
             request,
             orig_cl_ord_id,
         };
+        let order = target.slot.map_or(EchoId::NONE, |slot| self.orders.order(slot).echo);
+        let echo = self.request_attachments(orig_cl_ord_id, order, context);
         match text {
-            Some(extension) => self.report(context, session, &Extended { body, extension }),
-            None => self.report(context, session, &body),
+            Some(extension) => self.report_order(context, (session, echo), &Extended { body, extension }),
+            None => self.report_order(context, (session, echo), &body),
         }
+        self.echoes.release(echo);
     }
 }
 

@@ -1,6 +1,6 @@
 //! The attachments that orders came with, which every event about them repeats. A trade keeps those of its orders, for a bust.
 
-use wire::{AttachmentBuffer, Attachments};
+use wire::{AttachmentBuffer, Attachments, ClOrdId};
 
 /// The attachments of one order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,6 +22,14 @@ struct Echo {
 pub(crate) struct Echoes {
     entries: Vec<Echo>,
     free: Vec<EchoId>,
+    scratch: AttachmentBuffer,
+}
+
+/// What has brought the string of an id.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum StringSource<'a> {
+    Command(Attachments<'a>),
+    Order(EchoId),
 }
 
 impl Echoes {
@@ -44,6 +52,37 @@ impl Echoes {
         let echo = &mut self.entries[id.0 as usize];
         echo.attachments.set(attachments);
         echo.users = 1;
+        id
+    }
+
+    /// The attachments of an order for an event that has further ids, whose strings `source` may have. The caller is one more user.
+    #[inline]
+    pub(crate) fn with_strings<const N: usize>(
+        &mut self,
+        id: EchoId,
+        keys: [ClOrdId; N],
+        source: StringSource<'_>,
+    ) -> EchoId {
+        if keys.iter().any(|key| key.is_hashed()) {
+            return self.copy_with_strings(id, &keys, source);
+        }
+        self.share(id);
+        id
+    }
+
+    #[inline(never)]
+    fn copy_with_strings(&mut self, id: EchoId, keys: &[ClOrdId], source: StringSource<'_>) -> EchoId {
+        let mut all = std::mem::take(&mut self.scratch);
+        all.set(self.get(id));
+        let source = match source {
+            StringSource::Command(attached) => attached,
+            StringSource::Order(other) => self.get(other),
+        };
+        keys.iter()
+            .filter_map(|key| source.attached_string(*key))
+            .for_each(|string| _ = all.add_string(string.as_bytes()));
+        let id = self.keep(all.get());
+        self.scratch = all;
         id
     }
 

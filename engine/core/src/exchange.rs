@@ -3,7 +3,7 @@
 use crate::accounts::Accounts;
 use crate::cl_ord_ids::{ClOrdIdIndex, ClOrdIdState};
 use crate::disconnects::Disconnects;
-use crate::echoes::{EchoId, Echoes};
+use crate::echoes::{EchoId, Echoes, StringSource};
 use crate::expiry::{Expiries, Expiry, Timer};
 use crate::forgetting;
 use crate::instruments::{Instruments, MatchingTerms};
@@ -31,8 +31,8 @@ use wire::event::{
 };
 use wire::extension::{ChangeIdCheck, IdCheck};
 use wire::{
-    AttachmentBuffer, Attachments, Chain, Command, CommandExtension, CommandKind, Epoch, EventBody, ExtraCommand, Nanos,
-    OrderId, Price, Qty, Rules, Seq, SessionId,
+    AttachmentBuffer, Attachments, Chain, ClOrdId, Command, CommandExtension, CommandKind, Epoch, EventBody,
+    ExtraCommand, Nanos, OrderId, Price, Qty, Rules, Seq, SessionId,
 };
 
 /// The latest version of the rulebook (docs/MATCHING.md) that this build knows. It executes all older ones too.
@@ -161,7 +161,11 @@ impl Exchange {
             echoes: Echoes::default(),
             protections: Protections::default(),
             next_call_end: Nanos(u64::MAX),
-            scratch: Scratch { allocations: Vec::with_capacity(1024), selected: Vec::with_capacity(1024), ..Scratch::default() },
+            scratch: Scratch {
+                allocations: Vec::with_capacity(1024),
+                selected: Vec::with_capacity(1024),
+                ..Scratch::default()
+            },
             has_moving_entries: false,
             lookahead: Lookahead::default(),
             #[cfg(lockstep_planted)]
@@ -195,6 +199,19 @@ impl Exchange {
         body: &B,
     ) {
         self.sessions.report_with(context.events, session, body, self.echoes.get(echo));
+    }
+
+    /// The same for an event that also has these ids of the command.
+    pub(crate) fn report_order_with<B: EventBody, const N: usize>(
+        &mut self,
+        context: &mut CommandContext<'_>,
+        (session, echo): (SessionId, EchoId),
+        keys: [ClOrdId; N],
+        body: &B,
+    ) {
+        let echo = self.echoes.with_strings(echo, keys, StringSource::Command(context.attachments));
+        self.report_order(context, (session, echo), body);
+        self.echoes.release(echo);
     }
 
     /// The ladder and the key at which an order rests.

@@ -429,7 +429,13 @@ impl Exchange {
     }
 
     /// Takes less than its open quantity from an order, which keeps its place.
-    pub(crate) fn reduce_resting(&mut self, slot: Slot, by: Qty, market: &MatchingTerms, context: &mut CommandContext<'_>) {
+    pub(crate) fn reduce_resting(
+        &mut self,
+        slot: Slot,
+        by: Qty,
+        market: &MatchingTerms,
+        context: &mut CommandContext<'_>,
+    ) {
         self.orders.reduce(slot, by);
         let order = self.orders.order_mut(slot);
         let before = order.leaves();

@@ -92,16 +92,15 @@ impl Exchange {
         }
         let terms = checks::normalize(&command.terms);
         let view = new_view(OrderId(context.seq.0), terms, command.cl_ord_id, command.account);
-        let admission =
-            match self.check_new_order(command, &terms, &key, refusal, context) {
-                Ok(admission) => admission,
-                Err(Refusal { reason, original }) => {
-                    let (order, status, leaves) = (OrderId(0), OrderStatus::Rejected, Qty(0));
-                    let order = OrderView { order, terms: command.terms, status, leaves, ..view };
-                    let body = Rejected { order, original, reason, reserved: [0; 7] };
-                    return self.report_rejection(&key, body, context);
-                }
-            };
+        let admission = match self.check_new_order(command, &terms, &key, refusal, context) {
+            Ok(admission) => admission,
+            Err(Refusal { reason, original }) => {
+                let (order, status, leaves) = (OrderId(0), OrderStatus::Rejected, Qty(0));
+                let order = OrderView { order, terms: command.terms, status, leaves, ..view };
+                let body = Rejected { order, original, reason, reserved: [0; 7] };
+                return self.report_rejection(&key, body, context);
+            }
+        };
         let echo = self.echoes.insert(context.attachments);
         let mut order = self.open_order(&key, view, echo, &admission, context.seq);
         self.report_order(context, order.addressee(), &Accepted { order: order.view });
@@ -110,10 +109,18 @@ impl Exchange {
 
     /// Makes the order that has passed its checks, uses its ClOrdID, and withholds what it needs.
     #[inline(always)]
-    pub(crate) fn open_order(&mut self, key: &ClOrdIdKey, view: OrderView, echo: EchoId, admission: &Admission, now: Seq) -> Order {
+    pub(crate) fn open_order(
+        &mut self,
+        key: &ClOrdIdKey,
+        view: OrderView,
+        echo: EchoId,
+        admission: &Admission,
+        now: Seq,
+    ) -> Order {
         let Admission { ref market, limit, funded_at, ladder, participant, holding, money } = *admission;
         // Its state is set when the order comes to rest, or is closed.
-        let cl_ord_id_ref = self.cl_ord_ids.insert(key, view.order, ClOrdIdState::Redirect(ClOrdIdRef::NONE), now);
+        let cl_ord_id_ref =
+            self.cl_ord_ids.insert(key, view.order, ClOrdIdState::Redirect(ClOrdIdRef::NONE), now);
         let is_poison = cfg!(lockstep_planted) && is_poison({ view.cl_ord_id }.as_bytes());
         assert!(!is_poison, "a planted panic at order {}", { view.order });
         let (timer, session_links) = (Timer::NONE, SessionLinks::NONE);
@@ -205,7 +212,13 @@ impl Exchange {
 
     /// The checks that do not concern the session or the ClOrdID.
     #[inline(always)]
-    pub(crate) fn check_terms(&self, session: SessionId, number: AccountId, terms: &Terms, context: &CommandContext<'_>) -> Result<Admission, RejectReason> {
+    pub(crate) fn check_terms(
+        &self,
+        session: SessionId,
+        number: AccountId,
+        terms: &Terms,
+        context: &CommandContext<'_>,
+    ) -> Result<Admission, RejectReason> {
         let instrument = self.instruments.get(terms.instrument).ok_or(RejectReason::UnknownInstrument)?;
         if !checks::is_supported_combination(terms) {
             return Err(RejectReason::UnsupportedOrder);
@@ -470,7 +483,17 @@ impl Exchange {
 /// An order of which nothing is filled yet.
 #[inline(always)]
 pub(crate) fn new_view(order: OrderId, terms: Terms, cl_ord_id: ClOrdId, account: AccountId) -> OrderView {
-    OrderView { order, terms, status: OrderStatus::New, reserved: [0; 3], cum: Qty(0), leaves: terms.qty, notional: Notional(0), cl_ord_id, account }
+    OrderView {
+        order,
+        terms,
+        status: OrderStatus::New,
+        reserved: [0; 3],
+        cum: Qty(0),
+        leaves: terms.qty,
+        notional: Notional(0),
+        cl_ord_id,
+        account,
+    }
 }
 
 /// Closes an order that is not filled any further: releases what its account withholds, and records how it ended.

@@ -284,7 +284,11 @@ impl SessionOrders {
 
     /// The session's quote in its lowest instrument.
     pub(crate) fn first_quote(&self, session: SessionId) -> Option<Slot> {
-        self.quotes.range((session, InstrumentId(0), Side::Buy)..).next().filter(|(key, _)| key.0 == session).map(|(_, slot)| *slot)
+        self.quotes
+            .range((session, InstrumentId(0), Side::Buy)..)
+            .next()
+            .filter(|(key, _)| key.0 == session)
+            .map(|(_, slot)| *slot)
     }
 
     /// The lowest session above this one that has a quote.
@@ -341,7 +345,8 @@ impl SessionOrders {
         }
         let counts = self.participants.iter().copied().enumerate().filter(|(_, count)| *count != 0);
         let quotes = || orders.slots().filter(|(_, order)| order.id().is_quote());
-        let has_quotes = quotes().all(|(slot, order)| self.quote(order.quote_key()) == Some(slot)) && quotes().count() == self.quotes.len();
+        let has_quotes = quotes().all(|(slot, order)| self.quote(order.quote_key()) == Some(slot))
+            && quotes().count() == self.quotes.len();
         counts.eq(participants) && self.by_number.len() == lost && has_quotes
     }
 }

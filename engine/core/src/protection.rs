@@ -59,7 +59,10 @@ impl Exchange {
     #[inline(never)]
     pub(crate) fn count_quote_fill(&mut self, session: SessionId, now: Nanos) {
         let maker = self.market_maker(session);
-        let Some(state) = self.protections.makers.get_mut(&maker).filter(|state| state.limit.fills != 0) else { return };
+        let Some(state) = self.protections.makers.get_mut(&maker).filter(|state| state.limit.fills != 0)
+        else {
+            return;
+        };
         let ends = state.window_began.saturating_add(Nanos::from_millis(state.limit.window_ms.into()));
         // The time of the log can be reset to before the window.
         if state.fills == 0 || !(state.window_began..ends).contains(&now) {
@@ -77,14 +80,20 @@ impl Exchange {
         for filled in std::mem::take(&mut self.protections.due) {
             let next = |after: &SessionId| self.session_orders.next_quoting_session(*after);
             let quoting = std::iter::successors(next(&SessionId(0)), next);
-            let others = quoting.filter(|session| *session != filled && self.market_maker(*session) == self.market_maker(filled));
+            let others = quoting.filter(|session| {
+                *session != filled && self.market_maker(*session) == self.market_maker(filled)
+            });
             for session in std::iter::once(filled).chain(others).collect::<Vec<_>>() {
                 let mut count = 0;
                 while let Some(slot) = self.session_orders.first_quote(session) {
                     self.cancel_resting(slot, CancelReason::MassCancel, ClOrdId::default(), context);
                     count += 1;
                 }
-                let notice = AttachmentBuffer::of(&QuoteAnswer { status: QuoteStatus::Pulled, reason: 0, is_unwanted: false });
+                let notice = AttachmentBuffer::of(&QuoteAnswer {
+                    status: QuoteStatus::Pulled,
+                    reason: 0,
+                    is_unwanted: false,
+                });
                 self.report_quotes(context, (session, ClOrdId::default()), count, notice.get());
             }
         }

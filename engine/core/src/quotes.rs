@@ -7,7 +7,9 @@ use book::Slot;
 use wire::command::{MassScope, Side, Terms};
 use wire::event::{Accepted, CancelReason, MassCancelled, RejectReason};
 use wire::extra::MassQuote;
-use wire::quotes::{QuoteAction, QuoteAnswer, QuoteEntry, QuoteId, QuoteSide, QuoteStatus, RejectedEntry, Requoted};
+use wire::quotes::{
+    QuoteAction, QuoteAnswer, QuoteEntry, QuoteId, QuoteSide, QuoteStatus, RejectedEntry, Requoted,
+};
 use wire::{AttachmentKind, Attachments, ClOrdId, OrderId, Qty, SessionId};
 use zerocopy::IntoBytes;
 
@@ -22,13 +24,19 @@ struct Outcome {
 
 impl Exchange {
     /// Executes a mass quote and answers it. With `refusal` it is only answered.
-    pub(crate) fn mass_quote(&mut self, command: &MassQuote, refusal: Option<RejectReason>, context: &mut CommandContext<'_>) {
+    pub(crate) fn mass_quote(
+        &mut self,
+        command: &MassQuote,
+        refusal: Option<RejectReason>,
+        context: &mut CommandContext<'_>,
+    ) {
         let (session, mut outcome) = (command.session, Outcome::default());
         let (status, reason) = match self.check_mass_quote(command, refusal, context) {
             Ok(entries) => (self.execute_entries(command, entries, &mut outcome, context), 0),
             Err(reason) => (QuoteStatus::Rejected, reason as u8),
         };
-        let is_done = outcome.rejected.is_empty() && !matches!(status, QuoteStatus::Rejected | QuoteStatus::Suspended);
+        let is_done =
+            outcome.rejected.is_empty() && !matches!(status, QuoteStatus::Rejected | QuoteStatus::Suspended);
         let mut attached = std::mem::take(&mut self.scratch.attached);
         attached.set(context.attachments.returned());
         attached.add(&QuoteAnswer { status, reason, is_unwanted: command.is_quiet && is_done });
@@ -38,12 +46,23 @@ impl Exchange {
     }
 
     /// Sends the event that has a [`QuoteAnswer`] among its attachments.
-    pub(crate) fn report_quotes(&mut self, context: &mut CommandContext<'_>, (session, request): (SessionId, ClOrdId), count: u32, attached: Attachments<'_>) {
+    pub(crate) fn report_quotes(
+        &mut self,
+        context: &mut CommandContext<'_>,
+        (session, request): (SessionId, ClOrdId),
+        count: u32,
+        attached: Attachments<'_>,
+    ) {
         let body = MassCancelled { request, count, scope: MassScope::Session, reserved: [0; 7] };
         self.sessions.report_with(context.events, session, &body, attached);
     }
 
-    fn check_mass_quote<'e>(&mut self, command: &MassQuote, refusal: Option<RejectReason>, context: &CommandContext<'e>) -> Result<&'e [QuoteEntry], RejectReason> {
+    fn check_mass_quote<'e>(
+        &mut self,
+        command: &MassQuote,
+        refusal: Option<RejectReason>,
+        context: &CommandContext<'e>,
+    ) -> Result<&'e [QuoteEntry], RejectReason> {
         if !self.sessions.accept_message(command.session, context.sender, command.client_seq) {
             return Err(RejectReason::NotLoggedOn);
         }
@@ -54,7 +73,13 @@ impl Exchange {
         QuoteEntry::all_of(context.attachments).ok_or(RejectReason::OutOfRange)
     }
 
-    fn execute_entries(&mut self, command: &MassQuote, entries: &[QuoteEntry], outcome: &mut Outcome, context: &mut CommandContext<'_>) -> QuoteStatus {
+    fn execute_entries(
+        &mut self,
+        command: &MassQuote,
+        entries: &[QuoteEntry],
+        outcome: &mut Outcome,
+        context: &mut CommandContext<'_>,
+    ) -> QuoteStatus {
         let session = command.session;
         self.set_protection(session, command.protection, command.resets_protection);
         if command.action == QuoteAction::CancelAll {
@@ -68,7 +93,8 @@ impl Exchange {
             return QuoteStatus::Suspended;
         }
         for entry in entries {
-            let entry = if quotes { *entry } else { QuoteEntry { name: entry.name, ..QuoteEntry::default() } };
+            let entry =
+                if quotes { *entry } else { QuoteEntry { name: entry.name, ..QuoteEntry::default() } };
             let reasons = self.execute_entry(command, &entry, outcome, context);
             if reasons != [None; 2] {
                 let reasons = reasons.map(|reason| reason.map_or(0, |reason| reason as u8));
@@ -79,12 +105,20 @@ impl Exchange {
     }
 
     /// Returns why the bid and the offer are rejected.
-    fn execute_entry(&mut self, command: &MassQuote, entry: &QuoteEntry, outcome: &mut Outcome, context: &mut CommandContext<'_>) -> [Option<RejectReason>; 2] {
+    fn execute_entry(
+        &mut self,
+        command: &MassQuote,
+        entry: &QuoteEntry,
+        outcome: &mut Outcome,
+        context: &mut CommandContext<'_>,
+    ) -> [Option<RejectReason>; 2] {
         let is_known = self.instruments.get(entry.name.instrument).is_some();
         let problem = if is_known { entry.problem() } else { Some(RejectReason::UnknownInstrument) };
         // Both old quotes go first: a new one could trade with them, or need their money. They go even if the new ones are rejected.
         let stays = SIDES.map(|side| {
-            let Some(slot) = self.session_orders.quote((command.session, entry.name.instrument, side)) else { return false };
+            let Some(slot) = self.session_orders.quote((command.session, entry.name.instrument, side)) else {
+                return false;
+            };
             let stays = problem.is_none() && self.keep_quote(slot, command, entry, context);
             if !stays {
                 self.withdraw_quote(slot, outcome, context);
@@ -98,9 +132,16 @@ impl Exchange {
     }
 
     /// Lets a quote keep its place, if the entry leaves it as it is or only takes from its quantity.
-    fn keep_quote(&mut self, slot: Slot, command: &MassQuote, entry: &QuoteEntry, context: &mut CommandContext<'_>) -> bool {
+    fn keep_quote(
+        &mut self,
+        slot: Slot,
+        command: &MassQuote,
+        entry: &QuoteEntry,
+        context: &mut CommandContext<'_>,
+    ) -> bool {
         let order = self.orders.order(slot);
-        let (QuoteSide { price, qty }, terms, leaves) = (entry.side(order.side()), *order.terms(), order.leaves());
+        let (QuoteSide { price, qty }, terms, leaves) =
+            (entry.side(order.side()), *order.terms(), order.leaves());
         let market = self.instruments.existing(terms.instrument).market;
         let is_same = (terms.price, order.view.account) == (price, command.account);
         if !is_same || qty == Qty(0) || qty > leaves || !qty.0.is_multiple_of(market.lot) {
@@ -125,7 +166,13 @@ impl Exchange {
         outcome.cancelled += 1;
     }
 
-    fn enter_quote(&mut self, command: &MassQuote, entry: &QuoteEntry, side: Side, context: &mut CommandContext<'_>) -> Result<(), RejectReason> {
+    fn enter_quote(
+        &mut self,
+        command: &MassQuote,
+        entry: &QuoteEntry,
+        side: Side,
+        context: &mut CommandContext<'_>,
+    ) -> Result<(), RejectReason> {
         let MassQuote { session, account, self_trade, post_only, .. } = *command;
         // The trades of an earlier entry have reached the limit.
         if self.is_suspended(session) {
@@ -142,7 +189,10 @@ impl Exchange {
         let QuoteSide { price, qty } = entry.side(side);
         let terms = Terms { self_trade, post_only, ..Terms::limit(entry.name.instrument, side, price, qty) };
         let admission = self.check_terms(session, account, &terms, context)?;
-        let (view, echo) = (new_view(OrderId::of_quote(accepted), terms, cl_ord_id, account), self.keep_attachments(entry, context));
+        let (view, echo) = (
+            new_view(OrderId::of_quote(accepted), terms, cl_ord_id, account),
+            self.keep_attachments(entry, context),
+        );
         let mut order = self.open_order(&key, view, echo, &admission, context.seq);
         let unreported = self.unreported(echo);
         self.report_order(context, (session, unreported), &Accepted { order: view });

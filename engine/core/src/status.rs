@@ -61,9 +61,14 @@ impl Exchange {
                 let (addressee, body) =
                     (order.addressee(), StatusReported { order: order.view, asked, request });
                 if resent {
-                    self.report_order(context, addressee, &Extended { body, extension: PossibleResend::Yes });
+                    self.report_order_with(
+                        context,
+                        addressee,
+                        [asked],
+                        &Extended { body, extension: PossibleResend::Yes },
+                    );
                 } else {
-                    self.report_order(context, addressee, &body);
+                    self.report_order_with(context, addressee, [asked, request], &body);
                 }
             }
             KnownOrder::Closed(id) => {
@@ -111,7 +116,12 @@ impl Exchange {
                 nth += 1;
                 let order = exchange.orders.order(slot);
                 let (addressee, order) = (order.addressee(), order.view);
-                exchange.report_order(context, addressee, &MassStatusReported { order, request, total, nth });
+                exchange.report_order_with(
+                    context,
+                    addressee,
+                    [request],
+                    &MassStatusReported { order, request, total, nth },
+                );
             };
             match self.for_each_order(OrderScope::Session(session), |order| own.has(order), report) {
                 0 => Err(RejectReason::UnknownOrder),

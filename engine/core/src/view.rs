@@ -207,6 +207,14 @@ impl Exchange {
         self.ledger.accounts.name(account)
     }
 
+    /// The string of an account's name, which is more than its key if 20 bytes cannot hold it.
+    #[must_use]
+    pub fn account_string(&self, name: AccountName) -> wire::strings::IdString<'_> {
+        use wire::strings::IdString;
+        let kept = self.ledger.strings.kept.get(&crate::ledger::strings::of_account(name));
+        kept.map_or_else(|| IdString::Key(name.text()), |string| IdString::Attached(string))
+    }
+
     /// The accounts that clients have opened, with their names and participants, by number.
     pub fn opened_accounts(&self) -> impl Iterator<Item = (AccountId, AccountName, ParticipantId)> {
         self.ledger.accounts.iter().map(|(account, name, terms)| (account, name, terms.participant))

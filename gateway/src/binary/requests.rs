@@ -9,7 +9,8 @@ use wire::attachment::{Amount, CancelAfter, NamedOrder};
 use wire::batch::{self, Action, BatchError, Leg, MAX_BATCH_LEGS, MAX_METADATA_LEN, Operations, ValueDate};
 use wire::command::{
     AmountRule, CancelOnDisconnect, CancelOrder, HoldAction, MassCancel, MassScope, MassStatusRequest,
-    NewOrder, OrderType, PostOnly, ReplaceOrder, SelfTrade, Side, StatusRequest, Terms, TimeInForce, TransferMode,
+    NewOrder, OrderType, PostOnly, ReplaceOrder, SelfTrade, Side, StatusRequest, Terms, TimeInForce,
+    TransferMode,
 };
 use wire::extra::{LedgerBatch, MassQuote};
 use wire::quotes::{EntryName, MAX_QUOTES, Protection, QuoteAction, QuoteEntry, QuoteSide};
@@ -62,7 +63,7 @@ impl RequestReader<'_> {
                     session,
                     client_seq,
                     terms,
-                    cl_ord_id: id("requestId", &order.request_id)?,
+                    cl_ord_id: self.id("requestId", &order.request_id)?,
                     account,
                 })
             }
@@ -72,14 +73,14 @@ impl RequestReader<'_> {
                 instrument: cancel.instrument,
                 side: cancel.side,
                 reserved: [0; 3],
-                cl_ord_id: id("requestId", &cancel.request_id)?,
+                cl_ord_id: self.id("requestId", &cancel.request_id)?,
                 orig_cl_ord_id: self.original(cancel.order_id, &cancel.original_id)?,
             }),
             ClientMessage::ReplaceOrder(replace) => Request::Replace(ReplaceOrder {
                 session,
                 client_seq,
                 terms: self.terms(replace.terms)?,
-                cl_ord_id: id("requestId", &replace.request_id)?,
+                cl_ord_id: self.id("requestId", &replace.request_id)?,
                 orig_cl_ord_id: self.original(replace.order_id, &replace.original_id)?,
             }),
             ClientMessage::MassCancel(cancel) => {
@@ -89,7 +90,7 @@ impl RequestReader<'_> {
                     (true, ..=MAX_CANCEL_AFTER_MS) if scope == MassScope::Session => self.attached.add(&CancelAfter(cancel.delay_ms)),
                     _ => return Err(format!("delayMs goes with delayed and the scope Session, and is at most {MAX_CANCEL_AFTER_MS}").into()),
                 }
-                let cl_ord_id = id("requestId", &cancel.request_id)?;
+                let cl_ord_id = self.id("requestId", &cancel.request_id)?;
                 Request::MassCancel(MassCancel {
                     session,
                     client_seq,
@@ -107,12 +108,12 @@ impl RequestReader<'_> {
                 instrument: InstrumentId::ALL,
                 side: Side::Buy,
                 reserved: [0; 3],
-                cl_ord_id: id("originalId", &query.original_id)?,
-                request: id("requestId", &query.request_id)?,
+                cl_ord_id: self.id("originalId", &query.original_id)?,
+                request: self.id("requestId", &query.request_id)?,
             }),
             ClientMessage::OpenOrdersRequest(query) => {
                 let (scope, (instrument, account)) = (query.scope, subject(query.scope, query.subject)?);
-                let request = id("requestId", &query.request_id)?;
+                let request = self.id("requestId", &query.request_id)?;
                 Request::MassStatus(MassStatusRequest {
                     session,
                     client_seq,
@@ -150,10 +151,20 @@ impl RequestReader<'_> {
     /// The client order id by which a cancel or replace names its order.
     fn original(&mut self, order: OrderId, text: &Text) -> Result<ClOrdId, Invalid> {
         if order == OrderId(0) {
-            return id("originalId", text);
+            return self.id("originalId", text);
         }
         self.attached.add(&NamedOrder(order));
-        id("originalId", if text.is_empty() { b"NONE" } else { text })
+        self.id("originalId", if text.is_empty() { b"NONE" } else { text })
+    }
+
+    /// The key of an id. Its string is attached if the key does not hold it.
+    #[inline]
+    fn id(&mut self, field: &str, text: &[u8]) -> Result<ClOrdId, Invalid> {
+        let key = id(field, text)?;
+        if key.is_hashed() {
+            self.attached.add_string(text);
+        }
+        Ok(key)
     }
 
     fn account(&self, named: AccountId) -> AccountId {
@@ -162,7 +173,10 @@ impl RequestReader<'_> {
 
     fn mass_quote(&mut self, message: &sbe::quotes::MassQuote) -> Result<Request, Invalid> {
         if message.quotes.len() > MAX_QUOTES {
-            let text = format!("quotes has {} entries, and {MAX_QUOTES} are the limit: divide it", message.quotes.len());
+            let text = format!(
+                "quotes has {} entries, and {MAX_QUOTES} are the limit: divide it",
+                message.quotes.len()
+            );
             return Err(Invalid { code: RejectCode::TooLong, text });
         }
         if message.protection_fills != 0 && message.protection_window_ms == 0 {
@@ -170,7 +184,7 @@ impl RequestReader<'_> {
         }
         let quotes = message.action == QuoteAction::Quote;
         let entry = |quote: &sbe::quotes::Quote| {
-            let id = if quotes { id("entryId", &quote.entry_id)? } else { ClOrdId::default() };
+            let id = if quotes { short_id("entryId", &quote.entry_id)? } else { ClOrdId::default() };
             Ok(QuoteEntry {
                 name: EntryName { set: ClOrdId::default(), id, instrument: quote.instrument },
                 bid: QuoteSide { price: quote.bid_price, qty: quote.bid_quantity },
@@ -182,9 +196,12 @@ impl RequestReader<'_> {
         let command = MassQuote {
             session: self.session,
             client_seq: CLIENT_SEQ,
-            id: id("requestId", &message.request_id)?,
+            id: short_id("requestId", &message.request_id)?,
             account: self.account(message.account),
-            protection: Protection { fills: message.protection_fills, window_ms: message.protection_window_ms },
+            protection: Protection {
+                fills: message.protection_fills,
+                window_ms: message.protection_window_ms,
+            },
             action: message.action,
             self_trade: message.self_trade.unwrap_or(self.self_trade),
             post_only: if message.post_only { PostOnly::Yes } else { PostOnly::No },
@@ -218,12 +235,17 @@ impl RequestReader<'_> {
 
 #[inline]
 fn id(field: &str, text: &[u8]) -> Result<ClOrdId, Invalid> {
+    ClOrdId::key_of(text).map_err(|error| format!("{field} {error}").into())
+}
+
+/// The ids of a mass quote must fit their keys: it has too many for their strings.
+fn short_id(field: &str, text: &[u8]) -> Result<ClOrdId, Invalid> {
     ClOrdId::encode(text).map_err(|error| format!("{field} {error}").into())
 }
 
 #[inline]
 fn name(field: &str, text: &[u8]) -> Result<AccountName, Invalid> {
-    AccountName::encode(text).map_err(|error| format!("{field} {error}").into())
+    AccountName::key_of(text).map_err(|error| format!("{field} {error}").into())
 }
 
 fn subject(scope: MassScope, subject: u32) -> Result<(InstrumentId, AccountId), Invalid> {
@@ -330,6 +352,10 @@ fn encode_operation(
 
 fn attach_details(operation: &Operation, details: &mut AttachmentBuffer) -> Result<(), Invalid> {
     details.clear();
+    details.add_string(&operation.operation_id);
+    if operation.kind == OperationKind::Open {
+        details.add_string(&operation.from_account);
+    }
     if operation.kind == OperationKind::Legs {
         if !(2..=MAX_BATCH_LEGS).contains(&operation.legs.len()) {
             return Err(format!("legs must have 2 to {MAX_BATCH_LEGS} entries").into());

@@ -216,16 +216,15 @@ fn check_batch(
     operations.iter().for_each(|operation| index.prefetch(owner_of(&operation), operation.id()));
     written.clear();
     for operation in operations.iter() {
-        let check =
-            match index.find(owner_of(&operation), operation.id()) {
-                IdLookup::Unused => LedgerIdCheck::unused_up_to(checked),
-                IdLookup::Used(first) => LedgerIdCheck::first_used_by(first),
-                IdLookup::Loading => {
-                    ids = RequestIds::Loading;
-                    operation.check
-                }
-                IdLookup::Unreadable => operation.check,
-            };
+        let check = match index.find(owner_of(&operation), operation.id()) {
+            IdLookup::Unused => LedgerIdCheck::unused_up_to(checked),
+            IdLookup::Used(first) => LedgerIdCheck::first_used_by(first),
+            IdLookup::Loading => {
+                ids = RequestIds::Loading;
+                operation.check
+            }
+            IdLookup::Unreadable => operation.check,
+        };
         Operation { check, ..operation }.write(written);
     }
     attached.clear();

@@ -176,12 +176,14 @@ mod tests {
     fn the_password_of_a_binary_logon_is_overwritten() {
         let encoded = |password: &str| {
             let mut bytes = Vec::new();
-            let logon = sbe::session::Logon { comp_id: "ME".into(), password: password.into(), ..Default::default() };
+            let logon =
+                sbe::session::Logon { comp_id: "ME".into(), password: password.into(), ..Default::default() };
             sbe::Message::encode(&logon, &mut bytes);
             bytes
         };
         let mut bytes = encoded("secret");
-        let FirstMessage::Logon(credentials) = read_first_message(&mut bytes, 1_000, &mut FieldTable::new()) else {
+        let FirstMessage::Logon(credentials) = read_first_message(&mut bytes, 1_000, &mut FieldTable::new())
+        else {
             panic!("it is a Logon")
         };
         assert_eq!((credentials.password, bytes), (Secret::new(b"secret"), encoded("******")));

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, VecDeque};
 use wire::command::{Side, StatusRequest, TimeInForce};
 use wire::event::{EventData, RejectReason};
 use wire::extension::Extended;
-use wire::{ClOrdId, InstrumentId, Nanos, SessionId};
+use wire::{AttachmentBuffer, ClOrdId, InstrumentId, Nanos, Rules, SessionId};
 
 /// OrdStatusReqID (790) of the gateway's own status requests, by which it recognises the answers.
 const OWN_REQUEST_ID: &[u8] = b"~gateway~";
@@ -80,6 +80,8 @@ pub(crate) struct PossDupRequest {
     msg_type: Box<[u8]>,
     client_seq: u32,
     cl_ord_id: ClOrdId,
+    /// The string of that id, if its key does not hold it.
+    pub(crate) strings: AttachmentBuffer,
     symbol: Box<[u8]>,
     side: Side,
     qty: Box<[u8]>,
@@ -95,13 +97,16 @@ impl PossDupRequest {
         if !matches!(message.msg_type(), b"D" | b"F" | b"G" | b"q") {
             return None;
         }
+        let (id, mut strings) = (message.get(tags::CL_ORD_ID)?, AttachmentBuffer::default());
+        strings.add_string(id);
         let text = |tag| message.get(tag).unwrap_or_default().into();
         let sent_at = message.timestamp(tags::ORIG_SENDING_TIME).unwrap_or_default();
         let age = message.timestamp(tags::SENDING_TIME).unwrap_or_default().since(sent_at);
         Some(Self {
             msg_type: message.msg_type().into(),
             client_seq: u32::try_from(message.seq().ok()?).ok()?,
-            cl_ord_id: ClOrdId::encode(message.get(tags::CL_ORD_ID)?).ok()?,
+            cl_ord_id: ClOrdId::key_of(id).ok()?,
+            strings,
             symbol: text(tags::SYMBOL),
             side: if matches!(message.get(tags::SIDE), Some(b"2" | b"5" | b"6")) {
                 Side::Sell
@@ -115,13 +120,16 @@ impl PossDupRequest {
     }
 
     /// A request that another gateway has refused by itself.
-    fn of_refused(refused: RefusedRequest, instruments: &Instruments) -> Self {
+    fn of_refused((refused, string): (RefusedRequest, Option<&str>), instruments: &Instruments) -> Self {
+        let mut strings = AttachmentBuffer::default();
+        strings.add_string(string.unwrap_or_default().as_bytes());
         let instrument = instruments.get(refused.instrument);
         let qty = fix::amount::format({ refused.qty }.0, instrument.map_or(0, |known| known.decimals.qty));
         Self {
             msg_type: [refused.msg_type].into(),
             client_seq: refused.client_seq,
             cl_ord_id: refused.cl_ord_id,
+            strings,
             symbol: instrument.map_or(NO_SYMBOL.as_bytes(), |known| known.symbol.as_bytes()).into(),
             side: refused.side,
             qty: qty.into_bytes().into(),
@@ -130,9 +138,10 @@ impl PossDupRequest {
         }
     }
 
-    /// Whether its id has more than 20 characters.
-    pub(crate) fn has_long_id(&self) -> bool {
-        self.cl_ord_id.is_encoded()
+    /// Whether these rules allow an id like its own.
+    pub(crate) fn is_allowed_by(&self, rules: Rules) -> bool {
+        (!self.cl_ord_id.is_encoded() || rules.allows_long_ids())
+            && (self.strings.get().is_empty() || rules.allows_any_id())
     }
 
     /// The engine has all ids that were used since `ids_known_since`.
@@ -190,7 +199,7 @@ impl PossDupRequest {
         fix.send(now, msg_type::BUSINESS_MESSAGE_REJECT, |f| {
             f.u64(tags::REF_SEQ_NUM, self.client_seq.into());
             f.bytes(tags::REF_MSG_TYPE, &self.msg_type);
-            f.bytes(tags::BUSINESS_REJECT_REF_ID, self.cl_ord_id.text().as_bytes());
+            f.bytes(tags::BUSINESS_REJECT_REF_ID, self.strings.get().string_of(self.cl_ord_id).as_bytes());
             f.u64(tags::BUSINESS_REJECT_REASON, reason);
             f.str(tags::TEXT, text);
         });
@@ -223,9 +232,9 @@ impl PossDupRequests {
     }
 
     /// Takes requests that another gateway has refused by itself.
-    pub(crate) fn inherit(
+    pub(crate) fn inherit<'a>(
         &mut self,
-        refused: impl Iterator<Item = RefusedRequest>,
+        refused: impl Iterator<Item = (RefusedRequest, Option<&'a str>)>,
         instruments: &Instruments,
     ) {
         for request in refused.map(|refused| PossDupRequest::of_refused(refused, instruments)) {

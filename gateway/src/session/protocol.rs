@@ -104,6 +104,11 @@ impl ClientSession {
         }
         // BusinessRejectReason (380): other, or application not available.
         let reason = if obstacle == Obstacle::Quota { 0 } else { 4 };
-        self.fix.business_reject_current(now, reason, id.text().as_str(), format_args!("{text}"));
+        self.fix.business_reject_current(
+            now,
+            reason,
+            &self.attached.get().string_of(id),
+            format_args!("{text}"),
+        );
     }
 }

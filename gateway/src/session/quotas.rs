@@ -97,7 +97,9 @@ impl Quotas {
             Ok(Request::New(_) | Request::PossResend(PossResendRequest::New(_)) | Request::Ledger(_)) => {
                 exceeded.or_else(|| quota.check_in_flight(self.unanswered.of(client)))
             }
-            Ok(Request::Quote(_)) if !always_passes => exceeded.or_else(|| quota.check_in_flight(self.unanswered.of(client))),
+            Ok(Request::Quote(_)) if !always_passes => {
+                exceeded.or_else(|| quota.check_in_flight(self.unanswered.of(client)))
+            }
             Ok(Request::MassStatus(_)) => {
                 exceeded.or_else(|| quota.check_order_list(now, self.order_lists[client] > self.answered))
             }

@@ -16,12 +16,9 @@ use wire::extension::Extended;
 use wire::{AttachmentKind, Attachments, ClOrdId, Incarnation, InstrumentId, Nanos, NodeId, Price, Qty};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
-/// Refusals in a row that are recorded, the last ones.
-const MAX_RECORDED: usize = 80;
-const _: () = assert!(
-    size_of::<Recorder>() + MAX_RECORDED * size_of::<RefusedRequest>()
-        < wire::attachment::MAX_RETURNED_LEN - 3
-);
+/// The bytes for the refusals in a row that are recorded, the last ones: 80 of them, or 22 with the longest ids.
+const MAX_RECORDED_LEN: usize = 80 * size_of::<RefusedRequest>();
+const _: () = assert!(size_of::<Recorder>() + MAX_RECORDED_LEN < wire::attachment::MAX_RETURNED_LEN - 2 * 3);
 
 /// The gateway that has recorded the refusals which follow.
 #[derive(FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
@@ -76,7 +73,8 @@ impl RefusedRequest {
             Request::MassCancel(MassCancel { client_seq, .. }) => (b'q', client_seq, none),
             Request::Status(_)
             | Request::MassStatus(_)
-            | Request::Ledger(_) | Request::Quote(_)
+            | Request::Ledger(_)
+            | Request::Quote(_)
             | Request::ReferenceData(_)
             | Request::Definitions(_) => {
                 return None;
@@ -88,18 +86,28 @@ impl RefusedRequest {
 
 /// The refusals of one session that the log does not have yet.
 #[derive(Debug, Default)]
-pub(crate) struct UnrecordedRefusals(VecDeque<RefusedRequest>);
+pub(crate) struct UnrecordedRefusals {
+    /// Each with the string of its id, if the key does not hold it.
+    requests: VecDeque<(RefusedRequest, Option<Box<str>>)>,
+    len: usize,
+}
 
 impl UnrecordedRefusals {
-    pub(super) fn add(&mut self, request: RefusedRequest) {
-        if self.0.len() == MAX_RECORDED {
-            self.0.pop_front();
+    fn add(&mut self, request: RefusedRequest, string: Option<&str>) {
+        let len =
+            |string: Option<&str>| size_of::<RefusedRequest>() + string.map_or(0, |string| 1 + string.len());
+        self.len += len(string);
+        self.requests.push_back((request, string.map(Box::from)));
+        while self.len > MAX_RECORDED_LEN
+            && let Some((_, oldest)) = self.requests.pop_front()
+        {
+            self.len -= len(oldest.as_deref());
         }
-        self.0.push_back(request);
     }
 
     pub(super) fn clear(&mut self) {
-        self.0.clear();
+        self.requests.clear();
+        self.len = 0;
     }
 }
 
@@ -107,7 +115,7 @@ impl UnrecordedRefusals {
 pub(super) fn recorded(
     attached: Attachments<'_>,
     own: Option<GatewayInstance>,
-) -> impl Iterator<Item = RefusedRequest> {
+) -> impl Iterator<Item = (RefusedRequest, Option<&str>)> {
     let record = attached
         .get(AttachmentKind::RefusedRequests)
         .and_then(|bytes| Recorder::read_from_prefix(bytes).ok());
@@ -117,6 +125,7 @@ pub(super) fn recorded(
     requests
         .chunks_exact(size_of::<RefusedRequest>())
         .filter_map(|bytes| RefusedRequest::try_read_from_bytes(bytes).ok())
+        .map(move |request| (request, attached.attached_string(request.cl_ord_id)))
 }
 
 impl ClientSessions {
@@ -125,7 +134,8 @@ impl ClientSessions {
         // A binary client learns at its next logon that the request was not executed.
         let is_recorded = self.instruments.rules.has_attachments() && self.clients[index].binary.is_none();
         if let Some(refused) = RefusedRequest::of(request, now).filter(|_| is_recorded) {
-            self.clients[index].refusals.add(refused);
+            let client = &mut self.clients[index];
+            client.refusals.add(refused, client.attached.get().attached_string(refused.cl_ord_id));
         }
     }
 
@@ -133,7 +143,7 @@ impl ClientSessions {
     #[inline]
     pub(super) fn record_refusals(&mut self, now: Nanos, index: usize, out: Out<'_>) {
         let client = &mut self.clients[index];
-        let Some(last) = client.refusals.0.back() else { return };
+        let Some((last, _)) = client.refusals.requests.back() else { return };
         if matches!(self.commands.admission.pressure(), Pressure::Full(_)) {
             return;
         }
@@ -142,8 +152,16 @@ impl ClientSessions {
         let GatewayInstance { gateway, incarnation } = self.commands.instance;
         self.commands.attached.add_with(AttachmentKind::RefusedRequests, |bytes| {
             bytes.extend_from_slice(Recorder { gateway, incarnation }.as_bytes());
-            client.refusals.0.drain(..).for_each(|request| bytes.extend_from_slice(request.as_bytes()));
+            client
+                .refusals
+                .requests
+                .iter()
+                .for_each(|(request, _)| bytes.extend_from_slice(request.as_bytes()));
         });
+        for string in client.refusals.requests.iter().filter_map(|(_, string)| string.as_ref()) {
+            self.commands.attached.add_string(string.as_bytes());
+        }
+        client.refusals.clear();
         self.commands.send(now, &question, out);
     }
 }

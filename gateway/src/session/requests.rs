@@ -59,7 +59,8 @@ const LEDGER_RESENT: &str = "it went to another gateway, and is not done because
 const QUOTES_BUSY: &str = "the exchange takes no quotes now: the earlier ones stand, and can be cancelled";
 
 /// Text (58) for a mass quote that comes again after it went to another gateway.
-const QUOTES_RESENT: &str = "it went to another gateway, and is not executed again: send the current quotes, or cancel them";
+const QUOTES_RESENT: &str =
+    "it went to another gateway, and is not executed again: send the current quotes, or cancel them";
 
 /// Bytes that are kept of a client during a pending logout.
 const MAX_UNPROCESSED_BYTES: usize = 1 << 20;
@@ -252,11 +253,11 @@ impl ClientSessions {
             (Resubmission::Orphaned, Ok(request)) => self.refuse_orphaned(now, index, &request),
             (Resubmission::FormerDay, Ok(request)) => self.refuse_former_day(now, index, &request),
             (Resubmission::FormerDayResend, Ok(request)) => {
-                let fix = &mut self.clients[index].fix;
-                fix.business_reject_current(
+                let client = &mut self.clients[index];
+                client.fix.business_reject_current(
                     now,
                     0,
-                    request.id().text().as_str(),
+                    &client.attached.get().string_of(request.id()),
                     format_args!("{FORMER_DAY}"),
                 );
             }
@@ -338,7 +339,7 @@ impl ClientSessions {
             reports::refused_order((order, attached), &self.instruments, RefusalReason::Temporary, &text)
         });
         if !ids.is_reused() {
-            return self.refuse_order(now, index, &refused, true);
+            return self.refuse_order(now, index, &refused, None);
         }
         // A report under this ClOrdID must show the order that has it, which only the engine knows.
         let has_room = !matches!(self.commands.admission.pressure(), Pressure::Full(_));
@@ -393,7 +394,9 @@ impl ClientSessions {
                 let text = if self.is_halted { LEDGER_HALTED } else { LEDGER_BUSY };
                 client.refuse_for_now(now, Obstacle::Unavailable, request.id(), text);
             }
-            Request::Quote(quote) if !quote.is_cancel() && (self.is_halted || commands.admission.overload().is_some()) => {
+            Request::Quote(quote)
+                if !quote.is_cancel() && (self.is_halted || commands.admission.overload().is_some()) =>
+            {
                 client.refuse_for_now(now, Obstacle::Unavailable, request.id(), QUOTES_BUSY);
             }
             _ if is_full => {
@@ -462,21 +465,27 @@ impl ClientSessions {
             Refusal::Unsupported => _ = fix.unsupported_current(now),
             Refusal::Field(error) => _ = fix.reject_current(now, error),
             Refusal::Id(error, why) => _ = fix.reject_current_because(now, error, format_args!("{why}")),
-            Refusal::Order(refused) => self.refuse_order(now, index, refused, true),
+            Refusal::Order(refused) => self.refuse_order(now, index, refused, None),
             Refusal::Cancel(refused) => reports::refuse_cancel(fix, now, refused, attached),
             Refusal::MassCancel(refused) => reports::refuse_mass_cancel(fix, now, refused, attached),
-            Refusal::Query(refused) => reports::refuse_query(fix, now, refused),
+            Refusal::Query(refused) => reports::refuse_query(fix, now, refused, attached),
         }
     }
 
-    /// `is_current`: the order is the client's last request, so its routing fields are at hand.
-    fn refuse_order(&mut self, now: Nanos, index: usize, refused: &RefusedOrder, is_current: bool) {
+    /// `earlier`: what is kept of the order's attachments, if it is not the client's last request.
+    fn refuse_order(
+        &mut self,
+        now: Nanos,
+        index: usize,
+        refused: &RefusedOrder,
+        earlier: Option<Attachments<'_>>,
+    ) {
         let id = self.next_report_id();
         let client = &mut self.clients[index];
         if client.binary.is_some() {
             return client.refuse_for_now(now, Obstacle::Unavailable, refused.cl_ord_id, &refused.text);
         }
-        let attached = if is_current { client.attached.get() } else { Attachments::NONE };
+        let attached = earlier.unwrap_or(client.attached.get());
         reports::refuse_order(&mut client.fix, now, &id, refused, attached);
     }
 
@@ -501,10 +510,7 @@ impl ClientSessions {
             | Request::PossResend(PossResendRequest::New(Extended { body: order, .. })) => {
                 self.refuse_too_late(now, index, order, ORPHANED);
             }
-            other => {
-                let fix = &mut self.clients[index].fix;
-                fix.business_reject_current(now, 4, other.id().text().as_str(), format_args!("{ORPHANED}"));
-            }
+            other => self.clients[index].refuse_for_now(now, Obstacle::Unavailable, other.id(), ORPHANED),
         }
     }
 
@@ -516,7 +522,7 @@ impl ClientSessions {
             reason,
             text,
         );
-        self.refuse_order(now, index, &refused, true);
+        self.refuse_order(now, index, &refused, None);
     }
 
     // -- possible duplicates --------------------------------------------------------------------------------
@@ -525,7 +531,7 @@ impl ClientSessions {
     /// engine cannot answer.
     fn queue_poss_dup(&mut self, index: usize, request: PossDupRequest) {
         // No gateway has sent an id to the exchange that other nodes cannot read.
-        let is_known = !request.has_long_id() || self.instruments.rules.allows_long_ids();
+        let is_known = request.is_allowed_by(self.instruments.rules);
         if is_known && request.id_retention(self.ids_known_since) != IdRetention::Dropped {
             self.clients[index].poss_dup.add(request);
             self.queued_poss_dups.insert(index);
@@ -576,7 +582,7 @@ impl ClientSessions {
             // Another gateway may have sent the client a refusal.
             self.clients[index].fix.set_possible_resend(true);
             match request.refused_order().filter(|_| retention == IdRetention::Kept) {
-                Some(refused) => self.refuse_order(now, index, &refused, false),
+                Some(refused) => self.refuse_order(now, index, &refused, Some(request.strings.get())),
                 None => request.refuse(&mut self.clients[index].fix, now, retention),
             }
             self.clients[index].fix.set_possible_resend(false);

@@ -65,17 +65,22 @@ fn before_rules_6_a_gateway_asks_again_for_what_it_may_have_refused_and_loses_no
 
 #[test]
 fn a_refusal_for_overload_that_was_lost_with_its_gateway_comes_from_the_next_one() {
+    // The second makes ids that 20 bytes cannot hold.
+    ["o".to_owned(), "o".repeat(100)].iter().for_each(|prefix| lose_refusals_for_overload(prefix));
+}
+
+fn lose_refusals_for_overload(prefix: &str) {
     let mut harness = gap_filling_client(HarnessConfig { in_flight_limit: 10, ..HarnessConfig::default() });
     harness.stop_reading(0);
     for nth in 0..12 {
-        harness.order(0, &format!("o{nth}"), 1, 1, "1.00");
+        harness.order(0, &format!("{prefix}{nth}"), 1, 1, "1.00");
     }
     harness.settle();
     harness.order(0, "later", 1, 1, "1.00");
     harness.settle();
     reconnect_and_order(&mut harness, "after");
     let answers = answers(&harness);
-    assert!(answers.contains(&"o11 8".to_owned()), "{answers:?}");
+    assert!(answers.contains(&format!("{prefix}11 8")), "{answers:?}");
     let names: std::collections::BTreeSet<_> =
         harness.received(0).iter().map(|report| report.get(11)).collect();
     assert_eq!((answers.len(), names.len()), (14, 14), "{answers:?}");

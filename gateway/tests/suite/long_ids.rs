@@ -45,10 +45,11 @@ fn every_answer_has_the_id_as_it_was_sent() {
 fn an_id_that_does_not_fit_is_refused_with_what_would() {
     let mut harness = with_rules_3(1);
     let id = "a".repeat(40);
-    harness.send(0, "D", &format!("11={id}|55=ABC|54=1|38=1|40=2|44=1"));
+    // No string travels with the id of a request that the gateway answers.
+    harness.send(0, "x", &format!("320={id}|559=0|55=ABC"));
     harness.settle();
-    let refusal = harness.expect_message(0, "35=3|371=11|373=5|372=D");
-    assert!(refusal.get(58).contains(&format!("ClOrdID(11)={id}: it has 40 characters")), "{refusal}");
+    let refusal = harness.expect_message(0, "35=3|371=320|373=5|372=x");
+    assert!(refusal.get(58).contains(&format!("SecurityReqID(320)={id}: it has 40 characters")), "{refusal}");
     assert!(refusal.get(58).contains("UUIDs"), "{refusal}");
 }
 

@@ -5,7 +5,8 @@ use fix::Version;
 
 /// The first client quotes, and the third one trades with it.
 fn start(version: Version) -> Harness {
-    let mut harness = Harness::with(HarnessConfig { version, ..HarnessConfig::default() }).under_latest_rules();
+    let mut harness =
+        Harness::with(HarnessConfig { version, ..HarnessConfig::default() }).under_latest_rules();
     harness.log_on([0, 2]);
     harness
 }
@@ -13,7 +14,11 @@ fn start(version: Version) -> Harness {
 /// Sends one set of entries after these fields.
 fn quote(harness: &mut Harness, fields: &str, entries: &[&str]) {
     let count = entries.len();
-    harness.send(0, "i", &format!("{fields}|296=1|302=set|311=ABC|304={count}|295={count}|{}", entries.join("|")));
+    harness.send(
+        0,
+        "i",
+        &format!("{fields}|296=1|302=set|311=ABC|304={count}|295={count}|{}", entries.join("|")),
+    );
     harness.settle();
 }
 
@@ -43,7 +48,8 @@ fn rejected_entries_are_listed_with_their_reasons() {
         let harness = &mut start(version);
         quote(harness, "117=q|301=1", &["299=good|55=ABC|132=0.95|134=1", "299=bad|55=UNKNOWN|132=1|134=1"]);
         harness.expect_message(0, "35=b|117=q|297=0|296=1|302=set|295=1|299=bad|368=1");
-        for (entry, reason) in [("132=0.951|134=1", 8), ("132=0.95", 3), ("132=1.00|133=1.00|134=1|135=1", 7)] {
+        for (entry, reason) in [("132=0.951|134=1", 8), ("132=0.95", 3), ("132=1.00|133=1.00|134=1|135=1", 7)]
+        {
             quote(harness, "117=q", &[&format!("299=e|55=ABC|{entry}")]);
             harness.expect_message(0, &format!("35=b|299=e|55=ABC|368={reason}"));
         }

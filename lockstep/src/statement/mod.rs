@@ -47,7 +47,7 @@ pub struct StatementArgs {
 }
 
 fn account_name(text: &str) -> Result<AccountName, String> {
-    AccountName::encode(text.as_bytes()).map_err(|error| error.to_string())
+    AccountName::key_of(text.as_bytes()).map_err(|error| error.to_string())
 }
 
 impl StatementArgs {

@@ -79,7 +79,9 @@ fn movement(
     let transferred = |what: &str, id: ClOrdId, [debit, credit]: [AccountId; 2], amount: i128| {
         let (amount, way, other) =
             if debit == account { (-amount, "to", credit) } else { (amount, "from", debit) };
-        let other = exchange.account_name(other).map_or_else(|| other.to_string(), |name| name.to_string());
+        let other = exchange
+            .account_name(other)
+            .map_or_else(|| other.to_string(), |name| exchange.account_string(name).to_string());
         Some((amount, format!("{what} {id} {way} {other}"), Some(id)))
     };
     match data {

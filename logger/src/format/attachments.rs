@@ -5,7 +5,7 @@ use std::fmt;
 use wire::attachment::{Amount, CancelAfter, LastPrice, NamedOrder, ShortSale};
 use wire::auction::{Call, Corridor, PriceControls};
 use wire::text::Printable;
-use wire::{AttachmentKind, Attachments};
+use wire::{AttachmentKind, Attachments, ClOrdId};
 
 /// Each attachment after a semicolon.
 pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>) -> fmt::Result {
@@ -39,8 +39,16 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     if let Some(LastPrice(price)) = attached.value() {
         write!(f, "; last price {price}")?;
     }
+    strings(f, attached)?;
     super::quotes::attachments(f, attached)?;
     super::batches::attachments(f, attached)
+}
+
+/// Each string after its key.
+pub(super) fn strings(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>) -> fmt::Result {
+    attached.strings().try_for_each(|string| {
+        write!(f, "; {} is {string:?}", ClOrdId::key_of(string.as_bytes()).unwrap_or_default())
+    })
 }
 
 fn fields(f: &mut fmt::Formatter<'_>, title: &str, bytes: &[u8]) -> fmt::Result {

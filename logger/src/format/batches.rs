@@ -95,6 +95,7 @@ fn operation(f: &mut fmt::Formatter<'_>, number: usize, operation: &Operation<'_
         write!(f, ", {:?} {:+}", leg.account, { leg.amount }.0)?;
     }
     id_check(f, operation.check)?;
+    super::attachments::strings(f, operation.attachments)?;
     details(f, operation.attachments)?;
     f.write_str(if operation.is_linked { "; linked to the next]" } else { "]" })
 }

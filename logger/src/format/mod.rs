@@ -82,7 +82,13 @@ fn frame(f: &mut fmt::Formatter<'_>, frame: &Frame<'_>) -> fmt::Result {
     let header = *frame.header();
     let role = match CommandKind::of(header.kind) {
         _ if { header.source } == OPERATORS => "operators",
-        None if matches!(ExtraCommandKind::of(header.kind), Some(ExtraCommandKind::LedgerBatch | ExtraCommandKind::MassQuote)) => "gateway",
+        None if matches!(
+            ExtraCommandKind::of(header.kind),
+            Some(ExtraCommandKind::LedgerBatch | ExtraCommandKind::MassQuote)
+        ) =>
+        {
+            "gateway"
+        }
         Some(kind) if kind.from_gateway() => "gateway",
         Some(kind) if (kind as u8) < 0x10 => "sequencer",
         _ => "node",

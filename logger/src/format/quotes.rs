@@ -4,10 +4,13 @@ use super::tables::reject;
 use std::fmt;
 use wire::Attachments;
 use wire::extra::MassQuote;
-use wire::quotes::{Protection, QuoteAction, QuoteAnswer, QuoteEntry, QuoteId, QuoteSide, QuoteStatus, RejectedEntry};
+use wire::quotes::{
+    Protection, QuoteAction, QuoteAnswer, QuoteEntry, QuoteId, QuoteSide, QuoteStatus, RejectedEntry,
+};
 
 pub(super) fn command(f: &mut fmt::Formatter<'_>, quote: &MassQuote) -> fmt::Result {
-    let MassQuote { session, client_seq, id, account, protection: Protection { fills, window_ms }, .. } = *quote;
+    let MassQuote { session, client_seq, id, account, protection: Protection { fills, window_ms }, .. } =
+        *quote;
     let action = match quote.action {
         QuoteAction::Cancel => "cancel quotes",
         QuoteAction::CancelAll => "cancel all quotes",
@@ -34,13 +37,17 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     let Some(answer) = attached.value::<QuoteAnswer>() else { return Ok(()) };
     match (answer.status, answer.reason()) {
         (_, Some(reason)) => write!(f, "; the mass quote is rejected, {}", reject(reason)),
-        (QuoteStatus::Suspended, _) => f.write_str("; the mass quote is rejected, the protection is not reset"),
+        (QuoteStatus::Suspended, _) => {
+            f.write_str("; the mass quote is rejected, the protection is not reset")
+        }
         (QuoteStatus::Pulled, _) => f.write_str("; the protection has pulled these quotes"),
         _ => f.write_str("; answers a mass quote"),
     }?;
     for entry in RejectedEntry::all_of(attached) {
         for (side, reason) in ["bid", "offer"].into_iter().zip(entry.reasons()) {
-            reason.map_or(Ok(()), |reason| write!(f, "; the {side} of {:?} is rejected, {}", entry.name.id, reject(reason)))?;
+            reason.map_or(Ok(()), |reason| {
+                write!(f, "; the {side} of {:?} is rejected, {}", entry.name.id, reject(reason))
+            })?;
         }
     }
     Ok(())

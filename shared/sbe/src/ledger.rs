@@ -238,9 +238,12 @@ impl Operation {
             OperationKind::Send => size_of::<batch::Remit>(),
         };
         let value_date = if self.value_date == Nanos(0) { 0 } else { size_of::<ValueDate>() };
+        let attached = |string: &Text| if wire::strings::is_attached(string) { 1 + string.len() } else { 0 };
+        let has_name = self.kind == OperationKind::Open && self.from_account != self.operation_id;
+        let strings = attached(&self.operation_id) + if has_name { attached(&self.from_account) } else { 0 };
         batch::operation_len(
             body,
-            [self.legs.len() * size_of::<batch::Leg>(), self.metadata.len(), value_date],
+            [strings, self.legs.len() * size_of::<batch::Leg>(), self.metadata.len(), value_date],
         )
     }
 

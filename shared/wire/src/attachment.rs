@@ -39,6 +39,8 @@ pub enum AttachmentKind {
     RefusedRequests = 0x07,
     /// [`QuoteId`](crate::quotes::QuoteId).
     QuoteId = 0x08,
+    /// The [strings](crate::strings) of ids and account names that 20 bytes cannot hold.
+    Strings = 0x09,
     /// [`NamedOrder`].
     NamedOrder = 0x80,
     /// [`CancelAfter`].
@@ -165,7 +167,10 @@ impl<'a> Attachments<'a> {
         let (rest, length) = bytes.split_last_chunk::<TRAILER_LEN>()?;
         let (body, attachments) = rest.split_at(rest.len().checked_sub(u16::from_le_bytes(*length).into())?);
         Self::read(attachments)
-            .filter(|found| !found.is_empty() && (found.0.len() <= MAX_RETURNED_LEN || found.returned().0.len() <= MAX_RETURNED_LEN))
+            .filter(|found| {
+                !found.is_empty()
+                    && (found.0.len() <= MAX_RETURNED_LEN || found.returned().0.len() <= MAX_RETURNED_LEN)
+            })
             .map(|found| (body, found))
     }
 
@@ -286,6 +291,21 @@ impl AttachmentBuffer {
     /// Adds these bytes, unless there are none. The kind must not be there yet.
     pub fn add_bytes(&mut self, kind: AttachmentKind, value: &[u8]) {
         self.add_with(kind, |to| to.extend_from_slice(value));
+    }
+
+    /// Appends to the value of this kind, or adds one. It must stay below 64 KiB.
+    pub(crate) fn extend(&mut self, kind: AttachmentKind, parts: &[&[u8]]) {
+        let lower = self.get().iter().take_while(|(found, _)| *found < kind as u8);
+        let at: usize = lower.map(|(_, value)| HEAD_LEN + value.len()).sum();
+        let before = self.get().get(kind).map(<[u8]>::len);
+        if before.is_none() {
+            self.0.splice(at..at, [kind as u8, 0, 0]);
+        }
+        let (end, len) = (at + HEAD_LEN + before.unwrap_or(0), self.0.len());
+        self.0.splice(end..end, parts.iter().copied().flatten().copied());
+        let length =
+            u16::try_from(before.unwrap_or(0) + self.0.len() - len).expect("the caller limits the value");
+        self.0[at + 1..at + HEAD_LEN].copy_from_slice(&length.to_le_bytes());
     }
 
     /// Adds what `write` appends, unless that is nothing. The kind must not be there yet.

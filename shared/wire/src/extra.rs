@@ -7,7 +7,10 @@ use crate::batch::LedgerRights;
 use crate::bodies::bodies;
 use crate::quotes::{Protection, QuoteAction};
 use crate::terms::{OperatorAction, PostOnly, SelfTrade};
-use crate::{AccountId, ClOrdId, Command, CommandKind, FrameError, InstrumentId, ParticipantId, Price, Rules, SessionId};
+use crate::{
+    AccountId, ClOrdId, Command, CommandKind, FrameError, InstrumentId, ParticipantId, Price, Rules,
+    SessionId,
+};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// A fixed-layout body of this table.
@@ -134,7 +137,9 @@ impl<'a> AnyCommand<'a> {
     pub const fn from_gateway(&self) -> bool {
         match self {
             Self::Base(command) => command.kind().from_gateway(),
-            Self::Extra(command) => matches!(command, ExtraCommand::LedgerBatch(_) | ExtraCommand::MassQuote(_)),
+            Self::Extra(command) => {
+                matches!(command, ExtraCommand::LedgerBatch(_) | ExtraCommand::MassQuote(_))
+            }
         }
     }
 

@@ -40,6 +40,7 @@ pub mod position;
 pub mod prelude;
 pub mod quotes;
 mod rules;
+pub mod strings;
 pub mod terms;
 pub mod text;
 pub mod units;

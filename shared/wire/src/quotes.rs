@@ -70,7 +70,9 @@ pub enum QuoteAction {
 }
 
 /// When a participant's quotes are pulled: at so many fills in a window that begins with the first of them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
+)]
 #[repr(C, packed)]
 pub struct Protection {
     /// The number of fills; 0 for no protection.
@@ -80,7 +82,9 @@ pub struct Protection {
 }
 
 /// One side of an entry.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
+)]
 #[repr(C, packed)]
 pub struct QuoteSide {
     /// The limit.
@@ -90,7 +94,9 @@ pub struct QuoteSide {
 }
 
 /// How a client names an entry.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
+)]
 #[repr(C, packed)]
 pub struct EntryName {
     /// QuoteSetID (FIX 302); may be empty.
@@ -102,7 +108,9 @@ pub struct EntryName {
 }
 
 /// The bid and the offer in one instrument.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
+)]
 #[repr(C, packed)]
 pub struct QuoteEntry {
     /// Its ids and instrument.
@@ -119,8 +127,10 @@ impl QuoteEntry {
     /// The entries that are attached to a mass quote; `None` if the attachments are not valid for one.
     #[must_use]
     pub fn all_of(attached: Attachments<'_>) -> Option<&[Self]> {
-        let entries = <[Self]>::ref_from_bytes(attached.get(AttachmentKind::QuoteEntries).unwrap_or_default()).ok()?;
-        let has_room = attached.returned().bytes().len() <= MAX_RETURNED_LEN && attached.get(QuoteId::KIND).is_none();
+        let entries =
+            <[Self]>::ref_from_bytes(attached.get(AttachmentKind::QuoteEntries).unwrap_or_default()).ok()?;
+        let has_room =
+            attached.returned().bytes().len() <= MAX_RETURNED_LEN && attached.get(QuoteId::KIND).is_none();
         (has_room && entries.len() <= MAX_QUOTES).then_some(entries)
     }
 
@@ -160,7 +170,10 @@ impl RejectedEntry {
     /// Those that are attached to the answer of a mass quote.
     #[must_use]
     pub fn all_of(attached: Attachments<'_>) -> &[Self] {
-        attached.get(AttachmentKind::RejectedEntries).and_then(|bytes| <[Self]>::ref_from_bytes(bytes).ok()).unwrap_or_default()
+        attached
+            .get(AttachmentKind::RejectedEntries)
+            .and_then(|bytes| <[Self]>::ref_from_bytes(bytes).ok())
+            .unwrap_or_default()
     }
 
     /// Why the bid and the offer were rejected.

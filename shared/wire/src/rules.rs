@@ -90,6 +90,8 @@ behaviours! {
     protects_transit_accounts since 6;
     /// Up to 10,000 holds expire before one command, not 100.
     expires_holds_promptly since 6;
+    /// An id or an account name can be any string of up to 128 bytes.
+    allows_any_id since 6;
     /// Clients send mass quotes.
     has_quotes since 6;
     /// A currency can have up to 18 decimals, not 12.

@@ -184,6 +184,7 @@ impl Exchange {
                 for kind in kinds {
                     attached.add_bytes(*kind, operation.attachments.get(*kind).unwrap_or_default());
                 }
+                operation.strings().for_each(|string| _ = attached.add_string(string.as_bytes()));
             }
             if matches!(operation.action, Action::Link(_))
                 || operation.attachments.get(AttachmentKind::Partner).is_some()

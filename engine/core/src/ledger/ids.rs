@@ -123,7 +123,8 @@ impl RequestIds {
             |entry| ids.get(entry.wrapping_sub(oldest) as usize).map_or(0, &hash_of),
         );
         // They lie all over the memory, and have a few requests' time to arrive.
-        for entry in self.index.next_to_move(len as usize + GROWTH_NOTICE).iter().filter(|_| !self.is_full()) {
+        for entry in self.index.next_to_move(len as usize + GROWTH_NOTICE).iter().filter(|_| !self.is_full())
+        {
             self.get(*entry).into_iter().for_each(|used| prefetch(std::slice::from_ref(used), 0));
         }
     }

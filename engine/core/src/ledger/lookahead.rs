@@ -137,7 +137,9 @@ impl Ledger {
     /// Lets the operations of a batch take both steps, all at once.
     pub(super) fn prefetch_batch(&self, participant: ParticipantId, operations: &[Operation<'_>]) {
         let names = |operation: &Operation<'_>| match operation.action {
-            Action::Transfer(transfer) => Some([&transfer.debit, &transfer.credit].map(|name| self.hash_name(name))),
+            Action::Transfer(transfer) => {
+                Some([&transfer.debit, &transfer.credit].map(|name| self.hash_name(name)))
+            }
             _ => None,
         };
         for operation in operations {

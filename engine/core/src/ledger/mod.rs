@@ -36,6 +36,7 @@ mod requests;
 mod sent_money;
 mod settings;
 mod shares;
+pub(crate) mod strings;
 mod transfers;
 
 pub(crate) use accounts::{AccountTerms, LedgerAccounts};
@@ -72,6 +73,7 @@ pub(crate) struct Ledger {
     /// Accounts that have moved, with the account that stands for their cluster here.
     pub(crate) moved: BTreeMap<AccountId, AccountId>,
     pub(crate) settings: Settings,
+    pub(crate) strings: strings::Strings,
     /// Mixed into every hash, so that clients cannot choose names and ids that collide. It decides where an entry lies in memory, and is
     /// not part of the state.
     pub(crate) seed: u64,
@@ -89,6 +91,7 @@ impl Ledger {
             ids: RequestIds::new(limits.names),
             moved: BTreeMap::new(),
             settings: Settings::default(),
+            strings: strings::Strings::default(),
             scratch: changes::Scratch::default(),
             seed: 0,
             lookahead: Lookahead::default(),

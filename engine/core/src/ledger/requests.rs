@@ -5,7 +5,9 @@ use super::answers::{Refusal, Request, Sender};
 use super::{Outcome, UsedId};
 use crate::exchange::{CommandContext, Exchange};
 use smallvec::SmallVec;
-use wire::batch::{Action, Fingerprints, Leg, Legs, MAX_OPERATIONS, Operation, Operations, Partner, RefusalDetail, Reverses};
+use wire::batch::{
+    Action, Fingerprints, Leg, Legs, MAX_OPERATIONS, Operation, Operations, Partner, RefusalDetail, Reverses,
+};
 use wire::command::{HoldAction, MAX_LEGS, TransferLegs};
 use wire::event::RejectReason;
 use wire::extension::LedgerIdCheck;
@@ -72,6 +74,7 @@ impl Exchange {
         let operation = Operation { check: check.unwrap_or(operation.check), ..operation };
         let request = Request::new(sender, operation, fingerprint, 1, context.events.outbound());
         self.execute_chain(&Some(request).into_iter(), refused, context);
+        self.ledger.drop_unused_strings();
     }
 
     /// Executes the chains of a batch, one after the other. With `is_quarantined` they are only refused.
@@ -102,6 +105,7 @@ impl Exchange {
             }
             before += chain.len() as u8;
         }
+        self.ledger.drop_unused_strings();
     }
 
     /// The sender, and why none of its requests is executed.

@@ -46,6 +46,7 @@ impl Exchange {
         let payer = self.change_cash(debit, currency, -amount.0, amount.0);
         let hold = self.new_hold(request, HoldKind::Sent, (debit, via), (currency, amount), context.seq);
         self.add_hold(hold.labelled(Label { code, reference }, self.rules), Nanos(0));
+        self.ledger.strings.keep((participant, id), request, context.attachments);
         if request.rebook.is_some() && id.is_forwarded() {
             self.ledger.settings.rebooked.insert((participant, id), amount);
         }

@@ -3,7 +3,7 @@
 use super::answers::{Answer, Refusal, Request, add_label, of_leg};
 use super::balances::account_number;
 use super::moved_accounts::Received;
-use super::{HOUSE_ACCOUNTS, Hold, HoldKind, is_valid_name};
+use super::{HOUSE_ACCOUNTS, Hold, HoldKind, is_valid_name, strings};
 use crate::exchange::{CommandContext, Exchange};
 use crate::limits::MAX_MONEY;
 use wire::batch::{
@@ -11,7 +11,7 @@ use wire::batch::{
 };
 use wire::command::{AmountRule, HoldAction, TransferMode};
 use wire::event::{AccountOpened, HoldResolved, LegPosted, MoneyTransferred, RejectReason};
-use wire::{AccountId, ClOrdId, CurrencyId, Money, Nanos, SessionId};
+use wire::{AccountId, AttachmentBuffer, ClOrdId, CurrencyId, Money, Nanos, SessionId};
 
 /// The most holds that expire before one command: at most some milliseconds of work.
 const EXPIRED_AT_ONCE: usize = 10_000;
@@ -50,6 +50,7 @@ impl Exchange {
             return Err(RejectReason::BookFull.into());
         }
         let account = self.add_account(name, participant);
+        self.ledger.strings.keep(strings::of_account(name), request, context.attachments);
         let body = AccountOpened { account, participant, name, request: id };
         self.answer_request(context, (request, Answer::Executed), None, &body, |_| {});
         Ok(())
@@ -101,6 +102,7 @@ impl Exchange {
             let hold =
                 self.new_hold(request, HoldKind::Transfer, (debit, credit), (currency, amount), context.seq);
             self.add_hold(hold.labelled(label, self.rules), expires);
+            self.ledger.strings.keep((request.participant, id), request, context.attachments);
         }
         let body = MoneyTransferred {
             id,
@@ -233,7 +235,11 @@ impl Exchange {
             debit_withheld: payer.withheld,
             credit_available: payee.available,
         };
-        let details = |to: &mut _| add_label(to, label);
+        let string = self.ledger.strings.release((participant, id));
+        let details = |to: &mut AttachmentBuffer| {
+            add_label(to, label);
+            string.iter().for_each(|string| _ = to.add_string(string.as_bytes()));
+        };
         match request {
             Some(request) => {
                 self.answer_request(context, (request, Answer::Executed), Some(credit), &body, details);
@@ -255,9 +261,10 @@ impl Exchange {
     pub(crate) fn expire_holds(&mut self, context: &mut CommandContext<'_>) {
         let most = if self.rules.expires_holds_promptly() { EXPIRED_AT_ONCE } else { EXPIRED_AT_ONCE_BEFORE };
         for _ in 0..most {
-            let Some(at) = self.ledger.holds.due(context.timestamp) else { return };
+            let Some(at) = self.ledger.holds.due(context.timestamp) else { break };
             let end = HoldEnd { posted: Money(0), action: HoldAction::Expire, request: None, reason: 0 };
             self.end_hold(at, &end, context);
         }
+        self.ledger.drop_unused_strings();
     }
 }

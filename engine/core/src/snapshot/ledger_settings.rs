@@ -18,6 +18,8 @@ records! {
     LinkRecord { via: AccountId, link: LinkState, }
     MovesRecord { account: AccountId, currency: CurrencyId, moves: u32, }
     RebookedRecord { participant: ParticipantId, id: ClOrdId, amount: Money, }
+    /// `length` bytes of the string follow it.
+    StringRecord { participant: ParticipantId, length: u8, }
     MovementRecord { id: ClOrdId, fields: u64, }
 }
 
@@ -64,7 +66,12 @@ impl Exchange {
             to,
             rebooked.map(|(&(participant, id), &amount)| RebookedRecord { participant, id, amount }),
         )?;
-        write_section(to, settings.movements.iter().map(|(&id, &fields)| MovementRecord { id, fields }))
+        write_section(to, settings.movements.iter().map(|(&id, &fields)| MovementRecord { id, fields }))?;
+        to.write_all(&(self.ledger.strings.kept.len() as u64).to_le_bytes())?;
+        self.ledger.strings.kept.iter().try_for_each(|(&(participant, _), string)| {
+            to.write_all(StringRecord { participant, length: string.len() as u8 }.as_bytes())?;
+            to.write_all(string.as_bytes())
+        })
     }
 
     pub(super) fn read_ledger_settings(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
@@ -109,6 +116,20 @@ impl Exchange {
         })?;
         read_section(from, "movements", |MovementRecord { id, fields }| {
             once(settings.movements.insert(id, fields).is_some())
-        })
+        })?;
+        let (section, mut buffer) = ("strings", [0; 1 << u8::BITS]);
+        for _ in 0..read_record::<u64>(from, section)? {
+            let StringRecord { participant, length } = read_record(from, section)?;
+            let bytes = &mut buffer[..length.into()];
+            from.read_exact(bytes)?;
+            let key = ClOrdId::key_of(bytes)
+                .ok()
+                .map(|key| (participant, key))
+                .filter(|key| self.ledger.has_key(*key));
+            let (key, string) =
+                key.zip(std::str::from_utf8(bytes).ok()).ok_or(SnapshotError::Record { section })?;
+            self.ledger.strings.kept.insert(key, string.into());
+        }
+        Ok(())
     }
 }

@@ -120,7 +120,14 @@ impl Exchange {
             to,
             self.protections.makers.iter().map(|(&(participant, session), state)| {
                 let ProtectionState { limit, window_began, fills, is_suspended } = *state;
-                ProtectionRecord { participant, session, limit, window_began, fills, is_suspended: is_suspended.into() }
+                ProtectionRecord {
+                    participant,
+                    session,
+                    limit,
+                    window_began,
+                    fills,
+                    is_suspended: is_suspended.into(),
+                }
             }),
         )?;
         let orders = self.slots_in_queue_order().map(|slot| self.orders.order(slot));
@@ -161,7 +168,8 @@ impl Exchange {
         })?;
         read_section(from, "protections", |record: ProtectionRecord| {
             let ProtectionRecord { participant, session, limit, window_began, fills, is_suspended } = record;
-            let state = ProtectionState { limit, window_began, fills, is_suspended: is_suspended == Flag::Yes };
+            let state =
+                ProtectionState { limit, window_began, fills, is_suspended: is_suspended == Flag::Yes };
             self.protections.makers.insert((participant, session), state).is_none().then_some(())
         })?;
         let slots: BTreeMap<OrderId, Slot> =

@@ -653,3 +653,40 @@ impl Books {
             exchange::Replica::restore(restored, exchange::EventSink::with_capacity(4), checkpoint);
     }
 }
+
+#[test]
+fn the_strings_of_accounts_and_open_holds_survive_a_failed_chain_and_a_snapshot_and_no_others_stay() {
+    let [account, undone, held] = ["Müller", "Möller", "Reservierung für Anna"];
+    let key = |string: &str| ClOrdId::key_of(string.as_bytes()).unwrap().to_string();
+    let with = |mut op: Op, string: &str| {
+        op.attached.add_string(string.as_bytes());
+        op
+    };
+    let mut books = Books::new();
+    books.run(
+        ALICE,
+        &[with(open("o3", &key(account)), account), with(hold(&key(held), "alice", "shop", 10), held)],
+    );
+    let failing = [
+        with(open("o4", &key(undone)), undone),
+        end("void", &key(held), HoldAction::Void),
+        pay("much", "alice", "shop", 9_999),
+    ];
+    books.run(ALICE, &chain(failing));
+    let snapshot = |books: &Books| {
+        let mut bytes = Vec::new();
+        books.exchange().snapshot(&mut bytes).unwrap();
+        bytes
+    };
+    let has = |bytes: &[u8]| {
+        [account, undone, held]
+            .map(|string| bytes.windows(string.len()).any(|found| found == string.as_bytes()))
+    };
+    let bytes = snapshot(&books);
+    assert_eq!(has(&bytes), [true, false, true]);
+    let restored = Exchange::new(LIMITS).unwrap().restore(&mut &bytes[..]).unwrap();
+    assert_eq!(&*restored.account_string(account_name(&key(account))), account);
+    books.run(ALICE, &[end("post", &key(held), HoldAction::Post)]);
+    assert_eq!(has(books.0.replica.events().next().unwrap()), [false, false, true]);
+    assert_eq!(has(&snapshot(&books)), [true, false, false]);
+}

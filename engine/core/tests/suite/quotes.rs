@@ -1,15 +1,21 @@
 //! Mass quotes and market-maker protection.
 
 use exchange::{Exchange, StateMachine};
-use test_exchange::support::*;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;
+use test_exchange::support::*;
 use wire::command::*;
 use wire::event::RejectReason;
 use wire::extra::MassQuote;
-use wire::quotes::{EntryName, Protection, QuoteAction, QuoteAnswer, QuoteEntry, QuoteSide, QuoteStatus, RejectedEntry, reported_id};
-use wire::{AccountId, AttachmentBuffer, AttachmentKind, Event, EventData, ExtraCommandKind, InstrumentId, MAX_FRAME_LEN, Nanos, Price, Qty, Rules, SessionId};
+use wire::quotes::{
+    EntryName, Protection, QuoteAction, QuoteAnswer, QuoteEntry, QuoteSide, QuoteStatus, RejectedEntry,
+    reported_id,
+};
+use wire::{
+    AccountId, AttachmentBuffer, AttachmentKind, Event, EventData, ExtraCommandKind, InstrumentId,
+    MAX_FRAME_LEN, Nanos, Price, Qty, Rules, SessionId,
+};
 use zerocopy::IntoBytes;
 
 const OTHER: InstrumentId = InstrumentId(2);
@@ -51,12 +57,22 @@ fn protected(session: SessionId, fills: u32, window_ms: u32) -> MassQuote {
 /// Each side is a quantity and a price.
 fn entry(id: &str, instrument: InstrumentId, bid: (u64, i64), offer: (u64, i64)) -> QuoteEntry {
     let side = |(qty, price)| QuoteSide { price: Price(price), qty: Qty(qty) };
-    QuoteEntry { name: EntryName { id: cl_ord_id(id), instrument, ..EntryName::default() }, bid: side(bid), offer: side(offer), refusal: 0 }
+    QuoteEntry {
+        name: EntryName { id: cl_ord_id(id), instrument, ..EntryName::default() },
+        bid: side(bid),
+        offer: side(offer),
+        refusal: 0,
+    }
 }
 
 fn stamp(venue: &mut TestVenue, command: &MassQuote, entries: &[QuoteEntry]) -> Vec<u8> {
     let (mut bytes, mut attached) = ([0; MAX_FRAME_LEN], AttachmentBuffer::default());
-    let length = wire::frame::write_any(&mut bytes, Log::origin(GATEWAY, INCARNATION), ExtraCommandKind::MassQuote as u8, command.as_bytes());
+    let length = wire::frame::write_any(
+        &mut bytes,
+        Log::origin(GATEWAY, INCARNATION),
+        ExtraCommandKind::MassQuote as u8,
+        command.as_bytes(),
+    );
     let mut bytes = bytes[..length].to_vec();
     attached.add_bytes(AttachmentKind::QuoteEntries, entries.as_bytes());
     wire::frame::attach(&mut bytes, attached.get());
@@ -70,8 +86,18 @@ fn quote(venue: &mut TestVenue, command: &MassQuote, entries: &[QuoteEntry]) -> 
     last_events(venue)
 }
 
-fn take(venue: &mut TestVenue, id: &str, instrument: InstrumentId, side: Side, qty: u64, price: i64) -> Vec<String> {
-    venue.send(&for_account(VAULT, with_terms(order(BOB, id, side, qty, price), |terms| terms.instrument = instrument)));
+fn take(
+    venue: &mut TestVenue,
+    id: &str,
+    instrument: InstrumentId,
+    side: Side,
+    qty: u64,
+    price: i64,
+) -> Vec<String> {
+    venue.send(&for_account(
+        VAULT,
+        with_terms(order(BOB, id, side, qty, price), |terms| terms.instrument = instrument),
+    ));
     venue.audit();
     last_events(venue)
 }
@@ -90,8 +116,16 @@ fn last_events(venue: &TestVenue) -> Vec<String> {
             EventData::Filled(body) => (body.order, format!("filled {}", { body.last_qty })),
             EventData::MassCancelled(body) => {
                 let answer: QuoteAnswer = attached.value().unwrap();
-                let rejected = RejectedEntry::all_of(attached).iter().map(|entry| format!(", {} {:?}", entry.name.id, entry.reasons()));
-                return format!("{}: {:?} {}{}", { event.header().session }, answer.status, { body.count }, rejected.collect::<String>());
+                let rejected = RejectedEntry::all_of(attached)
+                    .iter()
+                    .map(|entry| format!(", {} {:?}", entry.name.id, entry.reasons()));
+                return format!(
+                    "{}: {:?} {}{}",
+                    { event.header().session },
+                    answer.status,
+                    { body.count },
+                    rejected.collect::<String>()
+                );
             }
             other => return format!("{:?}", other.kind()),
         };
@@ -108,9 +142,15 @@ fn sides(venue: &TestVenue) -> [Vec<(i64, u64, u32)>; 2] {
 #[test]
 fn new_quotes_replace_both_old_ones_before_they_can_trade_with_them() {
     let venue = &mut start(|_| {});
-    assert_eq!(quote(venue, &request(ALICE), &[entry("a", ACME, (10, 95), (20, 100))]), ["[a Buy accepted]", "[a Sell accepted]", "1: Accepted 0"]);
+    assert_eq!(
+        quote(venue, &request(ALICE), &[entry("a", ACME, (10, 95), (20, 100))]),
+        ["[a Buy accepted]", "[a Sell accepted]", "1: Accepted 0"]
+    );
     let moved = quote(venue, &request(ALICE), &[entry("b", ACME, (10, 105), (20, 110))]);
-    assert_eq!(moved, ["[a Buy cancelled]", "[a Sell cancelled]", "[b Buy accepted]", "[b Sell accepted]", "1: Accepted 2"]);
+    assert_eq!(
+        moved,
+        ["[a Buy cancelled]", "[a Sell cancelled]", "[b Buy accepted]", "[b Sell accepted]", "1: Accepted 2"]
+    );
     quote(venue, &request(CAROL), &[entry("c", ACME, (10, 105), (0, 0))]);
     quote(venue, &request(ALICE), &[entry("d", ACME, (10, 105), (0, 0))]);
     assert_eq!(sides(venue), [vec![(105, 20, 2)], vec![]], "each session has its own");
@@ -130,11 +170,16 @@ fn a_quote_keeps_its_place_unless_its_price_changes_or_it_grows() {
 
 #[test]
 fn a_rejected_side_leaves_no_old_quote() {
-    let refused = QuoteEntry { refusal: RejectReason::OffTick as u8, ..entry("b", ACME, (10, 95), (10, 100)) };
+    let refused =
+        QuoteEntry { refusal: RejectReason::OffTick as u8, ..entry("b", ACME, (10, 95), (10, 100)) };
     let cases = [
         (entry("b", ACME, (10, 96), (10, 100)), "1: Accepted 1, b [Some(OffTick), None]", 1),
         (entry("b", ACME, (5, 95), (10, 100)), "1: Accepted 1, b [Some(OffLot), None]", 1),
-        (entry("b", ACME, (10, 100), (10, 100)), "1: Accepted 2, b [Some(UnsupportedOrder), Some(UnsupportedOrder)]", 0),
+        (
+            entry("b", ACME, (10, 100), (10, 100)),
+            "1: Accepted 2, b [Some(UnsupportedOrder), Some(UnsupportedOrder)]",
+            0,
+        ),
         (refused, "1: Accepted 2, b [Some(OffTick), Some(OffTick)]", 0),
     ];
     for (new, answer, offers) in cases {
@@ -149,7 +194,13 @@ fn a_rejected_side_leaves_no_old_quote() {
 fn quotes_end_as_orders_do_and_only_a_mass_quote_changes_them() {
     let endings: [fn(&mut TestVenue); 5] = [
         |venue| _ = quote(venue, &MassQuote { action: QuoteAction::CancelAll, ..request(ALICE) }, &[]),
-        |venue| _ = quote(venue, &MassQuote { action: QuoteAction::Cancel, ..request(ALICE) }, &[entry("x", ACME, (10, 95), (0, 0))]),
+        |venue| {
+            _ = quote(
+                venue,
+                &MassQuote { action: QuoteAction::Cancel, ..request(ALICE) },
+                &[entry("x", ACME, (10, 95), (0, 0))],
+            )
+        },
         |venue| _ = venue.send(&mass_cancel(ALICE, "all", MassScope::Session)),
         |venue| _ = venue.kill_switch(HOUSE, Trading::Stopped),
         |venue| _ = venue.go_through(&[Phase::ClosingAuction, Phase::Closed]),
@@ -178,7 +229,10 @@ fn too_many_fills_pull_the_quotes_of_all_sessions_of_the_participant_until_it_re
     assert_eq!(take(venue, "2", ACME, Side::Sell, 10, 95).len(), 3);
     quote(venue, &protected(ALICE, 2, 100), &both);
     let events = take(venue, "3", OTHER, Side::Sell, 10, 95);
-    assert_eq!(events[3..], ["a Buy cancelled", "b Buy cancelled", "1: Pulled 2", "c Sell cancelled", "3: Pulled 1"]);
+    assert_eq!(
+        events[3..],
+        ["a Buy cancelled", "b Buy cancelled", "1: Pulled 2", "c Sell cancelled", "3: Pulled 1"]
+    );
     // This one was sent before the notice arrived.
     assert_eq!(quote(venue, &request(CAROL), &both), ["3: Suspended 0"]);
     assert_eq!(sides(venue), [vec![(50, 10, 1)], vec![]], "orders stay");
@@ -203,7 +257,10 @@ fn the_protection_acts_between_the_entries_of_one_mass_quote() {
 fn a_mass_quote_of_another_gateway_changes_nothing() {
     let venue = &mut start(|_| {});
     venue.send_from(wire::NodeId(11), INCARNATION, &logon(ALICE));
-    assert_eq!(quote(venue, &request(ALICE), &[entry("a", ACME, (10, 95), (0, 0))]), [format!("1: {:?} 0", QuoteStatus::Rejected)]);
+    assert_eq!(
+        quote(venue, &request(ALICE), &[entry("a", ACME, (10, 95), (0, 0))]),
+        [format!("1: {:?} 0", QuoteStatus::Rejected)]
+    );
 }
 
 fn restored(exchange: &Exchange, limits: exchange::Limits) -> Exchange {
@@ -235,12 +292,18 @@ fn random_quotes_keep_the_invariants_also_after_a_restart() {
             let entries: Vec<_> = (0..3).map(|_| entry("e", ACME, side(90), side(100))).collect();
             let entries = &entries[random.random_range(0..3)..];
             let self_trade = SelfTrade::ALL[random.random_range(0..SelfTrade::ALL.len())];
-            let command = MassQuote { self_trade, resets_protection: random.random_ratio(1, 3), ..protected(session, 3, 10) };
+            let command = MassQuote {
+                self_trade,
+                resets_protection: random.random_ratio(1, 3),
+                ..protected(session, 3, 10)
+            };
             let frame = stamp(venue, &command, entries);
             let mut copy = restored(venue.replica.machine(), limits);
             let mut sink = exchange::EventSink::with_capacity(8);
             // The numbers of quotes follow from those of events.
-            (1..venue.replica.outbound().0).for_each(|_| sink.announce(&wire::event::RulesActivated { rules: Rules(6), reserved: [0; 4] }));
+            (1..venue.replica.outbound().0).for_each(|_| {
+                sink.announce(&wire::event::RulesActivated { rules: Rules(6), reserved: [0; 4] })
+            });
             execute(&mut copy, &wire::Frame::read(&frame).unwrap(), &mut sink);
             venue.apply(&frame);
             venue.audit();
@@ -252,7 +315,10 @@ fn random_quotes_keep_the_invariants_also_after_a_restart() {
             stated.insert(session, *entries.last().unwrap());
             for side in [Side::Buy, Side::Sell] {
                 for (price, qty, _) in book(venue, side) {
-                    let quotes = stated.values().map(|entry| entry.side(side)).filter(|quote| { quote.price } == Price(price));
+                    let quotes = stated
+                        .values()
+                        .map(|entry| entry.side(side))
+                        .filter(|quote| { quote.price } == Price(price));
                     assert!(qty <= quotes.map(|quote| { quote.qty }.0).sum(), "seed {seed}: {events:?}");
                 }
             }

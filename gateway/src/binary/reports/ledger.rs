@@ -38,7 +38,7 @@ pub(super) fn report(
                 currency: ended.currency,
                 posted: ended.posted,
                 released: ended.released,
-                operation_id: text(ended.hold),
+                operation_id: text(ended.hold, attached),
             };
             connection.send(now, &message);
         }

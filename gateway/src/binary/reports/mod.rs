@@ -11,7 +11,7 @@ use crate::exchange::reference_data::Instruments;
 use crate::fix::reports::is_unreported;
 use sbe::Text;
 use sbe::session::{Currency, Instrument, ReferenceData};
-use wire::{ClOrdId, Event, FrameError, InstrumentId, Nanos};
+use wire::{Attachments, ClOrdId, Event, FrameError, InstrumentId, Nanos};
 
 /// Instruments in one message.
 const MAX_INSTRUMENTS: usize = 500;
@@ -26,17 +26,19 @@ pub(crate) fn report(
     event: &Event<'_>,
 ) -> Result<(), FrameError> {
     let data = event.data()?;
-    if !ledger::report(connection, now, event, &data)
-        && !is_unreported(event)
-    {
+    if !ledger::report(connection, now, event, &data) && !is_unreported(event) {
         orders::report(connection, now, event, &data);
     }
     Ok(())
 }
 
 #[inline]
-fn text(id: ClOrdId) -> Text {
-    if id.is_encoded() { id.text().as_bytes().into() } else { id.as_bytes().into() }
+fn text(id: ClOrdId, attached: Attachments<'_>) -> Text {
+    if id.is_encoded() || id.is_hashed() {
+        attached.string_of(id).as_bytes().into()
+    } else {
+        id.as_bytes().into()
+    }
 }
 
 /// Answers the connection's last message with all currencies, and the instruments from `first` on.

@@ -5,8 +5,8 @@ use crate::binary::connection::BinaryConnection;
 use sbe::Text;
 use sbe::orders::{ExecutionKind, ExecutionReport, MassCancelReport, RequestKind, RequestRejected};
 use sbe::quotes::{QuoteReport, RejectedQuote};
-use wire::quotes::{QuoteAnswer, RejectedEntry, reported_id};
 use wire::event::{EventHeader, OrderStatus, OrderView, RejectReason, ResponseTo, TradeSide};
+use wire::quotes::{QuoteAnswer, RejectedEntry, reported_id};
 use wire::terms::{Side, Terms};
 use wire::{
     AccountId, ClOrdId, Event, EventData, EventExtension, InstrumentId, Money, Nanos, Notional, OrderId,
@@ -24,13 +24,28 @@ pub(super) fn report(connection: &mut BinaryConnection, now: Nanos, event: &Even
         connection.send(now, &report);
     } else if let EventData::MassCancelled(done) = data {
         let (report, event, transact_time) = ({ header.report }.0.into(), header.outbound, header.timestamp);
-        let (cancelled, request_id) = (done.count, text(done.request));
+        let (cancelled, request_id) = (done.count, text(done.request, attached));
         match attached.value::<QuoteAnswer>().map(|answer| (answer.status, answer.reason())) {
-            None => _ = connection.send(now, &MassCancelReport { report, event, transact_time, cancelled, request_id }),
+            None => {
+                _ = connection
+                    .send(now, &MassCancelReport { report, event, transact_time, cancelled, request_id })
+            }
             Some((_, Some(RejectReason::NotLoggedOn))) => {}
             Some((status, reason)) => {
                 let rejected = RejectedEntry::all_of(attached).iter().map(rejected_quote).collect();
-                connection.send(now, &QuoteReport { report, event, transact_time, status, reason, cancelled, rejected, request_id });
+                connection.send(
+                    now,
+                    &QuoteReport {
+                        report,
+                        event,
+                        transact_time,
+                        status,
+                        reason,
+                        cancelled,
+                        rejected,
+                        request_id,
+                    },
+                );
             }
         }
     }
@@ -38,7 +53,12 @@ pub(super) fn report(connection: &mut BinaryConnection, now: Nanos, event: &Even
 
 fn rejected_quote(entry: &RejectedEntry) -> RejectedQuote {
     let [bid_reason, offer_reason] = entry.reasons();
-    RejectedQuote { instrument: entry.name.instrument, bid_reason, offer_reason, entry_id: text(entry.name.id) }
+    RejectedQuote {
+        instrument: entry.name.instrument,
+        bid_reason,
+        offer_reason,
+        entry_id: entry.name.id.text().as_bytes().into(),
+    }
 }
 
 /// The event's number and the session that it is a copy of. A copy has the number of its original.
@@ -87,7 +107,8 @@ fn execution(event: &Event<'_>, data: &EventData<'_>) -> Option<ExecutionReport>
 }
 
 #[inline]
-fn order_report(event: &Event<'_>,
+fn order_report(
+    event: &Event<'_>,
     kind: ExecutionKind,
     order: &OrderView,
     request: ClOrdId,
@@ -115,8 +136,8 @@ fn order_report(event: &Event<'_>,
         liquidity: None,
         cancel_reason: None,
         remaining: 0,
-        client_order_id: text(reported_id(order.cl_ord_id, attached)),
-        request_id: text(reported_id(request, attached)),
+        client_order_id: text(reported_id(order.cl_ord_id, attached), attached),
+        request_id: text(reported_id(request, attached), attached),
     }
 }
 
@@ -200,7 +221,7 @@ fn rejection(event: &Event<'_>, data: &EventData<'_>) -> Option<RequestRejected>
         copy_of,
         order_id,
         status,
-        request_id: text(id),
+        request_id: text(id, event.attachments()),
         text: Text::default(),
     };
     match event.extension() {

@@ -56,7 +56,7 @@ impl Report<'_> {
     /// The fields that every report begins with.
     fn outcome(&self, f: &mut Fields<'_>, request: ClOrdId, kind: Option<ActionKind>, result: LedgerResult) {
         f.u64(tags::EXEC_ID, { self.header.outbound }.0);
-        f.bytes(tags::LEDGER_REQ_ID, request.text().as_bytes());
+        f.bytes(tags::LEDGER_REQ_ID, self.attached.string_of(request).as_bytes());
         f.str(tags::REF_MSG_TYPE, kind.map_or("", request_type));
         let result = match result {
             LedgerResult::Done => '0',
@@ -111,7 +111,7 @@ impl Report<'_> {
 
     fn account_opened(&self, f: &mut Fields<'_>, opened: &AccountOpened) {
         self.outcome(f, opened.request, Some(ActionKind::Open), LedgerResult::Done);
-        f.bytes(tags::LEDGER_ACCOUNT, { opened.name }.text().as_bytes());
+        f.bytes(tags::LEDGER_ACCOUNT, self.attached.string_of(opened.name.to_id()).as_bytes());
         f.u64(tags::ACCOUNT_NUMBER, { opened.account }.0.into());
     }
 
@@ -152,7 +152,7 @@ impl Report<'_> {
 
     fn sent_resolved(&self, f: &mut Fields<'_>, resolved: &SentResolved) {
         self.outcome(f, resolved.id, Some(ActionKind::ResolveSent), LedgerResult::Done);
-        f.bytes(tags::HOLD_ID, { resolved.sent }.text().as_bytes());
+        f.bytes(tags::HOLD_ID, self.attached.string_of(resolved.sent).as_bytes());
         f.char(tags::HOLD_ACTION, hold_action(resolved.action));
         f.u64(tags::SENT_BY, { resolved.participant }.0.into());
         self.currency(f, resolved.currency);
@@ -164,7 +164,7 @@ impl Report<'_> {
         // An expiry is no answer to a request.
         let kind = (!id.is_empty()).then_some(ActionKind::Resolve);
         self.outcome(f, id, kind, LedgerResult::Done);
-        f.bytes(tags::HOLD_ID, { resolved.hold }.text().as_bytes());
+        f.bytes(tags::HOLD_ID, self.attached.string_of(resolved.hold).as_bytes());
         f.char(tags::HOLD_ACTION, hold_action(resolved.action));
         f.u64(tags::DEBIT_NUMBER, { resolved.debit }.0.into());
         f.u64(tags::CREDIT_NUMBER, { resolved.credit }.0.into());

@@ -77,7 +77,8 @@ pub(crate) fn report<O: Outbox>(
 pub(crate) fn is_unreported(event: &Event<'_>) -> bool {
     let attached = event.attachments();
     // A drop copy lacks the answer to the mass quote, so it shows quotes as orders.
-    attached.get(AttachmentKind::RefusedRequests).is_some() || attached.get(AttachmentKind::Requoted).is_some() && event.header().copied().is_none()
+    attached.get(AttachmentKind::RefusedRequests).is_some()
+        || attached.get(AttachmentKind::Requoted).is_some() && event.header().copied().is_none()
 }
 
 impl Report<'_> {
@@ -178,7 +179,7 @@ impl Report<'_> {
             }
             EventData::StatusRejected(rejected) => {
                 report.write(fix, now, msg_type::BUSINESS_MESSAGE_REJECT, |f| {
-                    status::refuse_query(f, msg_type::ORDER_STATUS_REQUEST, rejected.asked, rejected.reason);
+                    report.refuse_query(f, msg_type::ORDER_STATUS_REQUEST, rejected.asked, rejected.reason);
                 });
             }
             EventData::MassStatusReported(reported) => {
@@ -189,7 +190,7 @@ impl Report<'_> {
             }
             EventData::MassStatusRejected(rejected) => {
                 report.write(fix, now, msg_type::BUSINESS_MESSAGE_REJECT, |f| {
-                    status::refuse_query(
+                    report.refuse_query(
                         f,
                         msg_type::ORDER_MASS_STATUS_REQUEST,
                         rejected.request,
@@ -265,7 +266,10 @@ impl Report<'_> {
         let decimals = self.decimals(terms.instrument);
         self.copy(f);
         order_id(f, order.order);
-        f.bytes(tags::CL_ORD_ID, reported_id(order.cl_ord_id, self.attached).text().as_bytes());
+        f.bytes(
+            tags::CL_ORD_ID,
+            self.attached.string_of(reported_id(order.cl_ord_id, self.attached)).as_bytes(),
+        );
         // A fill has an ExecID of its own.
         if kind != ReportKind::Filled {
             f.u64(tags::EXEC_ID, self.number().0);
@@ -389,7 +393,7 @@ impl Report<'_> {
         // for refused. An order that its gateway found invalid has no terms, and is repeated as it came.
         self.copy(f);
         order_id(f, rejected.original);
-        f.bytes(tags::CL_ORD_ID, { order.cl_ord_id }.text().as_bytes());
+        f.bytes(tags::CL_ORD_ID, self.attached.string_of(order.cl_ord_id).as_bytes());
         f.u64(tags::EXEC_ID, self.number().0);
         let status = state.map_or(OrderStatus::Rejected, |state| state.status);
         self.dialect.write_kind(f, ReportKind::Rejected, codes::status(status));
@@ -445,7 +449,7 @@ impl Report<'_> {
         }
         self.order(f, if expired { ReportKind::Expired } else { ReportKind::Cancelled }, &order, |f| {
             if requested {
-                f.bytes(tags::ORIG_CL_ORD_ID, name.text().as_bytes());
+                f.bytes(tags::ORIG_CL_ORD_ID, self.attached.string_of(name).as_bytes());
             }
             f.str(tags::TEXT, self.cancel_text(cancelled));
         });
@@ -466,7 +470,7 @@ impl Report<'_> {
 
     fn replaced(&self, f: &mut Fields<'_>, replaced: &Replaced) {
         self.order(f, ReportKind::Replaced, &replaced.order, |f| {
-            f.bytes(tags::ORIG_CL_ORD_ID, { replaced.orig_cl_ord_id }.text().as_bytes());
+            f.bytes(tags::ORIG_CL_ORD_ID, self.attached.string_of(replaced.orig_cl_ord_id).as_bytes());
         });
     }
 
@@ -480,7 +484,10 @@ impl Report<'_> {
         };
         self.copy(f);
         order_id(f, trade.order);
-        f.bytes(tags::CL_ORD_ID, reported_id(trade.cl_ord_id, self.attached).text().as_bytes());
+        f.bytes(
+            tags::CL_ORD_ID,
+            self.attached.string_of(reported_id(trade.cl_ord_id, self.attached)).as_bytes(),
+        );
         f.u64(tags::EXEC_ID, self.number().0);
         self.dialect.write_execution(f, trade.trade, trade.side, change);
         let status_of_trade = if kind == ReportKind::Busted { '4' } else { '2' };
@@ -511,8 +518,8 @@ impl Report<'_> {
 
     fn cancel_rejected(&self, f: &mut Fields<'_>, rejected: &CancelRejected) {
         order_id(f, rejected.order);
-        f.bytes(tags::CL_ORD_ID, { rejected.request }.text().as_bytes());
-        f.bytes(tags::ORIG_CL_ORD_ID, { rejected.orig_cl_ord_id }.text().as_bytes());
+        f.bytes(tags::CL_ORD_ID, self.attached.string_of(rejected.request).as_bytes());
+        f.bytes(tags::ORIG_CL_ORD_ID, self.attached.string_of(rejected.orig_cl_ord_id).as_bytes());
         f.char(tags::ORD_STATUS, codes::status(rejected.status));
         f.timestamp(tags::TRANSACT_TIME, self.header.timestamp);
         f.char(tags::CXL_REJ_RESPONSE_TO, codes::response_to(rejected.response_to));
@@ -539,7 +546,7 @@ impl Report<'_> {
 
     /// The fields of every OrderMassCancelReport (r). The request's sequence number is its OrderID (37).
     fn mass(&self, f: &mut Fields<'_>, request: ClOrdId, scope: char) {
-        f.bytes(tags::CL_ORD_ID, request.text().as_bytes());
+        f.bytes(tags::CL_ORD_ID, self.attached.string_of(request).as_bytes());
         f.u64(tags::ORDER_ID, { self.header.cause_seq }.0);
         f.char(tags::MASS_CANCEL_REQUEST_TYPE, scope);
         f.timestamp(tags::TRANSACT_TIME, self.header.timestamp);

@@ -14,8 +14,15 @@ const RESET: &str = "send ProtectionReset(5039)=Y to quote again";
 
 impl Report<'_> {
     /// Returns false if the client has asked for no answer.
-    pub(super) fn send_quote_answer<O: Outbox>(&self, fix: &mut Session<O>, now: Nanos, done: &MassCancelled) -> bool {
-        let Some(answer) = self.attached.value::<QuoteAnswer>().filter(|answer| !answer.is_unwanted) else { return false };
+    pub(super) fn send_quote_answer<O: Outbox>(
+        &self,
+        fix: &mut Session<O>,
+        now: Nanos,
+        done: &MassCancelled,
+    ) -> bool {
+        let Some(answer) = self.attached.value::<QuoteAnswer>().filter(|answer| !answer.is_unwanted) else {
+            return false;
+        };
         let rejected = RejectedEntry::all_of(self.attached);
         self.write(fix, now, msg_type::MASS_QUOTE_ACKNOWLEDGEMENT, |f| {
             if !{ done.request }.is_empty() {
@@ -27,8 +34,12 @@ impl Report<'_> {
             }
             match (answer.status, answer.reason()) {
                 (_, Some(reason)) => f.str(tags::TEXT, codes::reject_text(reason)),
-                (QuoteStatus::Pulled, _) => f.text(tags::TEXT, format_args!("market-maker protection has pulled all quotes: {RESET}")),
-                (QuoteStatus::Suspended, _) => f.text(tags::TEXT, format_args!("market-maker protection is in force: {RESET}")),
+                (QuoteStatus::Pulled, _) => {
+                    f.text(tags::TEXT, format_args!("market-maker protection has pulled all quotes: {RESET}"))
+                }
+                (QuoteStatus::Suspended, _) => {
+                    f.text(tags::TEXT, format_args!("market-maker protection is in force: {RESET}"))
+                }
                 _ if !rejected.is_empty() => f.str(tags::TEXT, &rejections(rejected)),
                 _ => {}
             }
@@ -66,7 +77,11 @@ fn rejections(rejected: &[RejectedEntry]) -> String {
     });
     let mut text = String::from("rejected");
     for (id, side, reason) in sides.take(SIDES_IN_TEXT) {
-        let why = if reason == RejectReason::UnsupportedOrder { "the bid is not below the offer" } else { codes::reject_text(reason) };
+        let why = if reason == RejectReason::UnsupportedOrder {
+            "the bid is not below the offer"
+        } else {
+            codes::reject_text(reason)
+        };
         // Writing to a string cannot fail.
         let _ = write!(text, "; {id}{side}: {why}");
     }
@@ -95,8 +110,18 @@ const fn reject_reason(reason: RejectReason) -> u64 {
         R::NotLoggedOn | R::Quarantined => 4,
         R::DuplicateClOrdId => 6,
         R::UnsupportedOrder => 7,
-        R::PriceNotPositive | R::OffTick | R::PriceTooLarge | R::OutsideBands | R::OutsideCollar | R::WouldTake => 8,
-        R::UnknownAccount | R::AccountNotPermitted | R::ParticipantStopped | R::NotVerified | R::NotPermitted | R::DropCopyOnly => NOT_AUTHORIZED,
+        R::PriceNotPositive
+        | R::OffTick
+        | R::PriceTooLarge
+        | R::OutsideBands
+        | R::OutsideCollar
+        | R::WouldTake => 8,
+        R::UnknownAccount
+        | R::AccountNotPermitted
+        | R::ParticipantStopped
+        | R::NotVerified
+        | R::NotPermitted
+        | R::DropCopyOnly => NOT_AUTHORIZED,
         _ => EXCEEDS_LIMIT,
     }
 }

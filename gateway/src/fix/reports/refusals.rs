@@ -21,7 +21,7 @@ pub(crate) fn refuse_order<O: Outbox>(
     fix.send(now, msg_type::EXECUTION_REPORT, |f| {
         write_route(f, attached);
         order_id(f, OrderId(0));
-        f.bytes(tags::CL_ORD_ID, refused.cl_ord_id.text().as_bytes());
+        f.bytes(tags::CL_ORD_ID, attached.string_of(refused.cl_ord_id).as_bytes());
         exec_id.write(f, tags::EXEC_ID);
         dialect.write_kind(f, ReportKind::Rejected, '8');
         write_instrument(f, refused, attached);
@@ -58,8 +58,8 @@ pub(crate) fn refuse_cancel<O: Outbox>(
     fix.send(now, msg_type::ORDER_CANCEL_REJECT, |f| {
         write_route(f, attached);
         order_id(f, OrderId(0));
-        f.bytes(tags::CL_ORD_ID, refused.cl_ord_id.text().as_bytes());
-        f.bytes(tags::ORIG_CL_ORD_ID, refused.orig_cl_ord_id.text().as_bytes());
+        f.bytes(tags::CL_ORD_ID, attached.string_of(refused.cl_ord_id).as_bytes());
+        f.bytes(tags::ORIG_CL_ORD_ID, attached.string_of(refused.orig_cl_ord_id).as_bytes());
         f.char(tags::ORD_STATUS, '8');
         f.timestamp(tags::TRANSACT_TIME, now);
         f.char(tags::CXL_REJ_RESPONSE_TO, codes::response_to(refused.response_to));
@@ -77,7 +77,7 @@ pub(crate) fn refuse_mass_cancel<O: Outbox>(
 ) {
     fix.send(now, msg_type::ORDER_MASS_CANCEL_REPORT, |f| {
         write_route(f, attached);
-        f.bytes(tags::CL_ORD_ID, refused.cl_ord_id.text().as_bytes());
+        f.bytes(tags::CL_ORD_ID, attached.string_of(refused.cl_ord_id).as_bytes());
         order_id(f, OrderId(0));
         f.bytes(tags::MASS_CANCEL_REQUEST_TYPE, &refused.request_type);
         f.char(tags::MASS_CANCEL_RESPONSE, '0');
@@ -88,9 +88,14 @@ pub(crate) fn refuse_mass_cancel<O: Outbox>(
 }
 
 /// Answers a refused query. Its message must be the session's current one.
-pub(crate) fn refuse_query<O: Outbox>(fix: &mut Session<O>, now: Nanos, refused: &RefusedQuery) {
+pub(crate) fn refuse_query<O: Outbox>(
+    fix: &mut Session<O>,
+    now: Nanos,
+    refused: &RefusedQuery,
+    attached: Attachments<'_>,
+) {
     let RefusedQuery { request, reason, text } = refused;
-    fix.business_reject_current(now, *reason, request.text().as_str(), format_args!("{text}"));
+    fix.business_reject_current(now, *reason, &attached.string_of(*request), format_args!("{text}"));
 }
 
 /// The id of a report that is not in the log: the gateway's instance and a counter.

@@ -45,17 +45,25 @@ impl Report<'_> {
     fn status_request(&self, f: &mut Fields<'_>, asked: ClOrdId, present: ClOrdId, request: ClOrdId) {
         if asked != present {
             let other = if self.answered_id(asked, present) == asked { present } else { asked };
-            f.bytes(tags::ORIG_CL_ORD_ID, other.text().as_bytes());
+            f.bytes(tags::ORIG_CL_ORD_ID, self.attached.string_of(other).as_bytes());
         }
-        f.bytes(tags::ORD_STATUS_REQ_ID, request.text().as_bytes());
+        f.bytes(tags::ORD_STATUS_REQ_ID, self.attached.string_of(request).as_bytes());
     }
 
     pub(super) fn mass_status(&self, f: &mut Fields<'_>, reported: &MassStatusReported) {
         self.order(f, ReportKind::Status, &reported.order, |f| {
-            f.bytes(tags::MASS_STATUS_REQ_ID, { reported.request }.text().as_bytes());
+            f.bytes(tags::MASS_STATUS_REQ_ID, self.attached.string_of(reported.request).as_bytes());
             f.u64(tags::TOT_NUM_REPORTS, reported.total.into());
             f.bool(tags::LAST_RPT_REQUESTED, { reported.nth } == { reported.total });
         });
+    }
+
+    /// A query that was not answered says nothing about an order: BusinessMessageReject (j).
+    pub(super) fn refuse_query(&self, f: &mut Fields<'_>, msg_type: &str, id: ClOrdId, reason: RejectReason) {
+        f.str(tags::REF_MSG_TYPE, msg_type);
+        f.bytes(tags::BUSINESS_REJECT_REF_ID, self.attached.string_of(id).as_bytes());
+        f.u64(tags::BUSINESS_REJECT_REASON, OTHER);
+        f.str(tags::TEXT, codes::reject_text(reason));
     }
 
     pub(super) fn closed_status(&self, f: &mut Fields<'_>, reported: &DoneReported) {
@@ -85,7 +93,7 @@ impl Report<'_> {
         let instrument = if named { rejected.instrument } else { InstrumentId::ALL };
         self.closed_order(f, &no_order(ClOrdId::default(), instrument, NO_SIDE));
         f.u64(tags::ORD_REJ_REASON, self.dialect.ord_rej_reason(rejected.reason));
-        f.bytes(tags::MASS_STATUS_REQ_ID, { rejected.request }.text().as_bytes());
+        f.bytes(tags::MASS_STATUS_REQ_ID, self.attached.string_of(rejected.request).as_bytes());
         f.u64(tags::TOT_NUM_REPORTS, 0);
         f.bool(tags::LAST_RPT_REQUESTED, true);
         f.str(tags::TEXT, "no such order is open");
@@ -93,7 +101,7 @@ impl Report<'_> {
 
     fn closed_order(&self, f: &mut Fields<'_>, closed: &ClosedOrder) {
         order_id(f, closed.order);
-        f.bytes(tags::CL_ORD_ID, closed.cl_ord_id.text().as_bytes());
+        f.bytes(tags::CL_ORD_ID, self.attached.string_of(closed.cl_ord_id).as_bytes());
         f.u64(tags::EXEC_ID, { self.header.outbound }.0);
         self.dialect.write_kind(f, ReportKind::Status, codes::status(closed.status));
         self.symbol(f, closed.instrument);
@@ -113,12 +121,4 @@ fn no_order(cl_ord_id: ClOrdId, instrument: InstrumentId, side: char) -> ClosedO
         side,
         filled: (Qty(0), Notional(0)),
     }
-}
-
-/// A query that was not answered says nothing about an order: BusinessMessageReject (j).
-pub(super) fn refuse_query(f: &mut Fields<'_>, msg_type: &str, id: ClOrdId, reason: RejectReason) {
-    f.str(tags::REF_MSG_TYPE, msg_type);
-    f.bytes(tags::BUSINESS_REJECT_REF_ID, id.text().as_bytes());
-    f.u64(tags::BUSINESS_REJECT_REASON, OTHER);
-    f.str(tags::TEXT, codes::reject_text(reason));
 }

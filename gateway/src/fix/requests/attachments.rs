@@ -3,7 +3,7 @@
 use super::Refusal;
 use fix::{Fields, Message, Version, session, tags};
 use wire::attachment::{NamedOrder, ShortSale};
-use wire::{AttachmentBuffer, AttachmentKind, OrderId};
+use wire::{AttachmentBuffer, AttachmentKind, ClOrdId, OrderId};
 
 /// The most bytes that a request's routing fields, parties and other repeated fields may have together.
 const MAX_REPEATED_BYTES: usize = 1_024;
@@ -92,6 +92,24 @@ pub(super) fn read(
         }
     }
     Ok(())
+}
+
+/// Attaches the strings of the request's ids that reports show, where their keys do not hold them.
+#[inline]
+pub(super) fn add_strings(message: &Message<'_>, to: &mut AttachmentBuffer) {
+    let tags: &[u32] = match message.msg_type() {
+        b"D" | b"q" => &[tags::CL_ORD_ID],
+        b"F" | b"G" => &[tags::CL_ORD_ID, tags::ORIG_CL_ORD_ID],
+        b"H" => &[tags::CL_ORD_ID, tags::ORD_STATUS_REQ_ID],
+        b"AF" => &[tags::MASS_STATUS_REQ_ID],
+        b"UA" => &[tags::LEDGER_REQ_ID, tags::LEDGER_ACCOUNT],
+        b"UT" | b"UR" | b"UL" => &[tags::LEDGER_REQ_ID, tags::HOLD_ID],
+        _ => &[],
+    };
+    for string in tags.iter().filter_map(|tag| message.get(*tag)).filter(|string| string.len() > ClOrdId::MAX)
+    {
+        to.add_string(string);
+    }
 }
 
 /// The attachment with the repeated fields of this version. A drop copy in another version lacks them, since they differ.

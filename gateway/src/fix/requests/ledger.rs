@@ -1,7 +1,7 @@
 //! Requests to the ledger: OpenAccountRequest (UA), TransferRequest (UT), ResolveHoldRequest (UR),
 //! TransferLegsRequest (UL) and LedgerBatchRequest (UB). Engines execute each id once, so a client that is in doubt sends the request again.
 
-use super::{Refusal, RefusedQuery, read_id};
+use super::{Refusal, RefusedQuery, read_id, read_key};
 use crate::exchange::reference_data::{Currency, Instruments};
 use fix::decimal::DecimalError;
 use fix::{FieldError, Message, amount, session, tags};
@@ -13,8 +13,7 @@ use wire::command::{
 use wire::extra::LedgerBatch;
 use wire::text::Printable;
 use wire::{
-    AccountName, AttachmentBuffer, AttachmentKind, ClOrdId, CurrencyId, LongTextError, Money, ParticipantId,
-    SessionId,
+    AccountName, AttachmentBuffer, AttachmentKind, ClOrdId, CurrencyId, Money, ParticipantId, SessionId,
 };
 use zerocopy::IntoBytes;
 
@@ -143,7 +142,7 @@ pub(super) fn read(
     }
     match message.msg_type() {
         b"UA" => {
-            let name = read_account_name(message, tags::LEDGER_ACCOUNT)?;
+            let name = reader.account_name(tags::LEDGER_ACCOUNT)?;
             Ok(LedgerRequest::Open(OpenAccount { session, client_seq, name, request: reader.id }))
         }
         b"UT" if message.get(tags::TO_CLUSTER).is_some() => {
@@ -162,6 +161,14 @@ pub(super) fn read(
 impl RequestReader<'_> {
     fn refused(&self, reason: u64, text: String) -> Refusal {
         Refusal::Query(RefusedQuery { request: self.id, reason, text })
+    }
+
+    fn account_name(&self, tag: u32) -> Result<AccountName, Refusal> {
+        self.name_of(tag, self.message.required(tag)?)
+    }
+
+    fn name_of(&self, tag: u32, value: &[u8]) -> Result<AccountName, Refusal> {
+        read_key(self.message, tag, value, self.instruments.rules).map(|key| zerocopy::transmute!(key))
     }
 
     fn transfer(&self, session: SessionId, client_seq: u32) -> Result<TransferMoney, Refusal> {
@@ -184,8 +191,8 @@ impl RequestReader<'_> {
             session,
             client_seq,
             id: self.id,
-            debit: read_account_name(message, tags::DEBIT_ACCOUNT)?,
-            credit: read_account_name(message, tags::CREDIT_ACCOUNT)?,
+            debit: self.account_name(tags::DEBIT_ACCOUNT)?,
+            credit: self.account_name(tags::CREDIT_ACCOUNT)?,
             amount: self.amount(known)?,
             currency,
             code: self.number(tags::TRANSFER_CODE)?,
@@ -214,9 +221,9 @@ impl RequestReader<'_> {
             session,
             client_seq,
             id: self.id,
-            debit: read_account_name(message, tags::DEBIT_ACCOUNT)?,
+            debit: self.account_name(tags::DEBIT_ACCOUNT)?,
             via,
-            credit: read_account_name(message, tags::CREDIT_ACCOUNT)?,
+            credit: self.account_name(tags::CREDIT_ACCOUNT)?,
             amount: self.amount(known)?,
             currency,
             code: self.number(tags::TRANSFER_CODE)?,
@@ -315,7 +322,7 @@ impl RequestReader<'_> {
         for (tag, value) in message.fields() {
             match (tag, legs.last_mut()) {
                 (tags::LEDGER_ACCOUNT, _) => {
-                    legs.push(Leg { account: account_name(message, tag, value)?, amount: Money(0) });
+                    legs.push(Leg { account: self.name_of(tag, value)?, amount: Money(0) });
                 }
                 (tags::LEG_AMOUNT, Some(leg)) => {
                     let amount = self.parse_amount(tag, value, known)?;
@@ -406,15 +413,4 @@ impl RequestReader<'_> {
 
 fn too_large(tag: u32) -> String {
     format!("{}({tag}) is too large", tags::name(tag).unwrap_or_default())
-}
-
-fn read_account_name(message: &Message<'_>, tag: u32) -> Result<AccountName, Refusal> {
-    account_name(message, tag, message.required(tag)?)
-}
-
-fn account_name(message: &Message<'_>, tag: u32, text: &[u8]) -> Result<AccountName, Refusal> {
-    AccountName::encode(text).map_err(|error| match error {
-        LongTextError::Empty => FieldError::missing(tag).into(),
-        error => Refusal::Id(session::out_of_range(message, tag), format!("it {error}")),
-    })
 }

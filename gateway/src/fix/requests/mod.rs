@@ -263,8 +263,12 @@ pub(crate) fn read(
     let is_poss_resend = has_extensions && message.flag(tags::POSS_RESEND);
     let extension = PossibleResend::Yes;
     let has_attachments = instruments.rules.has_attachments();
-    if has_attachments && matches!(message.msg_type(), b"D" | b"F" | b"G" | b"q" | b"H" | b"AF" | b"i" | b"Z") {
+    if has_attachments && matches!(message.msg_type(), b"D" | b"F" | b"G" | b"q" | b"H" | b"AF" | b"i" | b"Z")
+    {
         attachments::read(message, version, attached)?;
+    }
+    if instruments.rules.allows_any_id() {
+        attachments::add_strings(message, attached);
     }
     let context = order::TermsContext { instruments, calendar, self_trade };
     match message.msg_type() {
@@ -328,7 +332,9 @@ pub(crate) fn read(
         b"q" => {
             mass::mass_cancel(message, session, client_seq, instruments, attached).map(Request::MassCancel)
         }
-        b"i" | b"Z" => quotes::read(message, (session, client_seq), context, accounts, attached).map(Request::Quote),
+        b"i" | b"Z" => {
+            quotes::read(message, (session, client_seq), context, accounts, attached).map(Request::Quote)
+        }
         b"H" => mass::status(message, session, client_seq, instruments).map(Request::Status),
         b"AF" => mass::mass_status(message, session, client_seq, instruments).map(Request::MassStatus),
         b"x" => reference_data::securities(message, instruments).map(Request::ReferenceData),
@@ -484,6 +490,24 @@ fn read_side(message: &Message<'_>, rules: Rules) -> Result<Result<Side, OrderPr
 
 /// Reads an id that the client gave to an order or a request.
 fn read_id(message: &Message<'_>, tag: u32, rules: Rules) -> Result<ClOrdId, Refusal> {
+    read_key(message, tag, message.required(tag)?, rules)
+}
+
+/// The key of an id or an account name. [`attachments::add_strings`] attaches the string.
+#[inline]
+fn read_key(message: &Message<'_>, tag: u32, value: &[u8], rules: Rules) -> Result<ClOrdId, Refusal> {
+    if value.len() <= ClOrdId::MAX
+        || !rules.allows_any_id()
+        || !value.iter().all(|byte| (b' '..=b'~').contains(byte))
+    {
+        return encode_id(message, tag, value, rules);
+    }
+    ClOrdId::key_of(value)
+        .map_err(|error| Refusal::Id(session::out_of_range(message, tag), format!("it {error}")))
+}
+
+/// Reads an id that its key must hold, since no string travels with it.
+fn read_short_id(message: &Message<'_>, tag: u32, rules: Rules) -> Result<ClOrdId, Refusal> {
     encode_id(message, tag, message.required(tag)?, rules)
 }
 

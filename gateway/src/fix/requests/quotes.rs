@@ -1,7 +1,7 @@
 //! MassQuote (i) and QuoteCancel (Z).
 
 use super::order::{TermsContext, read_self_trade};
-use super::{Refusal, RefusedQuery, encode_id, read_account, read_id};
+use super::{Refusal, RefusedQuery, encode_id, read_account, read_short_id};
 use crate::exchange::reference_data::{DefaultAccounts, Instruments};
 use fix::decimal::{self, DecimalError};
 use fix::{FieldError, Message, session, tags};
@@ -21,7 +21,11 @@ pub(crate) struct QuoteRequest {
 
 impl QuoteRequest {
     /// There are at most [`MAX_QUOTES`] entries.
-    pub(crate) fn attach(command: MassQuote, entries: &[QuoteEntry], attached: &mut AttachmentBuffer) -> Self {
+    pub(crate) fn attach(
+        command: MassQuote,
+        entries: &[QuoteEntry],
+        attached: &mut AttachmentBuffer,
+    ) -> Self {
         attached.add_bytes(AttachmentKind::QuoteEntries, entries.as_bytes());
         Self { command, entries: entries.len() as u32 }
     }
@@ -50,29 +54,43 @@ pub(super) fn read(
     accounts: &DefaultAccounts,
     attached: &mut AttachmentBuffer,
 ) -> Result<QuoteRequest, Refusal> {
-    let id = read_id(message, tags::QUOTE_ID, instruments.rules)?;
+    let id = read_short_id(message, tags::QUOTE_ID, instruments.rules)?;
     let refused = |text: String| Refusal::Query(RefusedQuery { request: id, reason: 0, text });
     if !instruments.rules.has_quotes() {
-        return Err(refused(format!("quotes are not supported before the exchange's rules {}", Rules::ATTACHMENTS_SINCE)));
+        let text =
+            format!("quotes are not supported before the exchange's rules {}", Rules::ATTACHMENTS_SINCE);
+        // BusinessRejectReason (380): unsupported message type.
+        return Err(Refusal::Query(RefusedQuery { request: id, reason: 3, text }));
     }
     let action = match message.get(tags::QUOTE_CANCEL_TYPE) {
         None => QuoteAction::Quote,
         Some(b"1") => QuoteAction::Cancel,
         Some(b"4") => QuoteAction::CancelAll,
-        Some(_) => return Err(refused("QuoteCancelType(298) must be 1 (for symbols) or 4 (all quotes)".to_owned())),
+        Some(_) => {
+            return Err(refused("QuoteCancelType(298) must be 1 (for symbols) or 4 (all quotes)".to_owned()));
+        }
     };
     if let Some(text) = unsupported(message).filter(|_| action == QuoteAction::Quote) {
         return Err(refused(text.to_owned()));
     }
-    let fields = if action == QuoteAction::CancelAll { Vec::new() } else { entry_fields(message, action, instruments.rules)? };
+    let fields = if action == QuoteAction::CancelAll {
+        Vec::new()
+    } else {
+        entry_fields(message, action, instruments.rules)?
+    };
     if fields.len() > MAX_QUOTES || fields.is_empty() && action == QuoteAction::Cancel {
-        return Err(refused(format!("the message has {} entries, and must have 1 to {MAX_QUOTES}", fields.len())));
+        return Err(refused(format!(
+            "the message has {} entries, and must have 1 to {MAX_QUOTES}",
+            fields.len()
+        )));
     }
     let command = MassQuote {
         session,
         client_seq,
         id,
-        account: read_account(message)?.map_err(|(_, text)| refused(text))?.unwrap_or_else(|| accounts.get(session)),
+        account: read_account(message)?
+            .map_err(|(_, text)| refused(text))?
+            .unwrap_or_else(|| accounts.get(session)),
         protection: protection(message)?,
         action,
         self_trade: read_self_trade(message)?.unwrap_or(self_trade),
@@ -113,20 +131,32 @@ fn protection(message: &Message<'_>) -> Result<Protection, FieldError> {
 }
 
 /// The dictionary has checked that each set and each entry begins with its first field.
-fn entry_fields<'m>(message: &Message<'m>, action: QuoteAction, rules: Rules) -> Result<Vec<EntryFields<'m>>, Refusal> {
+fn entry_fields<'m>(
+    message: &Message<'m>,
+    action: QuoteAction,
+    rules: Rules,
+) -> Result<Vec<EntryFields<'m>>, Refusal> {
     let sizes = [tags::DEF_BID_SIZE, tags::DEF_OFFER_SIZE].map(|tag| message.get(tag));
     let (mut entries, mut set) = (Vec::<EntryFields<'_>>::new(), ClOrdId::default());
     for (tag, value) in message.fields() {
         match (tag, entries.last_mut()) {
             (tags::QUOTE_SET_ID, _) => set = encode_id(message, tag, value, rules)?,
-            (tags::QUOTE_ENTRY_ID, _) => entries.push(EntryFields { set, id: encode_id(message, tag, value, rules)?, ..EntryFields::default() }),
-            (tags::SYMBOL, _) if action == QuoteAction::Cancel => entries.push(EntryFields { symbol: value, ..EntryFields::default() }),
+            (tags::QUOTE_ENTRY_ID, _) => entries.push(EntryFields {
+                set,
+                id: encode_id(message, tag, value, rules)?,
+                ..EntryFields::default()
+            }),
+            (tags::SYMBOL, _) if action == QuoteAction::Cancel => {
+                entries.push(EntryFields { symbol: value, ..EntryFields::default() })
+            }
             (tags::SYMBOL, Some(entry)) => entry.symbol = value,
             (tags::BID_PX | tags::OFFER_PX, Some(entry)) => {
                 let side = usize::from(tag == tags::OFFER_PX);
                 (entry.prices[side], entry.sizes[side]) = (Some(value), entry.sizes[side].or(sizes[side]));
             }
-            (tags::BID_SIZE | tags::OFFER_SIZE, Some(entry)) => entry.sizes[usize::from(tag == tags::OFFER_SIZE)] = Some(value),
+            (tags::BID_SIZE | tags::OFFER_SIZE, Some(entry)) => {
+                entry.sizes[usize::from(tag == tags::OFFER_SIZE)] = Some(value)
+            }
             _ => {}
         }
     }
@@ -137,25 +167,43 @@ impl EntryFields<'_> {
     /// The engine rejects an invalid entry, since that cancels the earlier quotes too.
     fn entry(&self, instruments: &Instruments) -> QuoteEntry {
         let instrument = instruments.find_symbol(self.symbol);
-        let name = EntryName { set: self.set, id: self.id, instrument: instrument.map_or(InstrumentId::ALL, |found| found.id) };
+        let name = EntryName {
+            set: self.set,
+            id: self.id,
+            instrument: instrument.map_or(InstrumentId::ALL, |found| found.id),
+        };
         let side = |at: usize| {
             let decimals = instrument.ok_or(RejectReason::UnknownInstrument)?.decimals;
             if self.prices[at].is_some() && self.sizes[at].is_none() {
                 return Err(RejectReason::ZeroQuantity);
             }
-            let qty = scaled(self.sizes[at], decimals.qty, (RejectReason::OffLot, RejectReason::QuantityTooLarge))?;
-            let price = scaled(self.prices[at], decimals.price, (RejectReason::OffTick, RejectReason::PriceTooLarge))?;
-            Ok(QuoteSide { price: Price(price), qty: Qty(qty.try_into().map_err(|_| RejectReason::ZeroQuantity)?) })
+            let qty =
+                scaled(self.sizes[at], decimals.qty, (RejectReason::OffLot, RejectReason::QuantityTooLarge))?;
+            let price = scaled(
+                self.prices[at],
+                decimals.price,
+                (RejectReason::OffTick, RejectReason::PriceTooLarge),
+            )?;
+            Ok(QuoteSide {
+                price: Price(price),
+                qty: Qty(qty.try_into().map_err(|_| RejectReason::ZeroQuantity)?),
+            })
         };
         match (side(0), side(1)) {
             (Ok(bid), Ok(offer)) => QuoteEntry { name, bid, offer, refusal: 0 },
-            (Err(reason), _) | (_, Err(reason)) => QuoteEntry { name, refusal: reason as u8, ..QuoteEntry::default() },
+            (Err(reason), _) | (_, Err(reason)) => {
+                QuoteEntry { name, refusal: reason as u8, ..QuoteEntry::default() }
+            }
         }
     }
 }
 
 /// 0 without the field.
-fn scaled(text: Option<&[u8]>, decimals: u8, (too_fine, too_large): (RejectReason, RejectReason)) -> Result<i64, RejectReason> {
+fn scaled(
+    text: Option<&[u8]>,
+    decimals: u8,
+    (too_fine, too_large): (RejectReason, RejectReason),
+) -> Result<i64, RejectReason> {
     let number = text.map_or(Ok(0), |text| decimal::parse_scaled(text, decimals));
     number.map_err(|error| if matches!(error, DecimalError::TooManyDecimals) { too_fine } else { too_large })
 }

@@ -51,8 +51,8 @@ pub(crate) enum InstrumentFilter {
 }
 
 /// Reads the id of a request that the gateway answers by itself: no other node has to read it.
-fn read_id(message: &Message<'_>, tag: u32) -> Result<ClOrdId, Refusal> {
-    super::read_id(message, tag, wire::Rules::LONG_IDS_SINCE)
+fn read_short_id(message: &Message<'_>, tag: u32) -> Result<ClOrdId, Refusal> {
+    super::read_short_id(message, tag, wire::Rules::LONG_IDS_SINCE)
 }
 
 fn read_symbol(
@@ -71,7 +71,7 @@ pub(super) fn securities(
     message: &Message<'_>,
     instruments: &Instruments,
 ) -> Result<ReferenceDataRequest, Refusal> {
-    let id = read_id(message, tags::SECURITY_REQ_ID)?;
+    let id = read_short_id(message, tags::SECURITY_REQ_ID)?;
     let instruments = match message.required(tags::SECURITY_LIST_REQUEST_TYPE)? {
         b"0" => read_symbol(message, tags::SYMBOL, instruments)?,
         b"4" => InstrumentFilter::All,
@@ -91,7 +91,7 @@ pub(super) fn definition(
     message: &Message<'_>,
     instruments: &Instruments,
 ) -> Result<ReferenceDataRequest, Refusal> {
-    let id = read_id(message, tags::SECURITY_REQ_ID)?;
+    let id = read_short_id(message, tags::SECURITY_REQ_ID)?;
     let instruments = match message.required(tags::SECURITY_REQUEST_TYPE)? {
         b"0" | b"1" => read_symbol(message, tags::SYMBOL, instruments)?,
         b"3" => InstrumentFilter::All,
@@ -106,7 +106,7 @@ pub(super) fn phase(
     message: &Message<'_>,
     instruments: &Instruments,
 ) -> Result<ReferenceDataRequest, Refusal> {
-    let id = read_id(message, tags::TRAD_SES_REQ_ID)?;
+    let id = read_short_id(message, tags::TRAD_SES_REQ_ID)?;
     let instruments = match message.get(tags::TRADING_SESSION_ID) {
         None => InstrumentFilter::All,
         Some(_) => read_symbol(message, tags::TRADING_SESSION_ID, instruments)?,

@@ -1,6 +1,7 @@
 //! The binary protocol.
 
 mod generated;
+mod ids;
 mod ledger;
 mod orders;
 mod quotes;

@@ -27,7 +27,7 @@ fn an_order_trades_with_one_of_fix_and_both_clients_see_the_same_trade() {
         (filled.trade_price, filled.trade_quantity, filled.open_quantity),
         (Price(100), Qty(4), Qty(6))
     );
-    assert_eq!((filled.liquidity, filled.last, filled.request_id.len()), (Some(Liquidity::Taker), true, 0));
+    assert_eq!((filled.liquidity, filled.request_id.len()), (Some(Liquidity::Taker), 0));
     harness.expect_later(2, "11=offer|150=F|32=4|31=1.00");
 }
 

@@ -10,25 +10,46 @@ use wire::quotes::{MAX_QUOTES, QuoteStatus};
 use wire::{Price, Qty};
 
 fn quote(id: &str, bid: i64, offer: i64) -> Quote {
-    Quote { instrument: ABC, bid_price: Price(bid), bid_quantity: Qty(10), offer_price: Price(offer), offer_quantity: Qty(10), entry_id: id.into() }
+    Quote {
+        instrument: ABC,
+        bid_price: Price(bid),
+        bid_quantity: Qty(10),
+        offer_price: Price(offer),
+        offer_quantity: Qty(10),
+        entry_id: id.into(),
+    }
 }
 
 #[test]
 fn a_market_maker_that_was_away_learns_of_its_fill_and_that_its_quotes_were_pulled() {
     let mut harness = start();
     let (peer, _) = Peer::log_on(&mut harness, 0, "CLIENT1");
-    let request = MassQuote { protection_fills: 1, protection_window_ms: 1_000, ..MassQuote::new("q", vec![quote("e", 95, 105)]) };
+    let request = MassQuote {
+        protection_fills: 1,
+        protection_window_ms: 1_000,
+        ..MassQuote::new("q", vec![quote("e", 95, 105)])
+    };
     let [QuoteReport(answer)] = &peer.ask(&mut harness, &request)[..] else { panic!() };
     assert_eq!((answer.status, answer.rejected.len()), (QuoteStatus::Accepted, 0));
     harness.break_connection(peer.0);
     harness.log_on([2]);
     harness.order(2, "x", 1, 4, "1.05");
     harness.settle();
-    let (peer, missed) = Peer::connect(&mut harness, 1, &Logon { last_report: answer.report, ..logon("CLIENT1") });
-    let [_, ExecutionReport(fill), ExecutionReport(bid), ExecutionReport(_), QuoteReport(notice), _] = &missed[..] else { panic!("{missed:?}") };
-    assert_eq!((fill.client_order_id.to_string().as_str(), fill.trade_quantity, bid.kind), ("e", Qty(4), ExecutionKind::Cancelled));
+    let (peer, missed) =
+        Peer::connect(&mut harness, 1, &Logon { last_report: answer.report, ..logon("CLIENT1") });
+    let [_, ExecutionReport(fill), ExecutionReport(bid), ExecutionReport(_), QuoteReport(notice), _] =
+        &missed[..]
+    else {
+        panic!("{missed:?}")
+    };
+    assert_eq!(
+        (fill.client_order_id.to_string().as_str(), fill.trade_quantity, bid.kind),
+        ("e", Qty(4), ExecutionKind::Cancelled)
+    );
     assert_eq!((notice.status, notice.cancelled, notice.request_id.len()), (QuoteStatus::Pulled, 2, 0));
-    assert!(matches!(&peer.ask(&mut harness, &request)[..], [QuoteReport(answer)] if answer.status == QuoteStatus::Suspended));
+    assert!(
+        matches!(&peer.ask(&mut harness, &request)[..], [QuoteReport(answer)] if answer.status == QuoteStatus::Suspended)
+    );
 }
 
 #[test]

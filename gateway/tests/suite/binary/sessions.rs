@@ -92,6 +92,8 @@ fn a_session_can_change_between_fix_and_the_binary_protocol() {
     let mut harness = start();
     harness.log_on([0, 2]);
     harness.order(0, "by-fix", 1, 10, "1.00");
+    harness.settle();
+    harness.expect_message(0, "11=by-fix|150=0");
     harness.log_out(0);
     harness.settle();
     harness.order(2, "x", 2, 4, "1.00");

@@ -8,7 +8,15 @@ pub static FIX42: Dictionary = Dictionary {
     formats: &FORMATS,
     // Self-match prevention came with an extension pack of FIX 5.0 SP2. Cancel on disconnect is in no
     // version: these two tags are a convention of exchanges. Those from 5000 on are ours.
-    later: &[(2964, Format::OneOf("01234")), (5037, Format::Count), (5038, Format::Count), (5039, Format::Bool), (5040, Format::Bool), (35002, Format::WordOf("0 1 2 3")), (35003, Format::Count)],
+    later: &[
+        (2964, Format::OneOf("01234")),
+        (5037, Format::Count),
+        (5038, Format::Count),
+        (5039, Format::Bool),
+        (5040, Format::Bool),
+        (35002, Format::WordOf("0 1 2 3")),
+        (35003, Format::Count),
+    ],
     last_reject_reason: 11,
     heard: &[
         MessageRule::plain("0", &[], &[112]),
@@ -119,12 +127,19 @@ static FORMATS: [Format; 447] = by_tag(&[
     (Format::Char, &[156, 206, 317]),
     (
         Format::Count,
-        &[7, 9, 16, 34, 36, 45, 78, 90, 93, 95, 146, 212, 295, 296, 348, 350, 354, 362, 364, 369, 382, 383, 384, 386],
+        &[
+            7, 9, 16, 34, 36, 45, 78, 90, 93, 95, 146, 212, 295, 296, 348, 350, 354, 362, 364, 369, 382, 383,
+            384, 386,
+        ],
     ),
     (Format::Int, &[108, 304, 315, 371, 393]),
     (
         Format::Decimal,
-        &[6, 12, 14, 31, 32, 38, 44, 80, 99, 110, 111, 119, 132, 133, 134, 135, 140, 151, 152, 155, 188, 189, 190, 191, 192, 194, 195, 202, 210, 211, 223, 231, 293, 294, 316, 319, 381, 387, 389, 424, 425, 426, 435, 436, 437],
+        &[
+            6, 12, 14, 31, 32, 38, 44, 80, 99, 110, 111, 119, 132, 133, 134, 135, 140, 151, 152, 155, 188,
+            189, 190, 191, 192, 194, 195, 202, 210, 211, 223, 231, 293, 294, 316, 319, 381, 387, 389, 424,
+            425, 426, 435, 436, 437,
+        ],
     ),
     (Format::Timestamp, &[52, 60, 62, 122, 126, 168, 341, 342, 343, 344, 345, 367, 370, 438]),
     (Format::Date, &[64, 75, 193, 432]),

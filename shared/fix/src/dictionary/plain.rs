@@ -197,7 +197,10 @@ mod tests {
     fn what_is_accepted_passes_the_full_check_and_most_valid_messages_are() {
         let (mut random, mut table) = (SmallRng::seed_from_u64(1), FieldTable::new());
         for dictionary in [&FIX42, &FIX44] {
-            for (at, rule) in dictionary.heard.iter().enumerate() {
+            // A message that needs a group is never plain.
+            let is_plain =
+                |rule: &MessageRule| rule.groups.iter().all(|group| !rule.required.contains(&group.count));
+            for (at, rule) in dictionary.heard.iter().enumerate().filter(|(_, rule)| is_plain(rule)) {
                 let plain = PlainFields::find(dictionary, at).unwrap();
                 let (mut valid, mut accepted) = (0, 0);
                 for _ in 0..3_000 {

@@ -1,6 +1,9 @@
 //! The messages about quotes. Account (1) is not in the standard's messages of FIX 4.2, and the tags from 2964 on are in no version's.
 
-use super::fix44::{EVENTS, FINANCING, LEGS, PARTIES, SECURITY_IDS, UNDERLYING, UNDERLYING_IDS, UNDERLYING_STIPULATIONS, UNDERLYINGS};
+use super::fix44::{
+    EVENTS, FINANCING, LEGS, PARTIES, SECURITY_IDS, UNDERLYING, UNDERLYING_IDS, UNDERLYING_STIPULATIONS,
+    UNDERLYINGS,
+};
 use super::{Group, MessageRule, fix42, fix44};
 
 /// The tags of two lists in one.
@@ -25,11 +28,17 @@ pub(super) const MASS_QUOTE_42: MessageRule = MessageRule {
     groups: &[Group {
         count: 296,
         first: 302,
-        others: &[311, 312, 309, 305, 310, 313, 314, 315, 316, 317, 436, 435, 308, 306, 362, 363, 307, 364, 365, 367, 304],
+        others: &[
+            311, 312, 309, 305, 310, 313, 314, 315, 316, 317, 436, 435, 308, 306, 362, 363, 307, 364, 365,
+            367, 304,
+        ],
         groups: &[Group {
             count: 295,
             first: 299,
-            others: joined!(fix42::INSTRUMENT, &[55, 132, 133, 134, 135, 62, 188, 190, 189, 191, 60, 336, 64, 40, 193, 192, 15]),
+            others: joined!(
+                fix42::INSTRUMENT,
+                &[55, 132, 133, 134, 135, 62, 188, 190, 189, 191, 60, 336, 64, 40, 193, 192, 15]
+            ),
             groups: &[],
         }],
     }],
@@ -58,7 +67,10 @@ pub(super) const MASS_QUOTE_44: MessageRule = MessageRule {
                     first: 299,
                     others: joined!(
                         fix44::INSTRUMENT,
-                        &[132, 133, 134, 135, 62, 188, 190, 189, 191, 631, 632, 633, 634, 60, 336, 625, 64, 40, 193, 192, 642, 643, 15]
+                        &[
+                            132, 133, 134, 135, 62, 188, 190, 189, 191, 631, 632, 633, 634, 60, 336, 625, 64,
+                            40, 193, 192, 642, 643, 15
+                        ]
                     ),
                     groups: &[SECURITY_IDS, EVENTS, LEGS],
                 },
@@ -72,12 +84,22 @@ pub(super) const QUOTE_CANCEL_44: MessageRule = MessageRule {
     ignored: &[&[131, 1, 660, 581, 336, 625]],
     groups: &[
         PARTIES,
-        Group { count: 295, first: 55, others: joined!(fix44::INSTRUMENT, FINANCING), groups: &[SECURITY_IDS, EVENTS, UNDERLYINGS, LEGS] },
+        Group {
+            count: 295,
+            first: 55,
+            others: joined!(fix44::INSTRUMENT, FINANCING),
+            groups: &[SECURITY_IDS, EVENTS, UNDERLYINGS, LEGS],
+        },
     ],
     ..MessageRule::plain("Z", &[117, 298], &[301])
 };
 
 pub(super) const ACKNOWLEDGEMENT: MessageRule = MessageRule {
-    groups: &[Group { count: 296, first: 302, others: &[], groups: &[Group { count: 295, first: 299, others: &[55, 368], groups: &[] }] }],
+    groups: &[Group {
+        count: 296,
+        first: 302,
+        others: &[],
+        groups: &[Group { count: 295, first: 299, others: &[55, 368], groups: &[] }],
+    }],
     ..MessageRule::plain("b", &[297], &[117, 300, 58])
 };

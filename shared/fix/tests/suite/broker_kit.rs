@@ -114,12 +114,20 @@ fn others(of: &Group) -> impl Iterator<Item = u32> {
 
 /// The groups that are read, and not only checked.
 fn used<'g>(groups: &'g [Group], all: bool) -> impl Iterator<Item = &'g Group> {
-    groups.iter().filter(move |group| all || [tags::NO_LEDGER_LEGS, tags::NO_QUOTE_SETS, tags::NO_QUOTE_ENTRIES].contains(&group.count))
+    groups.iter().filter(move |group| {
+        all || [tags::NO_LEDGER_LEGS, tags::NO_QUOTE_SETS, tags::NO_QUOTE_ENTRIES].contains(&group.count)
+    })
 }
 
 fn group(out: &mut String, version: Version, of: &Group, (depth, all): (usize, bool), required: bool) {
     let indent = " ".repeat(depth);
-    writeln!(out, "{indent}<group name='{}' required='{}'>", name(version, of.count), if required { 'Y' } else { 'N' }).unwrap();
+    writeln!(
+        out,
+        "{indent}<group name='{}' required='{}'>",
+        name(version, of.count),
+        if required { 'Y' } else { 'N' }
+    )
+    .unwrap();
     *out += &format!("{indent} {}", field(version, of.first, true));
     others(of).for_each(|tag| *out += &format!("{indent} {}", field(version, tag, false)));
     used(of.groups, all).for_each(|nested| group(out, version, nested, (depth + 1, all), false));
@@ -136,7 +144,8 @@ fn message(out: &mut String, version: Version, rule: &MessageRule, all: bool) {
         rule.required.iter().map(|tag| (*tag, true)).chain(rule.optional.iter().map(|tag| (*tag, false)));
     let fields = fields.filter(|(tag, _)| used(rule.groups, all).all(|group| group.count != *tag));
     fields.for_each(|(tag, required)| *out += &format!("   {}", field(version, tag, required)));
-    used(rule.groups, all).for_each(|of| group(out, version, of, (3, all), rule.required.contains(&of.count)));
+    used(rule.groups, all)
+        .for_each(|of| group(out, version, of, (3, all), rule.required.contains(&of.count)));
     *out += "  </message>\n";
 }
 

@@ -8,8 +8,19 @@ use hotfix_dictionary::FixDatatype;
 use std::collections::BTreeSet;
 
 /// Fields that we support and the standard does not have in these messages: (MsgType, tag).
-const EXTENSIONS: [(&str, u32); 11] =
-    [("i", 2964), ("i", 5037), ("i", 5038), ("i", 5039), ("i", 5040), ("D", 2964), ("G", 2964), ("q", 1), ("q", 5029), ("A", 35002), ("A", 35003)];
+const EXTENSIONS: [(&str, u32); 11] = [
+    ("i", 2964),
+    ("i", 5037),
+    ("i", 5038),
+    ("i", 5039),
+    ("i", 5040),
+    ("D", 2964),
+    ("G", 2964),
+    ("q", 1),
+    ("q", 5029),
+    ("A", 35002),
+    ("A", 35003),
+];
 
 /// The types of the standard. Types that begin with U are user-defined, so stock dictionaries lack them.
 fn of_standard(rules: &'static [MessageRule]) -> impl Iterator<Item = &'static MessageRule> {

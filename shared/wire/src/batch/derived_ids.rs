@@ -1,6 +1,7 @@
 //! Ids that follow from other ids, and never from a position in the log: a cluster that has lost history gives the same request the same
 //! id again, and another request another one.
 
+use crate::strings::DIGITS;
 use crate::{AccountName, ClOrdId, CurrencyId, Money, ParticipantId};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
@@ -38,9 +39,6 @@ pub struct Origin {
     /// What the account has received by it.
     pub amount: Money,
 }
-
-/// Letters, digits and two characters that need no escaping in a URL.
-const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 /// `~>`, the letter and 102 bits of a cryptographic hash, so that clients cannot choose requests with the same id. Ids of rules 5 have a
 /// lowercase hexadecimal digit in the letter's place.

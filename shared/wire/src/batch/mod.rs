@@ -103,6 +103,17 @@ impl<'a> Operation<'a> {
         self.attachments.value::<Rebook>().map(|rebook| rebook.participant)
     }
 
+    /// The attached strings of its id, and of the name of the account that it opens. Other keys refer to what has its string already.
+    pub fn strings(&self) -> impl Iterator<Item = &'a str> + use<'a> {
+        let name = if let Action::Open(open) = self.action {
+            Some(open.name.to_id()).filter(|name| *name != open.id)
+        } else {
+            None
+        };
+        let attached = self.attachments;
+        [Some(self.id()), name].into_iter().filter_map(move |key| attached.attached_string(key?))
+    }
+
     /// The legs of [`Action::Legs`].
     #[must_use]
     pub fn legs(&self) -> &'a [Leg] {
@@ -163,6 +174,7 @@ impl<'a> Operation<'a> {
         let is_valid = |(kind, value): (u8, &[u8])| {
             let is = |wanted: Kind| kind == wanted as u8;
             is(Kind::Legs) && of == Of::Legs && (2..=MAX_BATCH_LEGS).contains(&self.legs().len())
+                || is(Kind::Strings) && value.len() == self.strings().map(|string| 1 + string.len()).sum()
                 || is(Kind::Metadata) && value.len() <= MAX_METADATA_LEN
                 || is(Kind::ValueDate) && moves_money && self.attachments.value::<ValueDate>().is_some()
                 || is(Kind::Reverses)
@@ -234,7 +246,6 @@ impl<'a> Operations<'a> {
             Some(operation)
         })
     }
-
 }
 
 /// Writes the operations of a batch. [`BatchWriter::operations`] checks the limits.

@@ -8,7 +8,8 @@ use sim::trace::{Counts, OF_HOST_FAULTS};
 fn wrong_clocks_and_bit_rot_lose_nothing_expire_nothing_and_need_no_operator() {
     let mut counts = Counts::new();
     // In 3,557 a client got a report from void events that a logger still held after a power cut.
-    for seed in (0..80).chain([3_557]) {
+    // In 4,291 the simulator took a second logger's disk before the first one had its log again.
+    for seed in (0..80).chain([3_557, 4_291]) {
         let outcome = run_plan(Plan::with_host_faults(seed), false);
         assert_eq!(outcome.violation, None, "again with `--seed {seed} --host-faults --trace`");
         counts.extend(outcome.counts);

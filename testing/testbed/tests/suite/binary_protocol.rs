@@ -27,10 +27,19 @@ fn orders_and_transfers_from_a_shell_are_done_once_and_need_only_one_gateway() {
     let mut running = Cluster::start(&LocalPlan { gateways: 2, sessions: 2, ..LocalPlan::default() });
     let cluster = &running.cluster;
     let order = "order buy BTC-USD 10 94000.50 --session CLIENT1 --id first";
-    assert_has(&run(cluster, order).unwrap(), "status=new side=buy symbol=BTC-USD price=94000.50 open=10 filled=0");
+    assert_has(
+        &run(cluster, order).unwrap(),
+        "status=new side=buy symbol=BTC-USD price=94000.50 open=10 filled=0",
+    );
     assert_has(&run(cluster, order).unwrap_err(), "nothing was done now");
-    assert_has(&run(cluster, "order sell BTC-USD 4 --session CLIENT2").unwrap(), "status=filled side=sell symbol=BTC-USD open=0 filled=4 average=94000.5");
-    assert_has(&run(cluster, "order buy BTC-USD 1 1.001 --session CLIENT1").unwrap_err(), "at most 2 decimals");
+    assert_has(
+        &run(cluster, "order sell BTC-USD 4 --session CLIENT2").unwrap(),
+        "status=filled side=sell symbol=BTC-USD open=0 filled=4 average=94000.5",
+    );
+    assert_has(
+        &run(cluster, "order buy BTC-USD 1 1.001 --session CLIENT1").unwrap_err(),
+        "at most 2 decimals",
+    );
     assert_has(&run(cluster, "order list --session UNKNOWN --patience 1").unwrap_err(), "check the CompID");
     let transfer = "transfer 1 alice 12.50 USD --open --session CLIENT1 --id pay";
     assert_has(&run(cluster, transfer).unwrap(), "id=pay status=done amount=12.5");
@@ -39,7 +48,8 @@ fn orders_and_transfers_from_a_shell_are_done_once_and_need_only_one_gateway() {
     let cluster = &running.cluster;
     assert_has(&run(cluster, transfer).unwrap(), "status=repeated");
     assert_has(&run(cluster, "transfer alice 2 13 USD --session CLIENT1").unwrap_err(), "insufficient-funds");
-    let listed: serde_json::Value = serde_json::from_str(&run(cluster, "order list --session CLIENT1 --json").unwrap()).unwrap();
+    let listed: serde_json::Value =
+        serde_json::from_str(&run(cluster, "order list --session CLIENT1 --json").unwrap()).unwrap();
     assert_eq!([&listed["id"], &listed["open"]], ["first", "6"]);
     assert_has(&run(cluster, "order cancel first --session CLIENT1").unwrap(), "status=cancelled");
     assert_eq!(run(cluster, "order list --session CLIENT1").unwrap(), "");
@@ -61,14 +71,25 @@ fn a_binary_client_needs_its_certificate_and_its_password() {
     write("right", "correct horse\r\n");
     write("wrong", "battery staple\n");
     let more = "[fix]\ncredentials = \"credentials.toml\"\n[fix.tls]\ncertificate = \"127.0.0.1.pem\"\nkey = \"127.0.0.1.key\"\nclient_ca = \"ca.pem\"";
-    let plan = LocalPlan { sequencers: 1, engines: 1, loggers: 1, supervisors: 1, sessions: 1, more: more.to_owned(), ..LocalPlan::default() };
+    let plan = LocalPlan {
+        sequencers: 1,
+        engines: 1,
+        loggers: 1,
+        supervisors: 1,
+        sessions: 1,
+        more: more.to_owned(),
+        ..LocalPlan::default()
+    };
     let path = plan.write(directory.path()).unwrap();
-    std::fs::write(&path, std::fs::read_to_string(&path).unwrap().replace("\nfix = ", "\nfix_tls = ")).unwrap();
+    std::fs::write(&path, std::fs::read_to_string(&path).unwrap().replace("\nfix = ", "\nfix_tls = "))
+        .unwrap();
     let mut cluster = LocalCluster::start(Configuration::load(&path).unwrap(), binaries()).unwrap();
     cluster.wait_until_ready(&Shutdown::default()).unwrap();
     let at = directory.path().display();
     let list = |certificate: &str, password: &str, patience: u32| {
-        let files = format!("--ca {at}/ca.pem --certificate {at}/{certificate}.pem --key {at}/{certificate}.key --password-file {at}/{password}");
+        let files = format!(
+            "--ca {at}/ca.pem --certificate {at}/{certificate}.pem --key {at}/{certificate}.key --password-file {at}/{password}"
+        );
         run(&cluster, &format!("order list --session CLIENT1 --patience {patience} {files}"))
     };
     assert_eq!(list("CLIENT1", "right", 60), Ok(String::new()));
@@ -87,10 +108,20 @@ fn transfers_that_wait_at_a_web_node_together_travel_in_one_batch() {
     std::thread::scope(|scope| {
         for caller in 0..CALLERS {
             let key = &key;
-            scope.spawn(move || (0..20).for_each(|at| _ = key.write("/balance_transfer", &wallet::terms(&format!("t-{caller}-{at}"), TREASURY, "alice", 1))));
+            scope.spawn(move || {
+                (0..20).for_each(|at| {
+                    _ = key.write(
+                        "/balance_transfer",
+                        &wallet::terms(&format!("t-{caller}-{at}"), TREASURY, "alice", 1),
+                    )
+                })
+            });
         }
     });
-    assert_eq!(wallet::dollars(&key.read("/accounts/alice")["balances"][0]["available"]), 20 * CALLERS as i64);
+    assert_eq!(
+        wallet::dollars(&key.read("/accounts/alice")["balances"][0]["available"]),
+        20 * CALLERS as i64
+    );
     running.cluster.wait_until_settled(Nanos::from_millis(60_000), &Shutdown::default()).unwrap();
     let (mut largest, expected) = (0, Expected { stream: Some(Stream::Frames), ..Expected::default() });
     scan_with_archive(&data, expected, 0, &mut |seen| {

@@ -178,6 +178,6 @@ fn a_request_goes_to_another_gateway_if_its_own_falls_silent() {
     }
     assert_eq!(available(&client, "alice"), "2.000000");
     let log = std::fs::read_to_string(data.join("node.log")).unwrap();
-    assert!(log.contains("it answers neither requests nor a TestRequest"), "it waited for heartbeats: {log}");
+    assert!(log.contains("the gateway is silent"), "it waited for heartbeats: {log}");
     cluster.stop();
 }

@@ -1,0 +1,235 @@
+//! Ids and account names of up to 128 bytes. Rules 6.
+//!
+//! The 20 bytes of an id are its *key*, which indexes hold. A string that [`ClOrdId::encode`] takes is its own key. Any other has a hash
+//! for a key, and travels beside it as [`AttachmentKind::Strings`]. Readers find a key's string by hashing, so no string can pass for
+//! that of another key. A hashed key is itself a valid id that names the same thing.
+
+use crate::attachment::MAX_RETURNED_LEN;
+use crate::long_text::is_printable;
+use crate::{AccountName, AttachmentBuffer, AttachmentKind, Attachments, ClOrdId, LongText};
+use std::fmt;
+use std::ops::Deref;
+
+/// The most bytes of an id or an account name.
+pub const MAX_ID_LEN: usize = 128;
+
+/// A hashed key is this and 108 bits of a cryptographic hash: finding a string for a given key is infeasible.
+const PREFIX: [u8; 2] = *b"~~";
+/// Letters, digits and two characters that need no escaping in a URL.
+pub(crate) const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+
+/// Why a string cannot be an id or an account name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum IdError {
+    /// The string is empty.
+    #[error("is empty")]
+    Empty,
+    /// It is longer than [`MAX_ID_LEN`].
+    #[error("has {0} bytes, and {MAX_ID_LEN} are the limit")]
+    TooLong(usize),
+    /// It is not UTF-8, or has a control character.
+    #[error("is not UTF-8, or has a control character")]
+    NotText,
+}
+
+fn check(string: &[u8]) -> Result<&str, IdError> {
+    match string.len() {
+        0 => Err(IdError::Empty),
+        1..=MAX_ID_LEN => std::str::from_utf8(string)
+            .ok()
+            .filter(|text| !text.contains(char::is_control))
+            .ok_or(IdError::NotText),
+        len => Err(IdError::TooLong(len)),
+    }
+}
+
+fn hashed(string: &[u8]) -> ClOrdId {
+    let mut key = [0; ClOrdId::MAX];
+    key[..2].copy_from_slice(&PREFIX);
+    for (digit, byte) in key[2..].iter_mut().zip(blake3::hash(string).as_bytes()) {
+        *digit = DIGITS[usize::from(byte % 64)];
+    }
+    zerocopy::transmute!(key)
+}
+
+/// Whether this string must travel beside its key.
+#[inline]
+#[must_use]
+pub fn is_attached(string: &[u8]) -> bool {
+    match string.len() {
+        ..=ClOrdId::MAX => !string.iter().copied().all(is_printable),
+        _ => ClOrdId::encode(string).is_err(),
+    }
+}
+
+impl ClOrdId {
+    /// The key of this id.
+    ///
+    /// # Errors
+    /// It is empty, too long, or not text.
+    #[inline]
+    pub fn key_of(string: &[u8]) -> Result<Self, IdError> {
+        Self::encode(string).or_else(|_| check(string).map(|_| hashed(string)))
+    }
+
+    /// Whether it looks like a hashed key, so that a string may belong to it.
+    #[inline]
+    #[must_use]
+    pub fn is_hashed(self) -> bool {
+        let key: [u8; Self::MAX] = zerocopy::transmute!(self);
+        key[..2] == PREFIX && key[Self::MAX - 1] != 0
+    }
+}
+
+impl AccountName {
+    /// The key of this name.
+    ///
+    /// # Errors
+    /// It is empty, too long, or not text.
+    #[inline]
+    pub fn key_of(string: &[u8]) -> Result<Self, IdError> {
+        ClOrdId::key_of(string).map(|key| zerocopy::transmute!(key))
+    }
+
+    /// The same key as an id. Names and ids have the same keys.
+    #[inline]
+    #[must_use]
+    pub fn to_id(self) -> ClOrdId {
+        zerocopy::transmute!(self)
+    }
+}
+
+/// The string of an id.
+#[derive(Clone, Copy, Debug)]
+pub enum IdString<'a> {
+    /// It has come beside its key.
+    Attached(&'a str),
+    /// The key holds it. Or it is missing, and the key stands for it.
+    Key(LongText),
+}
+
+impl Deref for IdString<'_> {
+    type Target = str;
+
+    fn deref(&self) -> &str {
+        match self {
+            Self::Attached(string) => string,
+            Self::Key(text) => text.as_str(),
+        }
+    }
+}
+
+impl IdString<'_> {
+    /// Its bytes.
+    #[inline]
+    #[must_use]
+    pub fn as_bytes(&self) -> &[u8] {
+        match self {
+            Self::Attached(string) => string.as_bytes(),
+            Self::Key(text) => text.as_bytes(),
+        }
+    }
+}
+
+impl fmt::Display for IdString<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self)
+    }
+}
+
+impl<'a> Attachments<'a> {
+    /// The attached strings, up to the first one that is not valid. Each stands behind a byte with its length.
+    pub fn strings(self) -> impl Iterator<Item = &'a str> {
+        let mut rest = self.get(AttachmentKind::Strings).unwrap_or_default();
+        std::iter::from_fn(move || {
+            let (&len, after) = rest.split_first()?;
+            let (string, after) = after.split_at_checked(len.into())?;
+            let string = check(string).ok()?;
+            rest = after;
+            Some(string)
+        })
+    }
+
+    /// The attached string with this key.
+    #[inline]
+    #[must_use]
+    pub fn attached_string(self, key: ClOrdId) -> Option<&'a str> {
+        if key.is_hashed() { self.strings().find(|string| hashed(string.as_bytes()) == key) } else { None }
+    }
+
+    /// The string of an id in a message with these attachments.
+    #[inline]
+    #[must_use]
+    pub fn string_of(self, key: ClOrdId) -> IdString<'a> {
+        self.attached_string(key).map_or_else(|| IdString::Key(key.text()), IdString::Attached)
+    }
+}
+
+impl AttachmentBuffer {
+    /// Attaches the string of an id, unless its key holds it, it is there already, or it is not valid. Returns false if there is no room
+    /// among the attachments that come back.
+    #[inline]
+    pub fn add_string(&mut self, string: &[u8]) -> bool {
+        !is_attached(string) || check(string).ok().is_none_or(|string| self.append_string(string))
+    }
+
+    #[inline(never)]
+    fn append_string(&mut self, string: &str) -> bool {
+        if self.get().strings().any(|known| known == string) {
+            return true;
+        }
+        let has_room = self.get().returned().bytes().len() + crate::attachment::HEAD_LEN + 1 + string.len()
+            <= MAX_RETURNED_LEN;
+        if has_room {
+            self.extend(AttachmentKind::Strings, &[&[string.len() as u8], string.as_bytes()]);
+        }
+        has_room
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LONG: &str = "users:01589980-2664-11ec-9621-0242ac130002:savings";
+
+    #[test]
+    fn an_id_that_a_release_takes_keeps_its_key() {
+        for id in ["4711", "01589980-2664-11ec-9621-0242ac130002", "any 23 characters {...}"] {
+            assert_eq!(ClOrdId::key_of(id.as_bytes()).ok(), ClOrdId::encode(id.as_bytes()).ok());
+            assert!(!is_attached(id.as_bytes()));
+        }
+    }
+
+    #[test]
+    fn a_hashed_key_is_an_id_for_the_same_thing() {
+        let key = ClOrdId::key_of(LONG.as_bytes()).unwrap();
+        assert_eq!(ClOrdId::key_of(Attachments::NONE.string_of(key).as_bytes()), Ok(key));
+        // BLAKE3 of "abc" begins with 64 37 b3 ac 38 46 51 33 ff b6 3b 75 27 3a 8d b5 48 c5.
+        assert_eq!(hashed(b"abc").as_bytes(), b"~~k3zs4GRz_271n6N1IF");
+    }
+
+    #[test]
+    fn strings_are_found_among_other_attachments() {
+        let mut attached = AttachmentBuffer::of(&crate::attachment::CancelAfter(5));
+        attached.add(&crate::attachment::ShortSale(b'5'));
+        let longest = "x".repeat(MAX_ID_LEN);
+        let strings = ["Müller", LONG, "short", "Müller", &longest];
+        assert!(strings.iter().all(|string| attached.add_string(string.as_bytes())));
+        let attached = Attachments::read(attached.get().bytes()).unwrap();
+        assert_eq!(attached.strings().count(), 3);
+        for string in strings {
+            assert_eq!(&*attached.string_of(ClOrdId::key_of(string.as_bytes()).unwrap()), string);
+        }
+        assert_eq!(attached.value(), Some(crate::attachment::CancelAfter(5)));
+    }
+
+    #[test]
+    fn what_is_no_text_or_too_long_is_refused() {
+        assert_eq!(ClOrdId::key_of(&[b'x'; MAX_ID_LEN + 1]), Err(IdError::TooLong(MAX_ID_LEN + 1)));
+        for string in [&b"a\x01b"[..], b"\xff", "line\u{85}".as_bytes()] {
+            assert_eq!(ClOrdId::key_of(string), Err(IdError::NotText));
+        }
+    }
+}

@@ -110,6 +110,7 @@ fn config() -> SessionsConfig {
         },
         resend_messages: 4_096,
         resend_bytes: RESEND_BYTES,
+        max_report: wire::ReportSeq::LIMIT,
         in_flight_limit: 1_024,
     }
 }

@@ -415,7 +415,10 @@ impl Sessions {
         let recipients =
             self.copies.recipients_of([Some(DropCopySource::Session(session)), account, participant]);
         for (back, recipient) in (1..).zip(recipients.iter().filter(|recipient| **recipient != session)) {
-            let Some(entry) = self.get_mut(*recipient) else { continue };
+            let Some(entry) = self.get_mut(*recipient).filter(|entry| entry.last_report < ReportSeq::LIMIT)
+            else {
+                continue;
+            };
             entry.last_report = entry.last_report.next();
             events.copy(*recipient, entry.last_report, body, CopyOf::new(back, session));
             events.attach(attached);

@@ -108,7 +108,7 @@ impl BinaryConnection {
                     return self.handle_logon(now, header, logon);
                 }
                 (_, Ok(ClientMessage::Logon(_))) => {
-                    self.reject(now, RejectCode::Invalid, "the session is logged on already")
+                    self.reject(now, RejectCode::Invalid, "the session is logged on already");
                 }
                 (_, Ok(ClientMessage::Heartbeat(Heartbeat { reply }))) => {
                     if reply {

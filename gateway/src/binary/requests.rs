@@ -303,7 +303,7 @@ fn encode_operation(
     attach_details(operation, details)?;
     let mut write = |action: Action<'_>| {
         batch::Operation { is_linked: operation.linked, ..batch::Operation::new(action, details.get()) }
-            .write(to)
+            .write(to);
     };
     let (debit, credit) =
         (|| name("fromAccount", &operation.from_account), || name("toAccount", &operation.to_account));

@@ -59,7 +59,7 @@ impl ClientSessions {
                 }
             }
             Err(Invalid { code, text }) => {
-                client.binary.iter_mut().for_each(|binary| binary.reject(now, code, &text))
+                client.binary.iter_mut().for_each(|binary| binary.reject(now, code, &text));
             }
         }
     }

@@ -369,6 +369,11 @@ impl ClientSession {
         self.delivery.note_event(event.cause().seq, event.header().report);
     }
 
+    /// The number of the session's last event, as far as this gateway has seen them.
+    pub(super) fn latest_report(&self) -> ReportSeq {
+        self.delivery.latest()
+    }
+
     /// Reports an event of the session. Returns events that are to be fetched first, if some are missing.
     pub(crate) fn handle_event(
         &mut self,

@@ -97,6 +97,11 @@ impl ReportDelivery {
         self.delivered
     }
 
+    /// The number of the session's last event.
+    pub(crate) fn latest(&self) -> ReportSeq {
+        self.latest
+    }
+
     /// Whether another gateway may have reported the last delivered event too.
     pub(crate) fn is_uncertain(&self) -> bool {
         self.delivered <= self.uncertain_upto

@@ -169,6 +169,7 @@ impl ClientSessions {
         };
         let missing = self.clients[index].handle_event(now, event, context)?;
         self.missing_events.extend(missing.map(|reports| (reports, header.outbound)));
+        self.enforce_report_limit(now, index);
         self.refuse_unknown_poss_dups(now, index);
         self.enqueue(index);
         Ok(())

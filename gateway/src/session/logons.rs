@@ -203,6 +203,9 @@ impl ClientSessions {
 
     /// Returns why a client cannot log on now, if it cannot.
     fn logon_obstacle(&mut self, now: Nanos, index: usize) -> Option<String> {
+        if self.clients[index].latest_report() >= self.max_report {
+            return Some(super::logouts::NUMBERS_USED_UP.to_owned());
+        }
         let is_mismatched = self.is_open && self.contradicts_log(index);
         let is_alive = |received: &Nanos| now.since(*received) < GATEWAY_TIMEOUT;
         let text = if let Some(text) = self.closed_text {

@@ -19,7 +19,20 @@ const SHUTDOWN: &str = "the gateway is shutting down";
 /// Time for the answers to a client's requests before it is logged out.
 const ANSWER_TIMEOUT: Nanos = Nanos(1_000_000_000);
 
+/// Why a session ends for good.
+pub(super) const NUMBERS_USED_UP: &str = "this session has used up its report numbers: an operator must give you a new session of the same participant";
+
 impl ClientSessions {
+    /// Logs a client out whose report numbers would soon overflow in the engines.
+    #[inline]
+    pub(super) fn enforce_report_limit(&mut self, now: Nanos, index: usize) {
+        let client = &mut self.clients[index];
+        if client.latest_report() >= self.max_report && client.is_logged_on() {
+            tracing::error!(client = client.comp_id, "{NUMBERS_USED_UP}");
+            client.logout(now, format_args!("{NUMBERS_USED_UP}"));
+        }
+    }
+
     // -- connections ----------------------------------------------------------------------------------------
 
     pub(super) fn handle_disconnected(&mut self, now: Nanos, connection: ConnectionId, out: Out<'_>) {

@@ -55,7 +55,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use subscriptions::PhaseSubscriptions;
 use wire::command::{CancelOnDisconnect, SelfTrade};
-use wire::{Incarnation, Nanos, NodeId, Outbound, SessionId};
+use wire::{Incarnation, Nanos, NodeId, Outbound, ReportSeq, SessionId};
 
 /// The number of a client's TCP connection. It is never used again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -145,6 +145,8 @@ pub struct SessionsConfig {
     pub resend_bytes: usize,
     /// Commands that may be on their way to the sequencer.
     pub in_flight_limit: u64,
+    /// A session ends for good at this report number; see [`ReportSeq::LIMIT`].
+    pub max_report: ReportSeq,
 }
 
 /// The sessions of all clients. A session goes by its index in `clients`.
@@ -155,6 +157,7 @@ pub struct ClientSessions {
     comp_id: String,
     /// The `GatewayOpen` of this incarnation has come back from the exchange.
     is_open: bool,
+    max_report: ReportSeq,
     instruments: Instruments,
     accounts: DefaultAccounts,
     cluster: Option<Arc<Configuration>>,
@@ -241,6 +244,7 @@ impl ClientSessions {
             latest_incarnation: Incarnation(0),
             comp_id: config.comp_id.clone(),
             is_open: false,
+            max_report: config.max_report,
             instruments: Instruments::default(),
             accounts: DefaultAccounts::default(),
             cluster: config.cluster.clone(),

@@ -296,7 +296,7 @@ impl ClientSessions {
             Ok(request) => match exceeded {
                 None => self.forward(now, index, *request, ids, out),
                 Some(exceeded) => {
-                    self.clients[index].refuse_for_now(now, Obstacle::Quota, request.id(), exceeded)
+                    self.clients[index].refuse_for_now(now, Obstacle::Quota, request.id(), exceeded);
                 }
             },
             Err(refusal) => self.refuse(now, index, refusal),

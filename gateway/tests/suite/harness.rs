@@ -72,6 +72,7 @@ struct Client {
 pub(crate) struct HarnessConfig {
     pub(crate) gateways: usize,
     pub(crate) in_flight_limit: u64,
+    pub(crate) max_report: wire::ReportSeq,
     pub(crate) reset_on_logon: bool,
     /// When clients may be logged on, and when their numbers begin at 1.
     pub(crate) schedule: SessionSchedule,
@@ -108,6 +109,7 @@ impl Default for HarnessConfig {
     fn default() -> Self {
         Self {
             gateways: 1,
+            max_report: wire::ReportSeq::LIMIT,
             in_flight_limit: 1_000,
             reset_on_logon: false,
             schedule: SessionSchedule::default(),
@@ -173,6 +175,7 @@ fn sessions_config(config: &HarnessConfig, gateway: NodeId) -> SessionsConfig {
         cluster: None,
         resend_messages: 4_096,
         resend_bytes: 1 << 18,
+        max_report: config.max_report,
         in_flight_limit: config.in_flight_limit,
     }
 }

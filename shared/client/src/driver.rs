@@ -276,10 +276,10 @@ impl<F: FnMut(Report)> Driver<F> {
         {
             match command {
                 Some(Command::Request(request, ticket)) => {
-                    self.session.request(now, *request, Ticket::Request(ticket))
+                    self.session.request(now, *request, Ticket::Request(ticket));
                 }
                 Some(Command::Ledger(operations, ticket)) => {
-                    self.session.ledger(now, operations, Ticket::Ledger(ticket))
+                    self.session.ledger(now, operations, Ticket::Ledger(ticket));
                 }
                 // What was sent before is still received.
                 Some(Command::Close) => self.inbox.close(),

@@ -312,7 +312,7 @@ impl<T> Requests<T> {
         match at.and_then(|at| self.sent.remove(at)).map(|sent| sent.content) {
             Some(Content::Single { request, .. }) => self.answer(request, answer),
             Some(Content::Batch(batch)) => {
-                self.end_batch(&batch, answer.err().filter(|_| !batch.is_in_doubt).as_ref())
+                self.end_batch(&batch, answer.err().filter(|_| !batch.is_in_doubt).as_ref());
             }
             None => {}
         }

@@ -138,7 +138,7 @@ impl<T> Session<T> {
         match self.admit(now) {
             Ok(deadline) => self.requests.add_operations(ticket, deadline, operations),
             Err(error) => {
-                self.requests.outputs.push_back(Output::Results(ticket, vec![Err(error); operations.len()]))
+                self.requests.outputs.push_back(Output::Results(ticket, vec![Err(error); operations.len()]));
             }
         }
     }
@@ -256,7 +256,7 @@ impl<T> Session<T> {
                 // A later version has more messages.
                 Ok(Some(Err(error))) if error.is_unknown_template() => {}
                 Ok(Some(Err(error))) => {
-                    self.close(format!("a message of the gateway cannot be read: {error}"))
+                    self.close(format!("a message of the gateway cannot be read: {error}"));
                 }
                 Err(error) => self.close(format!("this is no gateway of the binary protocol: {error}")),
             }
@@ -275,7 +275,7 @@ impl<T> Session<T> {
                 self.requests.handle_synchronized(now, synchronized.complete, &mut self.connection);
             }
             GatewayMessage::Heartbeat(Heartbeat { reply: true }) => {
-                _ = self.connection.send(now, &Heartbeat { reply: false })
+                _ = self.connection.send(now, &Heartbeat { reply: false });
             }
             GatewayMessage::Logout(logout) => {
                 if self.state != State::LogoutSent {
@@ -292,7 +292,7 @@ impl<T> Session<T> {
                 }
             }
             GatewayMessage::ReferenceData(data) => {
-                self.requests.handle_direct_answer(data.message_number, Ok(Answer::ReferenceData(data)))
+                self.requests.handle_direct_answer(data.message_number, Ok(Answer::ReferenceData(data)));
             }
             GatewayMessage::LedgerResults(results) => {
                 self.advance(now, results.report);

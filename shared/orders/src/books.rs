@@ -67,6 +67,8 @@ pub struct Books {
     pub(crate) pending: PendingEvents,
     /// The active rules; 0 for any before rules 6 if these books were restored.
     pub(crate) rules: Rules,
+    /// The room for open orders that the log has asked for last; 0 if it has not.
+    pub(crate) raised_to: u32,
     /// Buffer for sorting; empty between events.
     sorted: Vec<(OrderId, Slot)>,
 }
@@ -84,6 +86,7 @@ impl Books {
             slots: HashMap::with_capacity_and_hasher(limits.open_orders as usize, FxBuildHasher),
             pending: PendingEvents::default(),
             rules: Rules(0),
+            raised_to: 0,
             sorted: Vec::new(),
         }
     }
@@ -293,7 +296,7 @@ impl Books {
             EventData::Cancelled(body) => self.cancelled(header, body),
             EventData::Replaced(body) => self.replaced(header, body),
             EventData::Triggered(body) => self.triggered(header, body),
-            EventData::Restated(body) => self.restated(header, body),
+            EventData::Restated(body) => self.restated(event, body),
             EventData::TradeBusted(TradeBusted { trade, .. })
             | EventData::TradeCorrected(TradeCorrected { trade, .. }) => {
                 // The open quantity of the order does not change.
@@ -325,7 +328,8 @@ impl Books {
                         return Ok(Touched::Nothing);
                     }
                     EventData::LimitRaised(body) if body.limit == EngineLimit::RestingOrders => {
-                        self.store.raise_capacity(room_for(body.value));
+                        self.raised_to = room_for(body.value);
+                        self.store.raise_capacity(self.raised_to);
                         return Ok(Touched::Nothing);
                     }
                     _ => return Ok(Touched::Nothing),
@@ -493,13 +497,15 @@ impl Books {
         Ok(self.touched(&after, None, self.price(slot)))
     }
 
-    fn restated(&mut self, header: &EventHeader, body: &Restated) -> Result<Touched, Fault> {
-        let (slot, before) = self.order_before(header, &body.order)?;
+    fn restated(&mut self, event: &Event<'_>, body: &Restated) -> Result<Touched, Fault> {
+        let (slot, before) = self.order_before(event.header(), &body.order)?;
         let after = checks::restated(&before, body)?;
         self.store.reduce(slot, Qty({ before.leaves }.0 - { after.leaves }.0));
         self.store.order_mut(slot).view = after;
         let price = self.price(slot);
-        self.pending.self_trade_prevented(after.order, price.is_some());
+        if event.attachments().get(wire::AttachmentKind::Requoted).is_none() {
+            self.pending.self_trade_prevented(after.order, price.is_some());
+        }
         Ok(self.touched(&after, price, price))
     }
 

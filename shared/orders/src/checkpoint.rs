@@ -73,6 +73,10 @@ impl Executions {
 impl OrderManager {
     /// Writes the state.
     pub fn save(&self, to: &mut Vec<u8>) {
+        if self.orders.raised_to != 0 {
+            // Earlier states begin with the number of the next event, which is never 0.
+            (0_u64, self.orders.raised_to).save(to);
+        }
         self.sequence.save(to);
         self.reports.last.save(to);
         self.orders.save(to);
@@ -86,6 +90,10 @@ impl OrderManager {
     /// The bytes are no such state. Then this one must not be used.
     pub fn restore(&mut self, from: &mut Reader<'_>) -> Result<(), Malformed> {
         self.sequence = from.read()?;
+        if self.sequence.next.0 == 0 {
+            self.orders.raise_limit(from.read()?);
+            self.sequence = from.read()?;
+        }
         self.reports.restore(from)?;
         self.orders.restore(from)?;
         self.executions.restore(from)?;
@@ -96,9 +104,9 @@ impl OrderManager {
 impl Books {
     /// Writes the state.
     pub fn save(&self, to: &mut Vec<u8>) {
-        if self.market_orders_name_no_price() {
+        if self.market_orders_name_no_price() || self.raised_to != 0 {
             // Earlier states begin with the number of the next event, which is never 0.
-            (0_u64, self.rules.0).save(to);
+            (0_u64, self.rules.0, self.raised_to).save(to);
         }
         self.sequence.save(to);
         self.instruments.save(to);
@@ -137,7 +145,8 @@ impl Books {
     pub fn restore(&mut self, from: &mut Reader<'_>) -> Result<(), Malformed> {
         self.sequence = from.read()?;
         if self.sequence.next.0 == 0 {
-            self.rules.0 = from.read()?;
+            (self.rules.0, self.raised_to) = from.read()?;
+            self.store.raise_capacity(self.raised_to);
             self.sequence = from.read()?;
         }
         self.instruments.restore(from)?;

@@ -45,12 +45,16 @@ pub(crate) fn check_owner(header: &EventHeader, owner: SessionId, order: OrderId
     if { header.session } == owner { Ok(()) } else { Err(Fault::OtherSession { order, owner }) }
 }
 
-/// A new order: its id is the sequence number of its command, and nothing is filled.
+/// A new order: its id is the sequence number of its command, or for a quote follows from its event, and nothing is filled.
 pub(crate) fn accepted(header: &EventHeader, body: &Accepted) -> Result<OrderView, Fault> {
     let reported = body.order;
     check_range(&reported)?;
     let mut expected = reported;
-    expected.order = OrderId({ header.cause_seq }.0);
+    expected.order = if { reported.order }.is_quote() {
+        OrderId::of_quote(header.outbound)
+    } else {
+        OrderId({ header.cause_seq }.0)
+    };
     expected.status = OrderStatus::New;
     (expected.cum, expected.leaves, expected.notional) = (Qty(0), reported.terms.qty, Notional(0));
     if { reported.leaves } == Qty(0) {

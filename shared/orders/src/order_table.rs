@@ -53,6 +53,8 @@ pub(crate) struct OrderTable {
     /// The finished orders, oldest first.
     pub(crate) done: VecDeque<OrderId>,
     limits: Limits,
+    /// The room for open orders that the log has asked for last; 0 if it has not.
+    pub(crate) raised_to: u32,
 }
 
 impl OrderTable {
@@ -64,12 +66,14 @@ impl OrderTable {
             names: Map::with_capacity_and_hasher(room, FxBuildHasher),
             done: VecDeque::with_capacity(limits.done_orders as usize + 1),
             limits: *limits,
+            raised_to: 0,
         }
     }
 
     /// Raises the number of open orders that there is room for.
     pub(crate) fn raise_limit(&mut self, open_orders: u32) {
         self.limits.open_orders = self.limits.open_orders.max(open_orders);
+        self.raised_to = open_orders;
     }
 
     pub(crate) fn open_count(&self) -> usize {

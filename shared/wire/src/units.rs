@@ -184,6 +184,10 @@ impl Outbound {
 }
 
 impl ReportSeq {
+    /// Gateways end a session for good at this number, and it gets no more drop copies. The numbers above it are left for the events of its
+    /// open orders and holds.
+    pub const LIMIT: Self = Self(4_000_000_000);
+
     /// The number after this one.
     #[must_use]
     pub const fn next(self) -> Self {

@@ -26,7 +26,7 @@ fn start(change: impl Fn(&mut InstrumentTerms)) -> TestVenue {
     venue.send(&RulesVersion { rules: Rules(6), reserved: [0; 4] });
     let mut terms = define(OTHER, b"OTHER").terms;
     change(&mut terms);
-    venue.send(&DefineInstrument { terms, ..define(OTHER, b"OTHER") });
+    venue.send(&DefineInstrument { terms });
     venue
 }
 
@@ -199,7 +199,7 @@ fn quotes_end_as_orders_do_and_only_a_mass_quote_changes_them() {
                 venue,
                 &MassQuote { action: QuoteAction::Cancel, ..request(ALICE) },
                 &[entry("x", ACME, (10, 95), (0, 0))],
-            )
+            );
         },
         |venue| _ = venue.send(&mass_cancel(ALICE, "all", MassScope::Session)),
         |venue| _ = venue.kill_switch(HOUSE, Trading::Stopped),
@@ -302,7 +302,7 @@ fn random_quotes_keep_the_invariants_also_after_a_restart() {
             let mut sink = exchange::EventSink::with_capacity(8);
             // The numbers of quotes follow from those of events.
             (1..venue.replica.outbound().0).for_each(|_| {
-                sink.announce(&wire::event::RulesActivated { rules: Rules(6), reserved: [0; 4] })
+                sink.announce(&wire::event::RulesActivated { rules: Rules(6), reserved: [0; 4] });
             });
             execute(&mut copy, &wire::Frame::read(&frame).unwrap(), &mut sink);
             venue.apply(&frame);

@@ -27,8 +27,8 @@ pub(super) fn report(connection: &mut BinaryConnection, now: Nanos, event: &Even
         let (cancelled, request_id) = (done.count, text(done.request, attached));
         match attached.value::<QuoteAnswer>().map(|answer| (answer.status, answer.reason())) {
             None => {
-                _ = connection
-                    .send(now, &MassCancelReport { report, event, transact_time, cancelled, request_id })
+                connection
+                    .send(now, &MassCancelReport { report, event, transact_time, cancelled, request_id });
             }
             Some((_, Some(RejectReason::NotLoggedOn))) => {}
             Some((status, reason)) => {

@@ -35,10 +35,13 @@ impl Report<'_> {
             match (answer.status, answer.reason()) {
                 (_, Some(reason)) => f.str(tags::TEXT, codes::reject_text(reason)),
                 (QuoteStatus::Pulled, _) => {
-                    f.text(tags::TEXT, format_args!("market-maker protection has pulled all quotes: {RESET}"))
+                    f.text(
+                        tags::TEXT,
+                        format_args!("market-maker protection has pulled all quotes: {RESET}"),
+                    );
                 }
                 (QuoteStatus::Suspended, _) => {
-                    f.text(tags::TEXT, format_args!("market-maker protection is in force: {RESET}"))
+                    f.text(tags::TEXT, format_args!("market-maker protection is in force: {RESET}"));
                 }
                 _ if !rejected.is_empty() => f.str(tags::TEXT, &rejections(rejected)),
                 _ => {}

@@ -147,7 +147,7 @@ fn entry_fields<'m>(
                 ..EntryFields::default()
             }),
             (tags::SYMBOL, _) if action == QuoteAction::Cancel => {
-                entries.push(EntryFields { symbol: value, ..EntryFields::default() })
+                entries.push(EntryFields { symbol: value, ..EntryFields::default() });
             }
             (tags::SYMBOL, Some(entry)) => entry.symbol = value,
             (tags::BID_PX | tags::OFFER_PX, Some(entry)) => {
@@ -155,7 +155,7 @@ fn entry_fields<'m>(
                 (entry.prices[side], entry.sizes[side]) = (Some(value), entry.sizes[side].or(sizes[side]));
             }
             (tags::BID_SIZE | tags::OFFER_SIZE, Some(entry)) => {
-                entry.sizes[usize::from(tag == tags::OFFER_SIZE)] = Some(value)
+                entry.sizes[usize::from(tag == tags::OFFER_SIZE)] = Some(value);
             }
             _ => {}
         }

@@ -184,7 +184,7 @@ fn the_quotas_of_the_session_hold() {
     });
     let (peer, _) = Peer::log_on(&mut harness, 0, "CLIENT1");
     let send = |harness: &mut Harness, ids: std::ops::Range<u32>| {
-        ids.for_each(|id| peer.send(harness, &order(&id.to_string(), Side::Buy, 1, 100)))
+        ids.for_each(|id| peer.send(harness, &order(&id.to_string(), Side::Buy, 1, 100)));
     };
     send(&mut harness, 0..6);
     let answers = peer.receive(&mut harness);
@@ -195,4 +195,21 @@ fn the_quotas_of_the_session_hold() {
         logout_text(&peer.receive(&mut harness)).starts_with("too many messages")
             && harness.is_closed(peer.0)
     );
+}
+
+#[test]
+fn a_session_ends_for_good_before_its_report_numbers_overflow() {
+    let mut harness =
+        start_with(HarnessConfig { max_report: wire::ReportSeq(5), ..HarnessConfig::default() });
+    let (peer, position) = Peer::log_on(&mut harness, 0, "CLIENT1");
+    (position..5).for_each(|id| peer.send(&mut harness, &order(&id.to_string(), Side::Buy, 1, 100)));
+    let answers = peer.receive(&mut harness);
+    assert!(
+        logout_text(&answers).contains("used up") && answers.len() as u64 == 5 - position + 1,
+        "{answers:?}"
+    );
+    peer.ask(&mut harness, &Logout::default());
+    let events = harness.events().count();
+    assert!(logout_text(&Peer::connect(&mut harness, 1, &logon("CLIENT1")).1).contains("used up"));
+    assert_eq!(harness.events().count(), events);
 }

@@ -113,7 +113,7 @@ fn others(of: &Group) -> impl Iterator<Item = u32> {
 }
 
 /// The groups that are read, and not only checked.
-fn used<'g>(groups: &'g [Group], all: bool) -> impl Iterator<Item = &'g Group> {
+fn used(groups: &[Group], all: bool) -> impl Iterator<Item = &Group> {
     groups.iter().filter(move |group| {
         all || [tags::NO_LEDGER_LEGS, tags::NO_QUOTE_SETS, tags::NO_QUOTE_ENTRIES].contains(&group.count)
     })

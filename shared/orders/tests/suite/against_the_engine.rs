@@ -63,7 +63,13 @@ fn after_every_command_books_and_orders_equal_the_engines() {
 
 #[test]
 fn so_they_do_through_interruptions_and_across_the_change_to_the_latest_rules() {
-    assert!(run(20_261_226, 100_000, PLENTY, 0).count("volatility interruption") > 20);
+    let seen = run(20_261_226, 100_000, PLENTY, 0);
+    assert!(
+        ["volatility interruption", "quote reduced", "quotes pulled"]
+            .iter()
+            .all(|what| seen.count(what) > 20),
+        "{seen}"
+    );
     for seed in 0..60 {
         run(seed, 1_500, PLENTY, 1_000);
     }

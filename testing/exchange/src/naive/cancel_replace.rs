@@ -145,6 +145,7 @@ impl Model {
         let same_life = asked.tif == old.ask.tif || (until_it_ends(asked.tif) && until_it_ends(old.ask.tif));
         if (asked.instrument, asked.side, asked.kind) != (old.ask.instrument, old.ask.side, old.ask.kind)
             || !same_life
+            || wire::OrderId(old.id).is_quote()
         {
             return Err(RejectReason::OrderMismatch);
         }

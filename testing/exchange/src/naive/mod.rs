@@ -16,6 +16,7 @@ mod market_orders;
 mod new_order;
 mod order;
 mod prices;
+mod quotes;
 mod sessions;
 mod status;
 mod trading;
@@ -153,6 +154,9 @@ pub struct Model {
     /// By account, and instrument or all.
     permissions: BTreeMap<(u32, u32), Permission>,
     ledger: ledger::Ledger,
+    protections: BTreeMap<(u32, u32), quotes::Protection>,
+    /// Sessions whose last fill has reached the limit of their protection.
+    to_pull: Vec<SessionId>,
 }
 
 impl Model {
@@ -209,6 +213,8 @@ impl Model {
             unverified: BTreeSet::new(),
             permissions: BTreeMap::new(),
             ledger: ledger::Ledger::default(),
+            protections: BTreeMap::new(),
+            to_pull: Vec::new(),
         }
     }
 
@@ -229,8 +235,10 @@ impl Model {
         self.cancel_disconnected();
         self.end_calls();
         self.forget_ids();
-        if let Ok(AnyCommand::Extra(ExtraCommand::SetReference(c))) = frame.any_command() {
-            self.set_reference(c);
+        match frame.any_command() {
+            Ok(AnyCommand::Extra(ExtraCommand::SetReference(c))) => self.set_reference(c),
+            Ok(AnyCommand::Extra(ExtraCommand::MassQuote(c))) if self.rules >= 6 => self.mass_quote(c),
+            _ => {}
         }
         self.note_message(command);
         let extension = extension.filter(|_| self.rules >= 2);

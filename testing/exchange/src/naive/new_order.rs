@@ -258,21 +258,23 @@ impl Model {
         if !self.instruments.contains_key(&asked.instrument.0) {
             return Err((RejectReason::UnknownInstrument, 0));
         }
-        let check = || {
-            self.check_terms(&asked)?;
-            self.check_phase(&asked)?;
-            self.check_price(&asked)?;
-            let (mut order, at_once) = (self.order_of(c, asked.normalized()), self.never_rests(&asked));
-            order.funded_at = self.funding_price(&order, at_once);
-            self.check_room(&order)?;
-            self.check_account(&order)?;
-            self.check_participant(order.participant)?;
-            self.check_permission(&order, None)?;
-            self.check_risk_limits(&order, None, at_once)?;
-            self.check_post_only(&order)?;
-            Ok(order)
-        };
-        check().map_err(|reason| (reason, 0))
+        self.check_order(c, asked).map_err(|reason| (reason, 0))
+    }
+
+    /// Checks 4 to 19.
+    pub(super) fn check_order(&self, c: &NewOrder, asked: Ask) -> Result<Order, RejectReason> {
+        self.check_terms(&asked)?;
+        self.check_phase(&asked)?;
+        self.check_price(&asked)?;
+        let (mut order, at_once) = (self.order_of(c, asked.normalized()), self.never_rests(&asked));
+        order.funded_at = self.funding_price(&order, at_once);
+        self.check_room(&order)?;
+        self.check_account(&order)?;
+        self.check_participant(order.participant)?;
+        self.check_permission(&order, None)?;
+        self.check_risk_limits(&order, None, at_once)?;
+        self.check_post_only(&order)?;
+        Ok(order)
     }
 
     pub(super) fn new_order(&mut self, c: &NewOrder) {

@@ -46,6 +46,7 @@ impl Model {
     /// §6: one stop after the other, until no traded price reaches one.
     pub(super) fn trigger_stops(&mut self, instrument: InstrumentId, span: &mut Span) {
         while let Some((low, high)) = *span {
+            self.pull_quotes();
             let must_pass = i64::from(self.fault == Some(Fault::StopTriggersBeyondPrice));
             let reached = |o: &&Order| match o.ask.side {
                 Side::Buy => o.ask.stop + must_pass <= high,
@@ -365,6 +366,9 @@ impl Model {
                 _ => (self.next_event(), LastReport::Fill),
             };
             self.report(order.session, body);
+            if roles[at] != Liquidity::Auction {
+                self.count_fill(order);
+            }
             let party = Party {
                 session: order.session,
                 order: OrderId(order.id),

@@ -6,8 +6,10 @@ use crate::naive::Model;
 use crate::support::cl_ord_id;
 use wire::attachment::{Amount, CancelAfter, NamedOrder, ShortSale};
 use wire::auction::{Corridor, PriceControls};
-use wire::command::{MassCancel, MassScope, NewOrder, Terms};
-use wire::extra::SetReference;
+use wire::command::{MassCancel, MassScope, NewOrder, Side, Terms};
+use wire::event::OrderView;
+use wire::extra::{MassQuote, SetReference};
+use wire::quotes::{EntryName, Protection, QuoteAction, QuoteEntry, QuoteSide};
 use wire::{Money, OrderId, Price, Qty};
 
 /// Narrow corridors and short calls, rarely invalid ones.
@@ -24,9 +26,49 @@ fn controls(d: &mut Draw) -> PriceControls {
     }
 }
 
+/// Quotes around the price of this order, or at the prices of the session's quotes. `pick` is below 20, and `bits` has 16.
+fn mass_quote(model: &Model, order: &NewOrder, pick: u64, bits: u64) -> OwnedCommand {
+    let NewOrder { session, client_seq, terms, cl_ord_id: id, account } = *order;
+    let side = |side, distance: i64, lots: u64| {
+        let is_own = |open: &OrderView| {
+            { open.order }.is_quote() && (open.terms.instrument, open.terms.side) == (terms.instrument, side)
+        };
+        let old = model
+            .open()
+            .find(|(owner, open)| *owner == session && is_own(open))
+            .filter(|_| pick.is_multiple_of(2));
+        let price = old.map_or(Price({ terms.price }.0.saturating_add(distance)), |(_, old)| old.terms.price);
+        QuoteSide { price, qty: Qty(10 * (lots % 4)) }
+    };
+    let name = EntryName { set: id, id, instrument: terms.instrument };
+    let entry = QuoteEntry {
+        name,
+        bid: side(Side::Buy, -5, bits),
+        offer: side(Side::Sell, 5, bits >> 2),
+        refusal: 0,
+    };
+    let command = MassQuote {
+        session,
+        client_seq,
+        id,
+        account,
+        protection: Protection { fills: (bits >> 4) as u32 % 3, window_ms: (bits >> 8) as u32 % 2 },
+        action: [QuoteAction::Cancel, QuoteAction::CancelAll]
+            .get(pick as usize)
+            .copied()
+            .unwrap_or(QuoteAction::Quote),
+        self_trade: terms.self_trade,
+        post_only: terms.post_only,
+        resets_protection: bits >> 10 & 1 == 0,
+        is_quiet: false,
+        reserved: [0; 3],
+    };
+    OwnedCommand::MassQuote(command, entry)
+}
+
 impl Generator {
     pub(super) fn of_rules_6(&mut self, model: &Model, d: &mut Draw) -> OwnedCommand {
-        let kind = d.weighed(&[(3, 0), (1, 1), (12, 2), (12, 3), (8, 4), (1, 5)]);
+        let kind = d.weighed(&[(3, 0), (1, 1), (12, 2), (12, 3), (8, 4), (1, 5), (20, 6)]);
         let (pick, size) = (d.below(20), d.below(1 << 16));
         let command = match kind {
             0 => self.bands(d),
@@ -39,7 +81,7 @@ impl Generator {
                     act: act(),
                 })
             }
-            2 | 3 => self.new_order(model, d),
+            2 | 3 | 6 => self.new_order(model, d),
             4 => self.cancel(model, d),
             _ => self.mass_cancel(d),
         };
@@ -52,6 +94,7 @@ impl Generator {
                 let amount = if pick == 1 { 0 } else { i128::from(size) * unit };
                 OwnedCommand::OrderByAmount(NewOrder { terms, ..order }, Amount(Money(amount)))
             }
+            OwnedCommand::NewOrder(order) if kind == 6 => mass_quote(model, &order, pick, size),
             OwnedCommand::NewOrder(order) => OwnedCommand::ShortOrder(order, ShortSale(b'5')),
             OwnedCommand::CancelOrder(mut cancel) => {
                 let named = model.open().find(|(_, order)| order.cl_ord_id == cancel.orig_cl_ord_id);

@@ -149,6 +149,8 @@ impl Coverage {
                 self.add(format!("command {:#x}: {:?}", b.kind, b.reason));
             }
             OwnedEvent::Cancelled(b) => self.add(format!("cancelled: {:?}", b.reason)),
+            OwnedEvent::Restated(b) if { b.order.order }.is_quote() => self.add("quote reduced".to_owned()),
+            OwnedEvent::MassCancelled(b) if { b.request }.is_empty() => self.add("quotes pulled".to_owned()),
             OwnedEvent::Filled(b) => self.add(format!("filled: {:?}", b.liquidity)),
             _ => {}
         }

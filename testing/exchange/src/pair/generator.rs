@@ -165,6 +165,7 @@ impl Generator {
             OwnedCommand::FaultyCancel(c) => c.body.session,
             OwnedCommand::FaultyReplace(c) => c.body.session,
             OwnedCommand::MassCancel(c) | OwnedCommand::DeadMansSwitch(c, _) => c.session,
+            OwnedCommand::MassQuote(c, _) => c.session,
             OwnedCommand::StatusRequest(c) => c.session,
             OwnedCommand::MassStatusRequest(c) => c.session,
             OwnedCommand::OpenAccount(c) => c.session,

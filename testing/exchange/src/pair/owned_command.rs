@@ -8,8 +8,9 @@ use wire::event::RejectReason;
 use wire::extension::{
     ChangeIdCheck, Extended, GatewayRefusal, IdCheck, LedgerIdCheck, PossibleResend, Resent,
 };
-use wire::extra::SetReference;
+use wire::extra::{MassQuote, SetReference};
 use wire::frame::{self, Origin};
+use wire::quotes::QuoteEntry;
 use wire::{
     AttachmentBuffer, ClOrdId, Command, ExtraCommandKind, Incarnation, MAX_FRAME_LEN, NodeId, RefusalText,
     SessionId,
@@ -43,7 +44,7 @@ macro_rules! owned_command {
     ($($name:ident)*; $($extended:ident)*; $($attached:ident($body:ty, $attachment:ty))*) => {
         /// A command as an owned value.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum OwnedCommand { $($name($name),)* $($extended($extended),)* $($attached($body, $attachment),)* SetReference(SetReference) }
+        pub enum OwnedCommand { $($name($name),)* $($extended($extended),)* $($attached($body, $attachment),)* SetReference(SetReference), MassQuote(MassQuote, QuoteEntry) }
 
         $(impl From<$name> for OwnedCommand {
             fn from(body: $name) -> Self {
@@ -77,6 +78,14 @@ macro_rules! owned_command {
                         bytes.len()
                     })*
                     Self::SetReference(body) => frame::write_any(to, origin, ExtraCommandKind::SetReference as u8, body.as_bytes()),
+                    Self::MassQuote(body, entry) => {
+                        let length = frame::write_any(to, origin, ExtraCommandKind::MassQuote as u8, body.as_bytes());
+                        let (mut bytes, mut attached) = (to[..length].to_vec(), AttachmentBuffer::default());
+                        attached.add_bytes(wire::AttachmentKind::QuoteEntries, entry.as_bytes());
+                        frame::attach(&mut bytes, attached.get());
+                        to[..bytes.len()].copy_from_slice(&bytes);
+                        bytes.len()
+                    }
                 }
             }
 

@@ -182,7 +182,7 @@ fn count_done(results: Vec<Result<OperationResult, Error>>) -> anyhow::Result<(u
     for result in results {
         match result {
             Ok(result) if result.first.outcome == Outcome::Done => {
-                (done, position) = (done + 1, result.first.position)
+                (done, position) = (done + 1, result.first.position);
             }
             Err(Error::Refused { code: RejectCode::Busy, .. }) => {}
             other => bail!("an operation is not executed: {other:?}"),

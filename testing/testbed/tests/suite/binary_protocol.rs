@@ -113,8 +113,8 @@ fn transfers_that_wait_at_a_web_node_together_travel_in_one_batch() {
                     _ = key.write(
                         "/balance_transfer",
                         &wallet::terms(&format!("t-{caller}-{at}"), TREASURY, "alice", 1),
-                    )
-                })
+                    );
+                });
             });
         }
     });

@@ -81,7 +81,7 @@ fn read_binary_logon(unread: &mut [u8], longest: usize) -> FirstMessage {
         username: None,
         password: Secret::new(&logon.password),
     };
-    // After the block come the CompID and the password, each behind its length.
+    // After the block come the CompID and the password, each after its length.
     let body_at = frame.header.len - frame.body.len();
     let password_at =
         body_at + usize::from(frame.header.block_len) + 2 * size_of::<u16>() + logon.comp_id.len();

@@ -39,7 +39,7 @@ enum Ticket {
 
 /// A session with the exchange. Clones share it. It ends with [`Client::close`], or when the last clone is dropped.
 ///
-/// A request is on its way when its method returns, in the order of the calls, whether or not its future is awaited.
+/// A request is queued when its method returns, in the order of the calls, whether or not its future is awaited.
 #[derive(Clone, Debug)]
 pub struct Client {
     commands: mpsc::UnboundedSender<Command>,

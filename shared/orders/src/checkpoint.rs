@@ -11,6 +11,9 @@ use book::{LadderId, Slot};
 use persist::{Malformed, Persist, Reader, persist, persist_enum, write_all, write_map};
 use wire::{OrderId, Qty, ReportSeq, SessionId};
 
+/// More than an engine can have.
+const MOST_OPEN_ORDERS: u32 = 1 << 30;
+
 persist_enum!(OrderQueue { Book = 1, Stop = 2, Waiting = 3 });
 persist_enum!(ExecutionState { Done = 1, Corrected = 2, Busted = 3 });
 persist!(Instrument { terms, last, reference });
@@ -145,7 +148,11 @@ impl Books {
     pub fn restore(&mut self, from: &mut Reader<'_>) -> Result<(), Malformed> {
         self.sequence = from.read()?;
         if self.sequence.next.0 == 0 {
+            let wrong = from.malformed();
             (self.rules.0, self.raised_to) = from.read()?;
+            if self.raised_to > MOST_OPEN_ORDERS {
+                return Err(wrong);
+            }
             self.store.raise_capacity(self.raised_to);
             self.sequence = from.read()?;
         }

@@ -139,7 +139,7 @@ impl fmt::Display for IdString<'_> {
 }
 
 impl<'a> Attachments<'a> {
-    /// The attached strings, up to the first one that is not valid. Each stands behind a byte with its length.
+    /// The attached strings, up to the first one that is not valid. Each follows a byte with its length.
     pub fn strings(self) -> impl Iterator<Item = &'a str> {
         let mut rest = self.get(AttachmentKind::Strings).unwrap_or_default();
         std::iter::from_fn(move || {

@@ -85,6 +85,8 @@ impl SessionArgs {
         (config.timeout, config.cancel_on_disconnect) =
             (Duration::from_secs(self.patience), Some((CancelWhen::Never, 0)));
         let (id, gateways) = (self.id.clone().unwrap_or_else(new_id), self.gateways()?);
+        // The client logs each logon. Here an error says all that matters of them.
+        let _quiet = tracing::subscriber::set_default(tracing::subscriber::NoSubscriber::default());
         tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
             let client = Client::start(config, gateways, |_| {});
             let result = work(&client, &id).await;

@@ -42,7 +42,7 @@ pub(super) struct BinaryClient {
     pub(super) requests: u32,
     pub(super) reports: u64,
     unanswered: BTreeSet<String>,
-    /// Ids of which the client was told that nothing was done.
+    /// Ids whose answer says that nothing was done.
     not_done: Vec<String>,
     resting: Vec<(OrderId, Side)>,
     received_events: BTreeSet<u64>,
@@ -153,7 +153,7 @@ impl BinaryClient {
                     + self.random.tailed(self.think_time).0,
             );
             self.make_request(now);
-            // Connections break without any fault too, while requests are on their way.
+            // Connections break without any fault too, while requests are in flight.
             hangs_up |= self.random.per_mille(20);
         }
         while let Some(output) = self.session.poll() {
@@ -290,7 +290,7 @@ impl BinaryClient {
         })
     }
 
-    /// Checks at the end that nothing was executed of which the client was told otherwise.
+    /// Checks at the end that no refused request was executed.
     pub(super) fn check_outcomes(&self, checker: &HistoryChecker) -> Verdict {
         let executed =
             events(checker).filter(|event| { event.header().session } == SESSION).filter_map(|event| {

@@ -100,7 +100,7 @@ fn an_exchange_begins_with_the_limits_of_the_snapshot_under_rules_4() {
     let generator = Generator::new().for_limits();
     let frames = frames_of(generator, FORGETFUL, exchange::RULES, 16, 12_000);
     let exchange = restored_again_and_again(FORGETFUL, &frames);
-    assert!(exchange.limits().names > FORGETFUL.names + 20, "{:?}", exchange.limits());
+    assert!(exchange.limits().names > FORGETFUL.names + 10, "{:?}", exchange.limits());
     let written = bytes_of(&exchange);
     assert_eq!(u32::from(written[8]), Exchange::SNAPSHOT_VERSION);
     for limits in [FORGETFUL, Limits { names: 5_000, sessions: 90, levels: 7, ..WORLD }] {

@@ -134,8 +134,10 @@ impl Test {
     }
 
     /// Sends to a group. Returns which children have received it, and checks that none did twice.
-    fn ask(&mut self, group: Ipv4Addr) -> Vec<String> {
-        self.member.own.send_to(b"hello", (group, self.port).into()).unwrap();
+    fn ask(&mut self, group: Ipv4Addr, awaited: &[&str]) -> Vec<String> {
+        // An answer can come after its child's "synced", and must not count for the next question.
+        let question = self.member.clock.now().0.to_string();
+        self.member.own.send_to(question.as_bytes(), (group, self.port).into()).unwrap();
         let addresses: Vec<_> = self.children.values().map(|child| child.address).collect();
         for address in &addresses {
             self.member.own.send_to(b"sync", *address).unwrap();
@@ -144,9 +146,10 @@ impl Test {
         self.receive(&mut |_, text| {
             match text.split_once(' ').unwrap() {
                 (_, "synced") => left -= 1,
-                (name, _) => answers.push(name.to_owned()),
+                (name, text) if text == question => answers.push(name.to_owned()),
+                _ => {}
             }
-            left == 0
+            left == 0 && awaited.iter().all(|name| answers.iter().any(|answer| answer == name))
         });
         answers.sort();
         let all = answers.len();
@@ -159,7 +162,7 @@ impl Test {
     fn expect_soon(&mut self, group: Ipv4Addr, expected: &[&str]) {
         let begin = self.member.clock.now();
         loop {
-            let answers = self.ask(group);
+            let answers = self.ask(group, &[]);
             if answers == expected {
                 return;
             }
@@ -185,8 +188,8 @@ fn processes_share_memory_and_reach_others_through_the_network() {
     // The kernel carries nothing once all members share memory: the outsider receives nothing any more.
     test.expect_soon(COMPLETE, &["one", "other"]);
     for _ in 0..200 {
-        assert_eq!(test.ask(COMPLETE), ["one", "other"]);
-        assert_eq!(test.ask(MIXED), everyone, "the outsider needs the network");
+        assert_eq!(test.ask(COMPLETE, &["one", "other"]), ["one", "other"]);
+        assert_eq!(test.ask(MIXED, &everyone), everyone, "the outsider needs the network");
     }
 
     // A killed member is missed, so that its successor could be one that does not take part.

@@ -29,6 +29,7 @@
       <type name="high" primitiveType="uint64"/>
     </composite>
     <type name="Bytes16" primitiveType="uint8" length="16"/>
+    <type name="Bytes32" primitiveType="uint8" length="32"/>
     <enum name="BooleanType" encodingType="uint8">
       <validValue name="False">0</validValue>
       <validValue name="True">1</validValue>
@@ -139,6 +140,8 @@
       <validValue name="TransitAccount">6</validValue>
       <validValue name="ReservedName">7</validValue>
       <validValue name="LinkChanged">8</validValue>
+      <validValue name="KeyNotPermitted">9</validValue>
+      <validValue name="OverQuota">10</validValue>
     </enum>
     <enum name="RejectCode" encodingType="uint8">
       <validValue name="Malformed">1</validValue>
@@ -229,13 +232,14 @@
       <validValue name="AtTheClose">7</validValue>
     </enum>
   </types>
-  <sbe:message name="Logon" id="1" blockLength="15" description="The first message of a client.">
+  <sbe:message name="Logon" id="1" blockLength="47" description="The first message of a client.">
     <field name="lastReport" id="1" type="uint64" description="The last report that the client has. Later ones are sent again. With 0 the gateway continues where it, or another one, has stopped."/>
     <field name="heartbeatSeconds" id="2" type="uint16" description="Seconds after which each side sends a Heartbeat if it has sent nothing else."/>
     <field name="cancelWhen" id="3" type="CancelWhen" presence="optional" description="When the session's orders are cancelled; null for what the exchange has configured."/>
     <field name="cancelAfterMs" id="4" type="uint32" description="With cancelWhen: the milliseconds that the client has to come back."/>
-    <data name="compId" id="5" type="VarString" description="The CompID of the session."/>
-    <data name="password" id="6" type="VarString" description="Empty if the exchange requires none."/>
+    <field name="tokenProof" id="5" type="Bytes32" description="Shows that the client has a token, for acting for others: BLAKE3 in its mode derive_key over the token, with the context &quot;lockstep token proof&quot;. Zeros for none."/>
+    <data name="compId" id="6" type="VarString" description="The CompID of the session."/>
+    <data name="password" id="7" type="VarString" description="Empty if the exchange requires none."/>
   </sbe:message>
   <sbe:message name="LogonAccepted" id="2" blockLength="8" description="The answer to a Logon. The reports that the client has missed follow, then Synchronized.">
     <field name="lastReport" id="1" type="uint64" description="The reports continue after this one."/>
@@ -278,7 +282,7 @@
       <data name="symbol" id="15" type="VarString" description="Such as ACME."/>
     </group>
   </sbe:message>
-  <sbe:message name="NewOrder" id="10" blockLength="77" description="A new order.">
+  <sbe:message name="NewOrder" id="10" blockLength="81" description="A new order.">
     <field name="instrument" id="1" type="uint32" description="The number of the instrument."/>
     <field name="side" id="2" type="Side" description="Buy or sell."/>
     <field name="orderType" id="3" type="OrderType" description="Market, limit, stop or stop limit."/>
@@ -293,16 +297,18 @@
     <field name="expireTime" id="12" type="uint64" description="Nanoseconds since 1970; 0 unless it is good till date."/>
     <field name="account" id="13" type="uint32" description="The number of the account; 0 for the participant's first one."/>
     <field name="amount" id="14" type="Int128" description="With a quantity of 0: the money to trade for, without fees. Otherwise 0."/>
-    <data name="requestId" id="15" type="VarString" description="The client order id, which the session uses once in a trading day."/>
+    <field name="onBehalfOf" id="15" type="uint32" description="The API key or session whose request it is; 0 for the own session."/>
+    <data name="requestId" id="16" type="VarString" description="The client order id, which the session uses once in a trading day."/>
   </sbe:message>
-  <sbe:message name="CancelOrder" id="11" blockLength="13" description="Cancels an order.">
+  <sbe:message name="CancelOrder" id="11" blockLength="17" description="Cancels an order.">
     <field name="instrument" id="1" type="uint32" description="The order's instrument."/>
     <field name="side" id="2" type="Side" description="The order's side."/>
     <field name="orderId" id="3" type="uint64" description="The exchange's number of the order, or 0."/>
-    <data name="requestId" id="4" type="VarString" description="A new client order id."/>
-    <data name="originalId" id="5" type="VarString" description="A client order id of the order. It may be empty if orderId is given."/>
+    <field name="onBehalfOf" id="4" type="uint32" description="The API key or session whose request it is; 0 for the own session."/>
+    <data name="requestId" id="5" type="VarString" description="A new client order id."/>
+    <data name="originalId" id="6" type="VarString" description="A client order id of the order. It may be empty if orderId is given."/>
   </sbe:message>
-  <sbe:message name="ReplaceOrder" id="12" blockLength="65" description="Changes an order.">
+  <sbe:message name="ReplaceOrder" id="12" blockLength="69" description="Changes an order.">
     <field name="instrument" id="1" type="uint32" description="The number of the instrument."/>
     <field name="side" id="2" type="Side" description="Buy or sell."/>
     <field name="orderType" id="3" type="OrderType" description="Market, limit, stop or stop limit."/>
@@ -316,24 +322,29 @@
     <field name="minimumQuantity" id="11" type="uint64" description="The least that must trade on entry; 0 for none."/>
     <field name="expireTime" id="12" type="uint64" description="Nanoseconds since 1970; 0 unless it is good till date."/>
     <field name="orderId" id="13" type="uint64" description="The exchange's number of the order, or 0."/>
-    <data name="requestId" id="14" type="VarString" description="A new client order id, which the order has from then on."/>
-    <data name="originalId" id="15" type="VarString" description="A client order id of the order. It may be empty if orderId is given."/>
+    <field name="onBehalfOf" id="14" type="uint32" description="The API key or session whose request it is; 0 for the own session."/>
+    <data name="requestId" id="15" type="VarString" description="A new client order id, which the order has from then on."/>
+    <data name="originalId" id="16" type="VarString" description="A client order id of the order. It may be empty if orderId is given."/>
   </sbe:message>
-  <sbe:message name="MassCancel" id="13" blockLength="10" description="Cancels open orders of the session.">
+  <sbe:message name="MassCancel" id="13" blockLength="15" description="Cancels open orders of the session.">
     <field name="scope" id="1" type="MassScope" description="Session, Instrument or Account."/>
     <field name="subject" id="2" type="uint32" description="The number of the instrument or the account; 0 for the session."/>
     <field name="delayed" id="3" type="BooleanType" description="Cancel later, unless another such request comes first (a dead man's switch). Only for the session."/>
     <field name="delayMs" id="4" type="uint32" description="The delay in milliseconds, up to a day; 0 calls the cancel off."/>
-    <data name="requestId" id="5" type="VarString" description="Comes back in the answer."/>
+    <field name="ownSwitch" id="5" type="BooleanType" description="With delayed: the switch is one of this session's own, beside that of the orders' owner."/>
+    <field name="onBehalfOf" id="6" type="uint32" description="The API key or session whose request it is; 0 for the own session."/>
+    <data name="requestId" id="7" type="VarString" description="Comes back in the answer."/>
   </sbe:message>
-  <sbe:message name="OrderStatusRequest" id="14" blockLength="0" description="Asks how an order stands.">
-    <data name="requestId" id="1" type="VarString" description="Comes back in the answer."/>
-    <data name="originalId" id="2" type="VarString" description="A client order id of the order, or of a request for it."/>
+  <sbe:message name="OrderStatusRequest" id="14" blockLength="4" description="Asks how an order stands.">
+    <field name="onBehalfOf" id="1" type="uint32" description="The API key or session whose request it is; 0 for the own session."/>
+    <data name="requestId" id="2" type="VarString" description="Comes back in the answer."/>
+    <data name="originalId" id="3" type="VarString" description="A client order id of the order, or of a request for it."/>
   </sbe:message>
-  <sbe:message name="OpenOrdersRequest" id="15" blockLength="5" description="Asks for the session's open orders. If there is none, it is rejected with UnknownOrder.">
+  <sbe:message name="OpenOrdersRequest" id="15" blockLength="9" description="Asks for the session's open orders. If there is none, it is rejected with UnknownOrder.">
     <field name="scope" id="1" type="MassScope" description="Session, Instrument or Account."/>
     <field name="subject" id="2" type="uint32" description="The number of the instrument or the account; 0 for the session."/>
-    <data name="requestId" id="3" type="VarString" description="Comes back in the answers."/>
+    <field name="onBehalfOf" id="3" type="uint32" description="The API key or session whose request it is; 0 for the own session."/>
+    <data name="requestId" id="4" type="VarString" description="Comes back in the answers."/>
   </sbe:message>
   <sbe:message name="MassQuote" id="16" blockLength="16" description="Enters, changes or cancels quotes. A session has at most one bid and one offer in an instrument. Their fills, and cancels that the session has not asked for, are ExecutionReports with the id of the entry.">
     <field name="action" id="1" type="QuoteAction" description="What it does."/>
@@ -355,7 +366,7 @@
   </sbe:message>
   <sbe:message name="LedgerBatch" id="20" blockLength="8" description="Operations on the ledger, executed in their order in one step. Each has its own id and result.">
     <field name="token" id="1" type="uint64" description="Comes back in the results. It is above 0, and should differ from all earlier ones of the session."/>
-    <group name="operations" id="2" blockLength="51" dimensionType="groupSizeEncoding" description="A field that its kind does not use is 0 or empty.">
+    <group name="operations" id="2" blockLength="55" dimensionType="groupSizeEncoding" description="A field that its kind does not use is 0 or empty.">
       <field name="kind" id="3" type="OperationKind" description="What it does."/>
       <field name="linked" id="4" type="BooleanType" description="It succeeds or fails together with the next operation."/>
       <field name="upToAvailable" id="5" type="BooleanType" description="Transfer, Hold: take what is available if that is less than the amount."/>
@@ -365,22 +376,23 @@
       <field name="valueDate" id="9" type="uint64" description="The time for which it counts in the client's books, in nanoseconds since 1970; 0 for none."/>
       <field name="amount" id="10" type="Int128" description="In the currency's smallest unit."/>
       <field name="reference" id="11" type="Bytes16" description="Bytes of the client's own."/>
-      <group name="legs" id="12" blockLength="16" dimensionType="groupSizeEncoding" description="Legs: 2 to 32, whose amounts add up to zero.">
-        <field name="legAmount" id="13" type="Int128" description="What the account receives; below zero: what it pays."/>
-        <data name="legAccount" id="14" type="VarString" description="Its name."/>
+      <field name="onBehalfOf" id="12" type="uint32" description="The API key whose operation it is; 0 for the own session."/>
+      <group name="legs" id="13" blockLength="16" dimensionType="groupSizeEncoding" description="Legs: 2 to 32, whose amounts add up to zero.">
+        <field name="legAmount" id="14" type="Int128" description="What the account receives; below zero: what it pays."/>
+        <data name="legAccount" id="15" type="VarString" description="Its name."/>
       </group>
-      <data name="operationId" id="15" type="VarString" description="The participant uses an id once, for good. The same operation again gets the first outcome."/>
-      <data name="fromAccount" id="16" type="VarString" description="The account that pays, or the one to open."/>
-      <data name="toAccount" id="17" type="VarString" description="The account that receives."/>
-      <data name="target" id="18" type="VarString" description="Post, Void: the id of the hold. Send: the name of the cluster."/>
-      <data name="metadata" id="19" type="VarData" description="Up to 1,024 bytes. Web nodes show a JSON object of strings."/>
+      <data name="operationId" id="16" type="VarString" description="The participant uses an id once, for good. The same operation again gets the first outcome."/>
+      <data name="fromAccount" id="17" type="VarString" description="The account that pays, or the one to open."/>
+      <data name="toAccount" id="18" type="VarString" description="The account that receives."/>
+      <data name="target" id="19" type="VarString" description="Post, Void: the id of the hold. Send: the name of the cluster."/>
+      <data name="metadata" id="20" type="VarData" description="Up to 1,024 bytes. Web nodes show a JSON object of strings."/>
     </group>
   </sbe:message>
   <sbe:message name="EncodedLedgerBatch" id="21" blockLength="8" description="The same as a LedgerBatch, with operations as the log has them (WIRE.md). These include status, bounds, reversals, and what coordinators need.">
     <field name="token" id="1" type="uint64" description="As in a LedgerBatch."/>
     <data name="operations" id="2" type="VarData" description="One after the other."/>
   </sbe:message>
-  <sbe:message name="ExecutionReport" id="30" blockLength="178" description="What has happened to an order, and how it stands afterwards. Of an order that has ended, a status or a changed trade has only instrument and side among the terms.">
+  <sbe:message name="ExecutionReport" id="30" blockLength="182" description="What has happened to an order, and how it stands afterwards. Of an order that has ended, a status or a changed trade has only instrument and side among the terms.">
     <field name="report" id="1" type="uint64" description="The number of the report in the session."/>
     <field name="event" id="2" type="uint64" description="The number of the event in the log, which is ExecID (17) in FIX."/>
     <field name="transactTime" id="3" type="uint64" description="Nanoseconds since 1970."/>
@@ -412,10 +424,11 @@
     <field name="liquidity" id="29" type="Liquidity" presence="optional" description="The order's part in a fill."/>
     <field name="cancelReason" id="30" type="CancelReason" presence="optional" description="Why it was cancelled."/>
     <field name="remaining" id="31" type="uint32" description="In a list of open orders: how many follow this one."/>
-    <data name="clientOrderId" id="32" type="VarString" description="The client order id that the order has now."/>
-    <data name="requestId" id="33" type="VarString" description="The request that this report answers; empty if it answers none."/>
+    <field name="onBehalfOf" id="32" type="uint32" description="The API key or session for which this one has sent the request. Otherwise 0, also if it may not act for that one."/>
+    <data name="clientOrderId" id="33" type="VarString" description="The client order id that the order has now."/>
+    <data name="requestId" id="34" type="VarString" description="The request that this report answers; empty if it answers none."/>
   </sbe:message>
-  <sbe:message name="RequestRejected" id="31" blockLength="39" description="The engine has rejected a request about orders.">
+  <sbe:message name="RequestRejected" id="31" blockLength="43" description="The engine has rejected a request about orders.">
     <field name="report" id="1" type="uint64" description="The number of the report in the session."/>
     <field name="event" id="2" type="uint64" description="The number of the event in the log."/>
     <field name="transactTime" id="3" type="uint64" description="Nanoseconds since 1970."/>
@@ -424,15 +437,17 @@
     <field name="copyOf" id="6" type="uint32" description="In a drop copy: the number of the request's session. Otherwise 0."/>
     <field name="orderId" id="7" type="uint64" description="The order that the request names, or that has its id already; 0 for none."/>
     <field name="status" id="8" type="OrderStatus" presence="optional" description="The state of that order, if it is known."/>
-    <data name="requestId" id="9" type="VarString" description="The id of the request."/>
-    <data name="text" id="10" type="VarString" description="More about the reason; often empty."/>
+    <field name="onBehalfOf" id="9" type="uint32" description="The API key or session for which this one has sent the request. Otherwise 0, also if it may not act for that one."/>
+    <data name="requestId" id="10" type="VarString" description="The id of the request."/>
+    <data name="text" id="11" type="VarString" description="More about the reason; often empty."/>
   </sbe:message>
-  <sbe:message name="MassCancelReport" id="32" blockLength="28" description="The answer to a MassCancel. The reports of the cancelled orders come before it.">
+  <sbe:message name="MassCancelReport" id="32" blockLength="32" description="The answer to a MassCancel. The reports of the cancelled orders come before it.">
     <field name="report" id="1" type="uint64" description="The number of the report in the session."/>
     <field name="event" id="2" type="uint64" description="The number of the event in the log."/>
     <field name="transactTime" id="3" type="uint64" description="Nanoseconds since 1970."/>
     <field name="cancelled" id="4" type="uint32" description="How many orders were cancelled."/>
-    <data name="requestId" id="5" type="VarString" description="The id of the request."/>
+    <field name="onBehalfOf" id="5" type="uint32" description="The API key or session for which this one has sent the request. Otherwise 0, also if it may not act for that one."/>
+    <data name="requestId" id="6" type="VarString" description="The id of the request."/>
   </sbe:message>
   <sbe:message name="QuoteReport" id="33" blockLength="30" description="The answer to a MassQuote, or the notice that the protection has pulled the quotes. Reports of fills and of pulled quotes come before it.">
     <field name="report" id="1" type="uint64" description="The number of the report in the session."/>

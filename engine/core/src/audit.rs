@@ -208,7 +208,8 @@ fn audit_session_orders(exchange: &Exchange) -> Result<(), Violation> {
     exchange.orders.slots().for_each(|(slot, order)| {
         open.entry(order.session).or_default().insert(slot);
     });
-    for session in (0..exchange.limits.sessions).map(SessionId) {
+    let keys = exchange.sessions.keys.iter().map(|(key, _)| key);
+    for session in (0..exchange.limits.sessions).map(SessionId).chain(keys) {
         let found = open.remove(&session).unwrap_or_default();
         let count = exchange.session_orders.count(session) as usize;
         // The list may be circular.

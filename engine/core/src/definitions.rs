@@ -8,9 +8,10 @@ use wire::event::{
     LimitsChanged, ParticipantDefined, PermissionChanged, RulesActivated, SessionAssigned, SessionNamed,
     TradingDayBegan, VerificationChanged,
 };
+use wire::keys::Trusted;
 use wire::{
-    AccountId, EventBody, InstrumentId, MAX_FRAME_LEN, Nanos, Outbound, ParticipantId, ParticipantName,
-    Position, ReportSeq, SessionId, event,
+    AccountId, AttachmentBuffer, Attachments, EventBody, InstrumentId, MAX_FRAME_LEN, Nanos, Outbound,
+    ParticipantId, ParticipantName, Position, ReportSeq, SessionId, event,
 };
 
 impl Exchange {
@@ -62,6 +63,13 @@ impl Exchange {
             if !comp_id.is_empty() {
                 write_event(&mut to, metadata, &SessionNamed { session, comp_id });
             }
+        }
+        for (session, key) in self.sessions.keys.iter() {
+            write_event(&mut to, metadata, &SessionAssigned { session, participant: key.participant });
+        }
+        for (&session, &token) in &self.sessions.keys.trusted {
+            let body = SessionAssigned { session, participant: self.sessions.participant(session) };
+            write_attached(&mut to, metadata, &body, AttachmentBuffer::of(&Trusted(token)).get());
         }
         for found in self.instruments.iter() {
             write_event(&mut to, metadata, &InstrumentDefined { terms: found.terms });
@@ -117,8 +125,19 @@ fn settings(exchange: &Exchange, metadata: EventMetadata, to: &mut Vec<u8>) {
 }
 
 fn write_event<B: EventBody>(to: &mut Vec<u8>, metadata: EventMetadata, body: &B) {
+    write_attached(to, metadata, body, Attachments::NONE);
+}
+
+/// The event with its attachments must fit [`MAX_FRAME_LEN`].
+fn write_attached<B: EventBody>(
+    to: &mut Vec<u8>,
+    metadata: EventMetadata,
+    body: &B,
+    attached: Attachments<'_>,
+) {
     let mut bytes = [0; MAX_FRAME_LEN];
     let length = event::write(&mut bytes, metadata, body);
+    let length = attached.append_to(&mut bytes, length);
     event::set_publisher(&mut bytes[..length], event::PublishingEngine::default());
     to.extend_from_slice(&bytes[..length]);
 }

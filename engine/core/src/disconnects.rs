@@ -23,12 +23,15 @@ pub struct CancelOnDisconnectState {
 #[deprecated(note = "renamed to `CancelOnDisconnectState`")]
 pub type Departure = CancelOnDisconnectState;
 
+/// A dead man's switch: whose orders it cancels, and the session that has armed it as its own, or 0.
+pub(crate) type Switch = (SessionId, SessionId);
+
 /// The states of all sessions, indexed by number.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Disconnects {
     states: Registry<CancelOnDisconnectState>,
     /// The dead man's switches that are armed: when the orders are cancelled, and the delay that was asked for.
-    pub(crate) deadlines: BTreeMap<SessionId, (Nanos, Nanos)>,
+    pub(crate) deadlines: BTreeMap<Switch, (Nanos, Nanos)>,
     /// No cancel is due before this time. It may be too early: then the check finds nothing.
     next: Option<Nanos>,
 }
@@ -87,11 +90,11 @@ impl Disconnects {
     }
 
     /// The session's orders are cancelled at `due`, which was `delay` after the request. A delay of 0 disarms the switch.
-    pub(crate) fn set_deadline(&mut self, session: SessionId, due: Nanos, delay: Nanos) {
+    pub(crate) fn set_deadline(&mut self, switch: Switch, due: Nanos, delay: Nanos) {
         if delay == Nanos(0) {
-            self.deadlines.remove(&session);
+            self.deadlines.remove(&switch);
         } else {
-            self.deadlines.insert(session, (due, delay));
+            self.deadlines.insert(switch, (due, delay));
             self.schedule(Some(due));
         }
     }
@@ -133,11 +136,6 @@ impl Disconnects {
         self.next = [self.next, due].into_iter().flatten().min();
     }
 
-    fn is_due(&self, session: SessionId, now: Nanos) -> bool {
-        self.states.get(session.0 as usize).and_then(|state| state.due).is_some_and(|due| due <= now)
-            || self.deadlines.get(&session).is_some_and(|(due, _)| *due <= now)
-    }
-
     /// Forgets the cancels that were due by now.
     fn clear_due(&mut self, now: Nanos) {
         self.deadlines.retain(|_, (due, _)| *due > now);
@@ -174,13 +172,17 @@ impl Exchange {
 
     #[cold]
     fn cancel_due(&mut self, context: &mut CommandContext<'_>) {
-        // Cancelling does not change these states, so they can be borrowed apart.
-        let mut disconnects = std::mem::take(&mut self.disconnects);
         let now = context.timestamp;
-        let are_due = |session| disconnects.is_due(session, now);
-        self.cancel_all(OrderScope::Sessions(&are_due), context, |_| Some(CancelReason::ClientGone));
-        disconnects.clear_due(context.timestamp);
-        self.disconnects = disconnects;
+        let states = (0..).map(SessionId).zip(self.disconnects.iter());
+        let gone =
+            states.filter(|(_, state)| state.due.is_some_and(|due| due <= now)).map(|(session, _)| session);
+        let passed = self.disconnects.deadlines.iter().filter(|(_, (due, _))| *due <= now);
+        let mut due: Vec<_> =
+            gone.chain(passed.flat_map(|((owner, _), _)| self.sessions_sharing(*owner))).collect();
+        due.sort_unstable();
+        due.dedup();
+        self.cancel_all(OrderScope::Sessions(&due), context, |_| Some(CancelReason::ClientGone));
+        self.disconnects.clear_due(now);
     }
 
     /// A gateway has restarted: clients that were logged on through its earlier instances have lost their connection.

@@ -21,6 +21,7 @@ use crate::trades::Trades;
 use book::auction::MarketOrders;
 use book::{LadderId, OrderStore, Room, Slot};
 use std::io::{self, Read, Write};
+use wire::attachment::Renumber;
 use wire::command::{
     OpenAccount, ResetSeqNums, ResolveHold, ResolveSent, SendMoney, SessionLogon, SessionLogout,
     TransferMoney,
@@ -30,6 +31,7 @@ use wire::event::{
     SessionOpened,
 };
 use wire::extension::{ChangeIdCheck, IdCheck};
+use wire::keys::Agent;
 use wire::{
     AttachmentBuffer, Attachments, Chain, ClOrdId, Command, CommandExtension, CommandKind, Epoch, EventBody,
     ExtraCommand, Nanos, OrderId, Price, Qty, Rules, Seq, SessionId,
@@ -285,6 +287,9 @@ impl Exchange {
         // The gateway will refuse the logon, so the client does not count as connected.
         let too_low = command.reset == ResetSeqNums::No
             && self.sessions.get(session).is_some_and(|known| command.client_seq < known.next_client_seq);
+        if command.reset == ResetSeqNums::Yes && context.attachments.value::<Renumber>().is_some() {
+            self.sessions.renumber(session);
+        }
         if self.sessions.log_on(command, owner, (self.rules, context.timestamp), context.events) {
             self.disconnects.log_on(session, command.cancel, !too_low);
             let body = SessionOpened {
@@ -294,6 +299,7 @@ impl Exchange {
                 incarnation: owner.incarnation,
             };
             self.report(context, session, &body);
+            self.show_token(session, context);
         } else {
             let body = AdministrationRefused {
                 kind: CommandKind::SessionLogon as u8,
@@ -491,7 +497,10 @@ impl StateMachine for Exchange {
         if self.rules.has_attachments() {
             context.attachments = attachments;
         }
-        let is_answered = is_possible_resend && self.answer_possible_resend(&input.command, context);
+        let agent = context.attachments.value();
+        let is_answered = agent
+            .is_some_and(|Agent(agent)| !self.begin_acting(agent, &input.command, context))
+            || is_possible_resend && self.answer_possible_resend(&input.command, context);
         match input.command {
             _ if is_answered => {}
             Command::NewOrder(command) => self.new_order(command, context),
@@ -499,6 +508,7 @@ impl StateMachine for Exchange {
             Command::ReplaceOrder(command) => self.replace_order(command, refused, context),
             _ => self.execute_other(input, extension, context),
         }
+        self.sessions.act_for(None);
         crate::audit::after_command(self, input);
     }
 
@@ -517,6 +527,9 @@ impl StateMachine for Exchange {
         match command {
             ExtraCommand::SetReference(command) => self.set_reference(command, context),
             ExtraCommand::SetLedgerRights(command) => self.set_ledger_rights(command, context),
+            ExtraCommand::CreateKey(command) => self.create_key(command, context),
+            ExtraCommand::RevokeKey(command) => self.revoke_key(command, context),
+            ExtraCommand::TrustSession(command) => self.trust_session(command, context),
             // Gateways send none under earlier rules.
             ExtraCommand::LedgerBatch(batch) if self.rules.has_ledger_batches() => {
                 self.execute_batch(batch, false, context);
@@ -551,7 +564,12 @@ impl StateMachine for Exchange {
     }
 
     fn skip(&mut self, input: &Sequenced<'_>, events: &mut EventSink) {
-        self.skip_command(input, events);
+        self.skip_command(input, Attachments::NONE, events);
+    }
+
+    fn skip_attached(&mut self, input: &Sequenced<'_>, attachments: Attachments<'_>, events: &mut EventSink) {
+        let attached = if self.rules.has_attachments() { attachments } else { Attachments::NONE };
+        self.skip_command(input, attached, events);
     }
 
     fn snapshot(&self, to: &mut impl Write) -> io::Result<()> {

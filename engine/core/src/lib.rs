@@ -9,7 +9,7 @@
 //!
 //! The way of a new order: `exchange` (dispatch), `new_order` (acceptance), `checks`, `settlement` (funds), `matching`, `orders` (the resting
 //! order), `sessions` (reports). Duplicate ClOrdIDs are recognised in `cl_ord_ids` and `forgetting`. Transfers of money are in `ledger`
-//! (docs/LEDGER.md).
+//! (docs/LEDGER.md). Requests that one session sends for another, or for an API key, are admitted in `keys`.
 //!
 //! The crate `engine` makes a node of the cluster from all this, and keeps its snapshots.
 //!
@@ -55,6 +55,7 @@ mod exchange;
 mod expiry;
 mod forgetting;
 mod index;
+mod keys;
 mod ledger;
 mod lookahead;
 mod market_orders;
@@ -69,6 +70,7 @@ mod quarantine;
 mod quotes;
 mod raised_limits;
 mod registry;
+mod rejections;
 mod settlement;
 mod status;
 mod supervision;

@@ -130,6 +130,12 @@ pub trait StateMachine: Sized {
     /// change nothing in the state.
     fn skip(&mut self, input: &Sequenced<'_>, events: &mut EventSink);
 
+    /// The same for a command with attachments.
+    fn skip_attached(&mut self, input: &Sequenced<'_>, attachments: Attachments<'_>, events: &mut EventSink) {
+        let _ = attachments;
+        self.skip(input, events);
+    }
+
     /// Writes the whole state, in an order that depends on the state alone.
     fn snapshot(&self, to: &mut impl Write) -> io::Result<()>;
 

@@ -3,7 +3,7 @@
 use crate::exchange::{CommandContext, Exchange};
 use crate::orders::{LadderKind, Order};
 use book::Slot;
-use wire::attachment::CancelAfter;
+use wire::attachment::{CancelAfter, OwnSwitch};
 use wire::command::{MassCancel, MassScope, TimeInForce};
 use wire::event::{CancelReason, MassCancelRejected, MassCancelled, RejectReason};
 use wire::{AccountId, ClOrdId, InstrumentId, Nanos, SessionId};
@@ -14,8 +14,8 @@ pub(crate) enum OrderScope<'a> {
     All,
     Instrument(InstrumentId),
     Session(SessionId),
-    /// The sessions for which this is true.
-    Sessions(&'a dyn Fn(SessionId) -> bool),
+    /// Each is named once.
+    Sessions(&'a [SessionId]),
 }
 
 /// The orders of its own that a client's mass request selects.
@@ -31,12 +31,15 @@ pub(crate) struct OwnOrders {
 
 impl OwnOrders {
     pub(crate) fn has(&self, order: &Order) -> bool {
-        order.session == self.session
-            && match self.scope {
-                MassScope::Instrument => order.instrument() == self.instrument,
-                MassScope::Account => self.account == { order.view.account },
-                _ => true,
-            }
+        order.session == self.session && self.is_in_scope(order)
+    }
+
+    fn is_in_scope(&self, order: &Order) -> bool {
+        match self.scope {
+            MassScope::Instrument => order.instrument() == self.instrument,
+            MassScope::Account => self.account == { order.view.account },
+            _ => true,
+        }
     }
 }
 
@@ -60,11 +63,10 @@ impl Exchange {
             OrderScope::Session(session) => {
                 self.session_orders.of(session, &self.orders).for_each(select_slot);
             }
-            OrderScope::Sessions(includes) => {
-                let sessions = (0..self.limits.sessions).map(SessionId).filter(|session| includes(*session));
-                sessions
-                    .flat_map(|session| self.session_orders.of(session, &self.orders))
-                    .for_each(select_slot);
+            OrderScope::Sessions(sessions) => {
+                let slots =
+                    sessions.iter().flat_map(|session| self.session_orders.of(*session, &self.orders));
+                slots.for_each(select_slot);
             }
             OrderScope::Instrument(id) => {
                 let market = self.instruments.existing(id).market;
@@ -118,7 +120,7 @@ impl Exchange {
         }
     }
 
-    /// Cancels many of the client's own orders.
+    /// Cancels many of the client's own orders, and those of the sessions with its token.
     pub(crate) fn mass_cancel(&mut self, command: &MassCancel, context: &mut CommandContext<'_>) {
         let MassCancel { session, client_seq, scope, instrument, account, cl_ord_id: request, .. } = *command;
         let own = OwnOrders { session, scope, instrument, account };
@@ -129,11 +131,17 @@ impl Exchange {
             let body = MassCancelRejected { request, scope, reason, reserved: [0; 2] };
             return self.report(context, session, &body);
         }
-        let choice = |order: &Order| own.has(order).then_some(CancelReason::MassCancel);
+        let choice = |order: &Order| own.is_in_scope(order).then_some(CancelReason::MassCancel);
         let count = match delay {
-            None => self.cancel_all(OrderScope::Session(session), context, choice),
+            None => self.cancel_all(OrderScope::Sessions(&self.sessions_sharing(session)), context, choice),
             Some(delay) => {
-                self.disconnects.set_deadline(session, context.timestamp.saturating_add(delay), delay);
+                let sender = self.sessions.agent_of(session).unwrap_or(session);
+                let holder = context.attachments.value::<OwnSwitch>().map_or(SessionId(0), |_| sender);
+                self.disconnects.set_deadline(
+                    (session, holder),
+                    context.timestamp.saturating_add(delay),
+                    delay,
+                );
                 0
             }
         };

@@ -188,6 +188,8 @@ struct SessionList {
 #[derive(Clone, Debug)]
 pub(crate) struct SessionOrders {
     sessions: Registry<SessionList>,
+    /// The same for API keys.
+    keys: Registry<SessionList>,
     participants: Registry<u32>,
     /// Orders that have lost a ClOrdID.
     by_number: HashIndex,
@@ -207,6 +209,7 @@ impl SessionOrders {
     pub(crate) fn new(limits: &Limits) -> Self {
         Self {
             sessions: Registry::new(limits.sessions, SessionList { latest: Slot::NONE, orders: 0 }),
+            keys: Registry::new(0, SessionList { latest: Slot::NONE, orders: 0 }),
             participants: Registry::new(limits.participants, 0),
             by_number: HashIndex::new(limits.resting_orders as usize),
             quotes: BTreeMap::new(),
@@ -218,6 +221,24 @@ impl SessionOrders {
         self.sessions.raise(limits.sessions);
         self.participants.raise(limits.participants);
         self.by_number.raise(limits.resting_orders as usize);
+    }
+
+    /// There are so many API keys.
+    pub(crate) fn raise_keys(&mut self, count: u32) {
+        self.keys.raise(count);
+    }
+
+    fn list(&self, session: SessionId) -> Option<&SessionList> {
+        self.sessions.get(session.0 as usize).or_else(|| self.keys.get(crate::keys::place(session)))
+    }
+
+    #[inline]
+    fn list_mut(&mut self, session: SessionId) -> &mut SessionList {
+        if session.is_key() {
+            &mut self.keys[crate::keys::place(session)]
+        } else {
+            &mut self.sessions[session.0 as usize]
+        }
     }
 
     /// Moves a few entries of the index if it has grown. Returns whether there are more.
@@ -238,7 +259,7 @@ impl SessionOrders {
         if order.id().is_quote() {
             self.set_quote(order, Some(slot));
         }
-        let list = &mut self.sessions[order.session.0 as usize];
+        let list = self.list_mut(order.session);
         order.session_links = SessionLinks { later: Slot::NONE, earlier: list.latest };
         if list.latest != Slot::NONE {
             orders.order_mut(list.latest).session_links.later = slot;
@@ -259,7 +280,7 @@ impl SessionOrders {
         if order.id().is_quote() {
             self.set_quote(order, None);
         }
-        let list = &mut self.sessions[session.0 as usize];
+        let list = self.list_mut(session);
         list.orders -= 1;
         match later {
             Slot::NONE => list.latest = earlier,
@@ -298,7 +319,7 @@ impl SessionOrders {
 
     /// How many open orders the session has.
     pub(crate) fn count(&self, session: SessionId) -> u32 {
-        self.sessions.get(session.0 as usize).map_or(0, |list| list.orders)
+        self.list(session).map_or(0, |list| list.orders)
     }
 
     /// How many open orders were entered for the participant. Those without one have number 0.
@@ -308,7 +329,7 @@ impl SessionOrders {
 
     /// The session's open orders, the latest first.
     pub(crate) fn of(&self, session: SessionId, orders: &OrderStore<Order>) -> impl Iterator<Item = Slot> {
-        let latest = self.sessions.get(session.0 as usize).map_or(Slot::NONE, |list| list.latest);
+        let latest = self.list(session).map_or(Slot::NONE, |list| list.latest);
         let is_one = |slot: &Slot| *slot != Slot::NONE;
         std::iter::successors(Some(latest).filter(is_one), move |slot| {
             Some(orders.order(*slot).session_links.earlier).filter(is_one)

@@ -164,7 +164,7 @@ impl<S: StateMachine> Replica<S> {
             Ok(AnyCommand::Extra(command)) => {
                 self.machine.skip_extra(&input, command, frame.attachments(), &mut self.events);
             }
-            _ => self.machine.skip(&input, &mut self.events),
+            _ => self.machine.skip_attached(&input, frame.attachments(), &mut self.events),
         }
         self.record_applied(frame, input.command.kind());
         Ok(())

@@ -1,6 +1,7 @@
 //! The table of sessions: which gateway instance owns each, and how far the messages in both directions are numbered.
 
 use crate::drop_copies::{DropCopies, DropCopySource};
+use crate::keys::Keys;
 use crate::registry::Registry;
 use crate::sink::EventSink;
 use std::collections::BTreeMap;
@@ -46,8 +47,8 @@ pub struct Session {
     pub owner: Option<Owner>,
     /// The MsgSeqNum (FIX 34) expected next from the client; 0 if it never logged on.
     pub next_client_seq: u32,
-    /// The report number of the last event for this session; 0 before the first. It is never reset: a logon that resets the FIX
-    /// numbers has its own report number, from which a gateway counts on.
+    /// The report number of the last event for this session; 0 before the first. It begins again only near its limit: a logon that
+    /// resets the FIX numbers has its own report number, from which a gateway counts on.
     pub last_report: ReportSeq,
     /// The participant; 0 for none.
     pub participant: ParticipantId,
@@ -125,7 +126,7 @@ const fn is_for_gateways(kind: EventKind) -> bool {
 }
 
 /// All sessions, indexed by number. Number 0 is no session. A number that is out of range is never logged on, and events that
-/// answer it have report number 0.
+/// answer it have report number 0. So have those of an API key that go to no agent.
 #[derive(Clone, Debug)]
 pub(crate) struct Sessions {
     sessions: Registry<Session>,
@@ -133,12 +134,21 @@ pub(crate) struct Sessions {
     pub(crate) moved: BTreeMap<SessionId, MovedSession>,
     /// Which sessions receive copies of others' reports.
     pub(crate) copies: DropCopies,
+    pub(crate) keys: Keys,
+    /// During a request that an agent has sent: whose request it is, and the agent.
+    acting: Option<(SessionId, SessionId)>,
 }
 
 impl Sessions {
     pub(crate) fn new(limit: u32) -> Self {
         let sessions = Registry::new(limit, Session::default());
-        Self { sessions, moved: BTreeMap::new(), copies: DropCopies::new() }
+        Self {
+            sessions,
+            moved: BTreeMap::new(),
+            copies: DropCopies::new(),
+            keys: Keys::default(),
+            acting: None,
+        }
     }
 
     /// Raises the limit of the numbers.
@@ -154,6 +164,33 @@ impl Sessions {
     /// `None` if the number is out of range.
     pub(crate) fn get(&self, session: SessionId) -> Option<&Session> {
         if session.0 == 0 { None } else { self.sessions.get(session.0 as usize) }
+    }
+
+    /// Whether a session or an API key has this number.
+    pub(crate) fn can_own(&self, owner: SessionId) -> bool {
+        self.get(owner).is_some() || self.keys.get(owner).is_some()
+    }
+
+    /// From here on the requests of the first session are accepted, and the second one gets its reports. The caller has checked that
+    /// it may.
+    #[inline]
+    pub(crate) fn act_for(&mut self, acting: Option<(SessionId, SessionId)>) {
+        self.acting = acting;
+    }
+
+    /// The session that sends the present request for this one, if another one does.
+    #[inline]
+    pub(crate) fn agent_of(&self, session: SessionId) -> Option<SessionId> {
+        self.acting.filter(|(owner, _)| *owner == session).map(|(_, agent)| agent)
+    }
+
+    /// Lets the report numbers begin at 1, unless a gateway has yet to fetch reports by their numbers.
+    pub(crate) fn renumber(&mut self, session: SessionId) {
+        if let Some(entry) = self.get_mut(session)
+            && entry.told.is_some_and(|delivery| delivery.report == entry.last_report)
+        {
+            (entry.last_report, entry.told) = (ReportSeq(0), Some(DeliveryState::default()));
+        }
     }
 
     /// Prefetches a session; see [`crate::lookahead`].
@@ -336,12 +373,18 @@ impl Sessions {
     /// 0 for none.
     #[inline(always)]
     pub(crate) fn participant(&self, session: SessionId) -> ParticipantId {
-        self.get(session).map_or(ParticipantId(0), |entry| entry.participant)
+        match self.get(session) {
+            Some(entry) => entry.participant,
+            None => self.keys.get(session).map_or(ParticipantId(0), |key| key.participant),
+        }
     }
 
     /// Whether this gateway instance owns the session; its message number is noted then. Otherwise the request is rejected, and
     /// must not be accepted later.
     pub(crate) fn accept_message(&mut self, session: SessionId, from: Owner, client_seq: u32) -> bool {
+        if self.agent_of(session).is_some() {
+            return true;
+        }
         match self.get_mut(session) {
             Some(entry) if entry.owner == Some(from) => {
                 entry.next_client_seq = entry.next_client_seq.max(client_seq.saturating_add(1));
@@ -368,7 +411,8 @@ impl Sessions {
         body: &B,
         attached: Attachments<'_>,
     ) {
-        let report = match self.get_mut(session) {
+        let agent = self.agent_of(session);
+        let report = match self.get_mut(agent.unwrap_or(session)) {
             Some(entry) => {
                 let before = entry.last_report;
                 entry.last_report = before.next();
@@ -384,7 +428,10 @@ impl Sessions {
             }
             None => ReportSeq(0),
         };
-        events.emit(session, report, body);
+        match agent {
+            None => events.emit(session, report, body),
+            Some(agent) => events.copy(session, report, body, CopyOf::new(0, agent)),
+        }
         events.attach(attached);
         if !self.copies.is_empty() {
             self.send_drop_copies(events, session, body, attached);

@@ -117,7 +117,7 @@ impl EventSink {
         self.lengths[last] = u16::try_from(length).expect("an event is at most MAX_MESSAGE_LEN bytes");
     }
 
-    /// Adds a copy of an earlier event for another session. `of` says which event it is.
+    /// Adds a copy of an earlier event for another session, or an event that an agent gets. `of` says which event or agent it is.
     pub(crate) fn copy<B: EventBody>(
         &mut self,
         session: SessionId,

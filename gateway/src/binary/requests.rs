@@ -5,7 +5,7 @@ use crate::fix::requests::{BatchRequest, LedgerRequest, MAX_CANCEL_AFTER_MS, Quo
 use sbe::ledger::{Operation, OperationKind};
 use sbe::session::{Logon, RejectCode};
 use sbe::{ClientMessage, Text};
-use wire::attachment::{Amount, CancelAfter, NamedOrder};
+use wire::attachment::{Amount, CancelAfter, NamedOrder, OwnSwitch};
 use wire::batch::{self, Action, BatchError, Leg, MAX_BATCH_LEGS, MAX_METADATA_LEN, Operations, ValueDate};
 use wire::command::{
     AmountRule, CancelOnDisconnect, CancelOrder, HoldAction, MassCancel, MassScope, MassStatusRequest,
@@ -13,6 +13,7 @@ use wire::command::{
     TransferMode,
 };
 use wire::extra::{LedgerBatch, MassQuote};
+use wire::keys::{ActsFor, Agent};
 use wire::quotes::{EntryName, MAX_QUOTES, Protection, QuoteAction, QuoteEntry, QuoteSide};
 use wire::{
     AccountId, AccountName, AttachmentBuffer, AttachmentKind, ClOrdId, InstrumentId, Money, Nanos, OrderId,
@@ -48,6 +49,11 @@ pub(crate) struct RequestReader<'a> {
 impl RequestReader<'_> {
     pub(crate) fn read(mut self, message: &ClientMessage) -> Result<Request, Invalid> {
         self.attached.clear();
+        let owner = on_behalf_of(message);
+        if owner != SessionId(0) && owner != self.session {
+            self.attached.add(&Agent(self.session));
+            self.session = owner;
+        }
         let (session, client_seq) = (self.session, CLIENT_SEQ);
         Ok(match message {
             ClientMessage::NewOrder(order) => {
@@ -89,6 +95,11 @@ impl RequestReader<'_> {
                     (false, 0) => {}
                     (true, ..=MAX_CANCEL_AFTER_MS) if scope == MassScope::Session => self.attached.add(&CancelAfter(cancel.delay_ms)),
                     _ => return Err(format!("delayMs goes with delayed and the scope Session, and is at most {MAX_CANCEL_AFTER_MS}").into()),
+                }
+                match (cancel.own_switch, cancel.delayed) {
+                    (false, _) => {}
+                    (true, true) => self.attached.add(&OwnSwitch(1)),
+                    (true, false) => return Err("ownSwitch goes with delayed".into()),
                 }
                 let cl_ord_id = self.id("requestId", &cancel.request_id)?;
                 Request::MassCancel(MassCancel {
@@ -233,6 +244,20 @@ impl RequestReader<'_> {
     }
 }
 
+/// The key or session for which a request about orders is sent; 0 for none.
+#[inline]
+pub(crate) fn on_behalf_of(message: &ClientMessage) -> SessionId {
+    match message {
+        ClientMessage::NewOrder(request) => request.on_behalf_of,
+        ClientMessage::CancelOrder(request) => request.on_behalf_of,
+        ClientMessage::ReplaceOrder(request) => request.on_behalf_of,
+        ClientMessage::MassCancel(request) => request.on_behalf_of,
+        ClientMessage::OrderStatusRequest(request) => request.on_behalf_of,
+        ClientMessage::OpenOrdersRequest(request) => request.on_behalf_of,
+        _ => SessionId(0),
+    }
+}
+
 #[inline]
 fn id(field: &str, text: &[u8]) -> Result<ClOrdId, Invalid> {
     ClOrdId::key_of(text).map_err(|error| format!("{field} {error}").into())
@@ -373,6 +398,9 @@ fn attach_details(operation: &Operation, details: &mut AttachmentBuffer) -> Resu
     }
     if operation.value_date != Nanos(0) {
         details.add(&ValueDate { at: operation.value_date });
+    }
+    if operation.on_behalf_of != SessionId(0) {
+        details.add(&ActsFor { key: operation.on_behalf_of, is_over_quota: 0 });
     }
     Ok(())
 }

@@ -6,7 +6,8 @@ use anyhow::Context;
 use archive::SnapshotMetadata;
 use cluster::{EpochInfo, StreamState};
 use node::configuration::Definitions;
-use wire::{Event, EventData, Nanos, NodeId, Outbound, Position, prelude};
+use wire::keys::Trusted;
+use wire::{Attachments, Event, EventData, Nanos, NodeId, Outbound, Position, prelude};
 
 /// The state after all frames and events up to a snapshot's position.
 #[derive(Debug)]
@@ -52,14 +53,15 @@ impl RestoredState {
             let bytes = prelude::peek(rest).ok().and_then(|first| rest.get(..first.length.into()));
             let bytes = bytes.context("the definitions end within an event")?;
             rest = &rest[bytes.len()..];
-            state.apply(&Event::read(bytes).and_then(|event| event.data())?);
+            let event = Event::read(bytes)?;
+            state.apply(&event.data()?, event.attachments());
         }
         Ok(state)
     }
 
-    fn apply(&mut self, data: &EventData<'_>) {
+    fn apply(&mut self, data: &EventData<'_>, attached: Attachments<'_>) {
         let Self { instruments, accounts, definitions, .. } = self;
-        apply_definition(data, instruments, accounts);
+        apply_definition(data, attached, instruments, accounts);
         definitions.handle_event(data);
     }
 }
@@ -67,6 +69,7 @@ impl RestoredState {
 /// Applies an event that defines or changes reference data.
 pub(crate) fn apply_definition(
     data: &EventData<'_>,
+    attached: Attachments<'_>,
     instruments: &mut Instruments,
     accounts: &mut DefaultAccounts,
 ) {
@@ -76,7 +79,10 @@ pub(crate) fn apply_definition(
         EventData::CurrencyDefined(defined) => instruments.define_currency(defined),
         EventData::PhaseChanged(changed) => instruments.change_phase(changed),
         EventData::AccountDefined(defined) => accounts.define_account(defined),
-        EventData::SessionAssigned(assigned) => accounts.assign_session(assigned),
+        EventData::SessionAssigned(assigned) => {
+            accounts.assign_session(assigned);
+            attached.value().into_iter().for_each(|Trusted(token)| accounts.trust(assigned.session, token));
+        }
         EventData::TradingDayBegan(began) => instruments.day_began = began.since,
         _ => {}
     }
@@ -146,7 +152,12 @@ mod tests {
             for event in self.replica.events_mut() {
                 wire::event::set_publisher(event, wire::event::PublishingEngine::default());
                 let event = Event::read(event).expect("spoken");
-                apply_definition(&event.data().expect("known"), &mut self.instruments, &mut self.accounts);
+                apply_definition(
+                    &event.data().expect("known"),
+                    event.attachments(),
+                    &mut self.instruments,
+                    &mut self.accounts,
+                );
                 self.events += 1;
             }
         }

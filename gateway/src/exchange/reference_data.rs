@@ -5,6 +5,7 @@ use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use std::collections::BTreeMap;
 use wire::event::{AccountDefined, CurrencyDefined, InstrumentDefined, PhaseChanged, SessionAssigned};
+use wire::keys::TokenHash;
 use wire::terms::{Phase, Purpose};
 use wire::{
     AccountId, CurrencyCode, CurrencyId, InstrumentId, Nanos, ParticipantId, Price, Qty, Rules, SessionId,
@@ -127,6 +128,8 @@ pub(crate) struct DefaultAccounts {
     participants: HashMap<SessionId, ParticipantId, FxBuildHasher>,
     /// Each participant's account with the lowest number.
     accounts: HashMap<ParticipantId, AccountId, FxBuildHasher>,
+    /// The sessions that may act for API keys, and the token that each must show.
+    trusted: HashMap<SessionId, TokenHash, FxBuildHasher>,
 }
 
 impl DefaultAccounts {
@@ -135,6 +138,19 @@ impl DefaultAccounts {
             ParticipantId(0) => self.participants.remove(&{ assigned.session }),
             participant => self.participants.insert(assigned.session, participant),
         };
+    }
+
+    pub(crate) fn trust(&mut self, session: SessionId, token: TokenHash) {
+        match token {
+            TokenHash::NONE => self.trusted.remove(&session),
+            token => self.trusted.insert(session, token),
+        };
+    }
+
+    /// The token that a session must show, if it is a trusted one.
+    #[inline]
+    pub(crate) fn trusted_token(&self, session: SessionId) -> Option<TokenHash> {
+        self.trusted.get(&session).copied()
     }
 
     pub(crate) fn define_account(&mut self, defined: &AccountDefined) {

@@ -32,7 +32,12 @@ pub trait UsedIdIndex: Send {
     /// Starts to load the memory that a look-up of this id reads.
     fn prefetch(&self, _owner: IdOwner, _id: ClOrdId) {}
 
-    /// Is told the committed events that the gateway receives, in their order.
+    /// Whether it is so far behind the events that ledger batches are to wait.
+    fn is_behind(&self) -> bool {
+        false
+    }
+
+    /// Gets the committed events that the gateway receives, in their order.
     fn handle_event(&mut self, _event: &Event<'_>, _data: &EventData<'_>) {}
 
     /// Gets the messages of the control group, which tell whose events count.
@@ -56,7 +61,7 @@ pub(crate) enum RequestIds {
     Unchecked,
     /// For a request to the ledger, `known` is the number of the first one with its id.
     Checked(ChangeIdCheck),
-    /// The index reads the answer from its disk.
+    /// The index reads the answer from its disk, or is catching up.
     Loading,
 }
 
@@ -102,6 +107,11 @@ fn ids_of(request: &Request, accounts: &DefaultAccounts) -> Option<(IdOwner, ClO
         Request::Cancel(body) => cancel(body),
         Request::Replace(body) => replace(body),
         Request::Status(query) => (IdOwner::Session(query.session), query.cl_ord_id, None),
+        // The session that sends a batch for API keys need not have a participant.
+        Request::Ledger(LedgerRequest::Batch(batch)) => {
+            let participant = accounts.participant(batch.command.session).unwrap_or_default();
+            (IdOwner::Participant(participant), ClOrdId::default(), None)
+        }
         Request::Ledger(request) => {
             (IdOwner::Participant(accounts.participant(request.session())?), request.id(), None)
         }
@@ -147,6 +157,12 @@ impl UsedIds {
         }
     }
 
+    /// Whether a request has to wait for the index to catch up.
+    pub(crate) fn must_wait(&self, request: &Request) -> bool {
+        matches!(request, Request::Ledger(LedgerRequest::Batch(_)))
+            && self.index.as_ref().is_some_and(|index| index.is_behind())
+    }
+
     /// Starts to load what the look-up of a message's client order ids reads, so that this arrives while the message is read.
     pub(crate) fn prefetch(&self, session: SessionId, message: &Message<'_>) {
         let Some(index) = &self.index else { return };
@@ -181,7 +197,8 @@ impl UsedIds {
             return RequestIds::Unchecked;
         }
         if let Request::Ledger(LedgerRequest::Batch(_)) = request {
-            return check_batch(index.as_ref(), (owner, checked), attached, &mut self.batch);
+            let ids = check_batch((index.as_ref(), accounts), (owner, checked), attached, &mut self.batch);
+            return if index.is_behind() { RequestIds::Loading } else { ids };
         }
         let mut is_loading = false;
         let mut find = |id| match index.find(owner, id) {
@@ -205,18 +222,25 @@ impl UsedIds {
 
 /// Writes the operations again, each with what the index says of its id. One that is not known yet stays unchecked.
 fn check_batch(
-    index: &dyn UsedIdIndex,
+    (index, accounts): (&dyn UsedIdIndex, &DefaultAccounts),
     (owner, checked): (IdOwner, Seq),
     attached: &mut AttachmentBuffer,
     written: &mut Vec<u8>,
 ) -> RequestIds {
     let Ok(operations) = Operations::of(attached.get()) else { return RequestIds::Unchecked };
     let mut ids = RequestIds::Unchecked;
-    let owner_of = |operation: &Operation<'_>| operation.booked_for().map_or(owner, IdOwner::Participant);
-    operations.iter().for_each(|operation| index.prefetch(owner_of(&operation), operation.id()));
+    let owner_of = |operation: &Operation<'_>| match (operation.acts_for(), operation.booked_for()) {
+        (Some(acts_for), _) => accounts.participant(acts_for.key).map(IdOwner::Participant),
+        (None, booked_for) => Some(booked_for.map_or(owner, IdOwner::Participant)),
+    };
+    operations
+        .iter()
+        .for_each(|operation| index.prefetch(owner_of(&operation).unwrap_or(owner), operation.id()));
     written.clear();
     for operation in operations.iter() {
-        let check = match index.find(owner_of(&operation), operation.id()) {
+        let found =
+            owner_of(&operation).map_or(IdLookup::Unreadable, |owner| index.find(owner, operation.id()));
+        let check = match found {
             IdLookup::Unused => LedgerIdCheck::unused_up_to(checked),
             IdLookup::Used(first) => LedgerIdCheck::first_used_by(first),
             IdLookup::Loading => {

@@ -5,5 +5,6 @@ pub(crate) mod channel;
 pub(crate) mod connections;
 pub(crate) mod duplicate_process;
 mod event_queue;
+mod index_backlog;
 pub(crate) mod passwords;
 pub(crate) mod used_ids;

@@ -3,6 +3,7 @@
 //! engines then decide by the ids that they remember.
 
 use super::event_queue::{EventReceiver, EventSender, event_queue};
+use super::index_backlog::IndexBacklog;
 use crate::exchange::confirmation::Confirmations;
 use crate::exchange::used_ids::UsedIdIndex;
 use anyhow::Context;
@@ -17,17 +18,19 @@ use node::{Clock, Metrics, Started};
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
-use wire::{ClOrdId, Event, EventData, FrameError, Nanos, NodeId, Seq};
+use wire::{ClOrdId, Event, EventData, FrameError, Nanos, NodeId, Outbound, Seq};
 
 /// The subject under which a missing index makes the gateway not ready.
 const PROBLEM: &str = "ids";
 /// Ids that are merged between two polls for events, and while there are none.
 const MERGED_IDS: usize = 1 << 15;
 const MERGED_IDS_IF_IDLE: usize = 1 << 18;
-/// Events that wait for their confirmation, or for the thread while it writes a file: those of a third of a second at 400,000 a second.
-const QUEUED_EVENTS: usize = 1 << 17;
+/// Events that wait for their confirmation, or for the thread while it writes a file: those of more than a second at 400,000 a second.
+const QUEUED_EVENTS: usize = 1 << 19;
 /// Time between two polls of the queue, and between those that have found nothing: the events of that time fit into it. The gateway's thread has no time to wake this one.
 const QUEUE_INTERVAL: Duration = Duration::from_millis(2);
 const IDLE_QUEUE_INTERVAL: Duration = Duration::from_millis(25);
@@ -56,6 +59,9 @@ pub(crate) struct GatewayIds {
     /// `None` if the gateway's events need not be committed.
     events: Option<EventSender>,
     confirmations: Confirmations,
+    backlog: IndexBacklog,
+    /// The last event in the index.
+    indexed: Arc<AtomicU64>,
 }
 
 impl UsedIdIndex for GatewayIds {
@@ -71,7 +77,12 @@ impl UsedIdIndex for GatewayIds {
         self.reader.prefetch(owner, id);
     }
 
+    fn is_behind(&self) -> bool {
+        self.backlog.is_too_long(Outbound(self.indexed.load(Ordering::Relaxed)))
+    }
+
     fn handle_event(&mut self, event: &Event<'_>, data: &EventData<'_>) {
+        self.backlog.handle_event(event.header().outbound);
         if let Some(events) = &mut self.events {
             let header = event.header();
             if self.confirmations.handle_event(header.speaker, header.term, event.cause().seq) {
@@ -82,6 +93,8 @@ impl UsedIdIndex for GatewayIds {
     }
 
     fn handle_control(&mut self, now: Nanos, from: NodeId, message: &cluster::Message) {
+        // Heartbeats come many times a second, and bring the time.
+        self.backlog.handle_indexed(now, Outbound(self.indexed.load(Ordering::Relaxed)));
         if let Some(events) = &mut self.events {
             if self.confirmations.handle_message(now, from, message) {
                 events.revoke();
@@ -115,12 +128,13 @@ impl IdIndexWriter {
 /// The system cannot start a thread.
 pub(crate) fn start(started: &Started, commit_gate: bool) -> io::Result<(GatewayIds, IdIndexWriter)> {
     let (sender, mut queue) = event_queue(QUEUED_EVENTS);
-    let published = PublishedIds::default();
+    let (published, indexed) = (PublishedIds::default(), Arc::default());
     let thread = IdIndexThread {
         directory: started.description.data_of(&started.node).join("ids"),
         limits: IndexLimits { filter_bytes: started.description.ids.memory, ..IndexLimits::default() },
         metrics: IdIndexMetrics::registered_in(&started.metrics),
         published: published.clone(),
+        indexed: Arc::clone(&indexed),
         started: started.clone(),
     };
     let run = move || {
@@ -132,6 +146,8 @@ pub(crate) fn start(started: &Started, commit_gate: bool) -> io::Result<(Gateway
         reader: IdReader::new(published),
         events: commit_gate.then_some(sender),
         confirmations: Confirmations::default(),
+        backlog: IndexBacklog::new(started.description.engine.names),
+        indexed,
     };
     Ok((ids, IdIndexWriter { thread, clock: started.clock }))
 }
@@ -208,6 +224,7 @@ struct IdIndexThread {
     limits: IndexLimits,
     metrics: IdIndexMetrics,
     published: PublishedIds<DiskFile>,
+    indexed: Arc<AtomicU64>,
 }
 
 impl IdIndexThread {
@@ -303,6 +320,7 @@ impl IdIndexThread {
                     Err(error) => return Err(error.into()),
                 }
             }
+            self.indexed.store(ids.applied().last.0, Ordering::Relaxed);
             let now = clock.now();
             if now >= write_at {
                 let is_save_due = now >= save_at && ids.applied() != saved;

@@ -6,9 +6,17 @@ use crate::exchange::used_ids::RequestIds;
 use crate::session::requests::Resubmission;
 use crate::session::{ClientSessions, Out, SessionOutput};
 use sbe::ClientMessage;
+use wire::keys::TokenHash;
 use wire::{Nanos, Rules};
 
 impl ClientSessions {
+    /// Whether a session may act for API keys over its present connection. The engine decides that too; here it decides whose quota counts.
+    #[inline]
+    pub(super) fn is_trusted(&self, index: usize) -> bool {
+        let client = &self.clients[index];
+        client.binary.is_some() && self.accounts.trusted_token(client.id) == Some(client.token)
+    }
+
     /// Handles the messages that have arrived, and writes those that wait.
     pub(super) fn process_binary(&mut self, now: Nanos, index: usize, out: Out<'_>) {
         while let client = &mut self.clients[index]
@@ -18,6 +26,7 @@ impl ClientSessions {
             match input {
                 Input::Request(message) => self.handle_binary_request(now, index, &message, out),
                 Input::Logon(logon) => {
+                    client.token = TokenHash::of_proof(&logon.token_proof);
                     match requests::read_logon(
                         &logon,
                         client.fix.config().heartbeat_limits_secs,
@@ -50,6 +59,8 @@ impl ClientSessions {
     fn handle_binary_request(&mut self, now: Nanos, index: usize, message: &ClientMessage, out: Out<'_>) {
         let client = &mut self.clients[index];
         let (session, self_trade, accounts) = (client.id, client.self_trade, &self.accounts);
+        client.request_owner =
+            Some(requests::on_behalf_of(message)).filter(|owner| owner.0 != 0).unwrap_or(session);
         match (RequestReader { session, self_trade, accounts, attached: &mut client.attached }).read(message)
         {
             Ok(request) => {

@@ -14,6 +14,7 @@ use fix::{Config, MemoryOutbox, Session};
 use std::net::IpAddr;
 use wire::command::{CancelOnDisconnect, LogoutReason, SelfTrade, SessionLogon};
 use wire::event::SessionNumbers;
+use wire::keys::TokenHash;
 use wire::{AttachmentBuffer, Event, FrameError, Nanos, NodeId, ReportSeq, SessionId, prelude};
 
 /// A configured session. It outlives the client's connections.
@@ -97,6 +98,10 @@ pub(crate) struct ClientSession {
     pub(crate) self_trade: SelfTrade,
     /// What travels beside the last request.
     pub(crate) attached: AttachmentBuffer,
+    /// The session or API key for which the last binary request was sent.
+    pub(crate) request_owner: SessionId,
+    /// The token that the present connection has shown.
+    pub(crate) token: TokenHash,
     /// The last request, while it waits for the index of used ids.
     pub(crate) held: Option<HeldRequest>,
     /// MsgSeqNum (34) of the last request.
@@ -204,6 +209,8 @@ impl ClientSession {
             has_recorded_refusals: false,
             self_trade,
             attached: AttachmentBuffer::default(),
+            request_owner: client.session,
+            token: TokenHash::NONE,
             held: None,
             last_request: 0,
             last_forwarded: 0,
@@ -372,6 +379,11 @@ impl ClientSession {
     /// The number of the session's last event, as far as this gateway has seen them.
     pub(super) fn latest_report(&self) -> ReportSeq {
         self.delivery.latest()
+    }
+
+    /// Whether the client has got all events of the session.
+    pub(super) fn has_all_reports(&self) -> bool {
+        self.delivery.delivered() >= self.delivery.latest()
     }
 
     /// Reports an event of the session. Returns events that are to be fetched first, if some are missing.

@@ -109,12 +109,13 @@ impl ReportDelivery {
 
     /// Notes an event that has just come, before it is handled.
     ///
-    /// A later command's event has a higher number, unless an engine that was wrong has numbered the earlier ones. Then the numbers
-    /// continue from here: otherwise the client would miss as many right reports as that engine has sent too many, however much later.
+    /// A later command's event has a higher number, unless a logon has let the numbers begin again, or an engine that was wrong has
+    /// numbered the earlier ones. Then they continue from here: otherwise the client would miss as many right reports as that engine has
+    /// sent too many, however much later.
     pub(crate) fn note_event(&mut self, cause: Seq, report: ReportSeq) {
         if cause > self.latest_cause && (1..=self.latest.0).contains(&report.0) {
             self.delivered = self.delivered.min(ReportSeq(report.0 - 1));
-            self.latest = report;
+            (self.latest, self.uncertain_upto) = (report, self.uncertain_upto.min(self.delivered));
             if self.state != DeliveryState::Paused {
                 self.state = DeliveryState::Live;
             }

@@ -118,20 +118,26 @@ impl ClientSessions {
         self.last_event = header.outbound;
         let data = event.data()?;
         self.used_ids.handle_event(event, &data);
-        let index = self.by_session.get(&{ header.session }).copied();
+        let index = self.by_session.get(&header.recipient()).copied();
         if let Some(index) = index {
             self.clients[index].note_event(event);
         }
-        // Most events are about the orders of other gateways' clients.
-        let is_of_order = matches!(
+        // Most events are about the orders and transfers of other gateways' clients.
+        let is_only_report = matches!(
             data,
-            EventData::Accepted(_) | EventData::Filled(_) | EventData::Cancelled(_) | EventData::Replaced(_)
+            EventData::Accepted(_)
+                | EventData::Filled(_)
+                | EventData::Cancelled(_)
+                | EventData::Replaced(_)
+                | EventData::MoneyTransferred(_)
         );
-        if is_of_order && index.is_none_or(|index| !self.clients[index].is_owned) {
+        if is_only_report && index.is_none_or(|index| !self.clients[index].is_owned) {
             return Ok(());
         }
-        apply_definition(&data, &mut self.instruments, &mut self.accounts);
-        self.definitions.handle_event(&data);
+        if !is_only_report {
+            apply_definition(&data, event.attachments(), &mut self.instruments, &mut self.accounts);
+            self.definitions.handle_event(&data);
+        }
         match data {
             EventData::GatewayOpened(opened) => self.handle_gateway_opened(GatewayInstance {
                 gateway: opened.gateway,
@@ -159,6 +165,11 @@ impl ClientSessions {
             EventData::SessionClosed(closed) => self.clients[index].handle_closed(closed.gateway),
             EventData::MassStatusReported(reported) if reported.nth == 1 => {
                 self.quotas.handle_order_list(now, index, reported.total);
+                self.customers.handle_order_list(
+                    now,
+                    self.accounts.participant(header.session),
+                    reported.total,
+                );
             }
             _ => {}
         }
@@ -193,6 +204,7 @@ impl ClientSessions {
         };
         let missing = self.clients[index].handle_fetched(now, &fetched.wanted, &fetched.events, context)?;
         self.missing_events.extend(missing.map(|reports| (reports, self.last_event)));
+        self.enforce_report_limit(now, index);
         self.refuse_unknown_poss_dups(now, index);
         self.enqueue(index);
         Ok(())

@@ -1,5 +1,5 @@
-//! Requests that wait for a moment, since the index of used ids reads an answer from its disk. The client's later
-//! requests wait behind them, so their order stays.
+//! Requests that wait for a moment, since the index of used ids reads an answer from its disk, or catches up. The client's later
+//! requests wait too, so their order stays.
 
 use crate::exchange::used_ids::RequestIds;
 use crate::fix::requests::Request;
@@ -50,8 +50,11 @@ impl ClientSessions {
         for index in std::mem::take(&mut self.held.indexes) {
             let client = &mut self.clients[index];
             let Some(HeldRequest { request, until }) = &client.held else { continue };
-            let ids =
-                self.used_ids.check(request, self.instruments.rules, &self.accounts, &mut client.attached);
+            let ids = if now < *until && self.used_ids.must_wait(request) {
+                RequestIds::Loading
+            } else {
+                self.used_ids.check(request, self.instruments.rules, &self.accounts, &mut client.attached)
+            };
             if ids == RequestIds::Loading && now < *until {
                 self.held.indexes.push(index);
                 continue;

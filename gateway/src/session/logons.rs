@@ -6,7 +6,9 @@ use crate::logon::identity::{PasswordCheck, PasswordVerdict, is_addressed_to};
 use crate::logon::pending::{IdentifiedConnection, LogonDecision};
 use crate::logon::refusals::ConnectionRefusal;
 use crate::session::{ClientSessions, ConnectionId, Out, SessionOutput};
+use wire::attachment::Renumber;
 use wire::command::{BeginNumbers, CancelOnDisconnect, ResetSeqNums, SequenceNumberRequest, SessionLogon};
+use wire::keys::{LogonToken, TokenHash};
 use wire::{CommandBody, Nanos};
 
 /// Time for the exchange to sequence a logon. Then the client is told that the exchange cannot be reached.
@@ -180,7 +182,7 @@ impl ClientSessions {
             numbers: SequenceNumberRequest::Asked,
             cancel,
         };
-        let obstacle = self.logon_obstacle(now, index);
+        let obstacle = self.logon_obstacle(now, index, resets);
         let client = &mut self.clients[index];
         // This gateway may know more than the log about the delivery. If the mark cannot be sent, some
         // reports are sent again.
@@ -202,8 +204,8 @@ impl ClientSessions {
     }
 
     /// Returns why a client cannot log on now, if it cannot.
-    fn logon_obstacle(&mut self, now: Nanos, index: usize) -> Option<String> {
-        if self.clients[index].latest_report() >= self.max_report {
+    fn logon_obstacle(&mut self, now: Nanos, index: usize, resets: bool) -> Option<String> {
+        if self.clients[index].latest_report() >= self.max_report && !resets {
             return Some(super::logouts::NUMBERS_USED_UP.to_owned());
         }
         let is_mismatched = self.is_open && self.contradicts_log(index);
@@ -216,6 +218,9 @@ impl ClientSessions {
             "the gateway is still catching up with the exchange; try again in a moment"
         } else if is_mismatched {
             "this session is not configured as the exchange's log knows it: its operator has to mend that, and its gateway's log says how"
+        } else if self.accounts.trusted_token(self.clients[index].id).is_some() && !self.is_trusted(index) {
+            // Its missed reports are those of all customers.
+            "this session acts for API keys: log on with the token that an operator has given to `lockstep trust`"
         } else if let Some(text) = self.clients[index].closed_text(now) {
             return Some(text);
         } else if self.quotas.is_locked_out(now, index) {
@@ -263,7 +268,16 @@ impl ClientSessions {
                 {
                     break;
                 }
-                if !self.commands.try_send(now, &logon, out) {
+                let client = &self.clients[index];
+                if client.token != TokenHash::NONE {
+                    self.commands.attached.add(&LogonToken(client.token));
+                }
+                if client.latest_report() >= self.max_report && self.instruments.rules.has_attachments() {
+                    self.commands.attached.add(&Renumber(1));
+                }
+                let is_sent = self.commands.try_send(now, &logon, out);
+                self.commands.attached.clear();
+                if !is_sent {
                     break;
                 }
                 let client = &mut self.clients[index];

@@ -19,17 +19,23 @@ const SHUTDOWN: &str = "the gateway is shutting down";
 /// Time for the answers to a client's requests before it is logged out.
 const ANSWER_TIMEOUT: Nanos = Nanos(1_000_000_000);
 
-/// Why a session ends for good.
-pub(super) const NUMBERS_USED_UP: &str = "this session has used up its report numbers: an operator must give you a new session of the same participant";
+/// Why a client is logged out at [`wire::ReportSeq::LIMIT`].
+pub(super) const NUMBERS_USED_UP: &str = "this session has used up its report numbers: log on again, in FIX with ResetSeqNumFlag(141)=Y, \
+                                          and from rules 6 on they begin at 1";
 
 impl ClientSessions {
-    /// Logs a client out whose report numbers would soon overflow in the engines.
+    /// Logs a client out whose report numbers would soon overflow in the engines. They begin again only if it has all reports.
     #[inline]
     pub(super) fn enforce_report_limit(&mut self, now: Nanos, index: usize) {
         let client = &mut self.clients[index];
-        if client.latest_report() >= self.max_report && client.is_logged_on() {
-            tracing::error!(client = client.comp_id, "{NUMBERS_USED_UP}");
-            client.logout(now, format_args!("{NUMBERS_USED_UP}"));
+        if client.latest_report() >= self.max_report
+            && client.has_all_reports()
+            && client.is_logged_on()
+            && client.pending_logout.is_none()
+        {
+            tracing::warn!(client = client.comp_id, "{NUMBERS_USED_UP}");
+            client.pending_logout = Some((NUMBERS_USED_UP, now.saturating_add(ANSWER_TIMEOUT)));
+            self.pending_logouts.insert(index);
         }
     }
 
@@ -115,6 +121,9 @@ impl ClientSessions {
 
     /// Logs a client out that sends more messages than its hard limit allows.
     pub(super) fn enforce_hard_limit(&mut self, now: Nanos, index: usize, bytes: usize, out: Out<'_>) {
+        if self.is_trusted(index) {
+            return;
+        }
         let client = &mut self.clients[index];
         let Some(limit) = self.quotas.count_received(now, index, client.received_messages(), bytes) else {
             return;

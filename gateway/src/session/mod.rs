@@ -13,10 +13,12 @@
 //! | `refusal_log` | refusals of this gateway, recorded for the next one |
 //! | `held` | requests that wait for the index of used ids |
 //! | `quotas` | how much a client may ask for |
+//! | `customers` | the same for those whose requests a trusted session sends |
 //! | `subscriptions` | clients that are told of trading phases |
 
 mod binary;
 mod client;
+mod customers;
 mod delivery;
 mod events;
 mod held;
@@ -42,6 +44,7 @@ use calendar::{ResetPolicy, SessionSchedule};
 use client::ClientSession;
 use cluster::GatewayInstance;
 use cluster::status::Overload;
+use customers::CustomerQuotas;
 use fix::{Config, MemoryOutbox, Version};
 use hashbrown::HashMap;
 use held::HeldSessions;
@@ -145,7 +148,7 @@ pub struct SessionsConfig {
     pub resend_bytes: usize,
     /// Commands that may be on their way to the sequencer.
     pub in_flight_limit: u64,
-    /// A session ends for good at this report number; see [`ReportSeq::LIMIT`].
+    /// The report numbers of a session begin again after this one; see [`ReportSeq::LIMIT`].
     pub max_report: ReportSeq,
 }
 
@@ -165,6 +168,7 @@ pub struct ClientSessions {
     subscriptions: PhaseSubscriptions,
     clients: Vec<ClientSession>,
     quotas: Quotas,
+    customers: CustomerQuotas,
     by_comp_id: BTreeMap<Vec<u8>, usize>,
     by_session: HashMap<SessionId, usize, FxBuildHasher>,
     by_connection: HashMap<ConnectionId, usize, FxBuildHasher>,
@@ -260,6 +264,7 @@ impl ClientSessions {
             comp_ids: clients.iter().map(|client| (client.id, client.comp_id.clone())).collect(),
             clients,
             quotas: Quotas::new(config.clients.iter().map(|client| client.limits)),
+            customers: CustomerQuotas::default(),
             pending_logons: PendingLogons::new(config.pending_logons),
             duplicate_logons: DuplicateLogons::default(),
             live_gateways: BTreeMap::new(),
@@ -348,6 +353,7 @@ impl ClientSessions {
     /// The commands up to this one were answered.
     pub fn handle_answered(&mut self, upto: u64) {
         self.quotas.handle_answered(upto);
+        self.customers.handle_answered(upto);
     }
 
     /// Another gateway has reported that it is alive.

@@ -6,6 +6,7 @@ use crate::session::client::ClientSession;
 use fix::session::Counters;
 use sbe::session::RejectCode;
 use std::fmt;
+use wire::keys::TokenHash;
 use wire::{ClOrdId, Nanos};
 
 /// Why a valid request is not sent to the exchange.
@@ -20,6 +21,7 @@ pub(super) enum Obstacle {
 impl ClientSession {
     /// The session gets a connection that has sent these bytes.
     pub(super) fn connected(&mut self, now: Nanos, bytes: &[u8]) {
+        self.token = TokenHash::NONE;
         if sbe::begins_message(bytes) {
             self.binary = Some(Box::new(BinaryConnection::new(now)));
         } else {

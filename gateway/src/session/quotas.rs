@@ -50,7 +50,7 @@ impl fmt::Display for QuotaExceeded {
 }
 
 /// The quotas of all sessions, by the sessions' indices.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Quotas {
     sessions: Vec<SessionQuota>,
     unanswered: UnansweredRequests,
@@ -67,6 +67,28 @@ impl Quotas {
         Self { sessions, unanswered: UnansweredRequests::default(), order_lists, answered: 0 }
     }
 
+    /// Adds a quota, and returns its index.
+    pub(crate) fn add(&mut self, limits: SessionLimits) -> usize {
+        self.sessions.push(SessionQuota::new(limits));
+        self.order_lists.push(0);
+        self.sessions.len() - 1
+    }
+
+    pub(crate) fn limits(&self, client: usize) -> SessionLimits {
+        self.sessions[client].limits
+    }
+
+    /// Counts operations on the ledger, and returns why they are refused if they are.
+    pub(crate) fn check_operations(
+        &mut self,
+        now: Nanos,
+        client: usize,
+        count: u32,
+    ) -> Option<QuotaExceeded> {
+        let quota = &mut self.sessions[client];
+        quota.count_request(now, count, false).or_else(|| quota.check_in_flight(self.unanswered.of(client)))
+    }
+
     /// Counts an application message, and returns why it is refused if it is. Cancels pass, since they reduce
     /// risk. So do invalid messages, which have their answer already.
     pub(crate) fn check(
@@ -75,6 +97,9 @@ impl Quotas {
         client: usize,
         request: &Result<Request, Refusal>,
     ) -> Option<QuotaExceeded> {
+        if let Ok(Request::Ledger(LedgerRequest::Batch(batch))) = request {
+            return self.check_operations(now, client, batch.operations);
+        }
         let always_passes = matches!(
             request,
             Ok(Request::Cancel(_)
@@ -87,7 +112,6 @@ impl Quotas {
             matches!(request, Ok(Request::MassCancel(_) | Request::MassStatus(_) | Request::Definitions(_)));
         let quota = &mut self.sessions[client];
         let weight = match request {
-            Ok(Request::Ledger(LedgerRequest::Batch(batch))) => batch.operations,
             Ok(Request::Quote(quote)) if quote.entries > 0 => quote.entries,
             _ if is_mass_request => MASS_REQUEST_WEIGHT,
             _ => 1,
@@ -240,13 +264,13 @@ struct UnansweredRequest {
 }
 
 impl UnansweredRequests {
-    /// Adds a request. Its number is higher than all before.
+    /// Adds a request. No earlier one has a higher number.
     fn add(&mut self, number: u64, client: usize) {
         if self.counts.len() <= client {
             self.counts.resize(client + 1, 0);
         }
         self.counts[client] += 1;
-        let client = u32::try_from(client).expect("the index of a configured session");
+        let client = u32::try_from(client).expect("the index of a session or participant");
         self.requests.push_back(UnansweredRequest { number, client });
     }
 

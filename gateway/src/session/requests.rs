@@ -11,6 +11,7 @@ use crate::fix::reports::{self, GatewayReportId};
 use crate::fix::requests::{
     self, InvalidRequest, LedgerRequest, PossResendRequest, Refusal, RefusalReason, RefusedOrder, Request,
 };
+use crate::session::customers::TrustedSender;
 use crate::session::poss_dup::{IdRetention, PossDupRequest, is_of_former_day, refused_upto};
 use crate::session::protocol::Obstacle;
 use crate::session::quotas::QuotaExceeded;
@@ -282,7 +283,15 @@ impl ClientSessions {
         ids: RequestIds,
         out: Out<'_>,
     ) {
-        let exceeded = self.quotas.check(now, index, request);
+        let is_trusted = self.is_trusted(index);
+        let exceeded = if is_trusted {
+            let client = &mut self.clients[index];
+            let (limits, accounts) = (self.quotas.limits(index), &self.accounts);
+            let sender = TrustedSender { session: client.id, limits, owner: client.request_owner, accounts };
+            self.customers.check(now, &sender, request, &mut client.attached)
+        } else {
+            self.quotas.check(now, index, request)
+        };
         let lists_orders = matches!(request, Ok(Request::MassStatus(_)));
         let is_shed = matches!(request, Ok(Request::New(_)))
             && (self.is_halted || self.commands.admission.overload().is_some());
@@ -306,6 +315,9 @@ impl ClientSessions {
         if self.commands.admission.numbered() > numbered {
             client.last_forwarded = client.last_request;
             self.quotas.handle_sent(self.commands.admission.numbered(), index, lists_orders);
+            if is_trusted {
+                self.customers.handle_sent(self.commands.admission.numbered(), lists_orders);
+            }
         } else if let Ok(request) = request {
             self.note_refusal(now, index, request);
         }

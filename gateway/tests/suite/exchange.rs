@@ -345,6 +345,16 @@ impl Core {
         intake.stamp_command(now, body, &mut |frame| keep(frame, frames, frame_stream));
     }
 
+    /// The same for an operator's command of rules 6.
+    pub(crate) fn submit_extra<B: wire::ExtraCommandBody>(&mut self, now: Nanos, body: &B) {
+        let Self { intake, frames, frame_stream, .. } = self;
+        let of_operators =
+            |frame: &&Vec<u8>| { wire::Frame::read(frame).unwrap().header().source } == wire::OPERATORS;
+        let number = frames.iter().filter(of_operators).count() as u64 + 1;
+        let command = cluster::OperatorCommand { number, command: cluster::AdminCommand::of_extra(body) };
+        intake.stamp_operator_command(now, &command, &mut |frame| keep(frame, frames, frame_stream)).unwrap();
+    }
+
     // -- a turn ---------------------------------------------------------------------------------------------
 
     /// Every node takes what has come, and sends.

@@ -21,6 +21,7 @@ struct Answers {
     used: BTreeMap<ClOrdId, Seq>,
     /// The index reads these from its disk, and does not finish.
     loading: BTreeSet<ClOrdId>,
+    is_behind: bool,
 }
 
 impl TestIndex {
@@ -47,6 +48,10 @@ impl TestIndex {
 }
 
 impl UsedIdIndex for TestIndex {
+    fn is_behind(&self) -> bool {
+        self.answers().is_behind
+    }
+
     fn refresh(&mut self) -> Option<Seq> {
         self.answers().complete_to
     }
@@ -240,4 +245,23 @@ fn the_first_order_of_the_day_is_a_duplicate_until_the_day_ends() {
     // The index does not know yet that the day has ended.
     fill(&mut harness, "order-0");
     harness.expect_message(0, "35=8|150=0|11=order-0");
+}
+
+#[test]
+fn a_batch_waits_for_an_index_that_is_behind_and_orders_of_others_do_not() {
+    let (mut harness, index) = harness(6);
+    index.follow(&harness);
+    index.answers().is_behind = true;
+    let mut operations = Vec::new();
+    let open = batch::Open { name: AccountName::encode(b"alice").unwrap(), id: id("open") };
+    batch::Operation::new(batch::Action::Open(&open), Attachments::NONE).write(&mut operations);
+    harness.send_batch(0, 1, &operations);
+    harness.order(1, "order", 1, 1, "1.00");
+    harness.run_steps(20);
+    let has =
+        |harness: &Harness, kind: EventKind| harness.events().any(|event| event.header().kind == kind as u8);
+    assert!(has(&harness, EventKind::Accepted) && !has(&harness, EventKind::AccountOpened));
+    index.answers().is_behind = false;
+    harness.run_steps(20);
+    assert!(has(&harness, EventKind::AccountOpened));
 }

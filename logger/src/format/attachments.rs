@@ -39,7 +39,14 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     if let Some(LastPrice(price)) = attached.value() {
         write!(f, "; last price {price}")?;
     }
+    if attached.get(AttachmentKind::OwnSwitch).is_some() {
+        f.write_str("; the sender's own switch")?;
+    }
+    if attached.get(AttachmentKind::Renumber).is_some() {
+        f.write_str("; report numbers may begin again")?;
+    }
     strings(f, attached)?;
+    super::keys::attachments(f, attached)?;
     super::quotes::attachments(f, attached)?;
     super::batches::attachments(f, attached)
 }

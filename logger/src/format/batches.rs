@@ -96,6 +96,7 @@ fn operation(f: &mut fmt::Formatter<'_>, number: usize, operation: &Operation<'_
     }
     id_check(f, operation.check)?;
     super::attachments::strings(f, operation.attachments)?;
+    super::keys::attachments(f, operation.attachments)?;
     details(f, operation.attachments)?;
     f.write_str(if operation.is_linked { "; linked to the next]" } else { "]" })
 }

@@ -431,6 +431,9 @@ pub(super) fn any_command(f: &mut fmt::Formatter<'_>, any: &AnyCommand<'_>) -> f
             batches::rights(body.rights),
             shared::operator(body.act)
         ),
+        AnyCommand::Extra(ExtraCommand::CreateKey(body)) => super::keys::create(f, body),
+        AnyCommand::Extra(ExtraCommand::RevokeKey(body)) => super::keys::revoke(f, body),
+        AnyCommand::Extra(ExtraCommand::TrustSession(body)) => super::keys::trust(f, body),
         AnyCommand::Extra(other) => write!(f, "{other:?}"),
     }
 }

@@ -7,6 +7,7 @@ mod attachments;
 mod batches;
 mod commands;
 mod events;
+mod keys;
 mod quotes;
 mod shared;
 mod tables;
@@ -121,6 +122,9 @@ fn event(f: &mut fmt::Formatter<'_>, event: &Event<'_>) -> fmt::Result {
     )?;
     if session.0 != 0 {
         write!(f, " for session {session} report {report}")?;
+    }
+    if let Some(agent) = header.agent() {
+        write!(f, " of its agent {agent}")?;
     }
     if let Some((original, of)) = header.copied() {
         write!(f, ", copy of {original} for session {of}")?;

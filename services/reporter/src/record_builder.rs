@@ -128,7 +128,8 @@ impl RecordBuilder {
         session: SessionId,
         account: AccountId,
     ) -> (Option<ParticipantId>, Option<ParticipantName>) {
-        self.with_name(self.sessions.get(&session).or_else(|| self.accounts.get(&account)).copied())
+        let assigned = self.sessions.get(&session).filter(|participant| participant.0 != 0);
+        self.with_name(assigned.or_else(|| self.accounts.get(&account)).copied())
     }
 
     fn with_name(

@@ -22,6 +22,8 @@ const LOST_AFTER: Nanos = Nanos(15 * Nanos::SECOND.0);
 /// An order as its owner knows it.
 #[derive(Clone, Debug)]
 pub(crate) struct KnownOrder {
+    /// The session or key that has it at the exchange.
+    pub(crate) owner: SessionId,
     /// Its present ClOrdID, by which the exchange finds it.
     pub(crate) cl_ord_id: ClOrdId,
     /// The ClOrdID with which it was entered.
@@ -94,6 +96,7 @@ impl AnsweredOrders {
         let (cl_ord_id, terms) = (order.view.cl_ord_id, order.view.terms);
         let (_, decimals) = names(state, terms.instrument);
         Some(KnownOrder {
+            owner: order.session,
             cl_ord_id,
             entered_as: entered_as(order),
             terms,

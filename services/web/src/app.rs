@@ -5,7 +5,7 @@ use crate::api::RequestQueue;
 use crate::deadlines::Deadlines;
 use crate::feed::Channels;
 use crate::idempotency::{ClOrdIdGenerator, HashedKeys};
-use crate::keys::{ApiKey, ApiKeys};
+use crate::keys::ApiKeys;
 use crate::rate_limit::RateLimiter;
 use crate::router::OrderRouter;
 use crate::state::ExchangeState;
@@ -63,11 +63,5 @@ impl App {
     #[must_use]
     pub(crate) fn settings(&self) -> &Web {
         &self.configuration.web
-    }
-
-    /// The key with this token, if it may trade here.
-    #[must_use]
-    pub(crate) fn key(&self, token: &str) -> Option<&ApiKey> {
-        self.router.as_ref().and_then(|_| self.keys.find(token))
     }
 }

@@ -157,6 +157,8 @@ impl ExchangeState {
         self.history.tails.save(to);
         self.history.missing_until.save(to);
         self.wallet.sent.links.save(to);
+        self.keyring.save(to);
+        self.serves_customers.save(to);
     }
 
     /// The part that checkpoints with short postings have too.
@@ -212,6 +214,7 @@ impl ExchangeState {
             (self.updates_after, self.calls.0, self.market_buys.0) = from.read()?;
         }
         let has_short_postings = from.is_empty();
+        let needs_customers = std::mem::take(&mut self.serves_customers);
         if has_short_postings {
             self.wallet.transfers.check_files(&[]);
             self.history.missing_until = self.place.outbound;
@@ -219,7 +222,9 @@ impl ExchangeState {
             self.wallet.restore_additions(from)?;
             (self.history.tails, self.history.missing_until) = from.read()?;
             self.wallet.sent.links = from.read()?;
+            (self.keyring, self.serves_customers) = from.read()?;
         }
+        ensure!(self.serves_customers || !needs_customers, "it does not have the past of all API keys");
         from.finish()?;
         self.history.leave_out_missing(self.place.outbound);
         if has_short_postings {

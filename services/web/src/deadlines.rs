@@ -1,13 +1,15 @@
-//! Dead man's switches. The engine keeps one deadline for each session, so it holds without a living web node. A key's own switch and
-//! its connections with cancel on disconnect each have a deadline here, and the engine gets the earliest.
+//! Dead man's switches. The engine keeps them, so they hold without a living web node: one for each key, and one for each key and web
+//! node. The latter has the earliest deadline of the key's connections with cancel on disconnect at that node.
 
 use crate::api::trading;
 use crate::api::{Code, Problem, Trader};
 use crate::app::App;
+use crate::router::CancelScope;
 use axum::http::StatusCode;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio::time::{sleep, timeout};
 use wire::{ClOrdId, Nanos, SessionId};
 
@@ -18,47 +20,59 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 /// The ClOrdIDs that a session's requests use in turn. The state remembers each one for the day, so they must not all be new.
 const CL_ORD_IDS: usize = 16;
 
-/// Whose deadline it is.
+/// The number of a WebSocket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Owner {
-    /// The key's `cancelAllAfter`.
-    Key,
-    /// The WebSocket with this number.
-    Connection(u64),
-}
+pub(crate) struct Connection(pub(crate) u64);
 
-/// The deadlines of all keys. A session is locked while its request is in flight, so the engine gets them in order.
-#[derive(Debug)]
-pub(crate) struct Deadlines(BTreeMap<SessionId, Mutex<SessionDeadlines>>);
+/// The deadlines of the keys that have had one. A key is locked while its request is in flight, so the engine gets them in order.
+#[derive(Debug, Default)]
+pub(crate) struct Deadlines(Mutex<BTreeMap<SessionId, Arc<Mutex<SessionDeadlines>>>>);
 
 #[derive(Debug, Default)]
 struct SessionDeadlines {
-    deadlines: BTreeMap<Owner, Nanos>,
+    deadlines: BTreeMap<Connection, Nanos>,
     /// The deadline that the engine was sent, and the time by which it has passed there too.
     armed: Option<(Nanos, Nanos)>,
     cl_ord_ids: Vec<ClOrdId>,
 }
 
-impl Deadlines {
-    pub(crate) fn new(sessions: impl Iterator<Item = SessionId>) -> Self {
-        Self(sessions.map(|session| (session, Mutex::default())).collect())
+impl SessionDeadlines {
+    async fn send(&mut self, app: &App, trader: Trader, scope: CancelScope) -> Result<(), Problem> {
+        if self.cl_ord_ids.is_empty() {
+            self.cl_ord_ids.resize_with(CL_ORD_IDS, || app.cl_ord_ids.next());
+        }
+        self.cl_ord_ids.rotate_left(1);
+        trading::cancel_after(app, trader, self.cl_ord_ids[0], scope).await
     }
+}
 
-    /// Sets an owner's deadline, or removes it.
-    pub(crate) async fn set(
-        app: &App,
-        trader: Trader,
-        owner: Owner,
-        deadline: Option<Nanos>,
-    ) -> Result<(), Problem> {
-        let unreachable = || {
+impl Deadlines {
+    async fn lock(app: &App, trader: Trader) -> Result<OwnedMutexGuard<SessionDeadlines>, Problem> {
+        let session = Arc::clone(app.deadlines.0.lock().await.entry(trader.session).or_default());
+        timeout(LOCK_TIMEOUT, session.lock_owned()).await.map_err(|_| {
             let detail =
                 "not sent, because the exchange has not answered an earlier deadline of this key: resend it";
             Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail)
                 .later(Nanos::SECOND)
-        };
-        let session = app.deadlines.0.get(&trader.session).ok_or_else(unreachable)?;
-        let mut session = timeout(LOCK_TIMEOUT, session.lock()).await.map_err(|_| unreachable())?;
+        })
+    }
+
+    /// Sets the key's own switch; 0 turns it off.
+    pub(crate) async fn set_for_key(app: &App, trader: Trader, ms: u64) -> Result<(), Problem> {
+        Self::lock(app, trader)
+            .await?
+            .send(app, trader, CancelScope::SessionAfter { ms, is_of_node: false })
+            .await
+    }
+
+    /// Sets a connection's deadline, or removes it.
+    pub(crate) async fn set(
+        app: &App,
+        trader: Trader,
+        owner: Connection,
+        deadline: Option<Nanos>,
+    ) -> Result<(), Problem> {
+        let mut session = Self::lock(app, trader).await?;
         let now = app.clock.now();
         // A deadline that has passed here must not be replaced before it passes at the engine.
         if let Some((_, latest)) = session.armed.filter(|(armed, latest)| (*armed..*latest).contains(&now)) {
@@ -71,11 +85,8 @@ impl Deadlines {
         let earliest = deadlines.values().min().copied();
         // 0 would disarm the switch.
         let delay_ms = earliest.map_or(0, |earliest| earliest.since(now).0.div_ceil(Nanos::MILLI.0).max(1));
-        if session.cl_ord_ids.is_empty() {
-            session.cl_ord_ids.resize_with(CL_ORD_IDS, || app.cl_ord_ids.next());
-        }
-        session.cl_ord_ids.rotate_left(1);
-        let sent = trading::cancel_after(app, trader, session.cl_ord_ids[0], delay_ms).await;
+        let sent =
+            session.send(app, trader, CancelScope::SessionAfter { ms: delay_ms, is_of_node: true }).await;
         if sent.as_ref().err().is_none_or(|problem| problem.code == Code::OutcomeUnknown) {
             let latest = app.clock.now().saturating_add(Nanos::from_millis(delay_ms));
             (session.deadlines, session.armed) = (deadlines, earliest.map(|earliest| (earliest, latest)));

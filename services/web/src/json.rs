@@ -296,14 +296,19 @@ pub(crate) struct Fill {
 }
 
 impl Fill {
-    /// The sides of a trade that belong to this session.
+    /// The sides of a trade that belong to this session's key.
     pub(crate) fn of<'a>(
         trade: &'a Execution,
         session: SessionId,
         state: &'a ExchangeState,
     ) -> impl Iterator<Item = Self> + 'a {
         let own = move |side: terms::Side| {
-            Some((side, trade.party(side).filter(|party| party.session == session)?))
+            Some((
+                side,
+                trade
+                    .party(side)
+                    .filter(|party| state.sessions_of(session).any(|own| own == party.session))?,
+            ))
         };
         [terms::Side::Buy, terms::Side::Sell].into_iter().filter_map(own).map(move |(side, party)| {
             let (symbol, decimals) = names(state, trade.instrument);

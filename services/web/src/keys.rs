@@ -1,4 +1,4 @@
-//! API keys: a file of secrets in which each key belongs to a FIX session.
+//! The node's file of secrets: API keys that each belong to a session, and the session that acts for the keys of the log.
 //!
 //! ```toml
 //! [desk-1]                 # the key's name in this node's log
@@ -6,6 +6,11 @@
 //! token = "5c1e…"          # what the owner sends: 32 characters or more, as from `openssl rand -hex 32`
 //! password = "…"           # the session's, if gateways require one (fix.credentials)
 //! manage_accounts = true   # it may freeze, reopen and close wallet accounts, and set their limits
+//!
+//! [node]
+//! comp_id = "WEB1"
+//! token = "91b0…"          # what the session logs on with; no client can use it
+//! trusted = true
 //! ```
 //!
 //! Errors name the key but never show its secrets.
@@ -17,7 +22,7 @@ use node::configuration::SessionEntry;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::Path;
-use wire::SessionId;
+use wire::keys::{Scopes, TokenHash};
 
 /// The length of a token. Even the shortest cannot be guessed.
 const TOKENS: std::ops::RangeInclusive<usize> = 32..=256;
@@ -30,15 +35,17 @@ pub(crate) struct ApiKey {
     /// The FIX session that it belongs to.
     pub(crate) session: SessionEntry,
     pub(crate) password: Option<Secret>,
-    /// It may change the status and limits of its owner's wallet accounts.
-    manages_accounts: bool,
+    pub(crate) token: Secret,
+    pub(crate) scopes: Scopes,
 }
 
 /// All API keys.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ApiKeys {
     /// By the hash of the token, so that the time of a lookup reveals nothing about tokens.
-    keys: BTreeMap<[u8; blake3::OUT_LEN], ApiKey>,
+    keys: BTreeMap<TokenHash, ApiKey>,
+    /// The node's own session.
+    pub(crate) trusted: Option<ApiKey>,
 }
 
 #[derive(Deserialize)]
@@ -49,6 +56,8 @@ struct Entry {
     password: Option<String>,
     #[serde(default)]
     manage_accounts: bool,
+    #[serde(default)]
+    trusted: bool,
 }
 
 impl ApiKeys {
@@ -69,7 +78,7 @@ impl ApiKeys {
         // The parser's own message would show the text.
         let entries: BTreeMap<String, Entry> = toml::from_str(text).map_err(|error| {
             let line = text[..error.span().map_or(0, |span| span.start).min(text.len())].matches('\n').count() + 1;
-            anyhow::anyhow!("line {line}: a key is a table [NAME] with comp_id, token and, if need be, password, all of them strings, and optionally manage_accounts, true or false")
+            anyhow::anyhow!("line {line}: a key is a table [NAME] with comp_id, token and, if need be, password, all of them strings, and optionally manage_accounts or trusted, true or false")
         })?;
         let mut keys = Self::default();
         for (name, entry) in entries {
@@ -92,32 +101,44 @@ impl ApiKeys {
                 name: name.clone(),
                 session: session.clone(),
                 password: entry.password.map(Secret::from),
-                manages_accounts: entry.manage_accounts,
+                token: token.to_owned().into(),
+                scopes: if entry.manage_accounts {
+                    Scopes::ALL
+                } else {
+                    Scopes(Scopes::ALL.0 & !Scopes::MANAGE.0)
+                },
             };
-            let before = keys.keys.insert(digest(token), key);
-            anyhow::ensure!(before.is_none(), "key \"{name}\": another key has the same token");
+            let is_own_token = keys.trusted.as_ref().is_some_and(|own| own.hash() == key.hash());
+            let is_new = !is_own_token && keys.find(key.hash()).is_none();
+            anyhow::ensure!(is_new, "key \"{name}\": another key has the same token");
+            if !entry.trusted {
+                keys.keys.insert(key.hash(), key);
+            } else if let Some(other) = keys.trusted.replace(key) {
+                anyhow::bail!(
+                    "keys \"{}\" and \"{name}\" are both trusted: a node has one session of its own",
+                    other.name
+                );
+            }
         }
         Ok(keys)
     }
 
-    /// The key with this token.
+    /// The client's key with this token.
     #[must_use]
-    pub(crate) fn find(&self, token: &str) -> Option<&ApiKey> {
-        self.keys.get(&digest(token))
+    pub(crate) fn find(&self, token: TokenHash) -> Option<&ApiKey> {
+        self.keys.get(&token)
     }
 
-    /// Whether the key of this session may change the status and limits of accounts.
-    pub(crate) fn manages_accounts(&self, session: SessionId) -> bool {
-        self.all().any(|key| key.session.id == session && key.manages_accounts)
-    }
-
+    /// The keys of clients, and the node's own.
     pub(crate) fn all(&self) -> impl Iterator<Item = &ApiKey> {
-        self.keys.values()
+        self.keys.values().chain(&self.trusted)
     }
 }
 
-fn digest(token: &str) -> [u8; blake3::OUT_LEN] {
-    blake3::hash(token.as_bytes()).into()
+impl ApiKey {
+    pub(crate) fn hash(&self) -> TokenHash {
+        TokenHash::of_token(self.token.expose())
+    }
 }
 
 #[cfg(test)]
@@ -125,6 +146,10 @@ mod tests {
     use super::*;
 
     const TOKEN: &str = "0123456789abcdef0123456789abcdef";
+
+    fn hash(token: &str) -> TokenHash {
+        TokenHash::of_token(token.as_bytes())
+    }
 
     fn parse(text: &str) -> Result<ApiKeys, String> {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../cluster.toml");
@@ -136,14 +161,23 @@ mod tests {
     fn a_key_is_found_only_by_its_token() {
         let keys =
             parse(&format!("[desk]\ncomp_id = \"CLIENT1\"\ntoken = \"{TOKEN}\"\n")).expect("as it should be");
-        assert_eq!(keys.find(TOKEN).map(|key| key.session.comp_id.as_str()), Some("CLIENT1"));
-        assert!(keys.find(&TOKEN[1..]).is_none() && keys.find("").is_none());
+        assert_eq!(keys.find(hash(TOKEN)).map(|key| key.session.comp_id.as_str()), Some("CLIENT1"));
+        assert!(keys.find(hash(&TOKEN[1..])).is_none() && keys.find(hash("")).is_none());
+    }
+
+    #[test]
+    fn the_token_of_the_trusted_session_is_no_key_of_a_client() {
+        let own = format!("[node]\ncomp_id = \"CLIENT1\"\ntoken = \"{TOKEN}\"\ntrusted = true\n");
+        let keys = parse(&own).expect("as it should be");
+        assert!(keys.trusted.is_some() && keys.find(hash(TOKEN)).is_none());
+        let both = parse(&format!("{own}[other]\ncomp_id = \"CLIENT2\"\ntoken = \"{TOKEN}\"\n"));
+        assert!(both.is_err_and(|error| error.contains("same token")));
     }
 
     #[test]
     fn surrounding_blanks_are_ignored() {
         let keys = parse(&format!("[ desk ]\r\ncomp_id = \" CLIENT1\"\r\ntoken = \"{TOKEN} \"  \r\n\r\n"));
-        assert!(keys.expect("as people save it").find(TOKEN).is_some());
+        assert!(keys.expect("as people save it").find(hash(TOKEN)).is_some());
     }
 
     #[test]

@@ -73,7 +73,10 @@ impl Ledger {
                 self.accounts.insert(body.account, body.participant);
             }
             EventData::SessionAssigned(body) => {
-                self.owners.insert(body.session, body.participant);
+                match body.participant {
+                    ParticipantId(0) => self.owners.remove(&{ body.session }),
+                    participant => self.owners.insert(body.session, participant),
+                };
             }
             EventData::MoneyMoved(body) if self.accounts.contains_key(&{ body.account }) => {
                 let has = { body.available }.0 + { body.withheld }.0;

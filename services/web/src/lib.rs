@@ -4,7 +4,7 @@
 //! To the exchange it is a FIX client that trades, and a follower of the committed events.
 //!
 //! ```text
-//!   traders ──▶ api ──▶ OrderRouter: one FIX session for each key ──▶ gateways ──▶ the exchange
+//!   traders ──▶ api ──▶ OrderRouter: the node's sessions ──▶ gateways ──▶ the exchange
 //!      ▲         │                                                                      │
 //!      └─────────┴── ExchangeState ◀── EventHandler: every event, once ◀── loggers ◀────┘
 //!                      └─────────────▶ FeedConflator ─▶ channels ─▶ WebSockets
@@ -45,6 +45,7 @@ mod history;
 mod idempotency;
 mod intervals;
 mod json;
+mod keyring;
 mod keys;
 mod ledger;
 mod market_buys;

@@ -60,6 +60,12 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
         .keys
         .as_deref()
         .map_or_else(|| Ok(ApiKeys::default()), |path| ApiKeys::read(path, configuration))?;
+    if let Some(own) = &keys.trusted {
+        let (session, hash) = (&own.session.comp_id, own.hash());
+        tracing::info!(
+            "the API keys of the log work here after `lockstep trust {session} --token-hash {hash}`"
+        );
+    }
     let hashed_keys = Arc::<HashedKeys>::default();
     let state = initial_state(started, &keys, Arc::clone(&hashed_keys));
     let state = Arc::new(RwLock::new(state));
@@ -94,7 +100,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
             probes: api::wallet::position::Probes::default(),
             shares: Default::default(),
             changes: api::RequestQueue::default(),
-            deadlines: Deadlines::new(keys.all().map(|key| key.session.id)),
+            deadlines: Deadlines::default(),
             cl_ord_ids: ClOrdIdGenerator::new(started.token()),
             hashed_keys: Arc::clone(&hashed_keys),
             nodes: Arc::clone(&nodes),
@@ -174,6 +180,7 @@ fn initial_state(started: &Started, keys: &ApiKeys, hashed_keys: Arc<HashedKeys>
     });
     let mut state = ExchangeState::new(&limits(&started.description)).with_traders(traders);
     state.hashed_keys = hashed_keys;
+    state.serves_customers = keys.trusted.is_some();
     state.wallet.set_seed(started.token());
     state.wallet.set_cluster(&started.description.name);
     let directory = started.description.data_of(&started.node).join("history");
@@ -247,6 +254,8 @@ fn session_configs(configuration: &Configuration, keys: &ApiKeys) -> anyhow::Res
             comp_id: key.session.comp_id.clone(),
             exchange: configuration.fix.comp_id.clone(),
             password: key.password.clone(),
+            token: key.token.clone(),
+            is_trusted: keys.trusted.as_ref().is_some_and(|own| own.session.id == key.session.id),
             gateways,
             trust: trust.clone(),
         }
@@ -343,8 +352,8 @@ impl EventHandler {
         for event in events {
             let (change, outcome) = state.apply(event)?;
             let session = event.header().session;
-            if outcome != Outcome::Nothing && state.traders.contains(&session) {
-                self.conflator.record_log(Topic::Orders(session));
+            if outcome != Outcome::Nothing {
+                state.traders_of(session).for_each(|trader| self.conflator.record_log(Topic::Orders(trader)));
             }
             if let Some(instrument) = state.call_changed_by(&outcome) {
                 self.conflator.record_book(instrument);

@@ -163,7 +163,9 @@ impl ExchangeState {
     /// A state before the first event that keeps the past of the same owners in another directory.
     pub(crate) fn for_rebuild(&self, limits: &market::Limits, directory: PathBuf) -> Self {
         let (traders, participants) = (self.traders.clone(), self.participants.clone());
-        let mut state = Self { traders, participants, ..Self::new(limits) }.with_history(directory);
+        let mut state =
+            Self { traders, participants, serves_customers: self.serves_customers, ..Self::new(limits) }
+                .with_history(directory);
         // With the same seed the files of the index are the same, so earlier checkpoints stay valid.
         state.wallet.set_seed(self.wallet.transfers.seed());
         state.wallet.set_cluster(self.wallet.sent.cluster());

@@ -4,6 +4,7 @@
 use crate::auction::Calls;
 use crate::history::{FinishedOrder, HistoricExecution, HistoricTrade, History, LogKey, OrderUpdate};
 use crate::idempotency::{ExecutedRequests, HashedKeys};
+use crate::keyring::Keyring;
 use crate::ledger::Ledger;
 use crate::market_buys::MarketBuys;
 use crate::wallet::Wallet;
@@ -41,6 +42,9 @@ pub struct ExchangeState {
     /// The sessions of API keys and their participants. Only their past is kept.
     pub(crate) traders: BTreeSet<SessionId>,
     pub(crate) participants: BTreeSet<ParticipantId>,
+    /// Every key of the log is a trader, and any participant may get one.
+    pub(crate) serves_customers: bool,
+    pub(crate) keyring: Keyring,
     /// What the traders' requests of this day did.
     pub(crate) executed: ExecutedRequests<ExecutedRequest>,
     /// What no longer fits in memory.
@@ -128,6 +132,8 @@ impl ExchangeState {
             by_account: BTreeSet::new(),
             traders: BTreeSet::new(),
             participants: BTreeSet::new(),
+            serves_customers: false,
+            keyring: Keyring::default(),
             executed: ExecutedRequests::default(),
             history: History::default(),
             updates_after: Outbound(0),
@@ -167,6 +173,7 @@ impl ExchangeState {
             wallet: self.wallet.clone(),
             traders: self.traders.clone(),
             participants: self.participants.clone(),
+            serves_customers: self.serves_customers,
             history: self.history.clone(),
             hashed_keys: Arc::clone(&self.hashed_keys),
             ..Self::new(limits)
@@ -212,7 +219,8 @@ impl ExchangeState {
         self.by_session.remove(&(session, order.order));
         self.by_account.remove(&(order.account, order.order));
         self.market_buys.0.remove(&{ order.order });
-        if let Some(known) = self.orders.order(order.order).filter(|_| self.traders.contains(&session)) {
+        let traders: Vec<_> = self.traders_of(session).collect();
+        if let Some(known) = self.orders.order(order.order) {
             let finished = FinishedOrder {
                 ended_by: header.cause_seq,
                 ended: header.timestamp,
@@ -220,7 +228,7 @@ impl ExchangeState {
                 entered_as: entered_as(known),
                 view: known.view,
             };
-            self.history.push(LogKey::Orders(session), &finished);
+            traders.into_iter().for_each(|trader| self.history.push(LogKey::Orders(trader), &finished));
         }
     }
 
@@ -234,16 +242,19 @@ impl ExchangeState {
         }
         for movement in self.ledger.movements() {
             let owner = self.ledger.owner_of(movement.account);
-            if let Some(owner) = owner.filter(|owner| self.participants.contains(owner)) {
+            if let Some(owner) =
+                owner.filter(|owner| self.serves_customers || self.participants.contains(owner))
+            {
                 self.history.push(LogKey::Movements(owner), movement);
             }
         }
         let Ok(data) = event.data() else { return };
-        if header.copied().is_some() {
+        if header.copied().is_some() || matches!(data, EventData::MoneyTransferred(_)) {
             return;
         }
-        if self.traders.contains(&{ header.session }) {
-            self.record_order(header, &data, outcome);
+        for trader in self.traders_of(header.session).collect::<Vec<_>>() {
+            self.record_order((trader, header), &data, outcome);
+            self.record_request((trader, event), &data, outcome);
         }
         match data {
             EventData::TradeBusted(body) => self.correct(&body.trade, TradeStatus::Busted),
@@ -253,8 +264,14 @@ impl ExchangeState {
             EventData::LimitRaised(body) if body.limit == EngineLimit::Trades => {
                 self.orders.raise_executions(body.value);
             }
-            EventData::SessionAssigned(body) if self.traders.contains(&{ body.session }) => {
-                self.participants.insert(body.participant);
+            EventData::SessionAssigned(body) => {
+                self.keyring.apply(body.session, event);
+                if self.serves_customers && body.session.is_key() {
+                    self.traders.insert(body.session);
+                }
+                if self.traders.contains(&{ body.session }) && { body.participant } != ParticipantId(0) {
+                    self.participants.insert(body.participant);
+                }
             }
             EventData::RulesActivated(body) => {
                 self.knows_long_ids = { body.rules }.allows_long_ids();
@@ -268,13 +285,17 @@ impl ExchangeState {
                     |request| matches!(request, ExecutedRequest::Placed { order, .. } if is_open(*order)),
                 );
             }
-            _ if self.traders.contains(&{ header.session }) => self.record_trader(event, &data, outcome),
             _ => {}
         }
     }
 
     /// Records what an event changed of a trader's order, and its execution.
-    fn record_order(&mut self, header: &EventHeader, data: &EventData<'_>, outcome: &Outcome) {
+    fn record_order(
+        &mut self,
+        (trader, header): (SessionId, &EventHeader),
+        data: &EventData<'_>,
+        outcome: &Outcome,
+    ) {
         let (order, trade) = match (data, outcome) {
             (EventData::TradeBusted(body), _) => {
                 (body.trade.order, Some((body.trade.trade, body.trade.side)))
@@ -317,14 +338,18 @@ impl ExchangeState {
             view,
             execution: execution.unwrap_or(NO_EXECUTION),
         };
-        self.history.push(LogKey::OrderUpdates(header.session), &update);
+        self.history.push(LogKey::OrderUpdates(trader), &update);
         if let Outcome::Filled { .. } = outcome {
-            self.history.push(LogKey::Executions(header.session), &update.execution);
+            self.history.push(LogKey::Executions(trader), &update.execution);
         }
     }
 
-    fn record_trader(&mut self, event: &Event<'_>, data: &EventData<'_>, outcome: &Outcome) {
-        let session = event.header().session;
+    fn record_request(
+        &mut self,
+        (trader, event): (SessionId, &Event<'_>),
+        data: &EventData<'_>,
+        outcome: &Outcome,
+    ) {
         let (cl_ord_id, request) = match (data, outcome) {
             (EventData::Accepted(body), _) => {
                 let OrderView { order, terms, cl_ord_id, .. } = body.order;
@@ -344,7 +369,7 @@ impl ExchangeState {
             }
             _ => return,
         };
-        self.executed.insert(session, cl_ord_id, request);
+        self.executed.insert(trader, cl_ord_id, request);
     }
 
     fn correct(&mut self, side: &TradeSide, standing: TradeStatus) {
@@ -387,10 +412,23 @@ impl ExchangeState {
         self.orders.instruments().find(|instrument| { instrument.terms.symbol } == symbol)
     }
 
-    /// An order of this session that is still kept.
+    /// The sessions through which a key trades, one for each web node that has it in its file. New orders go to the first, so that
+    /// the engine recognises a request that is repeated at another node.
+    pub(crate) fn sessions_of(&self, session: SessionId) -> impl Iterator<Item = SessionId> + Clone {
+        let is_same_owner =
+            move |other| self.ledger.participant_of(other) == self.ledger.participant_of(session);
+        self.keyring.sharing(session).filter(move |other| *other == session || is_same_owner(*other))
+    }
+
+    /// The traders in whose past the events of a session belong.
+    pub(crate) fn traders_of(&self, session: SessionId) -> impl Iterator<Item = SessionId> {
+        self.sessions_of(session).filter(|session| self.traders.contains(session))
+    }
+
+    /// An order of this session's key that is still kept.
     #[must_use]
     pub fn order_of(&self, session: SessionId, id: OrderId) -> Option<&TrackedOrder> {
-        self.orders.order(id).filter(|order| order.session == session)
+        self.orders.order(id).filter(|order| self.sessions_of(session).any(|own| own == order.session))
     }
 
     /// The order of this session that was entered with this ClOrdID: an open one, or one of this day.
@@ -402,10 +440,19 @@ impl ExchangeState {
         }
     }
 
-    /// The open orders of a session, newest first.
+    /// The open orders of a session's key, newest first.
     pub fn open_orders(&self, session: SessionId) -> impl DoubleEndedIterator<Item = &TrackedOrder> {
-        let own = self.by_session.range((session, *ALL.start())..=(session, *ALL.end()));
-        own.rev().filter_map(|(_, order)| self.orders.order(*order))
+        let of = |session| {
+            self.by_session.range((session, *ALL.start())..=(session, *ALL.end())).map(|(_, order)| *order)
+        };
+        let mut owners = self.sessions_of(session).filter(|session| of(*session).next().is_some());
+        // Several have orders only until those from before rules 6 have ended.
+        let (only, mut merged) = match owners.clone().count() {
+            0 | 1 => (owners.next().map(of), Vec::new()),
+            _ => (None, owners.flat_map(of).collect()),
+        };
+        merged.sort_unstable();
+        only.into_iter().flatten().chain(merged).rev().filter_map(|order| self.orders.order(order))
     }
 
     /// Passes on what each open order of an account has withheld: money in the currency's unit, or shares of

@@ -23,6 +23,8 @@ pub struct Config {
     pub comp_id: String,
     /// Empty if the exchange requires none.
     pub password: Zeroizing<Vec<u8>>,
+    /// The token by which the session may act for others; empty for none. It is not sent itself.
+    pub token: Zeroizing<Vec<u8>>,
     /// Seconds between heartbeats, within the exchange's `fix.heartbeat_min` and `fix.heartbeat_max`.
     pub heartbeat_seconds: u16,
     /// When the session's orders are cancelled, and after how many milliseconds. `None`: as the exchange has configured it.
@@ -48,6 +50,7 @@ impl Config {
         Self {
             comp_id: comp_id.into(),
             password: Zeroizing::default(),
+            token: Zeroizing::default(),
             heartbeat_seconds: 10,
             cancel_on_disconnect: None,
             last_report: 0,
@@ -188,17 +191,20 @@ impl<T> Session<T> {
         self.requests.handle_disconnected();
         (self.state, self.connection) = (State::LoggingOn, Connection::new(now));
         (self.progress_at, self.probed_at, self.busy_since) = (now, None, None);
-        let Config { comp_id, password, heartbeat_seconds, cancel_on_disconnect: cancel, .. } = &self.config;
+        let Config { comp_id, password, token, heartbeat_seconds, cancel_on_disconnect: cancel, .. } =
+            &self.config;
         let mut logon = Logon {
             last_report: self.last_report,
             heartbeat_seconds: *heartbeat_seconds,
             cancel_when: cancel.map(|(when, _)| when),
             cancel_after_ms: cancel.map_or(0, |(_, after)| after),
+            token_proof: if token.is_empty() { [0; 32] } else { wire::keys::token_proof(token) },
             comp_id: comp_id.as_str().into(),
             password: password.as_slice().into(),
         };
         self.connection.send(now, &logon);
         logon.password.zeroize();
+        logon.token_proof.zeroize();
     }
 
     /// The connection is lost, or could not be established, for this reason.

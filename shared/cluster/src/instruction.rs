@@ -139,7 +139,7 @@ pub enum OperatorPermission {
     Market,
     /// Money, shares, limits, and rights in the ledger.
     Money,
-    /// Participants, accounts, sessions.
+    /// Participants, accounts, sessions, API keys.
     Members,
     /// The work of nodes, and the version of the exchange's rules.
     Nodes,
@@ -168,6 +168,11 @@ impl OperatorRequest {
                 Some(ExtraCommandKind::ResetTime) => Some(OperatorPermission::Recovery),
                 Some(ExtraCommandKind::SetReference) => Some(OperatorPermission::Market),
                 Some(ExtraCommandKind::SetLedgerRights) => Some(OperatorPermission::Money),
+                Some(
+                    ExtraCommandKind::CreateKey
+                    | ExtraCommandKind::RevokeKey
+                    | ExtraCommandKind::TrustSession,
+                ) => Some(OperatorPermission::Members),
                 _ => permission_for(CommandKind::of(order.kind)?),
             },
             Self::Node(_) => Some(OperatorPermission::Nodes),

@@ -13,6 +13,21 @@ pub struct ApiKey {
     pub token: String,
 }
 
+/// An entry of a file.
+#[derive(serde::Deserialize)]
+struct Entry {
+    #[serde(flatten)]
+    key: ApiKey,
+    /// It is the node's own session, and no key of a client.
+    #[serde(default)]
+    trusted: bool,
+}
+
+fn entries(node: &NodeEntry) -> BTreeMap<String, Entry> {
+    let text = node.keys.as_deref().and_then(|path| secrets::read(path).ok());
+    text.and_then(|text| toml::from_str(&text).ok()).unwrap_or_default()
+}
+
 impl ApiKey {
     /// Writes a file with this key alone, which only its owner can read.
     pub fn write(&self, name: &str, path: &Path) -> anyhow::Result<()> {
@@ -25,7 +40,16 @@ impl ApiKey {
     /// The keys of a node by name. None if it has no file, or if this user on this host cannot read it.
     #[must_use]
     pub fn of_node(node: &NodeEntry) -> BTreeMap<String, Self> {
-        let text = node.keys.as_deref().and_then(|path| secrets::read(path).ok());
-        text.and_then(|text| toml::from_str(&text).ok()).unwrap_or_default()
+        entries(node)
+            .into_iter()
+            .filter(|(_, entry)| !entry.trusted)
+            .map(|(name, entry)| (name, entry.key))
+            .collect()
+    }
+
+    /// The session with which a node acts for the API keys of the log, and its token.
+    #[must_use]
+    pub fn own_of_node(node: &NodeEntry) -> Option<Self> {
+        entries(node).into_values().find(|entry| entry.trusted).map(|entry| entry.key)
     }
 }

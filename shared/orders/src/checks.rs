@@ -205,15 +205,19 @@ impl ReportSequences {
 
     /// Checks that this is the session's next report. Sessions unknown to the engine have no report numbers.
     pub(crate) fn check(&self, header: &EventHeader) -> Result<(), Fault> {
-        let (session, found) = (header.session, header.report);
+        let (session, found) = (header.recipient(), header.report);
         let last = self.last(session);
+        if found == ReportSeq(1) && header.kind == wire::EventKind::SessionNumbers as u8 {
+            // A logon lets the numbers begin again.
+            return Ok(());
+        }
         let next = if found == ReportSeq(0) { last } else { ReportSeq(last.0 + 1) };
         if found == next { Ok(()) } else { Err(Fault::ReportGap { session, last, found }) }
     }
 
     pub(crate) fn record(&mut self, header: &EventHeader) {
         if { header.report } != ReportSeq(0) {
-            self.last.insert(header.session, header.report);
+            self.last.insert(header.recipient(), header.report);
         }
     }
 }

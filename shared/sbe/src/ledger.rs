@@ -6,7 +6,7 @@ use crate::{Bytes, Message, Text, framing};
 use wire::batch::{self, RefusalDetail, ValueDate};
 use wire::event::RejectReason;
 use wire::terms::HoldAction;
-use wire::{AccountId, CurrencyId, Money, Nanos, Outbound, Seq};
+use wire::{AccountId, CurrencyId, Money, Nanos, Outbound, Seq, SessionId};
 
 enums! {
     /// What an [`Operation`] does.
@@ -68,6 +68,8 @@ records! {
         amount: Money,
         /// Bytes of the client's own.
         reference: [u8; 16],
+        /// The API key whose operation it is; 0 for the own session.
+        on_behalf_of: SessionId,
         /// Legs: 2 to 32, whose amounts add up to zero.
         legs: Vec<Leg>,
         /// The participant uses an id once, for good. The same operation again gets the first outcome.
@@ -194,6 +196,7 @@ impl Operation {
             value_date: Nanos(0),
             amount: Money(0),
             reference: [0; 16],
+            on_behalf_of: SessionId(0),
             legs: Vec::new(),
             operation_id: id.into(),
             from_account: Text::default(),
@@ -238,12 +241,13 @@ impl Operation {
             OperationKind::Send => size_of::<batch::Remit>(),
         };
         let value_date = if self.value_date == Nanos(0) { 0 } else { size_of::<ValueDate>() };
+        let key = if self.on_behalf_of == SessionId(0) { 0 } else { size_of::<wire::keys::ActsFor>() };
         let attached = |string: &Text| if wire::strings::is_attached(string) { 1 + string.len() } else { 0 };
         let has_name = self.kind == OperationKind::Open && self.from_account != self.operation_id;
         let strings = attached(&self.operation_id) + if has_name { attached(&self.from_account) } else { 0 };
         batch::operation_len(
             body,
-            [strings, self.legs.len() * size_of::<batch::Leg>(), self.metadata.len(), value_date],
+            [strings, self.legs.len() * size_of::<batch::Leg>(), self.metadata.len(), value_date, key],
         )
     }
 

@@ -91,8 +91,9 @@ newtypes! {
     Qty(u64), Seq(u64), SessionId(u32), TradeId(u64),
 }
 
-impl Member for [u8; 16] {
-    const BLOCK_LEN: usize = 16;
+/// The schema has the lengths 16 and 32.
+impl<const LEN: usize> Member for [u8; LEN] {
+    const BLOCK_LEN: usize = LEN;
 
     #[inline]
     fn read(block: &mut &[u8], _: &mut &[u8]) -> Result<Self, DecodeError> {
@@ -105,7 +106,7 @@ impl Member for [u8; 16] {
     }
 
     fn describe(schema: &mut Schema, name: MemberName) {
-        schema.field(name, "Bytes16", false);
+        schema.field(name, &format!("Bytes{LEN}"), false);
     }
 }
 

@@ -88,6 +88,8 @@ records! {
         account: AccountId,
         /// With a quantity of 0: the money to trade for, without fees. Otherwise 0.
         amount: Money,
+        /// The API key or session whose request it is; 0 for the own session.
+        on_behalf_of: SessionId,
         /// The client order id, which the session uses once in a trading day.
         request_id: Text,
     }
@@ -100,6 +102,8 @@ records! {
         side: Side,
         /// The exchange's number of the order, or 0.
         order_id: OrderId,
+        /// The API key or session whose request it is; 0 for the own session.
+        on_behalf_of: SessionId,
         /// A new client order id.
         request_id: Text,
         /// A client order id of the order. It may be empty if `order_id` is given.
@@ -112,6 +116,8 @@ records! {
         terms: OrderTerms,
         /// The exchange's number of the order, or 0.
         order_id: OrderId,
+        /// The API key or session whose request it is; 0 for the own session.
+        on_behalf_of: SessionId,
         /// A new client order id, which the order has from then on.
         request_id: Text,
         /// A client order id of the order. It may be empty if `order_id` is given.
@@ -128,12 +134,18 @@ records! {
         delayed: bool,
         /// The delay in milliseconds, up to a day; 0 calls the cancel off.
         delay_ms: u32,
+        /// With `delayed`: the switch is one of this session's own, beside that of the orders' owner.
+        own_switch: bool,
+        /// The API key or session whose request it is; 0 for the own session.
+        on_behalf_of: SessionId,
         /// Comes back in the answer.
         request_id: Text,
     }
 
     /// Asks how an order stands.
     OrderStatusRequest = 14 {
+        /// The API key or session whose request it is; 0 for the own session.
+        on_behalf_of: SessionId,
         /// Comes back in the answer.
         request_id: Text,
         /// A client order id of the order, or of a request for it.
@@ -146,6 +158,8 @@ records! {
         scope: MassScope,
         /// The number of the instrument or the account; 0 for the session.
         subject: u32,
+        /// The API key or session whose request it is; 0 for the own session.
+        on_behalf_of: SessionId,
         /// Comes back in the answers.
         request_id: Text,
     }
@@ -193,6 +207,8 @@ records! {
         cancel_reason: Option<CancelReason>,
         /// In a list of open orders: how many follow this one.
         remaining: u32,
+        /// The API key or session for which this one has sent the request. Otherwise 0, also if it may not act for that one.
+        on_behalf_of: SessionId,
         /// The client order id that the order has now.
         client_order_id: Text,
         /// The request that this report answers; empty if it answers none.
@@ -217,6 +233,8 @@ records! {
         order_id: OrderId,
         /// The state of that order, if it is known.
         status: Option<OrderStatus>,
+        /// The API key or session for which this one has sent the request. Otherwise 0, also if it may not act for that one.
+        on_behalf_of: SessionId,
         /// The id of the request.
         request_id: Text,
         /// More about the reason; often empty.
@@ -233,6 +251,8 @@ records! {
         transact_time: Nanos,
         /// How many orders were cancelled.
         cancelled: u32,
+        /// The API key or session for which this one has sent the request. Otherwise 0, also if it may not act for that one.
+        on_behalf_of: SessionId,
         /// The id of the request.
         request_id: Text,
     }
@@ -304,6 +324,12 @@ impl From<Terms> for OrderTerms {
 impl NewOrder {
     /// An order for the participant's first account.
     pub fn new(id: impl Into<Text>, terms: OrderTerms) -> Self {
-        Self { terms, account: AccountId(0), amount: Money(0), request_id: id.into() }
+        Self {
+            terms,
+            account: AccountId(0),
+            amount: Money(0),
+            on_behalf_of: SessionId(0),
+            request_id: id.into(),
+        }
     }
 }

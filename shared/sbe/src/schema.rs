@@ -35,6 +35,7 @@ const BASIC_TYPES: &str = r#"    <composite name="messageHeader">
       <type name="high" primitiveType="uint64"/>
     </composite>
     <type name="Bytes16" primitiveType="uint8" length="16"/>
+    <type name="Bytes32" primitiveType="uint8" length="32"/>
 "#;
 
 /// The schema of all messages, for the code generators of SBE.

@@ -31,6 +31,8 @@ records! {
         cancel_when: Option<CancelWhen>,
         /// With `cancel_when`: the milliseconds that the client has to come back.
         cancel_after_ms: u32,
+        /// Shows that the client has a token, for acting for others: BLAKE3 in its mode derive_key over the token, with the context "lockstep token proof". Zeros for none.
+        token_proof: [u8; 32],
         /// The CompID of the session.
         comp_id: Text,
         /// Empty if the exchange requires none.

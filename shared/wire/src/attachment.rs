@@ -93,6 +93,20 @@ pub enum AttachmentKind {
     RejectedEntries = 0x98,
     /// [`Requoted`](crate::quotes::Requoted).
     Requoted = 0x99,
+    /// [`Agent`](crate::keys::Agent).
+    Agent = 0x9A,
+    /// [`ActsFor`](crate::keys::ActsFor).
+    ActsFor = 0x9B,
+    /// [`ApiKey`](crate::keys::ApiKey).
+    ApiKey = 0x9C,
+    /// [`Trusted`](crate::keys::Trusted).
+    Trusted = 0x9D,
+    /// [`LogonToken`](crate::keys::LogonToken).
+    LogonToken = 0x9E,
+    /// [`OwnSwitch`].
+    OwnSwitch = 0x9F,
+    /// [`Renumber`].
+    Renumber = 0xA0,
 }
 
 /// An attachment with a fixed layout.
@@ -127,6 +141,10 @@ attachments! {
     CancelAfter(u32);
     /// The instrument's last price after a bust or correction; 0 if no trade stands.
     LastPrice(Price);
+    /// With [`CancelAfter`]: the switch is that of the session that sends the request, beside the one of the orders' owner. Always 1.
+    OwnSwitch(u8);
+    /// A logon that resets the message numbers also lets the report numbers begin at 1, if all reports are delivered. Always 1.
+    Renumber(u8);
 }
 
 impl Attachment for PriceControls {
@@ -286,6 +304,15 @@ impl AttachmentBuffer {
     /// Adds a value of a kind that is not there yet.
     pub fn add<T: Attachment>(&mut self, value: &T) {
         self.add_with(T::KIND, |to| to.extend_from_slice(value.as_bytes()));
+    }
+
+    /// Overwrites the value of this type. Nothing changes unless there is one of the same length.
+    pub fn replace<T: Attachment>(&mut self, value: &T) {
+        let lower = self.get().iter().take_while(|(found, _)| *found < T::KIND as u8);
+        let at = lower.map(|(_, value)| HEAD_LEN + value.len()).sum::<usize>() + HEAD_LEN;
+        if self.get().get(T::KIND).is_some_and(|before| before.len() == size_of::<T>()) {
+            self.0[at..][..size_of::<T>()].copy_from_slice(value.as_bytes());
+        }
     }
 
     /// Adds these bytes, unless there are none. The kind must not be there yet.

@@ -53,9 +53,9 @@ pub struct EventHeader {
     pub session: SessionId,
     /// The timestamp of the command that caused it.
     pub timestamp: Nanos,
-    /// Its number among the events of that session; 0 if there is no session.
+    /// Its number among the events of its [recipient](EventHeader::recipient); 0 if that is no session.
     pub report: ReportSeq,
-    /// The event that it is a drop copy of, if it is one.
+    /// The event that it is a drop copy of, or the [agent](EventHeader::agent).
     pub copy: CopyOf,
 }
 
@@ -76,6 +76,22 @@ impl EventHeader {
     #[must_use]
     pub fn is_continued(&self) -> bool {
         self.reserved[0] & CONTINUED != 0
+    }
+
+    /// The session that has sent the command for the one of the event. It gets the report instead. Rules 6.
+    #[inline]
+    #[must_use]
+    pub fn agent(&self) -> Option<SessionId> {
+        let [a, b, c] = self.copy.session;
+        let agent = u32::from_le_bytes([a, b, c, 0]);
+        (self.copy.back == 0 && agent != 0).then_some(SessionId(agent))
+    }
+
+    /// The session that gets the report, and among whose events it is numbered.
+    #[inline]
+    #[must_use]
+    pub fn recipient(&self) -> SessionId {
+        self.agent().unwrap_or(self.session)
     }
 
     /// The original of a drop copy: its number and session. `None` if this event is no copy.
@@ -100,7 +116,7 @@ impl EventHeader {
 pub struct CopyOf {
     /// Distance from the original to the copy, in events; 0 for no copy.
     back: u8,
-    /// The session of the original; little endian.
+    /// The session of the original, or in no copy the agent; little endian.
     session: [u8; 3],
 }
 
@@ -220,13 +236,13 @@ pub fn content(bytes: &[u8]) -> (&[u8], &[u8]) {
     (&bytes[4..16], &bytes[CONTENT_AT..])
 }
 
-/// The session that an event is addressed to, and its number there, without any check: for searches through
+/// The [recipient](EventHeader::recipient) of an event, and its number there, without any check: for searches through
 /// many events. `bytes` begin with the event.
 #[must_use]
 #[inline]
 pub fn addressee(bytes: &[u8]) -> (SessionId, ReportSeq) {
     match EventHeader::ref_from_prefix(bytes) {
-        Ok((header, _)) => (header.session, header.report),
+        Ok((header, _)) => (header.recipient(), header.report),
         Err(_) => (SessionId(0), ReportSeq(0)),
     }
 }

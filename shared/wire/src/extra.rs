@@ -5,10 +5,11 @@
 
 use crate::batch::LedgerRights;
 use crate::bodies::bodies;
+use crate::keys::{Scopes, TokenHash};
 use crate::quotes::{Protection, QuoteAction};
 use crate::terms::{OperatorAction, PostOnly, SelfTrade};
 use crate::{
-    AccountId, ClOrdId, Command, CommandKind, FrameError, InstrumentId, ParticipantId, Price, Rules,
+    AccountId, ClOrdId, Command, CommandKind, FrameError, InstrumentId, Nanos, ParticipantId, Price, Rules,
     SessionId,
 };
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
@@ -94,6 +95,44 @@ bodies! {
         /// The operator, and the reason.
         act: OperatorAction,
     }
+
+    /// Creates an API key with the next free number. The event is a `SessionAssigned`, as for the next two commands.
+    0x5C CreateKey {
+        /// Its owner.
+        participant: ParticipantId,
+        /// What it may do.
+        scopes: Scopes,
+        /// Zero.
+        reserved: [u8; 3],
+        /// It is valid before this time; 0 for ever.
+        expires: Nanos,
+        /// Its token, which no other key has or had.
+        token: TokenHash,
+        /// The operator, and the reason.
+        act: OperatorAction,
+    }
+
+    /// Revokes an API key for good. Its open orders stay.
+    0x5D RevokeKey {
+        /// The key.
+        key: SessionId,
+        /// Zero.
+        reserved: [u8; 4],
+        /// The operator, and the reason.
+        act: OperatorAction,
+    }
+
+    /// Lets a session act for all API keys, or ends that.
+    0x5E TrustSession {
+        /// The session.
+        session: SessionId,
+        /// Zero.
+        reserved: [u8; 4],
+        /// The token that its logon must show; [`TokenHash::NONE`] ends the trust.
+        token: TokenHash,
+        /// The operator, and the reason.
+        act: OperatorAction,
+    }
 }
 
 /// A command of either table.
@@ -151,6 +190,9 @@ impl<'a> AnyCommand<'a> {
             Self::Extra(ExtraCommand::ResetTime(body)) => Some(body.act),
             Self::Extra(ExtraCommand::SetReference(body)) => Some(body.act),
             Self::Extra(ExtraCommand::SetLedgerRights(body)) => Some(body.act),
+            Self::Extra(ExtraCommand::CreateKey(body)) => Some(body.act),
+            Self::Extra(ExtraCommand::RevokeKey(body)) => Some(body.act),
+            Self::Extra(ExtraCommand::TrustSession(body)) => Some(body.act),
             Self::Extra(ExtraCommand::LedgerBatch(_) | ExtraCommand::MassQuote(_)) => None,
         }
     }

@@ -34,6 +34,7 @@ pub mod event;
 pub mod extension;
 pub mod extra;
 pub mod frame;
+pub mod keys;
 mod ledger;
 pub mod long_text;
 pub mod position;

@@ -94,6 +94,8 @@ behaviours! {
     allows_any_id since 6;
     /// Clients send mass quotes.
     has_quotes since 6;
+    /// API keys are in the log, and sessions act for them and for each other.
+    has_api_keys since 6;
     /// A currency can have up to 18 decimals, not 12.
     allows_fine_currencies since 6;
 }

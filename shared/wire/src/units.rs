@@ -184,8 +184,8 @@ impl Outbound {
 }
 
 impl ReportSeq {
-    /// Gateways end a session for good at this number, and it gets no more drop copies. The numbers above it are left for the events of its
-    /// open orders and holds.
+    /// At this number gateways log a client out, and its next logon lets the numbers begin again. Until then the session gets no more drop
+    /// copies: the numbers above are left for the events of its open orders and holds.
     pub const LIMIT: Self = Self(4_000_000_000);
 
     /// The number after this one.

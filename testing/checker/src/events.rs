@@ -208,7 +208,11 @@ impl ExpectedReports {
         let header = event.header();
         let (Outbound(number), session) = (header.outbound, header.session);
         self.last = number;
-        self.check_report_number(number, session, header.report, verdict);
+        if { header.report } == ReportSeq(1) && header.kind == wire::EventKind::SessionNumbers as u8 {
+            // A logon lets the numbers begin again.
+            self.reports.remove(&session);
+        }
+        self.check_report_number(number, header.recipient(), header.report, verdict);
         let data = match event.data() {
             Ok(data) => data,
             Err(error) => {

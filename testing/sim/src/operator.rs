@@ -141,6 +141,31 @@ impl Simulation {
         }
     }
 
+    /// Creates the API key of the binary client's participant, and trusts its session. Runs the first part of the faults meanwhile.
+    pub(crate) fn create_api_key(&mut self) -> crate::history::Verdict {
+        use crate::clients::binary::{NUMBER, TOKEN};
+        use wire::extra::{CreateKey, TrustSession};
+        use wire::keys::{Scopes, TokenHash};
+        const ATTEMPTS: u64 = 16;
+        let act = OperatorAction { by: operator(), why: ReasonText::new(b"API key").expect("short") };
+        let (participant, token) = (wire::ParticipantId(NUMBER), TokenHash::of_token(b"key"));
+        let key =
+            CreateKey { participant, scopes: Scopes::ALL, reserved: [0; 3], expires: Nanos(0), token, act };
+        let trust = TrustSession {
+            session: wire::SessionId(NUMBER),
+            reserved: [0; 4],
+            token: TokenHash::of_token(TOKEN),
+            act,
+        };
+        for attempt in 1..=ATTEMPTS {
+            self.run_until(Nanos(self.plan.fault_period.0 / 2 / ATTEMPTS * attempt))?;
+            let at = attempt as usize % self.hosts.len();
+            self.send_instruction(at, u64::MAX, OperatorRequest::Command(AdminCommand::of_extra(&key)));
+            self.send_instruction(at, u64::MAX - 1, OperatorRequest::Command(AdminCommand::of_extra(&trust)));
+        }
+        Ok(())
+    }
+
     /// Multicasts an instruction in the control group, from the host of this node.
     pub(crate) fn send_instruction(&mut self, at: usize, id: u64, what: OperatorRequest) {
         let cluster = self.configuration.cluster_id();

@@ -78,6 +78,9 @@ pub fn run_plan(plan: Plan, traced: bool) -> Outcome {
 }
 
 fn simulate(simulation: &mut Simulation) -> Verdict {
+    if crate::clients::binary::acts_for_key(&simulation.plan) {
+        simulation.create_api_key()?;
+    }
     simulation.run_until(simulation.plan.fault_period.saturating_add(Nanos::from_millis(100)))?;
     simulation.repair_all();
     let until = simulation.now().saturating_add(CONVERGENCE_LIMIT);

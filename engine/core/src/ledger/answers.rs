@@ -5,6 +5,7 @@ use crate::exchange::{CommandContext, Exchange};
 use wire::batch::{Action, Label, Operation, Rebook, RefusalDetail, Step};
 use wire::event::{RejectReason, TransferRejected, TransferRepeated};
 use wire::extension::Extended;
+use wire::keys::Scopes;
 use wire::{
     AccountId, AttachmentBuffer, AttachmentKind, ClOrdId, EventBody, Money, Outbound, ParticipantId, Seq,
     SessionId,
@@ -17,6 +18,8 @@ pub(super) struct Sender {
     pub(super) participant: ParticipantId,
     /// Of its batch; 0 for another command.
     pub(super) token: u64,
+    /// Those of its API key; all for a session.
+    pub(super) scopes: Scopes,
 }
 
 /// An operation, and where it comes from.
@@ -80,7 +83,8 @@ impl From<RejectReason> for Refusal {
 impl From<RefusalDetail> for Refusal {
     fn from(detail: RefusalDetail) -> Self {
         let reason = match detail {
-            RefusalDetail::NoCreditRight => RejectReason::NotPermitted,
+            RefusalDetail::NoCreditRight | RefusalDetail::KeyNotPermitted => RejectReason::NotPermitted,
+            RefusalDetail::OverQuota => RejectReason::BookFull,
             RefusalDetail::SetByOperator => RejectReason::AccountStatus,
             RefusalDetail::TransitAccount => RejectReason::AccountNotPermitted,
             RefusalDetail::ReservedName => RejectReason::AlreadyDefined,
@@ -100,6 +104,7 @@ impl Refusal {
     /// Whether a refusal by a request's own checks uses its id up. The others pass.
     pub(super) fn is_final(self) -> bool {
         !matches!(self.reason, RejectReason::BookFull | RejectReason::IdUnchecked)
+            && self.detail != Some(RefusalDetail::KeyNotPermitted)
     }
 
     /// The refusal of the other requests of the chain.

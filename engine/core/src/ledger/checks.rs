@@ -6,6 +6,7 @@ use crate::limits::MAX_MONEY;
 use wire::batch::{NO_HIGHEST, NO_LOWEST, RefusalDetail};
 use wire::command::{AccountStatus, AmountRule, Overdraft};
 use wire::event::RejectReason;
+use wire::keys::Scopes;
 use wire::{AccountId, AccountName, AttachmentKind, CurrencyId, Money};
 
 /// An account that may pay.
@@ -42,6 +43,9 @@ impl Exchange {
     /// The account that receives a transfer.
     pub(super) fn find_payee(&self, name: &AccountName, request: &Request<'_>) -> Result<AccountId, Refusal> {
         let (account, terms) = self.find_receiver(name, request)?;
+        if terms.participant != request.participant && !request.sender.scopes.includes(Scopes::WITHDRAW) {
+            return Err(RefusalDetail::KeyNotPermitted.into());
+        }
         if terms.overdraft == Overdraft::Allowed && self.is_transit_account(account) {
             // Its owner also credits what clients of other clusters send.
             let is_for_client = request.operation.attachments.get(AttachmentKind::Partner).is_some();

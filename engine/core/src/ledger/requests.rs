@@ -12,6 +12,7 @@ use wire::command::{HoldAction, MAX_LEGS, TransferLegs};
 use wire::event::RejectReason;
 use wire::extension::LedgerIdCheck;
 use wire::extra::LedgerBatch;
+use wire::keys::Scopes;
 use wire::{AttachmentKind, Attachments, ClOrdId, Command, Money, Nanos, ParticipantId, Seq, SessionId};
 use zerocopy::IntoBytes;
 
@@ -73,7 +74,7 @@ impl Exchange {
         let (sender, refused) = self.admit_sender(session, client_seq, 0, context);
         let operation = Operation { check: check.unwrap_or(operation.check), ..operation };
         let request = Request::new(sender, operation, fingerprint, 1, context.events.outbound());
-        self.execute_chain(&Some(request).into_iter(), refused, context);
+        self.execute_chain(&Some(request).into_iter(), refused.map(Refusal::from), context);
         self.ledger.drop_unused_strings();
     }
 
@@ -94,6 +95,11 @@ impl Exchange {
         self.ledger.prefetch_batch(sender.participant, &operations);
         let mut before = 0;
         for chain in operations.split_inclusive(|operation| !operation.is_linked) {
+            let (sender, refused) = if chain.iter().any(|operation| operation.acts_for().is_some()) {
+                self.admit_key((sender, refused), chain, context.timestamp)
+            } else {
+                (sender, refused.map(Refusal::from))
+            };
             let (fingerprints, start) = (Fingerprints::of(chain.iter().copied()), context.events.outbound());
             let mut requests = (0..).zip(chain).map(move |(at, operation): (u8, _)| {
                 Request::new(sender, *operation, fingerprints.at(at.into()), before + at + 1, start)
@@ -103,6 +109,7 @@ impl Exchange {
             } else {
                 self.execute_chain(&requests, refused, context);
             }
+            self.sessions.act_for(None);
             before += chain.len() as u8;
         }
         self.ledger.drop_unused_strings();
@@ -127,17 +134,47 @@ impl Exchange {
         } else {
             None
         };
-        (Sender { session, participant, token }, refused)
+        (Sender { session, participant, token, scopes: Scopes::ALL }, refused)
+    }
+
+    /// The same for a chain that an agent sends for an API key. A refusal here is the agent's own event.
+    fn admit_key(
+        &mut self,
+        (agent, refused): (Sender, Option<RejectReason>),
+        chain: &[Operation<'_>],
+        now: Nanos,
+    ) -> (Sender, Option<Refusal>) {
+        // An agent needs no participant of its own.
+        if let Some(reason) = refused.filter(|reason| *reason != RejectReason::UnknownParticipant) {
+            return (agent, Some(reason.into()));
+        }
+        let first = chain[0].acts_for();
+        let Some(acts_for) = first.filter(|_| chain.iter().all(|operation| operation.acts_for() == first))
+        else {
+            return (agent, Some(RefusalDetail::InvalidChain.into()));
+        };
+        let (session, scopes) = (acts_for.key, self.key_scopes(agent.session, acts_for.key, now));
+        if !chain
+            .iter()
+            .all(|operation| needed_scopes(operation).is_some_and(|needed| scopes.includes(needed)))
+        {
+            return (agent, Some(RefusalDetail::KeyNotPermitted.into()));
+        }
+        if acts_for.is_over_quota != 0 {
+            return (agent, Some(RefusalDetail::OverQuota.into()));
+        }
+        self.sessions.act_for(Some((session, agent.session)));
+        (Sender { session, participant: self.sessions.participant(session), scopes, ..agent }, None)
     }
 
     fn execute_chain<'a>(
         &mut self,
         chain: &impl Chain<'a>,
-        refused: Option<RejectReason>,
+        refused: Option<Refusal>,
         context: &mut CommandContext<'_>,
     ) {
-        if let Some(reason) = refused {
-            return chain.clone().for_each(|request| self.refuse(&request, reason.into(), false, context));
+        if let Some(refusal) = refused {
+            return chain.clone().for_each(|request| self.refuse(&request, refusal, false, context));
         }
         if let Err(fault) = self.check_form(chain) {
             return self.refuse_chain(chain, fault, false, context);
@@ -347,4 +384,16 @@ impl Exchange {
 fn can_be_linked(operation: &Operation<'_>) -> bool {
     !matches!(operation.action, Action::Remit(_) | Action::ResolveSent(_) | Action::Link(_))
         && operation.attachments.get(AttachmentKind::Partner).is_none()
+}
+
+/// What an API key needs for an operation, whoever receives the money; `None` for the operations of coordinators.
+fn needed_scopes(operation: &Operation<'_>) -> Option<Scopes> {
+    let of_coordinators = [AttachmentKind::Partner, AttachmentKind::Carried, AttachmentKind::Rebook];
+    match operation.action {
+        _ if of_coordinators.into_iter().any(|kind| operation.attachments.get(kind).is_some()) => None,
+        Action::ResolveSent(_) | Action::Link(_) => None,
+        Action::SetStatus(_) | Action::SetBounds(_) => Some(Scopes::MANAGE),
+        Action::Remit(_) => Some(Scopes::TRANSFER.with(Scopes::WITHDRAW)),
+        _ => Some(Scopes::TRANSFER),
+    }
 }

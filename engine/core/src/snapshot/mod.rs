@@ -25,7 +25,7 @@ use wire::{
 };
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
-/// The latest version of the encoding. Each version appends sections to the one before. A state is written in the oldest version that can
+/// The latest version of the encoding. Each version adds sections to the one before. A state is written in the oldest version that can
 /// hold all of it, so that its digest does not change from build to build.
 ///
 /// - 1: everything up to trades
@@ -38,8 +38,8 @@ use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 /// - 8: the state of rules 3: when ClOrdIDs were used, and what is known of forgotten ones; the ledger
 /// - 9: the state of rules 4: sessions that were moved, money for other clusters
 /// - 10: the state of rules 5: accounts that have moved to other clusters
-/// - 11: the state of rules 6: corridors and calls, what market buys withhold, attachments, dead man's switches; the ledger's bounds,
-///   rights and links
+/// - 11: the state of rules 6: corridors and calls, what market buys withhold, attachments, dead man's switches, API keys; the ledger's
+///   bounds, rights and links
 pub const SNAPSHOT_VERSION: u32 = 11;
 /// The oldest version that this build reads.
 pub const OLDEST_SNAPSHOT_VERSION: u32 = 1;

@@ -61,6 +61,9 @@ impl Exchange {
         exchange.restore_accounts(from)?;
         exchange.restore_instruments(from)?;
         exchange.restore_sessions(from)?;
+        if head.version >= 11 {
+            exchange.read_keys(from)?;
+        }
         exchange.restore_orders(from)?;
         exchange.restore_trades(from)?;
         if head.version >= 2 {
@@ -257,7 +260,7 @@ impl Exchange {
         read_section(from, "orders", |record: OrderRecord| {
             let OrderRecord { view, limit, session, participant, holding, shown, .. } = record;
             let known =
-                self.instruments.get(view.terms.instrument).is_some() && self.sessions.get(session).is_some();
+                self.instruments.get(view.terms.instrument).is_some() && self.sessions.can_own(session);
             let open = Qty(1) <= shown && shown <= { view.leaves } && !self.orders.is_full();
             if !known || !open || slots.contains_key(&{ view.order }) {
                 return None;

@@ -4,6 +4,7 @@ use super::{Flag, SnapshotError, read_record, read_section, write_section};
 use crate::calls::RunningCall;
 use crate::echoes::{EchoId, Echoes};
 use crate::exchange::Exchange;
+use crate::keys::Key;
 use crate::prices::{DatedPrice, PriceState};
 use crate::protection::ProtectionState;
 use book::Slot;
@@ -12,6 +13,7 @@ use std::io::{self, Read, Write};
 use wire::attachment::MAX_RETURNED_LEN;
 use wire::auction::PriceControls;
 use wire::command::Side;
+use wire::keys::{ApiKey, TokenHash};
 use wire::quotes::Protection;
 use wire::terms::MAX_PRICE;
 use wire::{Attachments, InstrumentId, Nanos, OrderId, ParticipantId, Price, SessionId, TradeId};
@@ -38,8 +40,20 @@ records! {
 
     DeadlineRecord {
         session: SessionId,
+        holder: SessionId,
         due: Nanos,
         delay: Nanos,
+    }
+
+    /// By number.
+    KeyRecord {
+        participant: ParticipantId,
+        state: ApiKey,
+    }
+
+    TokenRecord {
+        session: SessionId,
+        token: TokenHash,
     }
 
     ProtectionRecord {
@@ -95,6 +109,32 @@ fn read_echoes(
 }
 
 impl Exchange {
+    /// These sections come before the orders, which keys own.
+    pub(super) fn write_keys(&self, to: &mut impl Write) -> io::Result<()> {
+        let keys = &self.sessions.keys;
+        write_section(
+            to,
+            keys.iter().map(|(_, &Key { participant, state })| KeyRecord { participant, state }),
+        )?;
+        write_section(to, keys.trusted.iter().map(|(&session, &token)| TokenRecord { session, token }))?;
+        write_section(to, keys.logon_tokens().map(|(session, token)| TokenRecord { session, token }))
+    }
+
+    pub(super) fn read_keys(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
+        read_section(from, "keys", |KeyRecord { participant, state }| {
+            self.accounts.participant(participant)?;
+            self.add_key(Key { participant, state }).ok().map(|_| ())
+        })?;
+        read_section(from, "trusted sessions", |TokenRecord { session, token }| {
+            self.sessions.get(session).filter(|_| token != TokenHash::NONE)?;
+            self.sessions.keys.trusted.insert(session, token).is_none().then_some(())
+        })?;
+        read_section(from, "logon tokens", |TokenRecord { session, token }| {
+            self.sessions.get(session)?;
+            self.sessions.keys.set_logon_token(session, token).then_some(())
+        })
+    }
+
     pub(super) fn write_rules_6(&self, to: &mut impl Write) -> io::Result<()> {
         write_section(
             to,
@@ -115,7 +155,15 @@ impl Exchange {
             }),
         )?;
         let deadlines = self.disconnects.deadlines.iter();
-        write_section(to, deadlines.map(|(&session, &(due, delay))| DeadlineRecord { session, due, delay }))?;
+        write_section(
+            to,
+            deadlines.map(|(&(session, holder), &(due, delay))| DeadlineRecord {
+                session,
+                holder,
+                due,
+                delay,
+            }),
+        )?;
         write_section(
             to,
             self.protections.makers.iter().map(|(&(participant, session), state)| {
@@ -161,9 +209,9 @@ impl Exchange {
             instrument.prices = PriceState { controls, static_reference, set, settled, call };
             Some(())
         })?;
-        read_section(from, "deadlines", |DeadlineRecord { session, due, delay }| {
-            self.sessions.get(session)?;
-            self.disconnects.set_deadline(session, due, delay);
+        read_section(from, "deadlines", |DeadlineRecord { session, holder, due, delay }| {
+            self.sessions.can_own(session).then_some(())?;
+            self.disconnects.set_deadline((session, holder), due, delay);
             Some(())
         })?;
         read_section(from, "protections", |record: ProtectionRecord| {

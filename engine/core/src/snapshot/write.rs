@@ -122,6 +122,9 @@ impl Exchange {
         self.write_accounts(to)?;
         self.write_instruments(to)?;
         self.write_sessions(to)?;
+        if version >= 11 {
+            self.write_keys(to)?;
+        }
         self.write_orders(to)?;
         self.write_trades(to)?;
         if version >= 2 {

@@ -690,3 +690,5 @@ fn the_strings_of_accounts_and_open_holds_survive_a_failed_chain_and_a_snapshot_
     assert_eq!(has(books.0.replica.events().next().unwrap()), [false, false, true]);
     assert_eq!(has(&snapshot(&books)), [true, false, false]);
 }
+
+mod keys;

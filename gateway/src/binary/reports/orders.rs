@@ -27,8 +27,11 @@ pub(super) fn report(connection: &mut BinaryConnection, now: Nanos, event: &Even
         let (cancelled, request_id) = (done.count, text(done.request, attached));
         match attached.value::<QuoteAnswer>().map(|answer| (answer.status, answer.reason())) {
             None => {
-                connection
-                    .send(now, &MassCancelReport { report, event, transact_time, cancelled, request_id });
+                let on_behalf_of = acted_for(header);
+                connection.send(
+                    now,
+                    &MassCancelReport { report, event, transact_time, cancelled, on_behalf_of, request_id },
+                );
             }
             Some((_, Some(RejectReason::NotLoggedOn))) => {}
             Some((status, reason)) => {
@@ -64,6 +67,12 @@ fn rejected_quote(entry: &RejectedEntry) -> RejectedQuote {
 /// The event's number and the session that it is a copy of. A copy has the number of its original.
 fn origin(header: &EventHeader) -> (Outbound, SessionId) {
     header.copied().unwrap_or((header.outbound, SessionId(0)))
+}
+
+/// The key or session of an event that goes to its agent; else 0.
+#[inline]
+fn acted_for(header: &EventHeader) -> SessionId {
+    header.agent().map_or(SessionId(0), |_| header.session)
 }
 
 #[inline]
@@ -123,6 +132,7 @@ fn order_report(
         status: order.status,
         last: header.is_last_report(),
         copy_of,
+        on_behalf_of: acted_for(header),
         order_id: order.order,
         account: order.account,
         terms: order.terms.into(),
@@ -219,6 +229,7 @@ fn rejection(event: &Event<'_>, data: &EventData<'_>) -> Option<RequestRejected>
         request,
         reason,
         copy_of,
+        on_behalf_of: acted_for(header),
         order_id,
         status,
         request_id: text(id, event.attachments()),

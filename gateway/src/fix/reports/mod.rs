@@ -314,8 +314,11 @@ impl Report<'_> {
     /// The fields of a copy. OnBehalfOfCompID (115) belongs to the header, so it comes first.
     fn copy(&self, f: &mut Fields<'_>) {
         if let Some((_, session)) = self.header.copied() {
-            let comp_id = self.context.comp_ids.get(&session).map_or("", String::as_str);
-            f.str(tags::ON_BEHALF_OF_COMP_ID, comp_id);
+            match self.context.comp_ids.get(&session) {
+                Some(comp_id) => f.str(tags::ON_BEHALF_OF_COMP_ID, comp_id),
+                // An API key has no CompID.
+                None => f.str(tags::ON_BEHALF_OF_COMP_ID, &session.to_string()),
+            };
             self.dialect.write_copy(f);
         }
     }

@@ -52,6 +52,7 @@ fn an_order_keeps_its_id_at_another_gateway_and_in_the_other_protocol() {
         );
     }
     let cancel = CancelOrder {
+        on_behalf_of: wire::SessionId(0),
         instrument: ABC,
         side: Side::Buy,
         order_id: OrderId(0),

@@ -1,5 +1,6 @@
 //! The binary protocol.
 
+mod acting;
 mod generated;
 mod ids;
 mod ledger;

@@ -40,15 +40,27 @@ fn every_answer_names_its_request() {
     peer.send(&mut harness, &order("b", Side::Buy, 1, 90));
     peer.send(
         &mut harness,
-        &ReplaceOrder { terms, order_id: OrderId(0), request_id: "a2".into(), original_id: "a".into() },
+        &ReplaceOrder {
+            on_behalf_of: wire::SessionId(0),
+            terms,
+            order_id: OrderId(0),
+            request_id: "a2".into(),
+            original_id: "a".into(),
+        },
     );
     peer.send(
         &mut harness,
-        &OpenOrdersRequest { scope: MassScope::Session, subject: 0, request_id: "list".into() },
+        &OpenOrdersRequest {
+            on_behalf_of: wire::SessionId(0),
+            scope: MassScope::Session,
+            subject: 0,
+            request_id: "list".into(),
+        },
     );
     peer.send(
         &mut harness,
         &CancelOrder {
+            on_behalf_of: wire::SessionId(0),
             instrument: ABC,
             side: Side::Buy,
             order_id,
@@ -56,7 +68,14 @@ fn every_answer_names_its_request() {
             original_id: "".into(),
         },
     );
-    peer.send(&mut harness, &OrderStatusRequest { request_id: "ask".into(), original_id: "a".into() });
+    peer.send(
+        &mut harness,
+        &OrderStatusRequest {
+            on_behalf_of: wire::SessionId(0),
+            request_id: "ask".into(),
+            original_id: "a".into(),
+        },
+    );
     let shown = |report: &sbe::orders::ExecutionReport| {
         format!("{} {:?} {:?} {}", report.request_id, report.kind, report.status, report.remaining)
     };
@@ -72,6 +91,8 @@ fn every_answer_names_its_request() {
     assert_eq!(answers, expected);
 
     let all = MassCancel {
+        on_behalf_of: wire::SessionId(0),
+        own_switch: false,
         scope: MassScope::Instrument,
         subject: ABC.0,
         delayed: false,

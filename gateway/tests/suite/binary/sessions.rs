@@ -198,18 +198,35 @@ fn the_quotas_of_the_session_hold() {
 }
 
 #[test]
-fn a_session_ends_for_good_before_its_report_numbers_overflow() {
+fn report_numbers_begin_again_before_they_overflow_and_no_report_is_lost() {
     let mut harness =
-        start_with(HarnessConfig { max_report: wire::ReportSeq(5), ..HarnessConfig::default() });
+        start_with(HarnessConfig { max_report: wire::ReportSeq(8), ..HarnessConfig::default() });
+    let (other, _) = Peer::log_on(&mut harness, 0, "CLIENT3");
     let (peer, position) = Peer::log_on(&mut harness, 0, "CLIENT1");
-    (position..5).for_each(|id| peer.send(&mut harness, &order(&id.to_string(), Side::Buy, 1, 100)));
+    (position..8).for_each(|id| peer.send(&mut harness, &order(&id.to_string(), Side::Buy, 1, 100)));
     let answers = peer.receive(&mut harness);
     assert!(
-        logout_text(&answers).contains("used up") && answers.len() as u64 == 5 - position + 1,
+        logout_text(&answers).contains("used up") && answers.len() as u64 == 8 - position + 1,
         "{answers:?}"
     );
     peer.ask(&mut harness, &Logout::default());
-    let events = harness.events().count();
-    assert!(logout_text(&Peer::connect(&mut harness, 1, &logon("CLIENT1")).1).contains("used up"));
-    assert_eq!(harness.events().count(), events);
+    other.ask(&mut harness, &order("sell", Side::Sell, 1, 100));
+
+    // The fill comes under the old numbers.
+    let (peer, answers) = Peer::connect(&mut harness, 1, &Logon { last_report: 8, ..logon("CLIENT1") });
+    let [LogonAccepted(_), ExecutionReport(fill), Synchronized(synchronized), _] = &answers[..] else {
+        panic!("{answers:?}")
+    };
+    assert!(
+        fill.kind == ExecutionKind::Filled
+            && synchronized.complete
+            && logout_text(&answers).contains("used up")
+    );
+    peer.ask(&mut harness, &Logout::default());
+
+    let last_report = synchronized.last_report;
+    let (peer, answers) = Peer::connect(&mut harness, 1, &Logon { last_report, ..logon("CLIENT1") });
+    let [LogonAccepted(_), Synchronized(synchronized)] = &answers[..] else { panic!("{answers:?}") };
+    assert_eq!(synchronized.last_report, 2);
+    assert_eq!(executions(peer.ask(&mut harness, &order("next", Side::Buy, 1, 100)))[0].report, 3);
 }

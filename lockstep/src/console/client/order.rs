@@ -111,6 +111,7 @@ impl OrderArgs {
                     orders(
                         client
                             .request(CancelOrder {
+                                on_behalf_of: wire::SessionId(0),
                                 instrument,
                                 side,
                                 order_id,
@@ -123,6 +124,7 @@ impl OrderArgs {
                 Action::List => orders(
                     client
                         .request(OpenOrdersRequest {
+                            on_behalf_of: wire::SessionId(0),
                             scope: MassScope::Session,
                             subject: 0,
                             request_id: id.into(),
@@ -148,7 +150,13 @@ async fn enter(client: &Client, order: NewOrder) -> anyhow::Result<Vec<Execution
 
 async fn status(client: &Client, order: &str) -> anyhow::Result<Vec<ExecutionReport>> {
     orders(
-        client.request(OrderStatusRequest { request_id: new_id().into(), original_id: order.into() }).await?,
+        client
+            .request(OrderStatusRequest {
+                on_behalf_of: wire::SessionId(0),
+                request_id: new_id().into(),
+                original_id: order.into(),
+            })
+            .await?,
     )
 }
 

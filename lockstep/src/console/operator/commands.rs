@@ -1,6 +1,7 @@
 //! The commands of the log that only operators give.
 
 use super::account::{AccountArgs, LedgerRightsArgs, MoveAccountArgs};
+use super::api_keys::{CreateKeyArgs, RevokeKeyArgs, TrustArgs};
 use super::deposit::TransferArgs;
 use super::limits::{LimitsArgs, RaiseLimitArgs};
 use super::{ClusterArgs, Identity, InstructionClient, checks, describe};
@@ -61,6 +62,12 @@ pub(crate) enum ExchangeCommand {
     MoveAccount(WithIdentity<MoveAccountArgs>),
     /// Sets a participant's rights in the ledger: credit limits and transit accounts. Rights that are not named are revoked.
     LedgerRights(WithIdentity<LedgerRightsArgs>),
+    /// Creates an API key and shows its token. It works at once at every web node with a trusted session.
+    CreateKey(WithIdentity<CreateKeyArgs>),
+    /// Revokes such a key for good. Its open orders stay.
+    RevokeKey(WithIdentity<RevokeKeyArgs>),
+    /// Lets a web node's session act for all API keys.
+    Trust(WithIdentity<TrustArgs>),
     /// Shows how full the limits of the exchange are. With an account: sets its limits and permissions to those of the configuration.
     Limits(LimitsArgs),
     /// Raises a limit of the exchange while it runs. It cannot be lowered again.
@@ -100,6 +107,9 @@ impl ExchangeCommand {
             Self::Account(args) => args.run(),
             Self::MoveAccount(args) => args.run(),
             Self::LedgerRights(args) => args.run(),
+            Self::CreateKey(args) => args.run(),
+            Self::RevokeKey(args) => args.run(),
+            Self::Trust(args) => args.run(),
             Self::Limits(args) => args.run(),
             Self::RaiseLimit(args) => args.run(),
             Self::Bands(args) => args.run(),
@@ -305,7 +315,7 @@ impl ToCommands for CorrectArgs {
     }
 }
 
-fn session(configuration: &Configuration, comp_id: &str) -> anyhow::Result<SessionId> {
+pub(super) fn session(configuration: &Configuration, comp_id: &str) -> anyhow::Result<SessionId> {
     let found = configuration.sessions.iter().find(|entry| entry.comp_id == *comp_id);
     let shown = configuration.path.display();
     Ok(found.with_context(|| format!("{shown} describes no session \"{comp_id}\""))?.id)

@@ -7,6 +7,7 @@ use node::Configuration;
 use std::io::Write;
 use wire::batch::{MovementId, NamedAccount};
 use wire::event::RejectReason;
+use wire::keys::ApiKey;
 use wire::terms::Transfer;
 use wire::{AccountId, AnyCommand, Attachments, Command, CurrencyId, Event, EventData, Frame, Money};
 
@@ -86,6 +87,11 @@ pub(super) fn result(
             (Ok(EventData::AccountMoved(body)), _) if { body.currency } != CurrencyId(0) => {
                 let left = balance(body.available, body.withheld, body.currency);
                 format!("{}\n  still here: {left}", logger::format_event(bytes))
+            }
+            (Ok(EventData::SessionAssigned(body)), _) if body.session.is_key() => {
+                let is_revoked = event.attachments().value().is_some_and(|key: ApiKey| key.is_revoked != 0);
+                let done = if is_revoked { "revoked" } else { "created" };
+                format!("API key {} of participant {} is {done}", { body.session }, { body.participant })
             }
             (Ok(EventData::AdministrationRefused(body)), Some(id))
                 if body.reason == RejectReason::DuplicateClOrdId =>

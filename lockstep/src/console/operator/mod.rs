@@ -9,11 +9,13 @@
 //! | [`describe`] | commands and their results as text |
 //! | [`deposit`] | deposits and withdrawals |
 //! | [`account`] | what accounts and participants may do in the ledger, and in which cluster an account is |
+//! | [`api_keys`] | API keys, and the sessions that act for them |
 //! | [`limits`] | the limits of the exchange, and those of an account |
 //! | [`nodes`] | which nodes work |
 //! | [`approve`] | a second operator approves an instruction |
 
 mod account;
+mod api_keys;
 mod approve;
 mod checks;
 mod client;

@@ -34,7 +34,8 @@ pub(super) async fn read(State(app): State<Arc<App>>, request: Request, next: Ne
         return next.run(Request::from_parts(parts, body)).await;
     }
     // Clients without a key must not make the node hold so much.
-    let has_key = || guard::token(&parts.headers).is_some_and(|token| app.key(token).is_some());
+    let has_key =
+        || guard::token(&parts.headers).is_some_and(|token| super::Trader::authenticate(&app, token).is_ok());
     let is_bulk = [wallet::bulk::PATH, wallet::links::STEPS_PATH].contains(&parts.uri.path());
     let limit = if is_bulk && has_key() { MAX_BULK_LEN } else { MAX_BODY_LEN };
     let problem = match timeout(BODY_TIMEOUT, to_bytes(body, limit)).await {

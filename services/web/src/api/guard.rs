@@ -14,6 +14,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use http_common::server::Peer;
 use std::sync::Arc;
+use wire::keys::{Scopes, TokenHash};
 use wire::{Nanos, SessionId};
 
 /// Security headers of every response.
@@ -32,7 +33,7 @@ const QUOTA_HEADERS: [HeaderName; 3] = [
 
 pub(super) async fn pass(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
     let peer = request.extensions().get::<Peer>().map(|peer| peer.network);
-    let session = token(request.headers()).and_then(|token| app.key(token)).map(|key| key.session.id);
+    let trader = token(request.headers()).and_then(|token| Trader::authenticate(&app, token).ok());
     let origin = request.headers().get(header::ORIGIN).cloned();
     let known = origin
         .filter(|origin| app.settings().origins.iter().any(|known| known.as_bytes() == origin.as_bytes()));
@@ -50,7 +51,7 @@ pub(super) async fn pass(State(app): State<Arc<App>>, request: Request, next: Ne
     }
     let now = app.clock.now();
     // A request with a key is counted twice. The key's quota is the one that its owner plans with.
-    let quota = session.map(|session| app.by_key.quota(now, &session));
+    let quota = trader.map(|trader| app.by_key.quota(now, &trader.session));
     if let Some(quota) = quota.or_else(|| Some(app.by_address.quota(now, &peer?))) {
         let Quota { limit, remaining, reset } = quota;
         for (name, value) in QUOTA_HEADERS.into_iter().zip([limit, remaining, reset]) {
@@ -108,26 +109,54 @@ fn share(headers: &mut HeaderMap, origin: HeaderValue) {
 /// A client with a valid token that is within its rate limit.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Trader {
-    /// The FIX session of its API key.
+    /// The number of its key in the log, or this node's session for a key in its file.
     pub(crate) session: SessionId,
+    pub(crate) token: TokenHash,
+    pub(crate) scopes: Scopes,
+}
+
+fn unauthorized(detail: &str) -> Problem {
+    Problem::new(StatusCode::UNAUTHORIZED, Code::Unauthorized, detail).of("Authorization")
 }
 
 impl Trader {
-    /// Checks a token and its rate limit.
-    pub(crate) fn of(app: &App, token: &str) -> Result<Self, Problem> {
+    /// Checks a token, its scope and its rate limit.
+    pub(crate) fn of(app: &App, token: &str, needed: Scopes) -> Result<Self, Problem> {
         let trader = Self::authenticate(app, token)?;
         trader.count(app, 1)?;
-        Ok(trader)
+        trader.require(needed).map(|()| trader)
     }
 
     /// Checks a token. The caller counts the request.
     pub(crate) fn authenticate(app: &App, token: &str) -> Result<Self, Problem> {
-        let unknown_token = || {
-            Problem::new(StatusCode::UNAUTHORIZED, Code::Unauthorized, "no key has this token")
-                .of("Authorization")
-        };
-        let session = app.key(token).ok_or_else(unknown_token)?.session.id;
-        Ok(Self { session })
+        let token = TokenHash::of_token(token.as_bytes());
+        if let Some(key) = app.keys.find(token) {
+            return Ok(Self { session: key.session.id, token, scopes: key.scopes });
+        }
+        let found = app.keys.trusted.as_ref().and_then(|_| app.state().keyring.find(token));
+        let session = found.ok_or_else(|| unauthorized("no key has this token"))?;
+        Self { session, token, scopes: Scopes(0) }.renewed(app)
+    }
+
+    /// Checks that the key is still valid, for a connection that has shown its token earlier.
+    pub(crate) fn renewed(self, app: &App) -> Result<Self, Problem> {
+        match app.state().keyring.key(self.session) {
+            None => Ok(self),
+            Some(key) if key.is_valid_at(app.clock.now()) => Ok(Self { scopes: key.scopes, ..self }),
+            Some(key) if key.is_revoked != 0 => {
+                Err(unauthorized("this key is revoked: ask the exchange for a new one"))
+            }
+            Some(_) => Err(unauthorized("this key has expired: ask the exchange for a new one")),
+        }
+    }
+
+    /// Fails unless the key has these scopes.
+    pub(crate) fn require(self, needed: Scopes) -> Result<(), Problem> {
+        if self.scopes.includes(needed) {
+            return Ok(());
+        }
+        let detail = format!("this needs a key with the scope {needed}, and this one has {}", self.scopes);
+        Err(Problem::new(StatusCode::FORBIDDEN, Code::NotPermitted, detail).of("Authorization"))
     }
 
     /// A request has no token, which belongs into this header or field.
@@ -157,6 +186,21 @@ impl FromRequestParts<Arc<App>> for Trader {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Self, Problem> {
-        Self::of(app, token(&parts.headers).ok_or_else(|| Self::missing_token("Authorization"))?)
+        let needed = match parts.uri.path().strip_prefix("/v1/wallet/") {
+            _ if matches!(parts.method, Method::GET | Method::HEAD) => Scopes::READ,
+            None => Scopes::TRADE,
+            // The engine knows which scope each operation needs, and who owns the account that receives.
+            Some(_) => Scopes::TRANSFER,
+        };
+        let token = token(&parts.headers).ok_or_else(|| Self::missing_token("Authorization"))?;
+        let trader = Self::of(app, token, Scopes(0))?;
+        if needed != Scopes::TRANSFER || !trader.scopes.includes(Scopes::MANAGE) {
+            trader.require(needed)?;
+        }
+        if trader.session.is_key() && parts.uri.path().starts_with("/v1/wallet/links/") {
+            let detail = "a coordinator needs a key in the web node's file of keys";
+            return Err(Problem::new(StatusCode::FORBIDDEN, Code::NotPermitted, detail));
+        }
+        Ok(trader)
     }
 }

@@ -9,7 +9,7 @@ use super::queue::{RequestQueue, Subject};
 use super::{instrument, refusals};
 use crate::answered::{AnsweredOrders, KnownOrder, wait_for};
 use crate::app::App;
-use crate::deadlines::{Deadlines, MAX_TIMEOUT_MS, Owner};
+use crate::deadlines::{Deadlines, MAX_TIMEOUT_MS};
 use crate::history::{FinishedOrder, LogKey};
 use crate::idempotency::{self, IdempotencyKey};
 use crate::json::{Decimals, Order, millis};
@@ -20,10 +20,13 @@ use axum::http::StatusCode;
 use std::sync::Arc;
 use wire::event::RejectReason;
 use wire::terms::{SelfTrade, Side};
-use wire::{ClOrdId, InstrumentId, Nanos, OrderId, Price, Symbol};
+use wire::{ClOrdId, InstrumentId, Nanos, OrderId, Price, SessionId, Symbol};
 
 /// Finished orders that are searched for one of an earlier day.
 const MAX_SEARCHED: u64 = 100_000;
+
+/// How often a request waits a second for the node's logon.
+const LOGON_WAITS: usize = 5;
 
 /// The answer to a request that was carried out.
 #[derive(Clone, Debug)]
@@ -127,6 +130,7 @@ async fn place_order(
         AnsweredOrders::arrived(app).await;
     }
     let cl_ord_id = cl_ord_id_of(app, key.as_ref());
+    let session = if is_dry_run { trader.session } else { owner_of_new_orders(app, trader).await? };
     let (request, requested, known) = {
         let state = app.state();
         let owner = state.ledger.participant_of(trader.session);
@@ -151,14 +155,18 @@ async fn place_order(
             app.hashed_keys.remember(cl_ord_id, key);
         }
         let json = Order::requested(terms, cl_ord_id, &state);
-        (request, requested, KnownOrder { cl_ord_id, entered_as: cl_ord_id, terms, decimals, json })
+        (
+            request,
+            requested,
+            KnownOrder { owner: session, cl_ord_id, entered_as: cl_ord_id, terms, decimals, json },
+        )
     };
     if let Some(key) = &key
         && let Some(first) = find_placed(app, trader, key, &requested)?
     {
         return order(StatusCode::OK, find_order(app, trader, first)?);
     }
-    match send_request(app, trader, request).await? {
+    match send_request(app, (trader, session), request).await? {
         RequestOutcome::Reported(report) => {
             let mut known = known.reported(&report);
             (known.json.id, known.json.creation_time) = (report.order.to_string(), millis(report.at));
@@ -175,6 +183,8 @@ async fn place_order(
         }
         outcome => {
             let id = executed_order(app, requested.terms.instrument, outcome)?;
+            // The event may be that of another request with this key, at another web node.
+            key.as_ref().map(|key| find_placed(app, trader, key, &requested)).transpose()?;
             order(StatusCode::CREATED, find_order(app, trader, id)?)
         }
     }
@@ -292,7 +302,7 @@ async fn alter(
         side: known.terms.side,
         kind,
     };
-    match send_request(app, trader, request).await? {
+    match send_request(app, (trader, known.owner), request).await? {
         RequestOutcome::Reported(report) if report.order == id => {
             if matches!(kind, RequestKind::Replace(..)) {
                 known.cl_ord_id = cl_ord_id;
@@ -348,7 +358,7 @@ pub(crate) async fn cancel_all(
         side: Side::Buy,
         kind: RequestKind::CancelAll(scope),
     };
-    match send_request(app, trader, request).await? {
+    match send_request(app, (trader, owner_of_new_orders(app, trader).await?), request).await? {
         RequestOutcome::CancelledAll { orders, event } => {
             app.answered.record_event(event);
             cancelled(orders)
@@ -363,18 +373,18 @@ pub(super) async fn cancel_all_after(app: &App, trader: Trader, mut fields: Fiel
     fields.finish()?;
     require_rules_6(app, "timeout")?;
     let deadline = (timeout_ms > 0).then(|| app.clock.now().saturating_add(Nanos::from_millis(timeout_ms)));
-    Deadlines::set(app, trader, Owner::Key, deadline).await?;
+    Deadlines::set_for_key(app, trader, timeout_ms).await?;
     Ok((StatusCode::OK, Answer::CancelTime(deadline)))
 }
 
-/// Sends the engine a session's deadline.
+/// Sends the engine a deadline.
 pub(crate) async fn cancel_after(
     app: &App,
     trader: Trader,
     cl_ord_id: ClOrdId,
-    delay_ms: u64,
+    scope: CancelScope,
 ) -> Result<(), Problem> {
-    let kind = RequestKind::CancelAll(CancelScope::SessionAfter(delay_ms));
+    let kind = RequestKind::CancelAll(scope);
     let request = ExchangeRequest {
         cl_ord_id,
         instrument: InstrumentId(0),
@@ -382,7 +392,25 @@ pub(crate) async fn cancel_after(
         side: Side::Buy,
         kind,
     };
-    executed_order(app, InstrumentId(0), send_request(app, trader, request).await?).map(|_| ())
+    let owner = owner_of_new_orders(app, trader).await?;
+    executed_order(app, InstrumentId(0), send_request(app, (trader, owner), request).await?).map(|_| ())
+}
+
+/// The session or key under which the exchange keeps a trader's new orders: the same at every web node. For a key in the file that is
+/// known once the log has this node's logon with its token.
+async fn owner_of_new_orders(app: &App, trader: Trader) -> Result<SessionId, Problem> {
+    let search = |state: &ExchangeState| {
+        let is_known = trader.session.is_key()
+            || !state.has_rules_6()
+            || state.keyring.logon_token(trader.session) == Some(trader.token);
+        state.sessions_of(trader.session).next().filter(|_| is_known)
+    };
+    for _ in 0..LOGON_WAITS {
+        if let Some(owner) = wait_for(app, search).await {
+            return Ok(owner);
+        }
+    }
+    Err(unanswered(RequestError::Unreachable))
 }
 
 /// Rejects a field before the exchange has the rules for it. A gateway of an earlier release might ignore its FIX tag.
@@ -470,14 +498,14 @@ fn read_own_key(fields: &mut Fields) -> Result<Option<IdempotencyKey>, Problem> 
 
 async fn send_request(
     app: &App,
-    trader: Trader,
+    (trader, owner): (Trader, SessionId),
     request: ExchangeRequest,
 ) -> Result<RequestOutcome, Problem> {
     let Some(router) = &app.router else {
         let detail = "no orders are taken here";
         return Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail));
     };
-    router.request(trader.session, request).await.map_err(unanswered)
+    router.request((trader.session, owner), request).await.map_err(unanswered)
 }
 
 /// The error for a request without an outcome.

@@ -5,7 +5,7 @@ use crate::api::fields::Fields;
 use crate::api::trading::{self, Answer, Answered};
 use crate::api::{Code, Problem, RequestQueue, Subject, Trader};
 use crate::app::App;
-use crate::deadlines::{Deadlines, Owner};
+use crate::deadlines::{Connection, Deadlines};
 use axum::http::StatusCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -26,7 +26,7 @@ static CONNECTIONS: AtomicU64 = AtomicU64::new(0);
 
 /// What a connection has asked for.
 pub(super) struct CancelOnDisconnect {
-    owner: Owner,
+    owner: Connection,
     /// Whose orders are cancelled, and after which silence.
     armed: Option<(Trader, Duration)>,
     renewal: Option<JoinHandle<()>>,
@@ -34,11 +34,7 @@ pub(super) struct CancelOnDisconnect {
 
 impl CancelOnDisconnect {
     pub(super) fn new() -> Self {
-        Self {
-            owner: Owner::Connection(CONNECTIONS.fetch_add(1, Ordering::Relaxed)),
-            armed: None,
-            renewal: None,
-        }
+        Self { owner: Connection(CONNECTIONS.fetch_add(1, Ordering::Relaxed)), armed: None, renewal: None }
     }
 
     /// The interval of pings, and the silence after which the client counts as gone; `None` while it is off.

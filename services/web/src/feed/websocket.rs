@@ -22,6 +22,7 @@ use tokio::sync::Notify;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::time::{Instant, sleep, timeout};
 use wire::ParticipantId;
+use wire::keys::Scopes;
 
 /// The most subscriptions of a connection.
 const MAX_SUBSCRIPTIONS: usize = 64;
@@ -40,12 +41,14 @@ struct Subscription {
     seen: Option<u64>,
     /// Takes the place of `seen` in the channel `orders`.
     orders: Option<OrderCursor>,
+    /// The key of a private channel.
+    trader: Option<Trader>,
 }
 
 /// A request of a client.
 #[derive(Clone, Copy)]
 enum ClientRequest {
-    Subscribe(Topic, Option<u64>),
+    Subscribe(Topic, Option<u64>, Option<Trader>),
     Unsubscribe(Topic),
     /// A request about the exchange while its present state is unknown here, so that even its symbols cannot
     /// be checked.
@@ -211,6 +214,7 @@ impl Client {
     /// about the exchange while its present state is unknown here.
     async fn send_updates(&mut self, app: &App) -> Result<(), Disconnected> {
         let current = app.channels.is_current();
+        self.end_invalid_subscriptions(app).await?;
         for at in 0..self.subscriptions.len() {
             let subscription = &mut self.subscriptions[at];
             if subscription.topic.is_of_exchange() && !current {
@@ -230,6 +234,17 @@ impl Client {
             for text in new.texts {
                 self.send(Message::Text(text)).await?;
             }
+        }
+        Ok(())
+    }
+
+    /// Ends the subscriptions whose key was revoked or has expired.
+    async fn end_invalid_subscriptions(&mut self, app: &App) -> Result<(), Disconnected> {
+        let invalid =
+            |(at, subscription): (_, &Subscription)| Some((at, subscription.trader?.renewed(app).err()?));
+        while let Some((at, problem)) = self.subscriptions.iter().enumerate().find_map(invalid) {
+            self.subscriptions.remove(at).channel.unsubscribe(&self.wakeup);
+            self.send_error(&problem).await?;
         }
         Ok(())
     }
@@ -295,6 +310,7 @@ impl Client {
         }
         let trader = self.trader.ok_or_else(|| Trader::missing_token("token"))?;
         trader.count(app, 1)?;
+        trader.renewed(app)?.require(Scopes::TRADE)?;
         let Ok(permit) = self.answers.clone().try_reserve_owned() else {
             let detail = format!("one connection may have {MAX_REQUESTS} requests in progress");
             let status = axum::http::StatusCode::TOO_MANY_REQUESTS;
@@ -322,7 +338,7 @@ impl Client {
         // A subscription includes what was answered before. If that does not arrive, the state is outdated.
         AnsweredOrders::arrived(app).await;
         let request = parse_request(app, text);
-        if let Ok(ClientRequest::Subscribe(Topic::Orders(_), Some(seen))) = request {
+        if let Ok(ClientRequest::Subscribe(Topic::Orders(_), Some(seen), _)) = request {
             // The client may come from a node that is some milliseconds ahead.
             wait_for(app, |state| (state.place.outbound.0 >= seen).then_some(())).await;
         }
@@ -341,19 +357,19 @@ impl Client {
     }
 
     fn change_subscriptions(&mut self, request: ClientRequest, channels: &Channels) -> Result<(), Problem> {
-        let (topic, seen) = match request {
+        let (topic, seen, trader) = match request {
             ClientRequest::Unsubscribe(topic) => {
                 let left = self.subscriptions.extract_if(.., |subscription| subscription.topic == topic);
                 left.for_each(|subscription| subscription.channel.unsubscribe(&self.wakeup));
                 return Ok(());
             }
-            ClientRequest::Subscribe(topic, seen) => (topic, seen),
+            ClientRequest::Subscribe(topic, seen, trader) => (topic, seen, trader),
             ClientRequest::NotCurrent => return Ok(()),
         };
         let orders =
             if let Topic::Orders(session) = topic { Some(OrderCursor::new(session, seen)) } else { None };
         if let Some(known) = self.subscriptions.iter_mut().find(|subscription| subscription.topic == topic) {
-            (known.seen, known.orders) = (seen, orders);
+            (known.seen, known.orders, known.trader) = (seen, orders, trader);
             return Ok(());
         }
         if self.subscriptions.len() == MAX_SUBSCRIPTIONS {
@@ -361,7 +377,7 @@ impl Client {
         }
         let channel = channels.channel(topic);
         channel.subscribe(&self.wakeup);
-        self.subscriptions.push(Subscription { topic, channel, seen, orders });
+        self.subscriptions.push(Subscription { topic, channel, seen, orders, trader });
         Ok(())
     }
 }
@@ -415,19 +431,19 @@ fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
     // Only a rejection repeats it.
     fields.text("request")?;
     let seen = fields.number("after", 0..=u64::MAX)?;
+    let mut trader = None;
     let topic = match channel {
         "cluster" => Topic::Cluster,
         "happenings" => Topic::ClusterEvents,
         _ if !app.channels.is_current() => return Ok(ClientRequest::NotCurrent),
         "phases" => Topic::Phases,
-        "orders" => {
+        "orders" | "postings" => {
             let token = Fields::required("token", fields.text("token")?)?;
-            Topic::Orders(Trader::of(app, &token)?.session)
-        }
-        "postings" => {
-            let token = Fields::required("token", fields.text("token")?)?;
-            let session = Trader::of(app, &token)?.session;
-            Topic::Postings(app.state().ledger.participant_of(session).unwrap_or_default())
+            let session = trader.insert(Trader::of(app, &token, Scopes::READ)?).session;
+            match channel {
+                "orders" => Topic::Orders(session),
+                _ => Topic::Postings(app.state().ledger.participant_of(session).unwrap_or_default()),
+            }
         }
         _ => {
             let symbol = Fields::required("symbol", fields.text("symbol")?)?;
@@ -445,7 +461,7 @@ fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
     };
     fields.finish()?;
     Ok(if listens.is_some() {
-        ClientRequest::Subscribe(topic, seen)
+        ClientRequest::Subscribe(topic, seen, trader)
     } else {
         ClientRequest::Unsubscribe(topic)
     })

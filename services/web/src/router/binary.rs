@@ -1,4 +1,4 @@
-//! A key's session in the binary protocol, which gateways offer from rules 6 on. The client puts the operations of HTTP requests that
+//! A session in the binary protocol, which gateways offer from rules 6 on. The client puts the operations of HTTP requests that
 //! arrive together into one batch, and continues at another gateway by itself.
 
 use super::ledger::LedgerOutcome;
@@ -7,18 +7,23 @@ use super::request::{CancelScope, ExchangeRequest, RequestKind};
 use super::{OwnedOperation, REQUEST_TIMEOUT, RequestError, SessionConfig};
 use crate::pending::{AveragePrice, OrderReport, PendingRequests, RequestOutcome};
 use client::{
-    CancelOrder, Client, Config, Connector, Error, ExecutionKind, ExecutionReport, MassCancel, NewOrder,
-    OperationResult, Outcome, RejectCode, ReplaceOrder, Report, Request, Stream,
+    Answer, CancelOrder, Client, Config, Connector, Error, ExecutionKind, ExecutionReport, MassCancel,
+    NewOrder, OperationResult, Outcome, RejectCode, ReplaceOrder, Report, Request, Stream,
 };
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use wire::batch::HistoryId;
+use wire::event::RejectReason;
+use wire::keys::ActsFor;
 use wire::terms::MassScope;
 use wire::{ClOrdId, CurrencyCode, CurrencyId, Money, OrderId, Seq, SessionId};
 
 /// Leaves time for another gateway within [`REQUEST_TIMEOUT`].
 const GATEWAY_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Unanswered messages of the session that sends for all customers. Gateways count them by participant.
+const TRUSTED_IN_FLIGHT: usize = 4_096;
 
 impl Connector for SessionConfig {
     async fn connect(&self, attempt: usize) -> io::Result<Box<dyn Stream>> {
@@ -34,6 +39,10 @@ pub(super) fn start(session: SessionConfig, pending: Arc<PendingRequests>) -> Cl
     let mut config = Config::new(&session.comp_id);
     config.password =
         session.password.as_ref().map(|password| password.expose().to_vec()).unwrap_or_default().into();
+    config.token = session.token.expose().to_vec().into();
+    if session.is_trusted {
+        config.max_in_flight = TRUSTED_IN_FLIGHT;
+    }
     (config.timeout, config.gateway_timeout) = (REQUEST_TIMEOUT, GATEWAY_TIMEOUT);
     let mut reports = OrderReports { session: session.session, pending, reporting: None };
     Client::start(config, session, move |report| reports.handle(report))
@@ -49,21 +58,28 @@ struct OrderReports {
 
 impl OrderReports {
     fn handle(&mut self, report: Report) {
-        let (id, outcome) = match report {
+        let (owner, id, outcome) = match report {
             Report::Execution(report) => return self.handle_execution(&report),
             Report::Rejected(report) => (
+                report.on_behalf_of,
                 report.request_id,
                 RequestOutcome::EngineRejected { reason: report.reason, order: report.order_id },
             ),
             Report::MassCancelled(report) => (
+                report.on_behalf_of,
                 report.request_id,
                 RequestOutcome::CancelledAll { orders: report.cancelled, event: report.event },
             ),
             _ => return,
         };
         if let Ok(id) = ClOrdId::encode(&id) {
-            self.pending.resolve_reported(self.session, id, outcome);
+            self.pending.resolve_reported(self.owner(owner), id, outcome);
         }
+    }
+
+    /// Whose request a report answers.
+    fn owner(&self, on_behalf_of: SessionId) -> SessionId {
+        if on_behalf_of == SessionId(0) { self.session } else { on_behalf_of }
     }
 
     fn handle_execution(&mut self, report: &ExecutionReport) {
@@ -87,31 +103,48 @@ impl OrderReports {
         if report.last
             && let Some((id, order)) = self.reporting.take()
         {
-            self.pending.resolve_reported(self.session, id, RequestOutcome::Reported(order));
+            self.pending.resolve_reported(
+                self.owner(report.on_behalf_of),
+                id,
+                RequestOutcome::Reported(order),
+            );
         }
     }
 }
 
-/// Sends a request about orders. Its outcome comes with its reports, or with its events if the gateway is gone.
+/// Sends a request about the orders of `owner`. Its outcome comes with its reports, or with its events if the gateway is gone.
 pub(super) async fn request(
     client: &Client,
-    (session, pending): (SessionId, &PendingRequests),
+    (owner, pending): (SessionId, &PendingRequests),
     request: &ExchangeRequest,
 ) -> Result<RequestOutcome, RequestError> {
-    let mut waiting = pending.register(session, request.cl_ord_id).ok_or(RequestError::Duplicate)?;
-    let answer = client.request(message(request).ok_or(RequestError::Unreachable)?);
+    let mut waiting = pending.register(owner, request.cl_ord_id).ok_or(RequestError::Duplicate)?;
+    let answer = client.request(message(owner, request).ok_or(RequestError::Unreachable)?);
     let failure = async {
-        let error = answer.await.err();
-        if error.is_none() {
-            // Its last report follows the first one at once.
-            tokio::time::sleep(REQUEST_TIMEOUT).await;
-        }
-        error.unwrap_or(Error::Unknown)
+        let error = match answer.await {
+            // The session may not act for the owner, who then has no event.
+            Ok(Answer::Rejected(report))
+                if report.on_behalf_of == SessionId(0)
+                    && matches!(
+                        report.reason,
+                        RejectReason::NotPermitted | RejectReason::DropCopyOnly | RejectReason::Quarantined
+                    ) =>
+            {
+                return Ok(RequestOutcome::EngineRejected { reason: report.reason, order: OrderId(0) });
+            }
+            Ok(_) => {
+                // Its last report follows the first one at once.
+                tokio::time::sleep(REQUEST_TIMEOUT).await;
+                Error::Unknown
+            }
+            Err(error) => error,
+        };
+        refusal(error).map(|(reason, retryable)| RequestOutcome::GatewayRejected { reason, retryable })
     };
     tokio::select! {
         biased;
         outcome = waiting.outcome() => outcome.ok_or(RequestError::Unknown),
-        error = failure => refusal(error).map(|(reason, retryable)| RequestOutcome::GatewayRejected { reason, retryable }),
+        outcome = failure => outcome,
     }
 }
 
@@ -125,32 +158,49 @@ fn refusal(error: Error) -> Result<(String, bool), RequestError> {
 }
 
 /// `None` for what only a FIX session sends.
-fn message(&ExchangeRequest { cl_ord_id, instrument, side, kind, .. }: &ExchangeRequest) -> Option<Request> {
+fn message(
+    on_behalf_of: SessionId,
+    &ExchangeRequest { cl_ord_id, instrument, side, kind, .. }: &ExchangeRequest,
+) -> Option<Request> {
     let text = |id: ClOrdId| id.text().as_bytes().into();
     let (request_id, order_id) = (text(cl_ord_id), OrderId(0));
     Some(match kind {
-        RequestKind::New(terms, _) => NewOrder::new(request_id, terms.into()).into(),
+        RequestKind::New(terms, _) => {
+            NewOrder { on_behalf_of, ..NewOrder::new(request_id, terms.into()) }.into()
+        }
         RequestKind::NewForAmount(terms, _, (amount, _)) => {
             let terms = client::OrderTerms { quantity: wire::Qty(0), ..terms.into() };
-            NewOrder { amount, ..NewOrder::new(request_id, terms) }.into()
+            NewOrder { amount, on_behalf_of, ..NewOrder::new(request_id, terms) }.into()
         }
         RequestKind::Cancel(order) => {
-            CancelOrder { instrument, side, order_id, request_id, original_id: text(order) }.into()
+            CancelOrder { instrument, side, order_id, on_behalf_of, request_id, original_id: text(order) }
+                .into()
         }
         RequestKind::Replace(order, terms, _) => {
-            ReplaceOrder { terms: terms.into(), order_id, request_id, original_id: text(order) }.into()
+            ReplaceOrder { terms: terms.into(), order_id, on_behalf_of, request_id, original_id: text(order) }
+                .into()
         }
         RequestKind::CancelAll(scope) => {
-            let all =
-                MassCancel { scope: MassScope::Session, subject: 0, delayed: false, delay_ms: 0, request_id };
+            let all = MassCancel {
+                scope: MassScope::Session,
+                subject: 0,
+                delayed: false,
+                delay_ms: 0,
+                own_switch: false,
+                on_behalf_of,
+                request_id,
+            };
             match scope {
                 CancelScope::Session => all,
                 CancelScope::Symbol => {
                     MassCancel { scope: MassScope::Instrument, subject: instrument.0, ..all }
                 }
-                CancelScope::SessionAfter(ms) => {
-                    MassCancel { delayed: true, delay_ms: u32::try_from(ms).unwrap_or(u32::MAX), ..all }
-                }
+                CancelScope::SessionAfter { ms, is_of_node } => MassCancel {
+                    delayed: true,
+                    own_switch: is_of_node,
+                    delay_ms: u32::try_from(ms).unwrap_or(u32::MAX),
+                    ..all
+                },
             }
             .into()
         }
@@ -158,13 +208,18 @@ fn message(&ExchangeRequest { cl_ord_id, instrument, side, kind, .. }: &Exchange
     })
 }
 
-/// Sends operations in their order, and returns the outcome of each. `code_of` gives the codes of currencies.
+/// Sends operations in their order, for a key of the log or for the session, and returns the outcome of each. `code_of` gives the codes of currencies.
 pub(crate) async fn request_operations(
     client: &Client,
+    key: Option<SessionId>,
     operations: &[OwnedOperation],
     code_of: impl Fn(CurrencyId) -> Option<CurrencyCode>,
 ) -> Vec<Result<LedgerOutcome, RequestError>> {
-    let results = client.send_operations(operations.iter().map(OwnedOperation::get).collect()).await;
+    let for_key =
+        |key| operations.iter().map(move |it| it.clone().with(&ActsFor { key, is_over_quota: 0 })).collect();
+    let acted: Option<Vec<_>> = key.map(for_key);
+    let sent = acted.as_deref().unwrap_or(operations).iter().map(OwnedOperation::get).collect();
+    let results = client.send_operations(sent).await;
     // Most operations of a request have the same currency.
     let mut last = (CurrencyId(0), None);
     let outcome = |result: Result<OperationResult, Error>| match result {

@@ -1,6 +1,6 @@
-//! Routes requests to the exchange. Each API key belongs to a session, so its orders have the same admission, limits and permissions
-//! as any others, and the exchange needs no knowledge of HTTP. Sessions use the binary protocol (`binary`); before rules 6, when
-//! gateways may be of an earlier release, they use FIX (the other files).
+//! Routes requests to the exchange. Each key in the node's file has a session of its own, and the keys of the log share the trusted
+//! one. Sessions use the binary protocol (`binary`); before rules 6, when gateways may be of an earlier release, they use FIX (the other
+//! files).
 
 mod binary;
 mod ledger;
@@ -90,6 +90,7 @@ impl FixHandle {
 pub(crate) struct OrderRouter {
     /// `None` until the rules are known, and while a session changes its protocol.
     sessions: BTreeMap<SessionId, watch::Receiver<Option<Route>>>,
+    trusted: Option<SessionId>,
     pending: Arc<PendingRequests>,
     /// Requests to the ledger, whose ids are others than those of orders.
     ledger: Arc<PendingRequests<LedgerOutcome>>,
@@ -129,12 +130,14 @@ impl OrderRouter {
             });
             (session, routes)
         };
+        let trusted = configs.iter().find(|config| config.is_trusted).map(|config| config.session);
         let sessions = configs.into_iter().map(open).collect();
-        Self { sessions, pending: Arc::clone(pending), ledger }
+        Self { sessions, trusted, pending: Arc::clone(pending), ledger }
     }
 
-    /// The way of a session's requests. With `needs_binary` it waits until the session has changed to that.
+    /// The way of the requests of a session, or of a key of the log. With `needs_binary` it waits until the session has changed to that.
     pub(crate) async fn route(&self, session: SessionId, needs_binary: bool) -> Result<Route, RequestError> {
+        let session = self.trusted.filter(|_| session.is_key()).unwrap_or(session);
         let mut routes = self.sessions.get(&session).ok_or(RequestError::Unreachable)?.clone();
         let fits = |route: &Option<Route>| {
             route.as_ref().is_some_and(|route| !needs_binary || matches!(route, Route::Binary(_)))
@@ -143,20 +146,20 @@ impl OrderRouter {
         route.ok().and_then(|route| route.ok()?.clone()).ok_or(RequestError::Unreachable)
     }
 
-    /// Sends a request and waits for its outcome. A request that was lost with a gateway is sent again with
+    /// Sends a request of `session` about the orders of `owner`, and waits for its outcome. A request that was lost with a gateway is sent again with
     /// the same ClOrdID, which the exchange accepts only once.
     ///
     /// # Errors
     /// The outcome is not known.
     pub(crate) async fn request(
         &self,
-        session: SessionId,
+        (session, owner): (SessionId, SessionId),
         request: ExchangeRequest,
     ) -> Result<RequestOutcome, RequestError> {
-        let session_handle = match self.route(session, false).await? {
+        let session_handle = match self.route(session, owner != session || session.is_key()).await? {
             Route::Fix(handle) => handle,
             Route::Binary(client) => {
-                return binary::request(&client, (session, &self.pending), &request).await;
+                return binary::request(&client, (owner, &self.pending), &request).await;
             }
         };
         let until = Instant::now() + REQUEST_TIMEOUT;
@@ -241,8 +244,12 @@ mod tests {
         let id = ClOrdId::new(b"t-1").expect("short");
         let open = LedgerRequest::Open(AccountName::encode(b"alice").expect("short"));
         let ((requests, mut inbox), (up, is_up)) = (mpsc::channel(1), watch::channel(true));
-        let router =
-            OrderRouter { sessions: BTreeMap::new(), pending: Arc::default(), ledger: Arc::default() };
+        let router = OrderRouter {
+            sessions: BTreeMap::new(),
+            trusted: None,
+            pending: Arc::default(),
+            ledger: Arc::default(),
+        };
         let (handle, sent) = (FixHandle { requests, is_up }, [(id, open), (id, open)]);
         let last_gateway_is_lost = async {
             let sent = inbox.recv().await.expect("the router sends");

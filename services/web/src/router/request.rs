@@ -45,8 +45,12 @@ pub(crate) enum RequestKind {
 pub(crate) enum CancelScope {
     Symbol,
     Session,
-    /// Those of the session after so many milliseconds, unless another such request comes before. 0 calls it off.
-    SessionAfter(u64),
+    /// Those of the session after so many milliseconds, unless another such request comes before. 0 calls it off. This node's own
+    /// switch is another one than that of the key, which any node moves.
+    SessionAfter {
+        ms: u64,
+        is_of_node: bool,
+    },
 }
 
 impl ExchangeRequest {
@@ -77,7 +81,7 @@ impl ExchangeRequest {
             if scope == CancelScope::Symbol {
                 fields.bytes(tags::SYMBOL, self.symbol.as_bytes());
             }
-            if let CancelScope::SessionAfter(delay_ms) = scope {
+            if let CancelScope::SessionAfter { ms: delay_ms, .. } = scope {
                 fields.u64(tags::CANCEL_AFTER, delay_ms);
             }
             return fields.timestamp(tags::TRANSACT_TIME, now);

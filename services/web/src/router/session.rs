@@ -69,6 +69,10 @@ pub(crate) struct SessionConfig {
     pub(crate) exchange: String,
     /// Password (554), if the exchange requires one.
     pub(crate) password: Option<Secret>,
+    /// What a binary logon shows, so that the session may act for others with the same token, or for all keys.
+    pub(crate) token: Secret,
+    /// It acts for the keys of the log.
+    pub(crate) is_trusted: bool,
     /// The gateways in the order in which they are tried.
     pub(crate) gateways: Vec<SocketAddr>,
     /// The authentication of gateways with TLS.
@@ -491,6 +495,8 @@ mod tests {
             comp_id: "WEB1".to_owned(),
             exchange: "X".to_owned(),
             password: None,
+            token: String::new().into(),
+            is_trusted: false,
             gateways: Vec::new(),
             trust: None,
         };

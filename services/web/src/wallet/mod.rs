@@ -22,6 +22,7 @@ mod details;
 mod holds;
 mod positions;
 mod postings;
+mod recent_ids;
 mod sent_money;
 #[cfg(test)]
 mod tests;

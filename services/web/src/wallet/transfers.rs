@@ -2,8 +2,8 @@
 //! sorted by their hash, so a search reads one piece of each file. The files belong to this process alone.
 
 use super::Posting;
+use super::recent_ids::{Entry, RecentIds};
 use crate::history::{LogView, MissingHistory};
-use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::FileExt;
@@ -32,8 +32,6 @@ pub(crate) enum IdKind {
 /// More files than any index has.
 const MAX_RUNS: usize = 1 << 20;
 
-type Entries = BTreeSet<(u64, u64)>;
-
 fn run_name(number: usize) -> String {
     format!("ids-{number}")
 }
@@ -51,9 +49,9 @@ fn read_head(path: &Path) -> io::Result<u64> {
 pub(crate) struct TransferIndex {
     seed: u64,
     directory: Option<PathBuf>,
-    recent: Entries,
+    recent: RecentIds,
     /// Entries that are being written. Without a directory: the last ones that are kept.
-    full: Option<Arc<Entries>>,
+    full: Option<Arc<RecentIds>>,
     runs: Vec<Arc<Run>>,
     /// Some ids could not be kept.
     is_incomplete: bool,
@@ -63,7 +61,7 @@ pub(crate) struct TransferIndex {
 #[derive(Debug)]
 pub(crate) struct Run {
     path: PathBuf,
-    entries: Arc<Entries>,
+    entries: Arc<RecentIds>,
     /// Its first hash, which tells it from the file of a node with another seed. A released checkpoint does not have it.
     head: Option<u64>,
 }
@@ -81,24 +79,23 @@ pub(crate) struct TransferSearch {
 
 impl persist::Persist for TransferIndex {
     fn save(&self, to: &mut Vec<u8>) {
-        use persist::write_all;
         (self.seed, self.runs.len(), self.is_incomplete).save(to);
         // What is being written counts as recent: a run that is complete is written again, with the same entries.
-        write_all(to, self.full.iter().flat_map(|full| full.iter()).collect::<Vec<_>>().into_iter());
-        write_all(to, self.recent.iter());
+        self.full.iter().flat_map(|full| full.sorted()).collect::<Vec<_>>().save(to);
+        self.recent.sorted().collect::<Vec<_>>().save(to);
     }
 
     fn load(from: &mut persist::Reader<'_>) -> Result<Self, persist::Malformed> {
         let (seed, runs, is_incomplete): (u64, usize, bool) = from.read()?;
-        let full: Entries = from.read()?;
+        let (full, recent): (Vec<Entry>, Vec<Entry>) = from.read()?;
         let run = |number| {
             Arc::new(Run { path: PathBuf::from(run_name(number)), entries: Arc::default(), head: None })
         };
         Ok(Self {
             seed,
             directory: None,
-            recent: from.read()?,
-            full: (!full.is_empty()).then(|| Arc::new(full)),
+            recent: recent.into_iter().collect(),
+            full: (!full.is_empty()).then(|| Arc::new(full.into_iter().collect())),
             runs: (0..runs.min(MAX_RUNS)).map(run).collect(),
             is_incomplete,
         })
@@ -184,7 +181,7 @@ impl TransferIndex {
     pub(crate) fn pending_run(&self) -> Option<Run> {
         let directory = self.directory.as_ref()?;
         let entries = Arc::clone(self.full.as_ref()?);
-        let head = entries.first().map(|(hash, _)| *hash);
+        let head = entries.sorted().next().map(|(hash, _)| hash);
         Some(Run { path: directory.join(run_name(self.runs.len())), entries, head })
     }
 
@@ -204,11 +201,11 @@ impl TransferIndex {
     /// Begins to search for an id.
     pub(crate) fn search(&self, owner: ParticipantId, kind: IdKind, id: ClOrdId) -> TransferSearch {
         let hash = self.hash(owner, kind, id);
-        let of = |entries: &Entries| {
-            entries.range((hash, 0)..=(hash, u64::MAX)).map(|(_, number)| *number).collect()
-        };
-        let mut recent: Vec<u64> = of(&self.recent);
-        recent.extend(self.full.as_ref().map(|full| of(full)).unwrap_or_default());
+        let recent = [&self.recent]
+            .into_iter()
+            .chain(self.full.as_deref())
+            .flat_map(|ids| ids.numbers(hash))
+            .collect();
         TransferSearch { hash, kind, id, recent, runs: self.runs.clone(), is_incomplete: self.is_incomplete }
     }
 }
@@ -220,7 +217,7 @@ impl Run {
     /// It cannot be written.
     pub(crate) fn write(&self) -> io::Result<()> {
         let mut file = BufWriter::new(File::create(&self.path)?);
-        for (hash, number) in &*self.entries {
+        for (hash, number) in self.entries.sorted() {
             file.write_all(&hash.to_le_bytes())?;
             file.write_all(&number.to_le_bytes())?;
         }

@@ -41,7 +41,9 @@ impl Definitions {
                 self.participants.insert(defined.participant, name);
             }
             EventData::AccountDefined(defined) => self.define_account(defined.account, defined.participant),
-            EventData::SessionAssigned(assigned) => self.assign(assigned.session, assigned.participant),
+            EventData::SessionAssigned(assigned) if !assigned.session.is_key() => {
+                self.assign(assigned.session, assigned.participant);
+            }
             EventData::SessionNamed(named) => self.set_comp_id(named.session, named.comp_id),
             EventData::InstrumentDefined(defined) => {
                 self.instruments.insert({ defined.terms }.instrument, defined.terms);

@@ -181,6 +181,10 @@ pub enum RefusalDetail {
     ReservedName = 7,
     /// The link to the other cluster is in another state than the operation names; `IdUnchecked`.
     LinkChanged = 8,
+    /// The API key is unknown, revoked or expired, lacks the scope, or the session may not act for it; `NotPermitted`.
+    KeyNotPermitted = 9,
+    /// The key's participant has sent too much; `BookFull`. The operation may be accepted later.
+    OverQuota = 10,
 }
 
 impl TransferRejected {

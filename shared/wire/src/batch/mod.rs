@@ -18,6 +18,7 @@ pub use details::*;
 pub use fingerprint::{Fingerprints, REQUEST_ATTACHMENTS};
 
 use crate::extension::LedgerIdCheck;
+use crate::keys::ActsFor;
 use crate::{AttachmentBuffer, AttachmentKind, Attachments, ClOrdId, ParticipantId, Seq};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
@@ -103,6 +104,13 @@ impl<'a> Operation<'a> {
         self.attachments.value::<Rebook>().map(|rebook| rebook.participant)
     }
 
+    /// The API key for which it is sent; `None` for the sender's own operation.
+    #[inline]
+    #[must_use]
+    pub fn acts_for(&self) -> Option<ActsFor> {
+        self.attachments.value()
+    }
+
     /// The attached strings of its id, and of the name of the account that it opens. Other keys refer to what has its string already.
     pub fn strings(&self) -> impl Iterator<Item = &'a str> + use<'a> {
         let name = if let Action::Open(open) = self.action {
@@ -181,6 +189,7 @@ impl<'a> Operation<'a> {
                     && matches!(of, Of::Transfer | Of::Legs)
                     && self.attachments.value::<Reverses>().is_some()
                 || is(Kind::Partner) && self.attachments.value::<Partner>().is_some()
+                || is(Kind::ActsFor) && self.acts_for().is_some()
                 || is(Kind::Carried) && value.len() <= MAX_CARRIED_LEN
                 || is(Kind::Rebook) && (moves_money || of == Of::Open) && self.booked_for().is_some()
         };

@@ -23,6 +23,14 @@ pub(crate) const COMP_ID: &str = "BINARY";
 /// The number of its session, participant and account.
 pub(crate) const NUMBER: u32 = 9;
 
+/// The token by which its session is trusted.
+pub(crate) const TOKEN: &[u8] = b"binary";
+
+/// Whether half of its requests are for an API key. They are rejected until the operator has created that.
+pub(crate) fn acts_for_key(plan: &Plan) -> bool {
+    plan.seed % 2 == 1 && plan.configuration.sessions.iter().any(|session| session.comp_id == COMP_ID)
+}
+
 const SESSION: SessionId = SessionId(NUMBER);
 const ABC: InstrumentId = InstrumentId(1);
 const MAX_PENDING: usize = 24;
@@ -44,7 +52,9 @@ pub(super) struct BinaryClient {
     unanswered: BTreeSet<String>,
     /// Ids whose answer says that nothing was done.
     not_done: Vec<String>,
-    resting: Vec<(OrderId, Side)>,
+    /// Each with its `on_behalf_of`.
+    resting: Vec<(OrderId, Side, SessionId)>,
+    acts_for_key: bool,
     received_events: BTreeSet<u64>,
     /// The exchange has lost history or reports, so an id can be used twice, and a report can be missing.
     has_gap: bool,
@@ -66,7 +76,11 @@ impl BinaryClient {
         let mut config = Config::new(COMP_ID);
         // Longer than any run, and shorter than most outages.
         (config.timeout, config.gateway_timeout) = (Duration::from_secs(86_400), Duration::from_millis(300));
+        if acts_for_key(plan) {
+            config.token = TOKEN.to_vec().into();
+        }
         Self {
+            acts_for_key: acts_for_key(plan),
             session: Session::new(config, 0),
             random,
             connection: None,
@@ -177,19 +191,24 @@ impl BinaryClient {
         (self.requests, self.requests_left) = (self.requests + 1, self.requests_left - 1);
         let id = format!("b-{}", self.requests);
         let kind = self.random.below(10);
+        let is_for_key = self.acts_for_key && self.requests.is_multiple_of(2);
+        let on_behalf_of = if is_for_key { SessionId::FIRST_KEY } else { SessionId(0) };
         if kind < 4 {
             // Some need several batches.
             let count = if self.random.per_mille(20) { 100 } else { self.random.between(1, 4) };
             let ids: Ticket = (0..count).map(|at| format!("{id}-{at}")).collect();
-            let transfer = |id: &String| {
-                Operation::transfer(id.as_str(), NUMBER.to_string(), "1", Money(1), CurrencyId(1))
+            let transfer = |id: &String| Operation {
+                on_behalf_of,
+                ..Operation::transfer(id.as_str(), NUMBER.to_string(), "1", Money(1), CurrencyId(1))
             };
             self.unanswered.extend(ids.clone());
             return self.session.ledger(now, ids.iter().map(transfer).collect(), ids);
         }
         let request = if kind < 6 && !self.resting.is_empty() {
-            let (order_id, side) = self.resting.swap_remove(self.random.index(self.resting.len()));
+            let (order_id, side, on_behalf_of) =
+                self.resting.swap_remove(self.random.index(self.resting.len()));
             CancelOrder {
+                on_behalf_of,
                 instrument: ABC,
                 side,
                 order_id,
@@ -199,11 +218,9 @@ impl BinaryClient {
             .into()
         } else {
             let (side, ticks) = (*self.random.pick(Side::ALL), self.random.below(40) as i64);
-            NewOrder::new(
-                id.as_str(),
-                OrderTerms::limit(ABC, side, Price(9_900 + 5 * ticks), Qty(self.random.between(1, 20))),
-            )
-            .into()
+            let terms =
+                OrderTerms::limit(ABC, side, Price(9_900 + 5 * ticks), Qty(self.random.between(1, 20)));
+            NewOrder { on_behalf_of, ..NewOrder::new(id.as_str(), terms) }.into()
         };
         self.unanswered.insert(id.clone());
         self.session.request(now, request, vec![id]);
@@ -273,14 +290,17 @@ impl BinaryClient {
             _ => 'D',
         };
         if report.kind == ExecutionKind::Accepted {
-            self.resting.push((report.order_id, report.terms.side));
+            self.resting.push((report.order_id, report.terms.side, report.on_behalf_of));
+            if report.on_behalf_of.is_key() {
+                trace::count("binary client had an order of an API key accepted");
+            }
         }
         if self.has_gap {
             return Ok(());
         }
         let name = if report.request_id.is_empty() { &report.client_order_id } else { &report.request_id };
         checker.check_report(&ClientReport {
-            session: SESSION,
+            session: if report.on_behalf_of.is_key() { report.on_behalf_of } else { SESSION },
             exec_id: report.event.to_string(),
             exec_type,
             cl_ord_id: name.to_string(),
@@ -293,7 +313,7 @@ impl BinaryClient {
     /// Checks at the end that no refused request was executed.
     pub(super) fn check_outcomes(&self, checker: &HistoryChecker) -> Verdict {
         let executed =
-            events(checker).filter(|event| { event.header().session } == SESSION).filter_map(|event| {
+            events(checker).filter(|event| event.header().recipient() == SESSION).filter_map(|event| {
                 match event.data().ok()? {
                     EventData::Accepted(accepted) => Some(accepted.order.cl_ord_id),
                     EventData::Cancelled(cancelled) => Some(cancelled.request),

@@ -40,7 +40,7 @@ impl HistoryChecker {
                     | EventData::Triggered(_)
                     | EventData::Restated(_))
             );
-            ({ event.header().session } == session && is_report).then_some({ event.header().outbound }.0)
+            (event.header().recipient() == session && is_report).then_some({ event.header().outbound }.0)
         })
     }
 

@@ -133,6 +133,7 @@ async fn place_and_cancel(client: &Client, round: u64, terms: OrderTerms) -> any
     };
     let (instrument, side, order_id) = (terms.instrument, terms.side, order.order_id);
     let cancel = CancelOrder {
+        on_behalf_of: wire::SessionId(0),
         instrument,
         side,
         order_id,

@@ -11,13 +11,13 @@ use wire::Nanos;
 
 /// Frames in the ring before an engine.
 const RING: usize = 2_048;
-/// Several times the capacity of engines that run for a fortieth of the time.
+/// Engines run for a fortieth of the time. Each pause alone lasts for twice a ring of requests, so the ring fills however fast they are.
 const BURST: Burst = Burst {
     rate: 8_000,
     measured_rate: 300,
     duration: Nanos(3 * Nanos::SECOND.0),
     priority: 0,
-    engines: DutyCycle::new(25, Duration::from_millis(40)),
+    engines: DutyCycle::new(25, Duration::from_millis(520)),
 };
 
 #[test]

@@ -66,6 +66,7 @@ mod web;
 mod web_api;
 mod web_bots;
 mod web_deadlines;
+mod web_keys;
 mod web_market;
 mod webhooks;
 mod wrong_clocks;

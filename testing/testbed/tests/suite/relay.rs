@@ -73,7 +73,13 @@ fn another_site_has_an_equal_copy_of_the_log_in_spite_of_killed_processes_and_co
     for round in 0..3 {
         other_site.start().unwrap();
         wait_until("something is shipped", || {
-            copy.join("log").is_dir() && !messages(&copy.join("log")).is_empty()
+            // The directory is there before its first segment.
+            let mut is_shipped = false;
+            let scanned = journal::scan(&copy.join("log"), Expected::default(), 0, &mut |_| {
+                is_shipped = true;
+                ControlFlow::Break(())
+            });
+            scanned.is_ok() && is_shipped
         });
         std::thread::park_timeout(Duration::from_millis(300 + 170 * round));
         if round == 1 {

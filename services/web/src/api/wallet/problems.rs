@@ -108,6 +108,15 @@ pub(super) fn with_detail(reason: RejectReason, detail: Option<RefusalDetail>) -
             Code::LinkChanged,
             "the link to the other cluster is in another state than the request names: nothing was done, read it again",
         ),
+        Some(D::KeyNotPermitted) => (
+            S::FORBIDDEN,
+            Code::NotPermitted,
+            "this key may not do that: paying another owner needs the scope withdraw, and the key must be valid. Nothing was done",
+        ),
+        Some(D::OverQuota) => {
+            let text = "this key's owner has sent too much: nothing was done, try again later";
+            return Problem::new(S::TOO_MANY_REQUESTS, Code::TooManyRequests, text).later(Nanos::SECOND);
+        }
         _ => return of(reason),
     };
     Problem::new(status, code, text)
@@ -121,9 +130,11 @@ pub(super) fn refused(
     leg: u8,
     detail: Option<RefusalDetail>,
 ) -> Problem {
-    use RejectReason as R;
+    use {RefusalDetail as D, RejectReason as R};
     let problem = match reason {
-        _ if detail == Some(RefusalDetail::LinkedFailed) => return with_detail(reason, detail),
+        _ if matches!(detail, Some(D::LinkedFailed | D::KeyNotPermitted | D::OverQuota)) => {
+            return with_detail(reason, detail);
+        }
         R::AccountMoved => moved(cluster_of_account(state, operation, leg).as_deref()),
         _ => with_detail(reason, detail),
     };
@@ -200,7 +211,7 @@ pub(super) fn needs_rules_6() -> Problem {
 
 /// The key may not change the status and limits of accounts.
 pub(super) fn not_a_manager() -> Problem {
-    let detail = "this key may not change the status or limits of accounts: that needs `manage_accounts = true` in the web node's file of keys";
+    let detail = "this key may not change the status or limits of accounts: that needs the scope manage, or `manage_accounts = true` in the web node's file of keys";
     Problem::new(StatusCode::FORBIDDEN, Code::NotPermitted, detail)
 }
 

@@ -154,7 +154,8 @@ impl Unread {
     pub(super) fn read(self, app: &App, trader: Trader, spare: ClOrdId) -> Result<Request, Problem> {
         let Self { kind, id: own, mut fields } = self;
         let (id, required) = (own.unwrap_or(spare), || Fields::required(TRANSACTION_ID, own));
-        if matches!(kind, Kind::Status | Kind::Limits) && !app.keys.manages_accounts(trader.session) {
+        if matches!(kind, Kind::Status | Kind::Limits) && !trader.scopes.includes(wire::keys::Scopes::MANAGE)
+        {
             return Err(problems::not_a_manager());
         }
         let operation = match kind {

@@ -32,8 +32,11 @@ pub(super) async fn submit(
     let has_batches = app.state().has_rules_6();
     let outcomes = match router.route(trader.session, has_batches).await {
         Ok(Route::Binary(client)) => {
-            request_operations(&client, operations, |id| currency(&app.state(), id).map(|found| found.code))
-                .await
+            let key = Some(trader.session).filter(|session| session.is_key());
+            request_operations(&client, key, operations, |id| {
+                currency(&app.state(), id).map(|found| found.code)
+            })
+            .await
         }
         Ok(Route::Fix(handle)) => {
             return submit_as_messages(app, (router, &handle), trader, operations).await;

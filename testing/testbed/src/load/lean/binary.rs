@@ -66,6 +66,7 @@ impl Terms {
             Step::Cancel(order) => {
                 let (instrument, original_id) = (bid.instrument, ids.cl_ord_id(order).as_bytes().into());
                 return CancelOrder {
+                    on_behalf_of: wire::SessionId(0),
                     instrument,
                     side: Side::Buy,
                     order_id: OrderId(0),

@@ -21,7 +21,7 @@ use std::sync::LazyLock;
 /// A running cluster. It is killed on drop. It must live in the thread of its test, since the nodes end with the thread that started them.
 pub(crate) struct Cluster {
     pub(crate) cluster: LocalCluster,
-    directory: tempfile::TempDir,
+    pub(crate) directory: tempfile::TempDir,
 }
 
 /// The directory of the binaries: cargo puts the tests into a subdirectory of it.

@@ -1,0 +1,93 @@
+//! What the log says of API keys: those that operators have created, and which sessions of web nodes have the same token.
+
+use persist::{Malformed, Persist, Reader};
+use std::collections::{BTreeMap, BTreeSet};
+use wire::keys::{ApiKey, LogonToken, Scopes, TokenHash};
+use wire::{Event, Nanos, Outbound, SessionId};
+
+/// The keys and the tokens of sessions, up to one event.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Keyring {
+    keys: BTreeMap<SessionId, ApiKey>,
+    by_token: BTreeMap<TokenHash, SessionId>,
+    /// The token with which a session logs on, and the event since which it does.
+    logons: BTreeMap<SessionId, (TokenHash, Outbound)>,
+    by_logon: BTreeSet<(TokenHash, Outbound, SessionId)>,
+}
+
+impl Keyring {
+    /// Applies a `SessionAssigned` of this session.
+    pub(crate) fn apply(&mut self, session: SessionId, event: &Event<'_>) {
+        if let Some(key) = event.attachments().value() {
+            self.set_key(session, key);
+        }
+        if let Some(LogonToken(token)) = event.attachments().value() {
+            self.set_logon(session, token, event.header().outbound);
+        }
+    }
+
+    fn set_key(&mut self, number: SessionId, key: ApiKey) {
+        self.keys.insert(number, key);
+        self.by_token.insert(key.token, number);
+    }
+
+    fn set_logon(&mut self, session: SessionId, token: TokenHash, since: Outbound) {
+        if let Some((token, since)) = self.logons.remove(&session) {
+            self.by_logon.remove(&(token, since, session));
+        }
+        if token != TokenHash::NONE {
+            self.logons.insert(session, (token, since));
+            self.by_logon.insert((token, since, session));
+        }
+    }
+
+    /// The number of the key with this token, whether or not it is valid.
+    pub(crate) fn find(&self, token: TokenHash) -> Option<SessionId> {
+        self.by_token.get(&token).copied()
+    }
+
+    pub(crate) fn key(&self, number: SessionId) -> Option<ApiKey> {
+        self.keys.get(&number).copied()
+    }
+
+    /// The token of a session's last logon.
+    pub(crate) fn logon_token(&self, session: SessionId) -> Option<TokenHash> {
+        self.logons.get(&session).map(|(token, _)| *token)
+    }
+
+    /// The sessions with the same token as this one, in the order in which they have first shown it. Without a token: only this one.
+    pub(crate) fn sharing(&self, session: SessionId) -> impl Iterator<Item = SessionId> + Clone {
+        let token = self.logon_token(session);
+        let range =
+            |token| (token, Outbound(0), SessionId(0))..=(token, Outbound(u64::MAX), SessionId(u32::MAX));
+        let all = token.into_iter().flat_map(move |token| self.by_logon.range(range(token)));
+        all.map(|(.., session)| *session).chain(token.is_none().then_some(session))
+    }
+}
+
+type SavedKey = (SessionId, [u8; 32], (Nanos, u8, u8));
+type SavedLogon = (SessionId, [u8; 32], Outbound);
+
+impl Persist for Keyring {
+    fn save(&self, to: &mut Vec<u8>) {
+        let key =
+            |(&number, key): (_, &ApiKey)| (number, key.token.0, (key.expires, key.scopes.0, key.is_revoked));
+        self.keys.iter().map(key).collect::<Vec<SavedKey>>().save(to);
+        let logons = self.by_logon.iter().map(|&(token, since, session)| (session, token.0, since));
+        logons.collect::<Vec<SavedLogon>>().save(to);
+    }
+
+    fn load(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let mut keyring = Self::default();
+        for (number, token, (expires, scopes, is_revoked)) in from.read::<Vec<SavedKey>>()? {
+            keyring.set_key(
+                number,
+                ApiKey { token: TokenHash(token), expires, scopes: Scopes(scopes), is_revoked },
+            );
+        }
+        for (session, token, since) in from.read::<Vec<SavedLogon>>()? {
+            keyring.set_logon(session, TokenHash(token), since);
+        }
+        Ok(keyring)
+    }
+}

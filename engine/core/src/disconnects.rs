@@ -173,15 +173,17 @@ impl Exchange {
     #[cold]
     fn cancel_due(&mut self, context: &mut CommandContext<'_>) {
         let now = context.timestamp;
+        let mut due = std::mem::take(&mut self.scratch.due);
         let states = (0..).map(SessionId).zip(self.disconnects.iter());
         let gone =
             states.filter(|(_, state)| state.due.is_some_and(|due| due <= now)).map(|(session, _)| session);
         let passed = self.disconnects.deadlines.iter().filter(|(_, (due, _))| *due <= now);
-        let mut due: Vec<_> =
-            gone.chain(passed.flat_map(|((owner, _), _)| self.sessions_sharing(*owner))).collect();
+        due.extend(gone.chain(passed.flat_map(|((owner, _), _)| self.sessions_sharing(*owner))));
         due.sort_unstable();
         due.dedup();
         self.cancel_all(OrderScope::Sessions(&due), context, |_| Some(CancelReason::ClientGone));
+        due.clear();
+        self.scratch.due = due;
         self.disconnects.clear_due(now);
     }
 

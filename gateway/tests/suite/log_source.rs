@@ -81,7 +81,7 @@ impl ReportSource for TestReportSource {
         let is_wanted = |bytes: &&Vec<u8>| {
             let header = *Event::read(bytes).unwrap().header();
             let report = header.report;
-            wanted.session == { header.session } && wanted.behind < report && report <= wanted.upto
+            wanted.session == header.recipient() && wanted.behind < report && report <= wanted.upto
         };
         let events = held.events.iter().filter(is_wanted).flatten().copied().collect();
         Some(FetchedReports { wanted, events })

@@ -386,7 +386,8 @@ fn can_be_linked(operation: &Operation<'_>) -> bool {
         && operation.attachments.get(AttachmentKind::Partner).is_none()
 }
 
-/// What an API key needs for an operation, whoever receives the money; `None` for the operations of coordinators.
+/// The scopes that an API key needs for an operation; `None` for the operations of coordinators. A payment to another participant
+/// also needs `WITHDRAW`, which is checked with the receiving account.
 fn needed_scopes(operation: &Operation<'_>) -> Option<Scopes> {
     let of_coordinators = [AttachmentKind::Partner, AttachmentKind::Carried, AttachmentKind::Rebook];
     match operation.action {

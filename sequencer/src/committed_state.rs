@@ -68,8 +68,10 @@ impl CommittedState {
             let bytes = bytes.context("the definitions end within an event")?;
             rest = &rest[bytes.len()..];
             // A later release may have events that this one cannot read.
-            if let Ok(happening) = Event::read(bytes).and_then(|event| event.data()) {
-                definitions.handle_event(&happening);
+            if let Ok(event) = Event::read(bytes)
+                && let Ok(data) = event.data()
+            {
+                definitions.handle_attached(&data, event.attachments());
             }
         }
         Ok(Self { ledger, definitions, last: Vec::new() })

@@ -57,7 +57,7 @@ impl InstructionVerifier {
         };
         if let OperatorRequest::Command(order) = &instruction.request {
             match order.any_command() {
-                Ok(command) if command.act().is_some_and(|act| act.by != instruction.by) => {
+                Ok(_) if order.operators().any(|named| named != instruction.by) => {
                     return Some(InstructionRefusal::OperatorMismatch);
                 }
                 Ok(_) => {}

@@ -3,10 +3,11 @@
 
 use crate::cash::CashTable;
 use crate::index::HashIndex;
-use crate::ledger::AccountTerms;
+use crate::ledger::{AccountTerms, FIRST_ACCOUNT, LedgerAccounts, places};
 use crate::limits::{Limits, MAX_HOLDINGS, MAX_SHARES};
 use crate::registry::Registry;
 use memory::{ReservedVec, prefetch};
+use std::collections::BTreeMap;
 use wire::command::{AccountStatus, Checks, Overdraft, Permission, RiskLimits, Trading, Verification};
 use wire::event::RejectReason;
 use wire::{AccountId, CurrencyCode, CurrencyId, InstrumentId, Money, ParticipantId, Qty};
@@ -46,6 +47,7 @@ impl Cash {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Holding {
     /// Shares, including those withheld for open sells; below zero after a short sale, which only an instrument with funds checks prevents.
+    /// 0 in an instrument with a base asset, which is a balance.
     pub position: i128,
     /// The open quantity of its buys.
     pub open_buys: Qty,
@@ -74,11 +76,29 @@ pub(crate) struct Currency {
     pub(crate) collected: Money,
 }
 
-/// What operators have set for a participant.
+/// Whether a participant may trade.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Participant {
     pub(crate) trading: Trading,
     pub(crate) verification: Verification,
+    /// Its own kill switch. It is apart from `trading`, so that a member cannot undo what an operator has set.
+    pub(crate) has_stopped_itself: bool,
+    pub(crate) fee_tier: u8,
+    /// An operator has limited one of its accounts. Then it cannot escape by opening another one: see [`crate::opened_trading`].
+    pub(crate) is_limited: bool,
+}
+
+impl Participant {
+    /// A verified one.
+    pub(crate) const fn new(trading: Trading) -> Self {
+        Self {
+            trading,
+            verification: Verification::Verified,
+            has_stopped_itself: false,
+            fee_tier: 0,
+            is_limited: false,
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -126,7 +146,12 @@ pub(crate) struct Accounts {
     pub(crate) participants: Registry<Option<Participant>>,
     pub(crate) accounts: Registry<Option<Account>>,
     pub(crate) currencies: Vec<Option<Currency>>,
+    /// The money of `accounts`.
     pub(crate) cash: CashTable,
+    /// The accounts that were opened by name, with their money.
+    pub(crate) opened: LedgerAccounts,
+    /// The general limits and permission of those for which an operator has set any.
+    pub(crate) opened_rights: BTreeMap<AccountId, (RiskLimits, Permission)>,
     pub(crate) rows: ReservedVec<HoldingRow>,
     /// The limits of holdings that have their own.
     own_limits: ReservedVec<RiskLimits>,
@@ -145,6 +170,8 @@ impl Accounts {
             accounts: Registry::new(limits.accounts, None),
             currencies: vec![None; limits.currencies as usize],
             cash: CashTable::new(limits),
+            opened: LedgerAccounts::new(limits.participants, places(limits)),
+            opened_rights: BTreeMap::new(),
             rows: ReservedVec::new(holdings, MAX_HOLDINGS as usize),
             own_limits: ReservedVec::new(holdings, MAX_HOLDINGS as usize),
             index: HashIndex::new(holdings),
@@ -176,7 +203,7 @@ impl Accounts {
         if slot.is_some() {
             return Err(RejectReason::AlreadyDefined);
         }
-        *slot = Some(Participant { trading: Trading::Allowed, verification: Verification::Verified });
+        *slot = Some(Participant::new(Trading::Allowed));
         self.participants.mark_used(participant.0);
         Ok(())
     }
@@ -242,6 +269,9 @@ impl Accounts {
 
     /// Whose account it is, and what it may do with its money.
     pub(crate) fn terms(&self, account: AccountId) -> Option<AccountTerms> {
+        if account >= FIRST_ACCOUNT {
+            return self.opened.terms(account);
+        }
         self.account(account).map(|&Account { participant, status, overdraft, .. }| AccountTerms {
             participant,
             status,
@@ -277,6 +307,7 @@ impl Accounts {
     pub(crate) fn raise(&mut self, limits: &Limits) {
         self.participants.raise(limits.participants);
         self.accounts.raise(limits.accounts);
+        self.opened.raise(limits.participants, places(limits));
         self.currencies.resize(limits.currencies as usize, None);
         self.shares.resize(limits.instruments as usize, 0);
         let holdings = limits.holdings as usize;
@@ -303,13 +334,37 @@ impl Accounts {
 
     /// An account's money; zero if the account or the currency does not exist.
     pub(crate) fn cash(&self, account: AccountId, currency: CurrencyId) -> Cash {
+        if account >= FIRST_ACCOUNT {
+            return self.opened.cash(account, currency).unwrap_or_default();
+        }
         match (self.account(account), self.currency(currency)) {
             (Some(_), Some(_)) => self.cash[(account, currency)],
             _ => Cash::default(),
         }
     }
 
-    /// The money of every account in every currency.
+    /// The money that an existing account can spend in an existing currency.
+    #[inline(always)]
+    pub(crate) fn available(&self, account: AccountId, currency: CurrencyId) -> i128 {
+        let cash = if account < FIRST_ACCOUNT {
+            self.cash[(account, currency)]
+        } else {
+            self.cash(account, currency)
+        };
+        cash.available.0
+    }
+
+    /// The balance of an existing account in an existing currency.
+    #[inline(always)]
+    pub(crate) fn cash_mut(&mut self, account: AccountId, currency: CurrencyId) -> &mut Cash {
+        if account < FIRST_ACCOUNT {
+            &mut self.cash[(account, currency)]
+        } else {
+            self.opened.cash_mut(account, currency)
+        }
+    }
+
+    /// The money of the configuration's accounts in every currency.
     pub(crate) fn cash_balances(&self) -> impl Iterator<Item = (AccountId, CurrencyId, Cash)> + Clone {
         let accounts = (0..).map(AccountId).zip(self.accounts.iter()).filter(|(_, found)| found.is_some());
         accounts.flat_map(move |(account, _)| {
@@ -394,7 +449,9 @@ impl Accounts {
         instrument: InstrumentId,
         limits: RiskLimits,
     ) -> Result<(), RejectReason> {
-        if instrument == InstrumentId::ALL {
+        if instrument == InstrumentId::ALL && account >= FIRST_ACCOUNT {
+            self.rights_of_opened(account).0 = limits;
+        } else if instrument == InstrumentId::ALL {
             let found = self.accounts.get_mut(account.0 as usize).and_then(Option::as_mut);
             found.ok_or(RejectReason::UnknownAccount)?.limits = limits;
         } else {
@@ -402,6 +459,11 @@ impl Accounts {
             self.set_own_limits(HoldingId(at), limits);
         }
         Ok(())
+    }
+
+    /// The general limits and permission of an opened account, which has its own from now on.
+    pub(crate) fn rights_of_opened(&mut self, account: AccountId) -> &mut (RiskLimits, Permission) {
+        self.opened_rights.entry(account).or_insert((RiskLimits::default(), Permission::Trade))
     }
 
     /// The limits of a holding, if it has its own.
@@ -476,7 +538,9 @@ impl Accounts {
         instrument: InstrumentId,
         permission: Permission,
     ) -> Result<(), RejectReason> {
-        if instrument == InstrumentId::ALL {
+        if instrument == InstrumentId::ALL && account >= FIRST_ACCOUNT {
+            self.rights_of_opened(account).1 = permission;
+        } else if instrument == InstrumentId::ALL {
             let found = self.accounts.get_mut(account.0 as usize).and_then(Option::as_mut);
             found.ok_or(RejectReason::UnknownAccount)?.permission = permission;
         } else {

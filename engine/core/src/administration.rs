@@ -3,24 +3,25 @@
 
 use crate::drop_copies::DropCopySource;
 use crate::exchange::{CommandContext, Exchange};
-use crate::instruments::{Instrument, LADDER_DIRECTIONS, are_valid};
+use crate::instruments::{Instrument, LADDER_DIRECTIONS, are_valid, base_digits};
 use crate::limits::{MAX_CURRENCY_DECIMALS, MAX_FINER_DECIMALS};
 use crate::phases::refuse_command;
 use crate::sessions::MovedSession;
 use wire::auction::PriceControls;
 use wire::command::{
     AssignSession, BeginNumbers, DefineAccount, DefineCurrency, DefineInstrument, DefineParticipant,
-    DropCopy, LogoutReason, MassScope, MoveShares, NameSession, OperatorAction, ResetSession, SetBands,
-    SetDropCopy, SetLead, SetLimits, SetPermission, Transfer,
+    DropCopy, InstrumentTerms, LogoutReason, MassScope, MoveShares, NameSession, OperatorAction, Permission,
+    ResetSession, RiskLimits, SetBands, SetDropCopy, SetLead, SetLimits, SetPermission, Transfer,
 };
 use wire::event::{
     AccountDefined, BandsChanged, CurrencyDefined, DropCopyChanged, InstrumentDefined, LeadChanged,
     LimitsChanged, ParticipantDefined, PermissionChanged, RejectReason, SessionAssigned, SessionNamed,
     SessionReset, SharesMoved,
 };
+use wire::market::{BaseAsset, MarketTerms};
 use wire::{
-    AccountId, AttachmentBuffer, AttachmentKind, CommandKind, CompId, EventBody, InstrumentId, Money, Nanos,
-    ParticipantId, ParticipantName, Price, Qty, SessionId,
+    AccountId, AttachmentBuffer, AttachmentKind, CommandKind, CompId, CurrencyId, EventBody, InstrumentId,
+    Money, Nanos, ParticipantId, ParticipantName, Price, Qty, SessionId,
 };
 
 /// Announces what was done, or why the command is refused.
@@ -56,17 +57,36 @@ fn apply_controls(
 
 impl Exchange {
     pub(crate) fn define_instrument(&mut self, command: &DefineInstrument, context: &mut CommandContext<'_>) {
-        let orders = &mut self.orders;
-        let open = || LADDER_DIRECTIONS.map(|direction| orders.open(direction))[0].0;
-        let controls = attached_controls(context);
-        if controls.is_err()
-            || self.instruments.define(&command.terms, self.rules, &self.accounts, open).is_none()
-        {
+        let Some((controls, market)) = self.try_define_instrument(command.terms, context) else {
             return refuse_command(CommandKind::DefineInstrument, RejectReason::InstrumentRefused, context);
-        }
+        };
         let instrument = self.instruments.existing(command.terms.instrument);
         context.events.announce(&InstrumentDefined { terms: instrument.terms });
-        apply_controls(instrument, controls.unwrap_or_default(), context);
+        let mut attached = AttachmentBuffer::default();
+        if let Some(controls) = controls {
+            instrument.set_controls(controls);
+            attached.add(&controls);
+        }
+        if market != MarketTerms::of(&instrument.terms) {
+            market.write(&mut attached);
+        }
+        context.events.attach(attached.get());
+    }
+
+    fn try_define_instrument(
+        &mut self,
+        terms: InstrumentTerms,
+        context: &CommandContext<'_>,
+    ) -> Option<(Option<PriceControls>, MarketTerms)> {
+        let controls = attached_controls(context).ok()?;
+        let mut market = MarketTerms::of(&terms).changed_by(context.attachments).ok()?;
+        market.base = context.attachments.value().map_or(CurrencyId(0), |BaseAsset(base)| base);
+        let base_digits = base_digits(&terms, market.base, &self.accounts).filter(|_| !market.is_delisted)?;
+        let orders = &mut self.orders;
+        let open = || LADDER_DIRECTIONS.map(|direction| orders.open(direction))[0].0;
+        self.instruments.define(&terms, self.rules, &self.accounts, open)?;
+        self.instruments.set_market_terms(terms.instrument, &market, base_digits);
+        Some((controls, market))
     }
 
     pub(crate) fn set_bands(&mut self, command: &SetBands, context: &mut CommandContext<'_>) {
@@ -200,11 +220,12 @@ impl Exchange {
     pub(crate) fn move_shares(&mut self, command: &MoveShares, context: &mut CommandContext<'_>) {
         let MoveShares { account, instrument, direction, qty, act, .. } = *command;
         let funded = self.instruments.get(instrument).is_some_and(|found| found.market.is_funded());
-        let done = if self.accounts.owner(account).is_none() {
+        let account = self.named_account(account, context);
+        let done = if self.trading_owner(account).is_none() {
             Err(RejectReason::UnknownAccount)
         } else if self.instruments.get(instrument).is_none() {
             Err(RejectReason::UnknownInstrument)
-        } else if qty == Qty(0) {
+        } else if qty == Qty(0) || self.instruments.existing(instrument).market.has_base() {
             Err(RejectReason::OutOfRange)
         } else {
             match direction {
@@ -232,7 +253,8 @@ impl Exchange {
     pub(crate) fn set_limits(&mut self, command: &SetLimits, context: &mut CommandContext<'_>) {
         let SetLimits { account, instrument, mut limits, act } = *command;
         limits.reserved = [0; 4];
-        let done = if self.accounts.owner(account).is_none() {
+        let account = self.named_account(account, context);
+        let done = if self.trading_owner(account).is_none() {
             Err(RejectReason::UnknownAccount)
         } else if instrument != InstrumentId::ALL && self.instruments.get(instrument).is_none() {
             Err(RejectReason::UnknownInstrument)
@@ -241,19 +263,26 @@ impl Exchange {
         } else {
             self.accounts.set_limits(account, instrument, limits)
         };
+        if done.is_ok() {
+            self.record_rights(account, limits != RiskLimits::default());
+        }
         let done = done.map(|()| LimitsChanged { account, instrument, limits, act });
         announce_result(CommandKind::SetLimits, done, context);
     }
 
     pub(crate) fn set_permission(&mut self, command: &SetPermission, context: &mut CommandContext<'_>) {
         let SetPermission { account, instrument, permission, act, .. } = *command;
-        let done = if self.accounts.owner(account).is_none() {
+        let account = self.named_account(account, context);
+        let done = if self.trading_owner(account).is_none() {
             Err(RejectReason::UnknownAccount)
         } else if instrument != InstrumentId::ALL && self.instruments.get(instrument).is_none() {
             Err(RejectReason::UnknownInstrument)
         } else {
             self.accounts.set_permission(account, instrument, permission)
         };
+        if done.is_ok() {
+            self.record_rights(account, permission != Permission::Trade);
+        }
         let done =
             done.map(|()| PermissionChanged { account, instrument, permission, reserved: [0; 7], act });
         announce_result(CommandKind::SetPermission, done, context);

@@ -74,7 +74,8 @@ impl Exchange {
         let id = |slot| -> OrderId { self.orders.order(slot).id() };
         let contras = [(buy, id(sell)), (sell, id(buy))];
         let [buyer, seller] = contras.map(|(slot, contra)| {
-            let side = MatchSide { contra, liquidity: Liquidity::Auction, rate: market.taker_fee };
+            let side =
+                MatchSide { contra, liquidity: Liquidity::Auction, rate: self.orders.order(slot).fees.taker };
             let (party, stays) = self.fill_resting(slot, &matched, &side, market, context);
             if stays {
                 let display_qty = self.orders.order(slot).display_qty();

@@ -7,7 +7,6 @@ use crate::instruments::MatchingTerms;
 use crate::ledger::audit_ledger;
 use crate::machine::Sequenced;
 use crate::orders::Order;
-use crate::settlement::required_funds;
 use book::{Disorder, LadderId, Slot};
 use std::collections::{BTreeMap, BTreeSet};
 use wire::command::{Phase, Side};
@@ -94,9 +93,9 @@ pub enum Violation {
         /// The sums of its orders.
         found: Holding,
     },
-    /// An account withholds another amount than its open buys and holds need.
+    /// An account withholds another amount than its open orders and holds need.
     #[error(
-        "account {account} has {withheld} withheld in currency {currency}, its open buys and holds need {needed}"
+        "account {account} has {withheld} withheld in currency {currency}, its open orders and holds need {needed}"
     )]
     Withheld {
         /// The owner.
@@ -167,7 +166,7 @@ pub(crate) fn after_command(exchange: &Exchange, input: &Sequenced<'_>) {
         );
     }
     if exchange.orders.len() <= SMALL_STATE_ORDERS
-        && exchange.ledger.accounts.len() <= SMALL_LEDGER
+        && exchange.accounts.opened.len() <= SMALL_LEDGER
         && exchange.ledger.holds.len() <= SMALL_LEDGER
         && input.at.seq.0.is_multiple_of(1 + market_size(exchange) / SMALL_MARKET)
         && let Err(violation) = audit_orders(exchange)
@@ -334,14 +333,11 @@ fn audit_holdings(exchange: &Exchange) -> Result<(), Violation> {
         let kept = open.entry(order.holding.number()).or_default();
         kept.open_orders += 1;
         match order.side() {
-            Side::Buy => {
-                kept.open_buys.0 += order.leaves().0;
-                if market.is_funded() {
-                    *needs.entry((order.view.account, market.currency)).or_default() +=
-                        required_funds(&market, order.funded_at, order.leaves());
-                }
-            }
+            Side::Buy => kept.open_buys.0 += order.leaves().0,
             Side::Sell => kept.open_sells.0 += order.leaves().0,
+        }
+        if let Some((currency, amount)) = order.exposure().withheld(&market, order.leaves()) {
+            *needs.entry((order.view.account, currency)).or_default() += amount;
         }
     }
     for (id, account, instrument, kept) in accounts.holdings() {

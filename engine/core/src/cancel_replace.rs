@@ -7,6 +7,7 @@ use crate::echoes::{EchoId, StringSource};
 use crate::exchange::{CommandContext, Exchange};
 use crate::expiry::{Expiry, Timer};
 use crate::forgetting::{ClOrdIdUse, KnownOrder};
+use crate::ledger::FIRST_ACCOUNT;
 use crate::market_orders::{Taker, Valuation};
 use crate::new_order::Arrival;
 use crate::orders::{LadderKind, Order};
@@ -142,7 +143,7 @@ impl Exchange {
         // A replace states the whole order again, also what is attached to it.
         let echo = self.request_attachments(orig_cl_ord_id, order_echo, context);
         self.echoes.release(std::mem::replace(&mut self.orders.order_mut(slot).echo, echo));
-        let addressee = (session, echo);
+        let (addressee, subject) = ((session, echo), self.orders.order(slot).subject());
         if change.leaves == Qty(0) {
             let mut order = self.remove_order(slot);
             self.accounts.close_order(&market, order.exposure(), order.leaves());
@@ -150,9 +151,10 @@ impl Exchange {
             order.apply_replacement(&change);
             order.view.status = OrderStatus::Filled;
             self.cl_ord_ids.close(id, OrderStatus::Filled, &order.view);
-            self.report_order(
+            self.report_change(
                 context,
                 addressee,
+                subject,
                 &Replaced { order: order.view, orig_cl_ord_id, reserved: [0; 4] },
             );
             self.echoes.release(echo);
@@ -174,9 +176,10 @@ impl Exchange {
             }
             self.accounts.change_open_qty(&market, was, before, Qty(0));
             self.accounts.change_open_qty(&market, is, Qty(0), change.leaves);
-            self.report_order(
+            self.report_change(
                 context,
                 addressee,
+                subject,
                 &Replaced { order: view, orig_cl_ord_id, reserved: [0; 4] },
             );
         } else {
@@ -185,9 +188,10 @@ impl Exchange {
             order.set_cl_ord_id(id, request);
             order.apply_replacement(&change);
             self.accounts.change_open_qty(&market, order.exposure(), Qty(0), order.leaves());
-            self.report_order(
+            self.report_change(
                 context,
                 addressee,
+                subject,
                 &Replaced { order: order.view, orig_cl_ord_id, reserved: [0; 4] },
             );
             self.route_order(&mut order, &market, Arrival::Replaced, context);
@@ -363,6 +367,9 @@ impl Exchange {
         }
         let instrument = self.instruments.get(own.instrument).ok_or(RejectReason::UnknownInstrument)?;
         checks::check_numbers(instrument, &terms, context.timestamp)?;
+        if instrument.market.has_tick_table {
+            self.check_tick_table(&terms, Some(own))?;
+        }
         terms.min_qty = own.min_qty;
         let (qty, cum) = (terms.qty, order.view.cum);
         if qty <= cum && !self.rules.replace_below_filled_ends_the_order() {
@@ -404,29 +411,35 @@ impl Exchange {
         };
         let (side, before) = (terms.side, order.leaves());
         let holding = Accounts::require_account(market.checks).then_some(order.holding);
-        let Valuation { funded_at, value, .. } =
-            if order.is_unpriced() && self.rules.market_buys_pay_their_cost() {
-                let taker = Taker { terms: &terms, limit, participant: order.participant, qty };
-                self.value_market_order(instrument, &taker, false, context)
-            } else {
-                let value = if holding.is_some() { notional_value(market, limit, qty) } else { 0 };
-                Valuation { funded_at: limit, value, cost: 0 }
-            };
+        let Valuation { funded_at, value, .. } = if order.is_unpriced()
+            && self.rules.market_buys_pay_their_cost()
+        {
+            let taker = Taker { terms: &terms, limit, participant: order.participant, fees: order.fees, qty };
+            self.value_market_order(instrument, &taker, false, context)
+        } else {
+            let value = if holding.is_some() { notional_value(market, limit, qty) } else { 0 };
+            Valuation { funded_at: limit, value, cost: 0 }
+        };
         let funded_at = if keeps_priority && order.is_unpriced() { order.funded_at } else { funded_at };
         let request = RiskRequest { side, qty, value, open: leaves, before: Some(before) };
         let number = order.view.account;
-        if let Some(account) = self.accounts.account(number) {
+        let opened = (number >= FIRST_ACCOUNT).then(|| self.opened_trader(number, market)).flatten();
+        if let Some(account) = self.accounts.account(number).or(opened.as_ref()) {
             self.check_permission(market, (number, account), holding, &request)?;
             if holding.is_some() {
-                self.check_risk_limits(account, holding, &request)?;
+                self.check_risk_limits(market, (number, account), holding, &request)?;
             }
         }
         if market.is_funded() {
             match side {
                 Side::Buy => {
-                    let held = required_funds(market, order.funded_at, before);
-                    let more = required_funds(market, funded_at, leaves) - held;
-                    self.accounts.check_money(market, number, more)?;
+                    let held = required_funds(market, order.fees, order.funded_at, before);
+                    let more = required_funds(market, order.fees, funded_at, leaves) - held;
+                    self.accounts.check_money(market.currency, number, more)?;
+                }
+                Side::Sell if market.has_base() => {
+                    let more = market.base_amount(leaves) - market.base_amount(before);
+                    self.accounts.check_money(market.base, number, more)?;
                 }
                 Side::Sell => {
                     let more = i128::from(leaves.0) - i128::from(before.0);

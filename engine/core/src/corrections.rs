@@ -38,13 +38,19 @@ impl Exchange {
             let mut trade = was.report_of(side);
             if self.rules.corrections_change_the_orders() {
                 let extension = self.change_execution(&was, &mut trade, (Price(0), Qty(0)));
-                self.report_order(
+                self.report_change(
                     context,
                     addressee,
+                    (trade.account, trade.instrument),
                     &Extended { body: TradeBusted { trade, act }, extension },
                 );
             } else {
-                self.report_order(context, addressee, &TradeBusted { trade, act });
+                self.report_change(
+                    context,
+                    addressee,
+                    (trade.account, trade.instrument),
+                    &TradeBusted { trade, act },
+                );
             }
         }
         self.restore_prices(was.instrument, was.price, act, context);
@@ -73,13 +79,19 @@ impl Exchange {
                 let extension = self.change_execution(&was, &mut trade, (price, qty));
                 let party = is.party_mut(side);
                 (party.execution, party.told_by) = (context.events.outbound(), LastReport::Correction);
-                self.report_order(
+                self.report_change(
                     context,
                     addressee,
+                    (trade.account, trade.instrument),
                     &Extended { body: TradeCorrected { trade, act }, extension },
                 );
             } else {
-                self.report_order(context, addressee, &TradeCorrected { trade, act });
+                self.report_change(
+                    context,
+                    addressee,
+                    (trade.account, trade.instrument),
+                    &TradeCorrected { trade, act },
+                );
             }
         }
         if let Some(kept) = self.trades.get_mut(trade) {

@@ -61,7 +61,8 @@ impl Exchange {
             }
             let comp_id = found.comp_id;
             if !comp_id.is_empty() {
-                write_event(&mut to, metadata, &SessionNamed { session, comp_id });
+                let login = self.sessions.logins.get(&session).map(AttachmentBuffer::of).unwrap_or_default();
+                write_attached(&mut to, metadata, &SessionNamed { session, comp_id }, login.get());
             }
         }
         for (session, key) in self.sessions.keys.iter() {
@@ -72,7 +73,13 @@ impl Exchange {
             write_attached(&mut to, metadata, &body, AttachmentBuffer::of(&Trusted(token)).get());
         }
         for found in self.instruments.iter() {
-            write_event(&mut to, metadata, &InstrumentDefined { terms: found.terms });
+            let mut attached = AttachmentBuffer::default();
+            self.instruments
+                .markets
+                .get(&found.market.id)
+                .into_iter()
+                .for_each(|market| market.write(&mut attached));
+            write_attached(&mut to, metadata, &InstrumentDefined { terms: found.terms }, attached.get());
         }
         if has_settings {
             settings(self, metadata, &mut to);
@@ -128,16 +135,16 @@ fn write_event<B: EventBody>(to: &mut Vec<u8>, metadata: EventMetadata, body: &B
     write_attached(to, metadata, body, Attachments::NONE);
 }
 
-/// The event with its attachments must fit [`MAX_FRAME_LEN`].
 fn write_attached<B: EventBody>(
     to: &mut Vec<u8>,
     metadata: EventMetadata,
     body: &B,
     attached: Attachments<'_>,
 ) {
-    let mut bytes = [0; MAX_FRAME_LEN];
-    let length = event::write(&mut bytes, metadata, body);
-    let length = attached.append_to(&mut bytes, length);
-    event::set_publisher(&mut bytes[..length], event::PublishingEngine::default());
-    to.extend_from_slice(&bytes[..length]);
+    let (start, mut plain) = (to.len(), [0; MAX_FRAME_LEN]);
+    let length = event::write(&mut plain, metadata, body);
+    to.extend_from_slice(&plain[..length]);
+    to.resize(to.len() + attached.added_len(), 0);
+    attached.append_to(&mut to[start..], length);
+    event::set_publisher(&mut to[start..], event::PublishingEngine::default());
 }

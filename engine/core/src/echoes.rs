@@ -1,5 +1,6 @@
 //! The attachments that orders came with, which every event about them repeats. A trade keeps those of its orders, for a bust.
 
+use wire::attachment::Attachment;
 use wire::{AttachmentBuffer, Attachments, ClOrdId};
 
 /// The attachments of one order.
@@ -81,6 +82,16 @@ impl Echoes {
         keys.iter()
             .filter_map(|key| source.attached_string(*key))
             .for_each(|string| _ = all.add_string(string.as_bytes()));
+        let id = self.keep(all.get());
+        self.scratch = all;
+        id
+    }
+
+    /// The attachments of an order and one more, for one user.
+    pub(crate) fn with_value(&mut self, id: EchoId, value: &impl Attachment) -> EchoId {
+        let mut all = std::mem::take(&mut self.scratch);
+        all.set(self.get(id));
+        all.add(value);
         let id = self.keep(all.get());
         self.scratch = all;
         id

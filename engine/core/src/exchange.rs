@@ -26,6 +26,7 @@ use wire::command::{
     OpenAccount, ResetSeqNums, ResolveHold, ResolveSent, SendMoney, SessionLogon, SessionLogout,
     TransferMoney,
 };
+use wire::customers::Receipt;
 use wire::event::{
     AdministrationRefused, EpochStarted, GatewayOpened, RejectReason, RulesActivated, SessionClosed,
     SessionOpened,
@@ -378,7 +379,7 @@ impl Exchange {
             Command::EpochStart(start) => {
                 self.epoch = input.at.epoch;
                 self.cl_ord_ids.seed(start.nonce ^ start.cluster);
-                self.ledger.seed(start.nonce ^ start.cluster);
+                self.seed_ledger(start.nonce ^ start.cluster);
                 self.begin_history(context.chain);
                 context.events.announce(&EpochStarted {
                     sequencer: start.sequencer,
@@ -403,6 +404,7 @@ impl Exchange {
                 if self.rules.market_orders_name_no_price() && !before.market_orders_name_no_price() {
                     self.separate_market_orders();
                     self.begin_price_states();
+                    self.find_limited_participants();
                 }
                 self.begin_history(context.chain);
                 context.events.announce(&RulesActivated { rules: version.rules, reserved: [0; 4] });
@@ -441,6 +443,15 @@ impl Exchange {
             Command::SetAccountStatus(command) => self.set_account_status(command, context),
             Command::RaiseLimit(command) => self.raise_limit(command, context),
             Command::MoveAccount(command) => self.move_account(command, context),
+        }
+        self.return_receipt(context);
+    }
+
+    /// Adds the receipt of an operator's command to its last event.
+    fn return_receipt(&self, context: &mut CommandContext<'_>) {
+        let is_returned = context.sender.gateway == wire::OPERATORS && self.rules.has_attachments();
+        if let Some(receipt) = is_returned.then(|| context.attachments.value::<Receipt>()).flatten() {
+            context.events.add_to_last(&receipt);
         }
     }
 }
@@ -533,6 +544,14 @@ impl StateMachine for Exchange {
             ExtraCommand::CreateKey(command) => self.create_key(command, context),
             ExtraCommand::RevokeKey(command) => self.revoke_key(command, context),
             ExtraCommand::TrustSession(command) => self.trust_session(command, context),
+            ExtraCommand::CreateCustomer(command) => self.create_customer(command, context),
+            ExtraCommand::OpenAccountFor(command) => self.open_account_for(command, context),
+            ExtraCommand::SetSession(command) => self.set_session(command, context),
+            ExtraCommand::SetFeeTier(command) => self.set_fee_tier(command, context),
+            ExtraCommand::SetMarket(command) => {
+                self.set_market(command, context);
+                crate::audit::after_command(self, input);
+            }
             // Gateways send none under earlier rules.
             ExtraCommand::LedgerBatch(batch) if self.rules.has_ledger_batches() => {
                 self.execute_batch(batch, false, context);
@@ -544,6 +563,7 @@ impl StateMachine for Exchange {
             }
             _ => {}
         }
+        self.return_receipt(context);
     }
 
     fn skip_extra(

@@ -7,9 +7,11 @@ use crate::registry::Registry;
 use book::{Direction, LadderId};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
+use std::collections::BTreeMap;
 use wire::command::{Algorithm, Bands, Checks, InstrumentTerms, Phase, Side};
+use wire::market::{Fees, MarketTerms};
 use wire::terms::{MAX_PRICE, MAX_QTY, MAX_QUANTITY_DECIMALS};
-use wire::{CurrencyId, InstrumentId, ParticipantId, Price, Rules, Symbol};
+use wire::{CurrencyId, InstrumentId, ParticipantId, Price, Qty, Rules, Symbol};
 
 /// The ladders of each instrument: bids, offers, buy stops, sell stops, and orders for the closing auction.
 pub(crate) const LADDER_DIRECTIONS: [Direction; 5] =
@@ -38,17 +40,26 @@ pub(crate) struct MatchingTerms {
     pub(crate) lot: u64,
     /// Smallest units of the currency in the value of one quantity unit at one price unit.
     pub(crate) scale: u64,
-    pub(crate) maker_fee: u32,
-    pub(crate) taker_fee: u32,
+    /// Those of tier 0.
+    pub(crate) fees: Fees,
     pub(crate) lead: ParticipantId,
     pub(crate) currency: CurrencyId,
+    /// The base asset; 0 for none.
+    pub(crate) base: CurrencyId,
+    /// The decimals that it has beyond those of quantities.
+    pub(crate) base_digits: u8,
     pub(crate) lead_share: u8,
     pub(crate) algorithm: Algorithm,
     pub(crate) checks: Checks,
     pub(crate) phase: Phase,
     /// Whether continuous trading has a price corridor.
     pub(crate) has_corridor: bool,
+    /// Whether a new order's price must fit a coarser tick than `tick` somewhere.
+    pub(crate) has_tick_table: bool,
+    pub(crate) has_fee_tiers: bool,
 }
+
+const _: () = assert!(size_of::<MatchingTerms>() == 64);
 
 /// The step of an instrument's prices, which are divided by it with each order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -120,6 +131,23 @@ impl MatchingTerms {
         self.tick.count(price)
     }
 
+    /// Whether its quantities count a currency instead of shares. Then it is funded.
+    #[inline(always)]
+    pub(crate) fn has_base(&self) -> bool {
+        self.base != CurrencyId(0)
+    }
+
+    /// A quantity in the unit of the base asset.
+    #[inline]
+    pub(crate) fn base_amount(&self, qty: Qty) -> i128 {
+        i128::from(qty.0) * i128::from(10_u64.pow(self.base_digits.into()))
+    }
+
+    /// The currencies that its fills move, if it is funded.
+    pub(crate) fn currencies(&self) -> impl Iterator<Item = CurrencyId> + use<> {
+        [self.currency, self.base].into_iter().filter(|currency| *currency != CurrencyId(0))
+    }
+
     /// Whether fills are settled in money and shares.
     pub(crate) fn is_funded(&self) -> bool {
         self.checks == Checks::Funds
@@ -147,6 +175,8 @@ pub(crate) fn are_valid(bands: &Bands) -> bool {
 pub(crate) struct Instruments {
     slots: Registry<Option<Instrument>>,
     by_symbol: HashMap<Symbol, InstrumentId, FxBuildHasher>,
+    /// The terms of those that have more than [`InstrumentTerms`] holds.
+    pub(crate) markets: BTreeMap<InstrumentId, MarketTerms>,
 }
 
 impl Instruments {
@@ -154,6 +184,7 @@ impl Instruments {
         Self {
             slots: Registry::new(limit, None),
             by_symbol: HashMap::with_capacity_and_hasher(limit as usize, FxBuildHasher),
+            markets: BTreeMap::new(),
         }
     }
 
@@ -207,6 +238,36 @@ impl Instruments {
         self.slots.iter().flatten()
     }
 
+    /// All terms of an instrument.
+    pub(crate) fn market_terms(&self, id: InstrumentId) -> Option<MarketTerms> {
+        self.markets.get(&id).copied().or_else(|| Some(MarketTerms::of(&self.get(id)?.terms)))
+    }
+
+    pub(crate) fn is_delisted(&self, id: InstrumentId) -> bool {
+        self.markets.get(&id).is_some_and(|terms| terms.is_delisted)
+    }
+
+    /// Replaces the terms of an instrument. If the grid changes, none of its orders may be on a ladder.
+    pub(crate) fn set_market_terms(&mut self, id: InstrumentId, terms: &MarketTerms, base_digits: u8) {
+        let instrument = self.existing(id);
+        terms.apply_to(&mut instrument.terms);
+        instrument.market = MatchingTerms {
+            tick: Tick::new(terms.grid),
+            lot: terms.lot.0,
+            fees: terms.fees(0),
+            base: terms.base,
+            base_digits,
+            has_tick_table: terms.ticks().iter().any(|band| { band.tick } != terms.grid),
+            has_fee_tiers: terms.fee_tiers().len() > 1,
+            ..instrument.market
+        };
+        if *terms == MarketTerms::of(&instrument.terms) {
+            self.markets.remove(&id);
+        } else {
+            self.markets.insert(id, *terms);
+        }
+    }
+
     /// `ladders` creates its ladders and returns the first. `None` if the number or the symbol is taken, or a value is out of
     /// range. Quantities have decimals under rules 3.
     pub(crate) fn define(
@@ -242,8 +303,11 @@ impl Instruments {
             tick: Tick::new(tick),
             lot: lot.0,
             scale,
-            maker_fee: terms.maker_fee,
-            taker_fee: terms.taker_fee,
+            fees: MarketTerms::of(terms).fees(0),
+            base: CurrencyId(0),
+            base_digits: 0,
+            has_tick_table: false,
+            has_fee_tiers: false,
             lead: lead.participant,
             currency: terms.currency,
             lead_share: lead.share,
@@ -263,6 +327,16 @@ impl Instruments {
         self.slots.mark_used(id.0);
         self.get(id)
     }
+}
+
+/// The decimals that a base asset has beyond those of the instrument's quantities; 0 without one. `None` if it cannot be its base.
+pub(crate) fn base_digits(terms: &InstrumentTerms, base: CurrencyId, accounts: &Accounts) -> Option<u8> {
+    if base == CurrencyId(0) {
+        return Some(0);
+    }
+    let asset =
+        accounts.currency(base).filter(|_| terms.checks == Checks::Funds && base != { terms.currency })?;
+    asset.decimals.checked_sub(terms.quantity_decimals())
 }
 
 /// Smallest units of the currency in the value of one quantity unit at one price unit. `None` if the currency is too coarse, or is

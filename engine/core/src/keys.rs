@@ -1,11 +1,12 @@
 //! API keys, and which session may act for whom: see [`wire::keys`].
 
 use crate::exchange::{CommandContext, Exchange};
+use crate::phases::refuse_extra;
 use crate::registry::Registry;
 use crate::rejections::sender_of;
 use smallvec::{SmallVec, smallvec};
 use std::collections::{BTreeMap, BTreeSet};
-use wire::event::{AdministrationRefused, RejectReason, SessionAssigned};
+use wire::event::{RejectReason, SessionAssigned};
 use wire::extra::{CreateKey, RevokeKey, TrustSession};
 use wire::keys::{ApiKey, LogonToken, Scopes, TokenHash, Trusted};
 use wire::{AttachmentBuffer, Command, ExtraCommandKind, Nanos, ParticipantId, SessionId};
@@ -24,6 +25,7 @@ pub(crate) struct Keys {
     keys: Registry<Key>,
     count: u32,
     used_tokens: BTreeSet<TokenHash>,
+    by_participant: BTreeSet<(ParticipantId, SessionId)>,
     /// The token with which each trusted session must log on.
     pub(crate) trusted: BTreeMap<SessionId, TokenHash>,
     /// The token of each session's last logon, if that had one.
@@ -47,14 +49,30 @@ impl Keys {
         (SessionId::FIRST_KEY.0..).map(SessionId).zip(self.keys.iter())
     }
 
+    /// Revoked and expired ones too: their orders stay.
+    pub(crate) fn of(&self, participant: ParticipantId) -> impl Iterator<Item = SessionId> {
+        let all = (participant, SessionId::FIRST_KEY)..=(participant, SessionId::LAST_KEY);
+        self.by_participant.range(all).map(|(_, key)| *key)
+    }
+
+    /// The number that a new key with this token would get.
+    fn next_number(&self, token: TokenHash) -> Result<SessionId, RejectReason> {
+        match SessionId(SessionId::FIRST_KEY.0 + self.count) {
+            number if number > SessionId::LAST_KEY => Err(RejectReason::BookFull),
+            _ if self.used_tokens.contains(&token) => Err(RejectReason::AlreadyDefined),
+            number => Ok(number),
+        }
+    }
+
+    pub(crate) fn revoke(&mut self, key: SessionId) -> Result<(), RejectReason> {
+        self.keys.get_mut(place(key)).ok_or(RejectReason::OutOfRange)?.state.is_revoked = 1;
+        Ok(())
+    }
+
     fn add(&mut self, key: Key) -> Result<SessionId, RejectReason> {
-        let number = SessionId(SessionId::FIRST_KEY.0 + self.count);
-        if number > SessionId::LAST_KEY {
-            return Err(RejectReason::BookFull);
-        }
-        if !self.used_tokens.insert(key.state.token) {
-            return Err(RejectReason::AlreadyDefined);
-        }
+        let number = self.next_number(key.state.token)?;
+        self.used_tokens.insert(key.state.token);
+        self.by_participant.insert((key.participant, number));
         self.count += 1;
         self.keys.raise(self.count);
         self.keys[place(number)] = key;
@@ -99,19 +117,26 @@ impl Exchange {
     pub(crate) fn create_key(&mut self, command: &CreateKey, context: &mut CommandContext<'_>) {
         let CreateKey { participant, scopes, expires, token, .. } = *command;
         let state = ApiKey { token, expires, scopes, is_revoked: 0 };
+        let created = self.check_new_key(&state, context.timestamp).and_then(|()| {
+            self.accounts.participant(participant).ok_or(RejectReason::UnknownParticipant)?;
+            self.add_key(Key { participant, state })
+        });
+        match created {
+            Ok(key) => self.announce_key_state(key, context),
+            Err(reason) => refuse_extra(ExtraCommandKind::CreateKey, reason, context),
+        }
+    }
+
+    pub(crate) fn check_new_key(&self, state: &ApiKey, now: Nanos) -> Result<(), RejectReason> {
+        let ApiKey { token, scopes, .. } = *state;
         let is_valid = token != TokenHash::NONE
             && scopes != Scopes(0)
             && Scopes::ALL.includes(scopes)
-            && state.is_valid_at(context.timestamp);
-        let created = if !is_valid || !self.rules.has_api_keys() {
-            Err(RejectReason::OutOfRange)
-        } else if self.accounts.participant(participant).is_none() {
-            Err(RejectReason::UnknownParticipant)
-        } else {
-            self.add_key(Key { participant, state })
-        };
-        let done = created.map(|key| (key, AttachmentBuffer::of(&state)));
-        self.announce_key(ExtraCommandKind::CreateKey, done, context);
+            && state.is_valid_at(now);
+        if !is_valid || !self.rules.has_api_keys() {
+            return Err(RejectReason::OutOfRange);
+        }
+        self.sessions.keys.next_number(token).map(|_| ())
     }
 
     pub(crate) fn add_key(&mut self, key: Key) -> Result<SessionId, RejectReason> {
@@ -121,45 +146,28 @@ impl Exchange {
     }
 
     pub(crate) fn revoke_key(&mut self, command: &RevokeKey, context: &mut CommandContext<'_>) {
-        let found = self.sessions.keys.keys.get_mut(place(command.key)).ok_or(RejectReason::OutOfRange);
-        let done = found.map(|key| {
-            key.state.is_revoked = 1;
-            (command.key, AttachmentBuffer::of(&key.state))
-        });
-        self.announce_key(ExtraCommandKind::RevokeKey, done, context);
+        match self.sessions.keys.revoke(command.key) {
+            Ok(()) => self.announce_key_state(command.key, context),
+            Err(reason) => refuse_extra(ExtraCommandKind::RevokeKey, reason, context),
+        }
     }
 
     pub(crate) fn trust_session(&mut self, command: &TrustSession, context: &mut CommandContext<'_>) {
         let TrustSession { session, token, .. } = *command;
-        let done = if self.sessions.get(session).is_some() && self.rules.has_api_keys() {
-            let trusted = &mut self.sessions.keys.trusted;
-            match token {
-                TokenHash::NONE => trusted.remove(&session),
-                token => trusted.insert(session, token),
-            };
-            Ok((session, AttachmentBuffer::of(&Trusted(token))))
-        } else {
-            Err(RejectReason::OutOfRange)
+        if self.sessions.get(session).is_none() || !self.rules.has_api_keys() {
+            return refuse_extra(ExtraCommandKind::TrustSession, RejectReason::OutOfRange, context);
+        }
+        let trusted = &mut self.sessions.keys.trusted;
+        match token {
+            TokenHash::NONE => trusted.remove(&session),
+            token => trusted.insert(session, token),
         };
-        self.announce_key(ExtraCommandKind::TrustSession, done, context);
+        self.announce_session(session, &AttachmentBuffer::of(&Trusted(token)), context);
     }
 
-    fn announce_key(
-        &self,
-        kind: ExtraCommandKind,
-        done: Result<(SessionId, AttachmentBuffer), RejectReason>,
-        context: &mut CommandContext<'_>,
-    ) {
-        match done {
-            Ok((session, attached)) => self.announce_session(session, &attached, context),
-            Err(reason) => {
-                context.events.announce(&AdministrationRefused {
-                    kind: kind as u8,
-                    reason,
-                    reserved: [0; 6],
-                });
-            }
-        }
+    pub(crate) fn announce_key_state(&self, key: SessionId, context: &mut CommandContext<'_>) {
+        let found = self.sessions.keys.get(key).expect("the caller has found it");
+        self.announce_session(key, &AttachmentBuffer::of(&found.state), context);
     }
 
     fn announce_session(

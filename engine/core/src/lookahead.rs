@@ -158,7 +158,7 @@ impl Exchange {
     pub(crate) fn look_ahead(&mut self, Seq(now): Seq) {
         if self.lookahead.announced > now {
             self.read_index(now + INDEX_STEP);
-            self.ledger.look_ahead(now);
+            self.ledger.look_ahead(&self.accounts.opened, now);
             self.read_cl_ord_id(now + CL_ORD_ID_STEP);
             self.read_order(now + ORDER_STEP);
         }

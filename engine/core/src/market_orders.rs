@@ -12,6 +12,7 @@ use book::auction::MarketOrders;
 use book::{Level, Slot};
 use wire::command::{Algorithm, NewOrder, OrderType, Phase, SelfTrade, Side, Terms, TimeInForce};
 use wire::event::{CancelReason, RejectReason};
+use wire::market::Fees;
 use wire::terms::{MAX_PRICE, MAX_QTY};
 use wire::{AccountId, ClOrdId, Money, ParticipantId, Price, Qty};
 
@@ -21,6 +22,7 @@ pub(crate) struct Taker<'a> {
     pub(crate) terms: &'a Terms,
     pub(crate) limit: Price,
     pub(crate) participant: ParticipantId,
+    pub(crate) fees: Fees,
     /// The most that it takes.
     pub(crate) qty: Qty,
 }
@@ -46,8 +48,8 @@ pub(crate) struct Valuation {
 }
 
 /// What a buy pays for fills of this value.
-pub(crate) fn cost(market: &MatchingTerms, value: i128) -> i128 {
-    value + fee(value, market.taker_fee)
+pub(crate) fn cost(fees: Fees, value: i128) -> i128 {
+    value + fee(value, fees.taker)
 }
 
 /// How many whole lots there are in a quantity, which may be beyond any order's.
@@ -133,7 +135,7 @@ impl Exchange {
             Side::Buy => estimate,
         };
         let value = offered.value + notional_value(market, price, Qty(taker.qty.0 - offered.qty.0));
-        Valuation { funded_at, value, cost: cost(market, offered.value) }
+        Valuation { funded_at, value, cost: cost(taker.fees, offered.value) }
     }
 
     /// The quantity of an order for an amount: at its limit, or what the book has for the amount now.
@@ -162,7 +164,10 @@ impl Exchange {
                 let (limit, participant) =
                     (checks::worst_price(instrument, terms), self.sessions.participant(order.session));
                 let qty = Qty(down_to_lot(MAX_QTY.0.into(), market));
-                Ok(self.offered(&Taker { terms, limit, participant, qty }, Some(amount), market, context).qty)
+                let taker =
+                    Taker { terms, limit, participant, fees: self.fees_for(market, participant), qty };
+                // Orders from before a change of the lot can leave an odd quantity.
+                Ok(Qty(down_to_lot(self.offered(&taker, Some(amount), market, context).qty.0.into(), market)))
             }
             // Their price is not known yet, so they could cost more than the amount.
             OrderType::Market | OrderType::Stop => Err(RejectReason::UnsupportedOrder),
@@ -183,16 +188,15 @@ impl Exchange {
     #[inline(never)]
     pub(crate) fn affordable(&self, order: &Order, price: Price, market: &MatchingTerms) -> Qty {
         let available = self.available(order.view.account, market);
-        let can_pay =
-            |lots: u64| cost(market, notional_value(market, price, Qty(lots * market.lot))) <= available;
-        let (mut low, mut high) = (0, order.leaves().0 / market.lot);
-        if can_pay(high) {
+        let can_pay = |qty: u64| cost(order.fees, notional_value(market, price, Qty(qty))) <= available;
+        if can_pay(order.leaves().0) {
             return order.leaves();
         }
+        let (mut low, mut high) = (0, order.leaves().0.div_ceil(market.lot));
         // The fee is rounded, so a division would not be exact.
         while high - low > 1 {
             let middle = low.midpoint(high);
-            (low, high) = if can_pay(middle) { (middle, high) } else { (low, middle) };
+            (low, high) = if can_pay(middle * market.lot) { (middle, high) } else { (low, middle) };
         }
         Qty(low * market.lot)
     }
@@ -215,8 +219,8 @@ impl Exchange {
             if order.funded_at >= price {
                 continue;
             }
-            let more = required_funds(market, price, order.leaves())
-                - required_funds(market, order.funded_at, order.leaves());
+            let more = required_funds(market, order.fees, price, order.leaves())
+                - required_funds(market, order.fees, order.funded_at, order.leaves());
             if more <= self.available(order.view.account, market) {
                 self.accounts.fund_at(self.orders.order_mut(slot), price, market);
             } else {

@@ -112,7 +112,8 @@ impl Exchange {
             return Err(RejectReason::NotLoggedOn);
         }
         match own.scope {
-            MassScope::Participant | MassScope::Everything => Err(RejectReason::UnsupportedOrder),
+            MassScope::Everything => Err(RejectReason::UnsupportedOrder),
+            MassScope::Participant => self.check_participant_scope(own.session),
             MassScope::Instrument if self.instruments.get(own.instrument).is_none() => {
                 Err(RejectReason::UnknownInstrument)
             }
@@ -120,16 +121,30 @@ impl Exchange {
         }
     }
 
-    /// Cancels many of the client's own orders, and those of the sessions with its token.
+    /// Cancels many orders for a client, or rejects the request.
     pub(crate) fn mass_cancel(&mut self, command: &MassCancel, context: &mut CommandContext<'_>) {
         let MassCancel { session, client_seq, scope, instrument, account, cl_ord_id: request, .. } = *command;
         let own = OwnOrders { session, scope, instrument, account };
+        let done = self.check_mass_request(&own, client_seq, context).and_then(|()| match scope {
+            MassScope::Participant => self.cancel_for_participant(command, context),
+            _ => self.cancel_own(&own, request, context),
+        });
+        if let Err(reason) = done {
+            self.report(context, session, &MassCancelRejected { request, scope, reason, reserved: [0; 2] });
+        }
+    }
+
+    /// Cancels the client's own orders, and those of the sessions with its token; now or after a delay.
+    fn cancel_own(
+        &mut self,
+        own: &OwnOrders,
+        request: ClOrdId,
+        context: &mut CommandContext<'_>,
+    ) -> Result<(), RejectReason> {
+        let OwnOrders { session, scope, .. } = *own;
         let delay = context.attachments.value().map(|CancelAfter(ms)| Nanos::from_millis(ms.into()));
-        let is_supported = delay.is_none() || scope == MassScope::Session;
-        let checked = self.check_mass_request(&own, client_seq, context);
-        if let Err(reason) = checked.and(is_supported.then_some(()).ok_or(RejectReason::UnsupportedOrder)) {
-            let body = MassCancelRejected { request, scope, reason, reserved: [0; 2] };
-            return self.report(context, session, &body);
+        if delay.is_some() && scope != MassScope::Session {
+            return Err(RejectReason::UnsupportedOrder);
         }
         let choice = |order: &Order| own.is_in_scope(order).then_some(CancelReason::MassCancel);
         let count = match delay {
@@ -146,6 +161,7 @@ impl Exchange {
             }
         };
         self.report(context, session, &MassCancelled { request, count, scope, reserved: [0; 7] });
+        Ok(())
     }
 
     /// Cancels the orders whose expiry has passed, the earliest first.

@@ -45,7 +45,7 @@ pub(crate) struct MatchSide {
     pub(crate) contra: OrderId,
     pub(crate) liquidity: Liquidity,
     /// The fee rate, in millionths.
-    pub(crate) rate: u32,
+    pub(crate) rate: i32,
 }
 
 impl Exchange {
@@ -118,10 +118,11 @@ impl Exchange {
         if least == Qty(0) {
             return None;
         }
-        let taker = Taker { terms, limit: order.limit, participant: order.participant, qty: least };
+        let taker =
+            Taker { terms, limit: order.limit, participant: order.participant, fees: order.fees, qty: least };
         let found = self.offered(&taker, None, market, context);
         let lacks_money = Self::pays_as_it_trades(order, market)
-            && cost(market, found.value) > self.available(order.view.account, market);
+            && cost(order.fees, found.value) > self.available(order.view.account, market);
         (found.qty < least || lacks_money).then_some(reason)
     }
 
@@ -288,17 +289,23 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) -> bool {
         let matched = Match { trade: self.trades.next(), price, qty };
-        let side = MatchSide { contra: taker.id(), liquidity: Liquidity::Maker, rate: market.maker_fee };
+        let rate = self.orders.order(slot).fees.maker_against(taker.fees);
+        let side = MatchSide { contra: taker.id(), liquidity: Liquidity::Maker, rate };
         let (maker, stays) = self.fill_resting(slot, &matched, &side, market, context);
 
         let before = taker.leaves();
         taker.fill(price, qty);
-        let rate = market.taker_fee;
+        let rate = taker.fees.taker;
         let fee = self.accounts.settle_fill(market, taker.exposure(), before, (price, qty), rate);
         let side = MatchSide { contra: maker.order, liquidity: Liquidity::Taker, rate };
         let taken = self.party(taker, rate, fee, context);
         self.echoes.share(taker.echo);
-        self.report_order(context, taker.addressee(), &fill_report(taker, &matched, &side, fee));
+        self.report_change(
+            context,
+            taker.addressee(),
+            taker.subject(),
+            &fill_report(taker, &matched, &side, fee),
+        );
         for party in [&maker, &taken].into_iter().filter(|party| party.order.is_quote()) {
             self.count_quote_fill(party.session, context.timestamp);
         }
@@ -326,17 +333,14 @@ impl Exchange {
         let order = self.orders.order_mut(slot);
         let before = order.leaves();
         order.fill(matched.price, matched.qty);
-        let (session, exposure) = (order.session, order.exposure());
+        let exposure = order.exposure();
         let fee =
             self.accounts.settle_fill(market, exposure, before, (matched.price, matched.qty), side.rate);
         let order = self.orders.order(slot);
         let party = self.party(order, side.rate, fee, context);
-        self.sessions.report_with(
-            context.events,
-            session,
-            &fill_report(order, matched, side, fee),
-            self.echoes.get(order.echo),
-        );
+        let report = fill_report(order, matched, side, fee);
+        self.report_change(context, order.addressee(), order.subject(), &report);
+        let order = self.orders.order(slot);
         // The trade becomes a user of the attachments, and a filled order ceases to be one.
         if left > Qty(0) {
             self.echoes.share(order.echo);
@@ -351,7 +355,7 @@ impl Exchange {
     }
 
     /// An order as one party of a trade. Its fill report must be the next event.
-    fn party(&self, order: &Order, rate: u32, fee: wire::Money, context: &CommandContext<'_>) -> TradeParty {
+    fn party(&self, order: &Order, rate: i32, fee: wire::Money, context: &CommandContext<'_>) -> TradeParty {
         let (execution, told_by) = if self.rules.corrections_change_the_orders() {
             (context.events.outbound(), LastReport::Fill)
         } else {
@@ -422,7 +426,12 @@ impl Exchange {
                 let before = taker.leaves();
                 taker.reduce(by);
                 self.accounts.change_open_qty(market, taker.exposure(), before, taker.leaves());
-                self.report_order(context, taker.addressee(), &Restated { order: taker.view });
+                self.report_change(
+                    context,
+                    taker.addressee(),
+                    taker.subject(),
+                    &Restated { order: taker.view },
+                );
             }
         }
         SelfTradeAction::Continue
@@ -442,7 +451,7 @@ impl Exchange {
         order.reduce(by);
         let (addressee, exposure, view) = (order.addressee(), order.exposure(), order.view);
         self.accounts.change_open_qty(market, exposure, before, Qty(before.0 - by.0));
-        self.report_order(context, addressee, &Restated { order: view });
+        self.report_change(context, addressee, (view.account, market.id), &Restated { order: view });
     }
 
     /// Applies self-trade prevention to all orders of the same participant on the best level, in the order of time.

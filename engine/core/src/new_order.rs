@@ -11,6 +11,7 @@ use crate::exchange::{CommandContext, Exchange};
 use crate::expiry::Timer;
 use crate::forgetting::ClOrdIdUse;
 use crate::instruments::{Instrument, MatchingTerms};
+use crate::ledger::FIRST_ACCOUNT;
 use crate::market_orders::{Taker, Valuation};
 use crate::orders::{LadderKind, Order, SessionLinks, accepts};
 use crate::settlement::{Exposure, notional_value, required_funds};
@@ -24,6 +25,7 @@ use wire::event::{
     Accepted, CancelReason, Cancelled, OrderStatus, OrderView, RejectReason, Rejected, Triggered,
 };
 use wire::extension::Extended;
+use wire::market::Fees;
 use wire::{
     AccountId, AttachmentKind, ClOrdId, Notional, OrderId, ParticipantId, Price, Qty, Seq, SessionId,
 };
@@ -52,6 +54,7 @@ pub(crate) struct Admission {
     participant: ParticipantId,
     /// Its account's holding in the instrument, if there is one yet.
     holding: HoldingId,
+    fees: Fees,
     /// The money to withhold for it.
     money: i128,
 }
@@ -66,7 +69,7 @@ pub(crate) enum Arrival {
 impl Order {
     /// What its account withholds for it.
     pub(crate) fn exposure(&self) -> Exposure {
-        Exposure { holding: self.holding, side: self.side(), limit: self.funded_at }
+        Exposure { holding: self.holding, side: self.side(), limit: self.funded_at, fees: self.fees }
     }
 }
 
@@ -103,7 +106,7 @@ impl Exchange {
         };
         let echo = self.echoes.insert(context.attachments);
         let mut order = self.open_order(&key, view, echo, &admission, context.seq);
-        self.report_order(context, order.addressee(), &Accepted { order: order.view });
+        self.report_change(context, order.addressee(), order.subject(), &Accepted { order: order.view });
         self.route_order(&mut order, &admission.market, Arrival::New, context);
     }
 
@@ -117,7 +120,8 @@ impl Exchange {
         admission: &Admission,
         now: Seq,
     ) -> Order {
-        let Admission { ref market, limit, funded_at, ladder, participant, holding, money } = *admission;
+        let Admission { ref market, limit, funded_at, ladder, participant, holding, fees, money } =
+            *admission;
         // Its state is set when the order comes to rest, or is closed.
         let cl_ord_id_ref =
             self.cl_ord_ids.insert(key, view.order, ClOrdIdState::Redirect(ClOrdIdRef::NONE), now);
@@ -128,6 +132,7 @@ impl Exchange {
             view,
             limit,
             funded_at,
+            fees,
             echo,
             session: key.session(),
             participant,
@@ -225,6 +230,9 @@ impl Exchange {
         }
         checks::check_numbers(instrument, terms, context.timestamp)?;
         let market = instrument.market;
+        if market.has_tick_table {
+            self.check_tick_table(terms, None)?;
+        }
         if !checks::phase_accepts(market.phase, terms) {
             return Err(RejectReason::NotInThisPhase);
         }
@@ -239,32 +247,50 @@ impl Exchange {
             self.check_share(session, participant)?;
         }
         let found = self.check_room(&market, number, rests, context.seq)?;
-        let account = self.accounts.account(number);
+        let opened;
+        let account = if number < FIRST_ACCOUNT {
+            self.accounts.account(number)
+        } else {
+            opened = self.opened_trader(number, &market);
+            opened.as_ref()
+        };
         self.check_account(market.checks, account, participant)?;
         let (side, qty) = (terms.side, terms.qty);
+        let fees = self.fees_for(&market, participant);
         let requires_account = Accounts::require_account(market.checks);
-        let Valuation { funded_at, value, cost } = if checks::is_unpriced(terms)
-            && self.rules.market_buys_pay_their_cost()
-        {
-            self.value_market_order(instrument, &Taker { terms, limit, participant, qty }, !rests, context)
-        } else {
-            let value = if requires_account { notional_value(&market, limit, qty) } else { 0 };
-            Valuation { funded_at: limit, value, cost: 0 }
-        };
+        let Valuation { funded_at, value, cost } =
+            if checks::is_unpriced(terms) && self.rules.market_buys_pay_their_cost() {
+                self.value_market_order(
+                    instrument,
+                    &Taker { terms, limit, participant, fees, qty },
+                    !rests,
+                    context,
+                )
+            } else {
+                let value = if requires_account { notional_value(&market, limit, qty) } else { 0 };
+                Valuation { funded_at: limit, value, cost: 0 }
+            };
         let request = RiskRequest { side, qty, value, open: qty, before: None };
         let mut money = 0;
         if let Some(account) = account {
             self.check_permission(&market, (number, account), found, &request)?;
             if requires_account {
-                self.check_risk_limits(account, found, &request)?;
+                self.check_risk_limits(&market, (number, account), found, &request)?;
             }
             if market.is_funded() {
                 match side {
                     Side::Buy => {
-                        money = required_funds(&market, funded_at, qty);
-                        self.accounts.check_money(&market, number, money + cost)?;
+                        money = required_funds(&market, fees, funded_at, qty);
+                        self.accounts.check_money(market.currency, number, money + cost)?;
+                    }
+                    Side::Sell if market.has_base() => {
+                        money = market.base_amount(qty);
+                        self.accounts.check_money(market.base, number, money)?;
                     }
                     Side::Sell => self.accounts.check_shares(found, i128::from(qty.0))?,
+                }
+                if number >= FIRST_ACCOUNT {
+                    self.check_balance_places(number, &market)?;
                 }
             }
         }
@@ -272,7 +298,7 @@ impl Exchange {
             return Err(RejectReason::WouldTake);
         }
         let holding = found.unwrap_or(HoldingId::NONE);
-        Ok(Admission { market, limit, funded_at, ladder, participant, holding, money })
+        Ok(Admission { market, limit, funded_at, ladder, participant, holding, fees, money })
     }
 
     /// Refuses an order whose ClOrdID is in use, or may be.
@@ -350,6 +376,9 @@ impl Exchange {
             Some(found) if found.participant != participant => return Err(RejectReason::AccountNotPermitted),
             _ => {}
         }
+        if self.accounts.participant(participant).is_some_and(|found| found.has_stopped_itself) {
+            return Err(RejectReason::ParticipantStopped);
+        }
         self.check_participant(participant)
     }
 
@@ -366,7 +395,7 @@ impl Exchange {
         }
     }
 
-    /// Whether the account has the permission for this order. An account without a holding has no position to close.
+    /// Whether the account has the permission for this order.
     #[inline(always)]
     pub(crate) fn check_permission(
         &self,
@@ -377,7 +406,7 @@ impl Exchange {
     ) -> Result<(), RejectReason> {
         // Where accounts are not checked, the caller has not looked for the holding.
         let known = holding.or_else(|| self.accounts.find_holding(number, market.id));
-        let closes = || holding.is_some_and(|id| checks::only_closes(self.accounts.holding(id), request));
+        let closes = || checks::only_closes(&self.accounts.checked_holding(market, number, holding), request);
         match self.accounts.permission(account, known) {
             Permission::Trade => Ok(()),
             Permission::CloseOnly if closes() => Ok(()),
@@ -389,12 +418,21 @@ impl Exchange {
     #[inline(always)]
     pub(crate) fn check_risk_limits(
         &self,
-        account: &Account,
+        market: &MatchingTerms,
+        (number, account): (AccountId, &Account),
         holding: Option<HoldingId>,
         request: &RiskRequest,
     ) -> Result<(), RejectReason> {
+        let limits = self.accounts.limits(account, holding);
+        if market.has_base() && { limits.position } != Qty(0) {
+            return checks::check_risk_limits(
+                limits,
+                &self.accounts.checked_holding(market, number, holding),
+                request,
+            );
+        }
         let held = holding.map_or(&Holding::NONE, |id| self.accounts.holding(id));
-        checks::check_risk_limits(self.accounts.limits(account, holding), held, request)
+        checks::check_risk_limits(limits, held, request)
     }
 
     /// Whether it is a post-only order that would match now.
@@ -459,8 +497,9 @@ impl Exchange {
         let market = &self.instruments.existing(order.instrument()).market;
         close_order(order, market, reason, &mut self.accounts, &mut self.cl_ord_ids);
         let body = Cancelled { order: order.view, request, reason, reserved: [0; 3] };
-        self.sessions.report_with(context.events, order.session, &body, self.echoes.get(order.echo));
-        self.echoes.release(order.echo);
+        let (addressee, subject) = (order.addressee(), order.subject());
+        self.report_change(context, addressee, subject, &body);
+        self.echoes.release(addressee.1);
         self.session_orders.remove(slot, &mut self.orders);
         self.orders.vacate(slot);
     }
@@ -475,7 +514,7 @@ impl Exchange {
     ) {
         close_order(order, market, reason, &mut self.accounts, &mut self.cl_ord_ids);
         let body = Cancelled { order: order.view, request: ClOrdId::default(), reason, reserved: [0; 3] };
-        self.report_order(context, order.addressee(), &body);
+        self.report_change(context, order.addressee(), order.subject(), &body);
         self.echoes.release(order.echo);
     }
 }

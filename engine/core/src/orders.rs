@@ -13,6 +13,7 @@ use book::{OrderStore, Slot};
 use std::collections::BTreeMap;
 use wire::command::{Side, Terms};
 use wire::event::{OrderStatus, OrderView};
+use wire::market::Fees;
 use wire::{AccountId, ClOrdId, InstrumentId, Notional, OrderId, ParticipantId, Price, Qty, SessionId};
 
 /// Whether an order with this limit would trade at this price.
@@ -43,6 +44,8 @@ pub(crate) struct Order {
     pub(crate) limit: Price,
     /// The price at which money is withheld for a buy: its limit, but see [`crate::market_orders`].
     pub(crate) funded_at: Price,
+    /// The fees under which it was accepted.
+    pub(crate) fees: Fees,
     pub(crate) echo: EchoId,
     pub(crate) session: SessionId,
     /// The session's participant when the order was entered; 0 for none.
@@ -79,6 +82,7 @@ impl Order {
             view,
             limit: Price(0),
             funded_at: Price(0),
+            fees: Fees::default(),
             echo: EchoId::NONE,
             session: SessionId(0),
             participant: ParticipantId(0),
@@ -98,6 +102,11 @@ impl Order {
     /// Where its reports go, and what is attached to them.
     pub(crate) fn addressee(&self) -> (SessionId, EchoId) {
         (self.session, self.echo)
+    }
+
+    /// Its account and its instrument.
+    pub(crate) fn subject(&self) -> (AccountId, InstrumentId) {
+        (self.view.account, self.instrument())
     }
 
     pub(crate) fn terms(&self) -> &Terms {

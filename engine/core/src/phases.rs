@@ -6,7 +6,7 @@ use crate::orders::LadderKind;
 use book::Slot;
 use wire::command::{OperatorAction, Phase, SetPhase, TimeInForce};
 use wire::event::{PhaseChanged, RejectReason};
-use wire::{CommandKind, InstrumentId};
+use wire::{CommandKind, ExtraCommandKind, InstrumentId};
 
 /// The rulebook's table of phase changes.
 fn is_reachable(from: Phase, to: Phase) -> bool {
@@ -47,7 +47,8 @@ impl Exchange {
         act: OperatorAction,
         context: &mut CommandContext<'_>,
     ) -> bool {
-        let Some(instrument) = self.instruments.get(id) else { return false };
+        let is_listed = |_: &_| !self.instruments.is_delisted(id);
+        let Some(instrument) = self.instruments.get(id).filter(is_listed) else { return false };
         let (from, is_ending) = (instrument.market.phase, instrument.prices.call.is_some());
         let is_scheduled = context.is_from_calendar() && self.rules.halts_outlast_the_calendar();
         // A call that would lead to continuous trading becomes the closing auction if that is due first.
@@ -131,4 +132,13 @@ impl Exchange {
 pub(crate) fn refuse_command(kind: CommandKind, reason: RejectReason, context: &mut CommandContext<'_>) {
     let body = wire::event::AdministrationRefused { kind: kind as u8, reason, reserved: [0; 6] };
     context.events.announce(&body);
+}
+
+/// The same for a command of rules 6.
+pub(crate) fn refuse_extra(kind: ExtraCommandKind, reason: RejectReason, context: &mut CommandContext<'_>) {
+    context.events.announce(&wire::event::AdministrationRefused {
+        kind: kind as u8,
+        reason,
+        reserved: [0; 6],
+    });
 }

@@ -3,10 +3,11 @@
 use crate::calls::RunningCall;
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::{Instrument, MatchingTerms};
+use crate::phases::refuse_extra;
 use wire::attachment::LastPrice;
 use wire::auction::PriceControls;
 use wire::command::{OperatorAction, Side};
-use wire::event::{AdministrationRefused, BandsChanged, RejectReason};
+use wire::event::{BandsChanged, RejectReason};
 use wire::extra::SetReference;
 use wire::terms::MAX_PRICE;
 use wire::{AttachmentBuffer, ExtraCommandKind, InstrumentId, Price, Rules, TradeId};
@@ -75,7 +76,7 @@ impl Instrument {
         self.prices.settled = DatedPrice { price: self.last, trade };
     }
 
-    fn announce_bands(&mut self, act: OperatorAction, context: &mut CommandContext<'_>) {
+    pub(crate) fn announce_bands(&mut self, act: OperatorAction, context: &mut CommandContext<'_>) {
         self.terms.bands.reference = self.reference;
         let (instrument, bands) = (self.market.id, self.terms.bands);
         context.events.announce(&BandsChanged { instrument, reserved: [0; 4], bands, act });
@@ -118,8 +119,7 @@ impl Exchange {
             }
             Some(_) => RejectReason::OutOfRange,
         };
-        let kind = ExtraCommandKind::SetReference as u8;
-        context.events.announce(&AdministrationRefused { kind, reason, reserved: [0; 6] });
+        refuse_extra(ExtraCommandKind::SetReference, reason, context);
     }
 
     /// A trade at `former` was busted or corrected: the prices become what the trades that stand make them.

@@ -195,7 +195,7 @@ impl Exchange {
         );
         let mut order = self.open_order(&key, view, echo, &admission, context.seq);
         let unreported = self.unreported(echo);
-        self.report_order(context, (session, unreported), &Accepted { order: view });
+        self.report_change(context, (session, unreported), order.subject(), &Accepted { order: view });
         self.echoes.release(unreported);
         self.route_order(&mut order, &admission.market, Arrival::New, context);
         Ok(())
@@ -210,8 +210,6 @@ impl Exchange {
 
     /// The attachments of a quote, for one event that its session gets no report of.
     fn unreported(&mut self, echo: EchoId) -> EchoId {
-        self.scratch.attached.set(self.echoes.get(echo));
-        self.scratch.attached.add(&Requoted(1));
-        self.echoes.keep(self.scratch.attached.get())
+        self.echoes.with_value(echo, &Requoted(1))
     }
 }

@@ -6,7 +6,7 @@ use crate::forgetting;
 use crate::limits::Limits;
 use crate::phases::refuse_command;
 use wire::CommandKind;
-use wire::command::{EngineLimit, RaiseLimit};
+use wire::command::{EngineLimit, OperatorAction, RaiseLimit};
 use wire::event::{LimitRaised, RejectReason};
 
 /// How much of a limit is used.
@@ -38,6 +38,20 @@ impl Exchange {
         context.events.announce(&LimitRaised { limit, reserved: [0; 3], value, act });
     }
 
+    /// Raises a limit of numbers, if this one is above half of it: operators are warned of a limit that is nearly full.
+    pub(crate) fn make_room_for(
+        &mut self,
+        (limit, number): (EngineLimit, u32),
+        most: u32,
+        act: OperatorAction,
+        context: &mut CommandContext<'_>,
+    ) {
+        let value = (2 * (number + 1)).next_power_of_two().min(most);
+        if value > self.limits.get(limit) {
+            self.raise_limit(&RaiseLimit { limit, reserved: [0; 3], value, act }, context);
+        }
+    }
+
     /// Whether nothing is defined and no session was used.
     fn is_unused(&self) -> bool {
         self.accounts.currencies().next().is_none()
@@ -52,7 +66,7 @@ impl Exchange {
         (exchange.epoch, exchange.rules, exchange.day_began) = (self.epoch, self.rules, self.day_began);
         exchange.cl_ord_ids.seed(self.cl_ord_ids.seed);
         exchange.cl_ord_ids.forgotten = self.cl_ord_ids.forgotten;
-        exchange.ledger.seed(self.ledger.seed);
+        exchange.seed_ledger(self.ledger.seed);
         *self = exchange;
     }
 
@@ -105,6 +119,6 @@ impl Exchange {
         if !self.rules.forgets_old_ids() {
             return self.cl_ord_ids.len();
         }
-        (2 * self.orders.len()).max(self.ledger.used_names() as usize)
+        (2 * self.orders.len()).max(self.names_of_ledger() as usize)
     }
 }

@@ -6,6 +6,7 @@ use crate::registry::Registry;
 use crate::sink::EventSink;
 use std::collections::BTreeMap;
 use wire::command::{MOST_UNMARKED, ResetSeqNums, SequenceNumberRequest, SessionLogon, SessionMark};
+use wire::customers::SessionLogin;
 use wire::event::{CopyOf, RejectReason, SessionNumbers};
 use wire::{
     AccountId, Attachments, CompId, EventBody, EventData, EventKind, Incarnation, Nanos, NodeId,
@@ -135,6 +136,8 @@ pub(crate) struct Sessions {
     /// Which sessions receive copies of others' reports.
     pub(crate) copies: DropCopies,
     pub(crate) keys: Keys,
+    /// How the sessions log on that operators have created.
+    pub(crate) logins: BTreeMap<SessionId, SessionLogin>,
     /// During a request that an agent has sent: whose request it is, and the agent.
     acting: Option<(SessionId, SessionId)>,
 }
@@ -147,6 +150,7 @@ impl Sessions {
             moved: BTreeMap::new(),
             copies: DropCopies::new(),
             keys: Keys::default(),
+            logins: BTreeMap::new(),
             acting: None,
         }
     }

@@ -1,11 +1,13 @@
 //! Funds and settlement: what open orders withhold, and how fills move money, shares and fees.
 
-use crate::accounts::{Accounts, HoldingId};
+use crate::accounts::{Accounts, Holding, HoldingId};
 use crate::instruments::MatchingTerms;
+use crate::ledger::FIRST_ACCOUNT;
 use crate::orders::Order;
 use wire::command::Side;
 use wire::event::RejectReason;
-use wire::{AccountId, Money, Price, Qty};
+use wire::market::Fees;
+use wire::{AccountId, CurrencyId, Money, Price, Qty};
 
 /// What is needed to withhold funds or shares for an order.
 #[derive(Clone, Copy, Debug)]
@@ -14,6 +16,20 @@ pub(crate) struct Exposure {
     pub(crate) side: Side,
     /// The price at which money is withheld for a buy; 0 if it pays from what is available.
     pub(crate) limit: Price,
+    pub(crate) fees: Fees,
+}
+
+impl Exposure {
+    /// The currency and the amount that are withheld while so much is open; `None` where shares are, or nothing.
+    #[inline(always)]
+    pub(crate) fn withheld(&self, market: &MatchingTerms, qty: Qty) -> Option<(CurrencyId, i128)> {
+        match self.side {
+            Side::Buy => market
+                .is_funded()
+                .then(|| (market.currency, required_funds(market, self.fees, self.limit, qty))),
+            Side::Sell => market.has_base().then(|| (market.base, market.base_amount(qty))),
+        }
+    }
 }
 
 /// Price times quantity in the currency's unit.
@@ -28,30 +44,30 @@ pub(crate) fn notional_value(market: &MatchingTerms, price: Price, qty: Qty) -> 
     i128::try_from(value).expect("asserted with the limits: the value of an order is an i128")
 }
 
-/// `rate` millionths of a value, rounded down.
-pub(crate) fn fee(value: i128, rate: u32) -> i128 {
+/// `rate` millionths of a value, rounded towards zero: so a rebate is never more than a fee at the same rate.
+pub(crate) fn fee(value: i128, rate: i32) -> i128 {
     const MILLION: u64 = 1_000_000;
     if rate == 0 {
         return 0;
     }
-    let rate = u64::from(rate);
-    match u64::try_from(value) {
+    match (u64::try_from(value), u64::try_from(rate)) {
         // Whole millions first, so that the product stays within 64 bits and needs no long division.
-        Ok(value) => i128::from(value / MILLION * rate + value % MILLION * rate / MILLION),
-        Err(_) => value * i128::from(rate) / i128::from(MILLION),
+        (Ok(value), Ok(rate)) => i128::from(value / MILLION * rate + value % MILLION * rate / MILLION),
+        _ => {
+            let (million, rate) = (i128::from(MILLION), i128::from(rate));
+            value / million * rate + value % million * rate / million
+        }
     }
-}
-
-/// The money to withhold for an open buy of this value: with the highest fee.
-#[inline(always)]
-fn with_fee(market: &MatchingTerms, value: i128) -> i128 {
-    value + fee(value, market.maker_fee.max(market.taker_fee))
 }
 
 /// The money to withhold for an open buy of this quantity: its value at the worst price, and the highest fee.
 #[inline(always)]
-pub(crate) fn required_funds(market: &MatchingTerms, limit: Price, qty: Qty) -> i128 {
-    if qty == Qty(0) { 0 } else { with_fee(market, notional_value(market, limit, qty)) }
+pub(crate) fn required_funds(market: &MatchingTerms, fees: Fees, limit: Price, qty: Qty) -> i128 {
+    if qty == Qty(0) {
+        return 0;
+    }
+    let value = notional_value(market, limit, qty);
+    value + fee(value, fees.highest())
 }
 
 impl Accounts {
@@ -59,12 +75,26 @@ impl Accounts {
     #[inline(always)]
     pub(crate) fn check_money(
         &self,
-        market: &MatchingTerms,
+        currency: CurrencyId,
         account: AccountId,
         more: i128,
     ) -> Result<(), RejectReason> {
-        let available = self.cash[(account, market.currency)].available;
-        if more > available.0 { Err(RejectReason::InsufficientFunds) } else { Ok(()) }
+        if more > self.available(account, currency) { Err(RejectReason::InsufficientFunds) } else { Ok(()) }
+    }
+
+    /// What the limits and permissions of an account see of it. Its position in a base asset is its balance, wherever that came from.
+    pub(crate) fn checked_holding(
+        &self,
+        market: &MatchingTerms,
+        account: AccountId,
+        id: Option<HoldingId>,
+    ) -> Holding {
+        let mut holding = id.map_or(Holding::NONE, |id| *self.holding(id));
+        if market.has_base() {
+            let cash = self.cash(account, market.base);
+            holding.position = (cash.available.0 + cash.withheld.0) / market.base_amount(Qty(1));
+        }
+        holding
     }
 
     /// Whether the account can deliver so many shares.
@@ -76,7 +106,7 @@ impl Accounts {
         if more > free { Err(RejectReason::InsufficientShares) } else { Ok(()) }
     }
 
-    /// Withholds shares or, for a buy, this money for a new order.
+    /// Withholds shares or this money for a new order.
     #[inline(always)]
     pub(crate) fn open_order(&mut self, market: &MatchingTerms, order: Exposure, qty: Qty, money: i128) {
         let row = &mut self.rows[order.holding.number() as usize];
@@ -85,11 +115,26 @@ impl Accounts {
             Side::Buy => row.holding.open_buys.0 += qty.0,
             Side::Sell => row.holding.open_sells.0 += qty.0,
         }
-        if money != 0 {
-            let cash = &mut self.cash[(row.account, market.currency)];
-            cash.available.0 -= money;
-            cash.withheld.0 += money;
+        let account = row.account;
+        if account >= FIRST_ACCOUNT {
+            // Its balances have their places from now on, so that there is room when it is filled.
+            market.currencies().for_each(|currency| _ = self.cash_mut(account, currency));
         }
+        if money != 0 {
+            self.withhold(
+                account,
+                if order.side == Side::Buy { market.currency } else { market.base },
+                money,
+            );
+        }
+    }
+
+    /// Withholds more, or below zero less.
+    #[inline(always)]
+    fn withhold(&mut self, account: AccountId, currency: CurrencyId, more: i128) {
+        let cash = self.cash_mut(account, currency);
+        cash.available.0 -= more;
+        cash.withheld.0 += more;
     }
 
     /// `qty` is the quantity that was open.
@@ -112,12 +157,11 @@ impl Accounts {
             Side::Sell => &mut row.holding.open_sells,
         };
         open.0 = open.0 - from.0 + to.0;
-        if market.is_funded() && order.side == Side::Buy {
-            let account = row.account;
-            let more = required_funds(market, order.limit, to) - required_funds(market, order.limit, from);
-            let cash = &mut self.cash[(account, market.currency)];
-            cash.available.0 -= more;
-            cash.withheld.0 += more;
+        let account = row.account;
+        if let Some(((currency, after), (_, before))) =
+            order.withheld(market, to).zip(order.withheld(market, from))
+        {
+            self.withhold(account, currency, after - before);
         }
     }
 
@@ -135,7 +179,7 @@ impl Accounts {
         order: Exposure,
         before: Qty,
         (price, qty): (Price, Qty),
-        rate: u32,
+        rate: i32,
     ) -> Money {
         if order.holding == HoldingId::NONE {
             return Money(0);
@@ -145,14 +189,15 @@ impl Accounts {
         let (account, holding) = (row.account, &mut row.holding);
         holding.day_volume += qty.0;
         holding.open_orders -= u32::from(left == Qty(0));
+        let shares = if market.has_base() { 0 } else { i128::from(qty.0) };
         match order.side {
             Side::Buy => {
                 holding.open_buys.0 -= qty.0;
-                holding.position += i128::from(qty.0);
+                holding.position += shares;
             }
             Side::Sell => {
                 holding.open_sells.0 -= qty.0;
-                holding.position -= i128::from(qty.0);
+                holding.position -= shares;
             }
         }
         if !market.is_funded() {
@@ -160,11 +205,18 @@ impl Accounts {
         }
         let value = notional_value(market, price, qty);
         let fee = fee(value, rate);
-        let cash = &mut self.cash[(account, market.currency)];
+        if market.has_base() {
+            let (base, amount) = (self.cash_mut(account, market.base), market.base_amount(qty));
+            match order.side {
+                Side::Buy => base.available.0 += amount,
+                Side::Sell => base.withheld.0 -= amount,
+            }
+        }
+        let cash = self.cash_mut(account, market.currency);
         match order.side {
             Side::Buy => {
-                let released =
-                    required_funds(market, order.limit, before) - required_funds(market, order.limit, left);
+                let released = required_funds(market, order.fees, order.limit, before)
+                    - required_funds(market, order.fees, order.limit, left);
                 let spendable = if order.limit == Price(0) { cash.available.0 } else { released };
                 assert!(spendable >= value + fee, "the money for a fill is withheld, or was found available");
                 cash.withheld.0 -= released;
@@ -184,7 +236,7 @@ impl Accounts {
         holding: HoldingId,
         side: Side,
         (price, qty): (Price, Qty),
-        rate: u32,
+        rate: i32,
         undo: bool,
     ) -> Money {
         if holding == HoldingId::NONE {
@@ -192,16 +244,20 @@ impl Accounts {
         }
         let row = &mut self.rows[holding.number() as usize];
         let gains = (side == Side::Buy) != undo;
-        row.holding.position += if gains { i128::from(qty.0) } else { -i128::from(qty.0) };
+        let (account, sign) = (row.account, if gains { 1 } else { -1 });
+        if market.has_base() {
+            self.cash_mut(account, market.base).available.0 += sign * market.base_amount(qty);
+        } else {
+            row.holding.position += sign * i128::from(qty.0);
+        }
         if !market.is_funded() {
             return Money(0);
         }
-        let account = row.account;
         let value = notional_value(market, price, qty);
         let fee = fee(value, rate);
         let paid = if side == Side::Buy { value + fee } else { fee - value };
         let (paid, taken) = if undo { (-paid, -fee) } else { (paid, fee) };
-        self.cash[(account, market.currency)].available.0 -= paid;
+        self.cash_mut(account, market.currency).available.0 -= paid;
         self.collect_fee(market, taken);
         Money(fee)
     }

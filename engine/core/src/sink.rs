@@ -1,7 +1,11 @@
 //! The events of one command: encoded, numbered, and held until they are published.
 
+use wire::attachment::Attachment;
 use wire::event::EventMetadata;
-use wire::{Attachments, EventBody, MAX_FRAME_LEN, Nanos, Outbound, Position, ReportSeq, SessionId, event};
+use wire::{
+    AttachmentBuffer, Attachments, Event, EventBody, MAX_FRAME_LEN, Nanos, Outbound, Position, ReportSeq,
+    SessionId, event,
+};
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 /// Room for one event, aligned to a cache line. One with long attachments continues in the next ones.
@@ -115,6 +119,20 @@ impl EventSink {
         }
         let length = attachments.append_to(self.buffers[at..].as_mut_bytes(), length);
         self.lengths[last] = u16::try_from(length).expect("an event is at most MAX_MESSAGE_LEN bytes");
+    }
+
+    /// Adds an attachment to the last event, if there is one. It may have others.
+    pub(crate) fn add_to_last(&mut self, value: &impl Attachment) {
+        let Some(event) = self.iter().last().and_then(|bytes| Event::read_verified(bytes).ok()) else {
+            return;
+        };
+        let (mut all, added) = (AttachmentBuffer::default(), event.attachments().added_len());
+        all.set(event.attachments());
+        all.add(value);
+        let last = self.lengths.len() - 1;
+        self.used -= usize::from(self.lengths[last]).div_ceil(MAX_FRAME_LEN) - 1;
+        self.lengths[last] -= added as u16;
+        self.append(all.get());
     }
 
     /// Adds a copy of an earlier event for another session, or an event that an agent gets. `of` says which event or agent it is.

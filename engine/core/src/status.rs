@@ -4,7 +4,7 @@ use crate::cl_ord_ids::{ClOrdIdState, ClosedOrder};
 use crate::exchange::{CommandContext, Exchange};
 use crate::forgetting::{ClOrdIdUse, KnownOrder};
 use crate::mass_cancel::{OrderScope, OwnOrders};
-use wire::command::{CancelOrder, MassStatusRequest, NewOrder, ReplaceOrder, Side, StatusRequest};
+use wire::command::{CancelOrder, MassScope, MassStatusRequest, NewOrder, ReplaceOrder, Side, StatusRequest};
 use wire::event::{
     DoneReported, MassStatusRejected, MassStatusReported, RejectReason, StatusRejected, StatusReported,
 };
@@ -111,7 +111,10 @@ impl Exchange {
         let MassStatusRequest { session, client_seq, scope, instrument, account, request, .. } = *command;
         let own = OwnOrders { session, scope, instrument, account };
         let mut nth = 0;
-        let result = self.check_mass_request(&own, client_seq, context).and_then(|()| {
+        let count = self.check_mass_request(&own, client_seq, context).map(|()| {
+            if scope == MassScope::Participant {
+                return self.list_for_participant((session, request), context);
+            }
             let report = |exchange: &mut Self, slot, total| {
                 nth += 1;
                 let order = exchange.orders.order(slot);
@@ -123,11 +126,10 @@ impl Exchange {
                     &MassStatusReported { order, request, total, nth },
                 );
             };
-            match self.for_each_order(OrderScope::Session(session), |order| own.has(order), report) {
-                0 => Err(RejectReason::UnknownOrder),
-                _ => Ok(()),
-            }
+            self.for_each_order(OrderScope::Session(session), |order| own.has(order), report)
         });
+        let result =
+            count.and_then(|count| if count == 0 { Err(RejectReason::UnknownOrder) } else { Ok(()) });
         if let Err(reason) = result {
             let body = MassStatusRejected { request, instrument, scope, reason, reserved: [0; 2] };
             self.report(context, session, &body);

@@ -18,7 +18,7 @@ pub(crate) struct TradeParty {
     pub(crate) cl_ord_id: ClOrdId,
     pub(crate) echo: EchoId,
     /// The fee rate, in millionths.
-    pub(crate) rate: u32,
+    pub(crate) rate: i32,
     pub(crate) fee: Money,
     /// The event that reported the trade last, and its kind; unknown under rules 1.
     pub(crate) execution: Outbound,

@@ -119,6 +119,12 @@ impl Exchange {
         self.instruments.get(id)
     }
 
+    /// Its base asset, tick table and fee schedule.
+    #[must_use]
+    pub fn market_terms(&self, id: InstrumentId) -> Option<wire::market::MarketTerms> {
+        self.instruments.market_terms(id)
+    }
+
     /// All instruments, by number.
     pub fn instruments(&self) -> impl Iterator<Item = &Instrument> {
         self.instruments.iter()
@@ -180,7 +186,7 @@ impl Exchange {
     /// An account's money in a currency; zero if the account or the currency does not exist.
     #[must_use]
     pub fn cash(&self, account: AccountId, currency: CurrencyId) -> Cash {
-        self.cash_of(account, currency)
+        self.accounts.cash(account, currency)
     }
 
     /// The account of this name: one that a client has opened, or the trading account whose number it is.
@@ -192,7 +198,7 @@ impl Exchange {
     /// What an account may do with its money; `None` if it does not exist.
     #[must_use]
     pub fn account_status(&self, account: AccountId) -> Option<(AccountStatus, Overdraft)> {
-        self.account_terms(account).map(|terms| (terms.status, terms.overdraft))
+        self.accounts.terms(account).map(|terms| (terms.status, terms.overdraft))
     }
 
     /// The account that stands for the cluster to which an account has moved; `None` if it is here.
@@ -204,7 +210,7 @@ impl Exchange {
     /// The name of an account of the ledger.
     #[must_use]
     pub fn account_name(&self, account: AccountId) -> Option<AccountName> {
-        self.ledger.accounts.name(account)
+        self.accounts.opened.name(account)
     }
 
     /// The string of an account's name, which is more than its key if 20 bytes cannot hold it.
@@ -217,7 +223,7 @@ impl Exchange {
 
     /// The accounts that clients have opened, with their names and participants, by number.
     pub fn opened_accounts(&self) -> impl Iterator<Item = (AccountId, AccountName, ParticipantId)> {
-        self.ledger.accounts.iter().map(|(account, name, terms)| (account, name, terms.participant))
+        self.accounts.opened.iter().map(|(account, name, terms)| (account, name, terms.participant))
     }
 
     /// The open holds, in no particular order.

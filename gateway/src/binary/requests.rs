@@ -5,11 +5,11 @@ use crate::fix::requests::{BatchRequest, LedgerRequest, MAX_CANCEL_AFTER_MS, Quo
 use sbe::ledger::{Operation, OperationKind};
 use sbe::session::{Logon, RejectCode};
 use sbe::{ClientMessage, Text};
-use wire::attachment::{Amount, CancelAfter, NamedOrder, OwnSwitch};
+use wire::attachment::{Amount, CancelAfter, KillSwitch, NamedOrder, OwnSwitch};
 use wire::batch::{self, Action, BatchError, Leg, MAX_BATCH_LEGS, MAX_METADATA_LEN, Operations, ValueDate};
 use wire::command::{
     AmountRule, CancelOnDisconnect, CancelOrder, HoldAction, MassCancel, MassScope, MassStatusRequest,
-    NewOrder, OrderType, PostOnly, ReplaceOrder, SelfTrade, Side, StatusRequest, Terms, TimeInForce,
+    NewOrder, OrderType, PostOnly, ReplaceOrder, SelfTrade, Side, StatusRequest, Terms, TimeInForce, Trading,
     TransferMode,
 };
 use wire::extra::{LedgerBatch, MassQuote};
@@ -100,6 +100,17 @@ impl RequestReader<'_> {
                     (false, _) => {}
                     (true, true) => self.attached.add(&OwnSwitch(1)),
                     (true, false) => return Err("ownSwitch goes with delayed".into()),
+                }
+                match (cancel.order_id, cancel.trading) {
+                    (OrderId(0), None) => {}
+                    _ if scope != MassScope::Participant => {
+                        return Err("orderId and trading go with the scope Participant".into());
+                    }
+                    (OrderId(0), Some(trading)) => {
+                        self.attached.add(&KillSwitch((trading == Trading::Stopped).into()))
+                    }
+                    (order, None) => self.attached.add(&NamedOrder(order)),
+                    (_, Some(_)) => return Err("trading is for all orders: orderId must be 0".into()),
                 }
                 let cl_ord_id = self.id("requestId", &cancel.request_id)?;
                 Request::MassCancel(MassCancel {
@@ -275,10 +286,10 @@ fn name(field: &str, text: &[u8]) -> Result<AccountName, Invalid> {
 
 fn subject(scope: MassScope, subject: u32) -> Result<(InstrumentId, AccountId), Invalid> {
     match (scope, subject) {
-        (MassScope::Session, 0) => Ok((InstrumentId(0), AccountId(0))),
+        (MassScope::Session | MassScope::Participant, 0) => Ok((InstrumentId(0), AccountId(0))),
         (MassScope::Instrument, _) => Ok((InstrumentId(subject), AccountId(0))),
         (MassScope::Account, _) => Ok((InstrumentId(0), AccountId(subject))),
-        _ => Err("scope must be Instrument or Account, or Session with a subject of 0".into()),
+        _ => Err("scope must be Instrument or Account, or Session or Participant with a subject of 0".into()),
     }
 }
 

@@ -7,6 +7,7 @@ use archive::SnapshotMetadata;
 use cluster::{EpochInfo, StreamState};
 use node::configuration::Definitions;
 use wire::keys::Trusted;
+use wire::market::MarketTerms;
 use wire::{Attachments, Event, EventData, Nanos, NodeId, Outbound, Position, prelude};
 
 /// The state after all frames and events up to a snapshot's position.
@@ -62,7 +63,7 @@ impl RestoredState {
     fn apply(&mut self, data: &EventData<'_>, attached: Attachments<'_>) {
         let Self { instruments, accounts, definitions, .. } = self;
         apply_definition(data, attached, instruments, accounts);
-        definitions.handle_event(data);
+        definitions.handle_attached(data, attached);
     }
 }
 
@@ -84,7 +85,13 @@ pub(crate) fn apply_definition(
             attached.value().into_iter().for_each(|Trusted(token)| accounts.trust(assigned.session, token));
         }
         EventData::TradingDayBegan(began) => instruments.day_began = began.since,
+        EventData::SessionNamed(named) => {
+            accounts.created.extend(attached.value().map(|login| (named.session, (named.comp_id, login))));
+        }
         _ => {}
+    }
+    if let Some((id, terms)) = MarketTerms::of_event(data, attached) {
+        instruments.change_terms(id, &terms);
     }
 }
 

@@ -4,8 +4,11 @@
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use std::collections::BTreeMap;
+use wire::CompId;
+use wire::customers::SessionLogin;
 use wire::event::{AccountDefined, CurrencyDefined, InstrumentDefined, PhaseChanged, SessionAssigned};
 use wire::keys::TokenHash;
+use wire::market::MarketTerms;
 use wire::terms::{Phase, Purpose};
 use wire::{
     AccountId, CurrencyCode, CurrencyId, InstrumentId, Nanos, ParticipantId, Price, Qty, Rules, SessionId,
@@ -39,6 +42,7 @@ pub(crate) struct Instrument {
     pub(crate) lot: Qty,
     pub(crate) phase: Phase,
     pub(crate) purpose: Purpose,
+    pub(crate) is_delisted: bool,
 }
 
 impl Instrument {
@@ -73,6 +77,7 @@ impl Instruments {
             lot: terms.lot,
             phase: terms.phase,
             purpose: terms.purpose,
+            is_delisted: false,
         };
         self.by_symbol.insert(instrument.symbol, instrument.id);
         self.by_id.insert(instrument.id, instrument);
@@ -94,6 +99,14 @@ impl Instruments {
 
     pub(crate) fn find_currency(&self, code: &[u8]) -> Option<(CurrencyId, Currency)> {
         self.currencies().find(|(_, currency)| currency.code.as_bytes() == code)
+    }
+
+    /// The tick of an instrument with a tick table is that of its lowest prices.
+    pub(crate) fn change_terms(&mut self, id: InstrumentId, terms: &MarketTerms) {
+        if let Some(instrument) = self.by_id.get_mut(&id) {
+            (instrument.tick, instrument.lot) = (terms.tick_at(Price(0)), terms.lot);
+            instrument.is_delisted = terms.is_delisted;
+        }
     }
 
     pub(crate) fn change_phase(&mut self, changed: &PhaseChanged) {
@@ -130,6 +143,8 @@ pub(crate) struct DefaultAccounts {
     accounts: HashMap<ParticipantId, AccountId, FxBuildHasher>,
     /// The sessions that may act for API keys, and the token that each must show.
     trusted: HashMap<SessionId, TokenHash, FxBuildHasher>,
+    /// The sessions that operators have created.
+    pub(crate) created: BTreeMap<SessionId, (CompId, SessionLogin)>,
 }
 
 impl DefaultAccounts {

@@ -10,6 +10,7 @@ use fix::FieldTable;
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
 use wire::Nanos;
+use wire::keys::TokenHash;
 use zeroize::Zeroizing;
 
 /// Limits for connections that have not logged on.
@@ -32,6 +33,8 @@ pub(crate) struct PendingLogons {
     limits: PendingLogonLimits,
     /// Whether a Logon needs a password.
     needs_password: bool,
+    /// The passwords that the log has, by CompID. They are always needed.
+    logged_passwords: BTreeMap<Vec<u8>, TokenHash>,
     connections: BTreeMap<ConnectionId, PendingLogon>,
     /// Connections whose password waits to be checked, in the order of their Logons.
     queue: VecDeque<ConnectionId>,
@@ -93,6 +96,7 @@ impl PendingLogons {
         Self {
             limits,
             needs_password: false,
+            logged_passwords: BTreeMap::new(),
             connections: BTreeMap::new(),
             queue: VecDeque::new(),
             submitted: BTreeMap::new(),
@@ -106,6 +110,11 @@ impl PendingLogons {
     /// Requires a password of every Logon from now on.
     pub(crate) fn require_passwords(&mut self) {
         self.needs_password = true;
+    }
+
+    /// The session with this CompID has this password from now on.
+    pub(crate) fn set_password(&mut self, comp_id: Vec<u8>, password: TokenHash) {
+        self.logged_passwords.insert(comp_id, password);
     }
 
     /// Adds a connection. Returns another one that is to be closed if there are too many.
@@ -178,11 +187,23 @@ impl PendingLogons {
             let refusal = ConnectionRefusal::CertificateMismatch;
             return self.refuse(now, connection, refusal, &credentials.comp_id);
         }
-        if !self.needs_password {
+        let logged = self.logged_passwords.get(&credentials.comp_id).copied();
+        if !self.needs_password && logged.is_none() {
             return self.accept(connection, credentials.comp_id);
         }
         if self.throttle.remaining_wait(now, *address, &credentials.comp_id).is_some() {
             return self.refuse(now, connection, ConnectionRefusal::Throttled, &credentials.comp_id);
+        }
+        if let Some(logged) = logged {
+            // Such a password is random and long, so its hash is a fast one.
+            let is_right = logged == TokenHash::of_token(credentials.password.expose());
+            self.submitted
+                .insert(connection, SubmittedCheck { address: *address, comp_id: credentials.comp_id });
+            return self.handle_verdict(
+                now,
+                connection,
+                if is_right { PasswordVerdict::Passed } else { PasswordVerdict::Wrong },
+            );
         }
         *state = LogonState::Queued(credentials);
         self.queue.push_back(connection);
@@ -281,7 +302,9 @@ impl PendingLogons {
     fn accept(&mut self, connection: ConnectionId, comp_id: Vec<u8>) -> LogonDecision {
         match self.connections.remove(&connection) {
             Some(PendingLogon { address, received, certified, .. }) => {
-                let is_authenticated = self.needs_password || certified.is_some();
+                let is_authenticated = self.needs_password
+                    || certified.is_some()
+                    || self.logged_passwords.contains_key(&comp_id);
                 LogonDecision::Accept(IdentifiedConnection { address, is_authenticated, comp_id, received })
             }
             None => LogonDecision::Wait,

@@ -70,6 +70,9 @@ impl ClientSessions {
         } = known;
         (self.last_event, self.instruments, self.accounts) = (outbound, instruments, accounts);
         self.used_ids.set_known_owners(at.seq);
+        for session in self.accounts.created.keys().copied().collect::<Vec<_>>() {
+            self.handle_created(stamp, session);
+        }
         (self.definitions, self.day_began) = (definitions, self.instruments.day_began);
         // Under rules 1 the snapshot does not tell when a day ended: that may have been just before it.
         self.ids_known_since = if self.day_began == Nanos(0) { stamp } else { self.day_began };
@@ -136,7 +139,7 @@ impl ClientSessions {
         }
         if !is_only_report {
             apply_definition(&data, event.attachments(), &mut self.instruments, &mut self.accounts);
-            self.definitions.handle_event(&data);
+            self.definitions.handle_attached(&data, event.attachments());
         }
         match data {
             EventData::GatewayOpened(opened) => self.handle_gateway_opened(GatewayInstance {
@@ -146,6 +149,7 @@ impl ClientSessions {
             EventData::PhaseChanged(changed) => {
                 self.report_phase(now, changed.instrument, event.attachments().value());
             }
+            EventData::SessionNamed(named) => self.handle_created(now, named.session),
             EventData::DayEnded(_) => self.day_began = header.timestamp,
             _ => {}
         }

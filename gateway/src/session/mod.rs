@@ -8,6 +8,7 @@
 //! | `events` | what the exchange answers: events become reports |
 //! | `logons`, `logouts` | how a session begins and ends |
 //! | `client` | the state of one session |
+//! | `created` | sessions that the log has, and the configuration does not |
 //! | `delivery` | which reports a client has got, and which it has missed |
 //! | `poss_dup` | requests that a client sends again |
 //! | `refusal_log` | refusals of this gateway, recorded for the next one |
@@ -18,6 +19,7 @@
 
 mod binary;
 mod client;
+mod created;
 mod customers;
 mod delivery;
 mod events;
@@ -40,12 +42,12 @@ use crate::logon::duplicates::DuplicateLogons;
 use crate::logon::pending::{PendingLogonLimits, PendingLogons};
 use crate::logon::refusals::ConnectionRefusal;
 use archive::ReportRange;
-use calendar::{ResetPolicy, SessionSchedule};
+use calendar::SessionSchedule;
 use client::ClientSession;
 use cluster::GatewayInstance;
 use cluster::status::Overload;
 use customers::CustomerQuotas;
-use fix::{Config, MemoryOutbox, Version};
+use fix::Version;
 use hashbrown::HashMap;
 use held::HeldSessions;
 use node::Configuration;
@@ -57,7 +59,7 @@ use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::net::IpAddr;
 use std::sync::Arc;
 use subscriptions::PhaseSubscriptions;
-use wire::command::{CancelOnDisconnect, SelfTrade};
+use wire::command::CancelOnDisconnect;
 use wire::{Incarnation, Nanos, NodeId, Outbound, ReportSeq, SessionId};
 
 /// The number of a client's TCP connection. It is never used again.
@@ -155,6 +157,8 @@ pub struct SessionsConfig {
 /// The sessions of all clients. A session goes by its index in `clients`.
 pub struct ClientSessions {
     commands: CommandSender,
+    /// Without its clients: for those that are added later.
+    config: SessionsConfig,
     /// The latest incarnation of this gateway in the committed log.
     latest_incarnation: Incarnation,
     comp_id: String,
@@ -217,25 +221,16 @@ impl ClientSessions {
     /// Begins without an incarnation: events are taken, and clients are refused.
     #[must_use]
     pub fn new(config: &SessionsConfig) -> Self {
-        let fix_config = |client: &ClientConfig| Config {
-            version: client.version,
-            heartbeat_limits_secs: config.heartbeat_limits_secs,
-            logon_timeout: config.pending_logons.logon_timeout,
-            reset_on_logon: client.schedule.reset == ResetPolicy::Logon,
-            resends_in_pieces: true,
-            ..Config::acceptor(&config.comp_id, &client.comp_id)
-        };
         let clients: Vec<_> = config
             .clients
             .iter()
             .enumerate()
             .map(|(index, client)| {
-                let outbox = MemoryOutbox::new(config.resend_bytes, config.resend_messages);
                 let self_trade = config.cluster.as_ref().and_then(|cluster| {
                     let session = cluster.sessions.get(index)?;
                     cluster.extensions.self_trade.get(&session.participant).copied()
                 });
-                ClientSession::new(client, fix_config(client), outbox, self_trade.unwrap_or(SelfTrade::Allow))
+                config.session_of(client, self_trade)
             })
             .collect();
         Self {
@@ -245,6 +240,7 @@ impl ClientSessions {
                 attached: Default::default(),
                 long_frame: Vec::new(),
             },
+            config: SessionsConfig { clients: Vec::new(), ..config.clone() },
             latest_incarnation: Incarnation(0),
             comp_id: config.comp_id.clone(),
             is_open: false,

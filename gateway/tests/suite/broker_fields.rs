@@ -118,3 +118,36 @@ fn a_dead_mans_switch_cancels_unless_it_is_renewed() {
     }
     harness.expect_message(0, "150=4|11=a");
 }
+
+#[test]
+fn a_session_lists_cancels_and_stops_the_orders_of_its_participant() {
+    let mut harness = harness(Version::Fix44);
+    let long = "an-id-that-twenty-bytes-cannot-hold";
+    harness.send(1, "D", &format!("50=ANNA|11={long}|55=ABC|54=5|38=5|40=2|44=10"));
+    harness.settle();
+    let number = harness.expect_message(1, "150=0").get(37).to_owned();
+    let listed = expect_answer(
+        &mut harness,
+        "AF",
+        "50=RISK|584=all|585=7|5041=Y",
+        &format!("150=I|11={long}|54=5|57=RISK"),
+    );
+    assert_eq!(listed.get(37), number);
+
+    for wrong in
+        ["530=7|37=1", "530=7|5042=Y", "530=1|55=ABC|5041=Y", "530=7|5041=Y|37=x", "530=7|5041=Y|5029=10"]
+    {
+        expect_answer(&mut harness, "q", &format!("11=no|{wrong}"), "35=r|531=0");
+    }
+    expect_answer(&mut harness, "q", "11=q0|530=7|5041=Y|37=0", "35=r|531=0");
+    expect_answer(&mut harness, "q", "11=q1|530=7", "35=r|531=7|533=0");
+    expect_answer(&mut harness, "q", &format!("11=q2|530=7|5041=Y|37={number}"), "35=r|531=7|533=1");
+    harness.expect_message(1, &format!("150=4|11={long}|57=ANNA"));
+
+    for (switch, id, answer) in [('Y', "a", "150=8"), ('N', "b", "150=0")] {
+        expect_answer(&mut harness, "q", &format!("11=k{id}|530=7|5041=Y|5042={switch}"), "35=r|531=7");
+        harness.order(1, id, 1, 2, "10.00");
+        harness.settle();
+        harness.expect_message(1, answer);
+    }
+}

@@ -77,7 +77,7 @@ pub(crate) fn check(args: &CheckArgs) -> anyhow::Result<()> {
 }
 
 /// The definitions of the log up to its last event, from the first logger that answers.
-fn definitions(configuration: &Configuration) -> anyhow::Result<(Definitions, Outbound)> {
+pub(super) fn definitions(configuration: &Configuration) -> anyhow::Result<(Definitions, Outbound)> {
     let mut reasons = Vec::new();
     for logger in configuration.event_peers() {
         match of_logger(logger) {
@@ -128,7 +128,7 @@ fn add_events(
         let event = Event::read(event)?;
         // An event of a later release may be unknown.
         if let Ok(happening) = event.data() {
-            log.handle_event(&happening);
+            log.handle_attached(&happening, event.attachments());
         }
         *last = event.header().outbound;
         bytes = &bytes[length.next_multiple_of(align).min(bytes.len())..];

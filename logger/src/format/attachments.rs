@@ -2,7 +2,7 @@
 
 use super::Utc;
 use std::fmt;
-use wire::attachment::{Amount, CancelAfter, LastPrice, NamedOrder, ShortSale};
+use wire::attachment::{Amount, CancelAfter, KillSwitch, LastPrice, NamedOrder, ShortSale};
 use wire::auction::{Call, Corridor, PriceControls};
 use wire::text::Printable;
 use wire::{AttachmentKind, Attachments, ClOrdId};
@@ -42,11 +42,15 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     if attached.get(AttachmentKind::OwnSwitch).is_some() {
         f.write_str("; the sender's own switch")?;
     }
+    if let Some(KillSwitch(is_on)) = attached.value() {
+        write!(f, "; the participant's own kill switch is {}", if is_on == 0 { "off" } else { "on" })?;
+    }
     if attached.get(AttachmentKind::Renumber).is_some() {
         f.write_str("; report numbers may begin again")?;
     }
     strings(f, attached)?;
     super::keys::attachments(f, attached)?;
+    super::markets::attachments(f, attached)?;
     super::quotes::attachments(f, attached)?;
     super::batches::attachments(f, attached)
 }

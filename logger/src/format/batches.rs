@@ -156,6 +156,11 @@ fn action(f: &mut fmt::Formatter<'_>, action: Action<'_>) -> fmt::Result {
             )
         }
         Action::Describe(body) => write!(f, "set the metadata of {:?}", body.account),
+        Action::AddKey(body) => {
+            f.write_str("create an API key: ")?;
+            super::keys::terms(f, body.token, body.scopes, body.expires)
+        }
+        Action::RemoveKey(body) => write!(f, "revoke API key {}", { body.key }),
         Action::Link(body) => {
             write!(f, "link {:?} from {} to {}", body.via, link(body.expected), link(body.next))
         }

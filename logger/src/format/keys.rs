@@ -24,7 +24,12 @@ pub(super) fn trust(f: &mut fmt::Formatter<'_>, body: &TrustSession) -> fmt::Res
     write!(f, "{}", shared::operator(act))
 }
 
-fn terms(f: &mut fmt::Formatter<'_>, token: TokenHash, scopes: Scopes, expires: Nanos) -> fmt::Result {
+pub(super) fn terms(
+    f: &mut fmt::Formatter<'_>,
+    token: TokenHash,
+    scopes: Scopes,
+    expires: Nanos,
+) -> fmt::Result {
     write!(f, "token hash {token}, may {scopes}")?;
     if expires == Nanos(0) { Ok(()) } else { write!(f, ", expires {}", Utc(expires)) }
 }

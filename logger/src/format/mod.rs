@@ -8,6 +8,7 @@ mod batches;
 mod commands;
 mod events;
 mod keys;
+mod markets;
 mod quotes;
 mod shared;
 mod tables;

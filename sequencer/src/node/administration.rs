@@ -8,6 +8,7 @@ use bus::Transport;
 use calendar::{CalendarStep, ScheduledStep};
 use cluster::OperatorCommand;
 use node::FoundingCommand;
+use node::configuration::Entry;
 use wire::command::{EndDay, OperatorAction, Phase, SetPhase};
 use wire::{AnyCommand, Command, CommandKind, InstrumentId, Nanos, OperatorName, ReasonText, Rules};
 
@@ -161,6 +162,15 @@ impl<T: Transport> SequencerNode<T> {
                 tracing::warn!(
                     "new in the configuration: {name} has more than 12 decimals, which need rules version 6. It is not defined, and \
                      neither are the new entries after it. Activate the rules, then add it: lockstep rules 6; lockstep define {define}"
+                );
+                break;
+            }
+            let has_market = matches!(addition.entry, Entry::Instrument(id) if configuration.extensions.markets.contains_key(&id));
+            if has_market && !leader.rules.has_assets() {
+                tracing::warn!(
+                    "new in the configuration: {name} has a base asset, ticks, a rebate or fee_tiers, which need rules version 6. It is \
+                     not defined, and neither are the new entries after it. Activate the rules, then add it: lockstep rules 6; lockstep \
+                     define {define}"
                 );
                 break;
             }

@@ -18,6 +18,7 @@ use orders::{Books, Inconsistent, OrderQueue, Touched, keeps_priority};
 use rustc_hash::FxBuildHasher;
 use wire::command::AdoptedHistory;
 use wire::event::{Accepted, Cancelled, Liquidity, PhaseChanged, Replaced, Restated, TradeSide, Triggered};
+use wire::market::MarketTerms;
 use wire::terms::{Phase, Side, Terms};
 use wire::{Event, EventData, InstrumentId, Nanos, OrderId, Price, Qty, TradeId};
 
@@ -115,6 +116,11 @@ impl Feed {
             self.emit(0, |head| SystemEvent { head, event: b'O' });
         }
         self.translate(&data, &change, old_terms);
+        if let Some((instrument, _)) = MarketTerms::of_event(&data, event.attachments())
+            && matches!(data, EventData::BandsChanged(_))
+        {
+            self.repeat_directory(instrument);
+        }
         self.display_settled();
         self.print_imbalances();
         Ok(change)
@@ -232,6 +238,15 @@ impl Feed {
             }
             EventData::EpochStarted(body) if body.adopted == AdoptedHistory::MayLack => self.session += 1,
             _ => {}
+        }
+    }
+
+    /// Sends the instrument's directory message again, whose lot may have changed.
+    fn repeat_directory(&mut self, instrument: InstrumentId) {
+        let terms = self.books().instrument(instrument).map(|found| found.terms);
+        if let Some((listing, terms)) = self.listings.get(&instrument).zip(terms) {
+            let directory = listing.directory(Head::new(listing.locate, self.time), &terms);
+            self.emit(listing.locate, |_| directory);
         }
     }
 

@@ -222,7 +222,9 @@ impl Listing {
     pub(crate) fn scaled(&self, price: Price) -> Option<Number> {
         // Prices have 40 bits, and the scale at most 14.
         let scaled = u64::try_from(price.0 * self.scale.0 / self.scale.1).ok()?;
-        (scaled <= self.max_number()).then_some(Number(scaled))
+        // A tick can become finer than the decimals that the listing has begun with.
+        let is_exact = price.0 % self.scale.1 == 0;
+        (is_exact && scaled <= self.max_number()).then_some(Number(scaled))
     }
 
     /// A quantity, limited to what the field can hold.

@@ -52,6 +52,7 @@ impl Persist for LogKey {
             Self::OrderUpdates(session) => (7_u8, session).save(to),
             Self::Postings(participant) => (8_u8, participant).save(to),
             Self::Details => 9_u8.save(to),
+            Self::Audit => 10_u8.save(to),
         }
     }
 
@@ -67,6 +68,7 @@ impl Persist for LogKey {
             7 => Self::OrderUpdates(from.read()?),
             8 => Self::Postings(from.read()?),
             9 => Self::Details,
+            10 => Self::Audit,
             _ => return Err(wrong),
         })
     }
@@ -115,8 +117,10 @@ impl Ledger {
             held: from.read()?,
             shares: from.read()?,
             corrected: from.read()?,
-            movements: Vec::new(),
+            ..Self::default()
         };
+        self.by_owner = self.accounts.iter().map(|(account, owner)| (*owner, *account)).collect();
+        self.sessions = self.owners.iter().map(|(session, owner)| (*owner, *session)).collect();
         Ok(())
     }
 }
@@ -159,6 +163,10 @@ impl ExchangeState {
         self.wallet.sent.links.save(to);
         self.keyring.save(to);
         self.serves_customers.save(to);
+        self.ledger.markets.save(to);
+        self.ledger.by_owner.save(to);
+        self.ledger.house.save(to);
+        self.directory.save(to);
     }
 
     /// The part that checkpoints with short postings have too.
@@ -223,6 +231,8 @@ impl ExchangeState {
             (self.history.tails, self.history.missing_until) = from.read()?;
             self.wallet.sent.links = from.read()?;
             (self.keyring, self.serves_customers) = from.read()?;
+            (self.ledger.markets, self.ledger.by_owner) = from.read()?;
+            (self.ledger.house, self.directory) = from.read()?;
         }
         ensure!(self.serves_customers || !needs_customers, "it does not have the past of all API keys");
         from.finish()?;

@@ -11,7 +11,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 use wire::event::{Liquidity, OrderStatus, OrderView};
 use wire::terms::{self, InstrumentTerms, PostOnly, Terms};
-use wire::{ClOrdId, InstrumentId, Nanos, Notional, Price, Qty, SessionId};
+use wire::{AccountId, ClOrdId, InstrumentId, Nanos, Notional, Price, Qty, SessionId};
 
 pub(crate) use fix::amount::format as amount;
 
@@ -221,6 +221,8 @@ pub(crate) struct Order {
     pub(crate) average_price: Option<String>,
     /// Where it is in its life.
     pub(crate) status: Status,
+    /// The account that trades, by its name or number.
+    pub(crate) account: Option<String>,
 }
 
 impl Order {
@@ -234,8 +236,12 @@ impl Order {
     }
 
     /// An order that is about to be entered.
-    pub(crate) fn requested(terms: Terms, entered_as: ClOrdId, state: &ExchangeState) -> Self {
-        Self::new(&unplaced(terms, entered_as), entered_as, Nanos(0), state)
+    pub(crate) fn requested(
+        terms: Terms,
+        (entered_as, account): (ClOrdId, AccountId),
+        state: &ExchangeState,
+    ) -> Self {
+        Self::new(&OrderView { account, ..unplaced(terms, entered_as) }, entered_as, Nanos(0), state)
     }
 
     pub(crate) fn new(view: &OrderView, entered_as: ClOrdId, since: Nanos, state: &ExchangeState) -> Self {
@@ -261,6 +267,7 @@ impl Order {
             remaining_quantity: decimals.qty_text(view.leaves),
             average_price: average,
             status: view.status.into(),
+            account: ({ view.account } != AccountId(0)).then(|| state.wallet.name(view.account)),
         }
     }
 }
@@ -530,67 +537,6 @@ impl Bar {
         }
     }
 }
-
-/// What can be traded.
-#[derive(Clone, Debug, Serialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct Listing {
-    /// Its symbol.
-    pub(crate) symbol: String,
-    /// The currency that it is paid in, if it is here.
-    pub(crate) currency: Option<String>,
-    /// Digits behind the point of its prices.
-    pub(crate) price_decimals: u8,
-    /// Digits behind the point of its quantities.
-    pub(crate) quantity_decimals: u8,
-    /// Prices are multiples of this.
-    pub(crate) tick: String,
-    /// Quantities are multiples of this.
-    pub(crate) lot: String,
-    /// The phase of trading that it is in.
-    pub(crate) phase: Phase,
-    /// The price of its last trade.
-    pub(crate) last_price: Option<String>,
-    /// The lowest price at which a new order can sell now, if there is such a limit.
-    pub(crate) lowest_price: Option<String>,
-    /// The highest price at which a new order can buy now, if there is such a limit.
-    pub(crate) highest_price: Option<String>,
-    /// The fee of an order that rested before it was filled, as a share of the trade's value.
-    pub(crate) maker_fee: String,
-    /// The fee of an order that was filled on entry or in an auction, as a share of the trade's value.
-    pub(crate) taker_fee: String,
-    /// Whether it is there to try things out.
-    pub(crate) test: bool,
-}
-
-impl Listing {
-    pub(crate) fn of(instrument: &Instrument, state: &ExchangeState) -> Self {
-        let InstrumentTerms { symbol, price_decimals, tick, lot, phase, currency, purpose, .. } =
-            instrument.terms;
-        let InstrumentTerms { maker_fee, taker_fee, .. } = instrument.terms;
-        let [lowest, highest] = price_limits(instrument);
-        let decimals = Decimals::of(&instrument.terms);
-        let price = |price: Price| decimals.price_text(price);
-        Self {
-            symbol: symbol.to_string(),
-            currency: state.ledger.currency(currency).map(|currency| currency.code.to_string()),
-            price_decimals,
-            quantity_decimals: decimals.qty,
-            tick: price(tick),
-            lot: decimals.qty_text(lot),
-            phase: phase.into(),
-            last_price: (instrument.last != Price(0)).then(|| price(instrument.last)),
-            lowest_price: lowest.map(price),
-            highest_price: highest.map(price),
-            maker_fee: amount(maker_fee, FEE_DECIMALS),
-            taker_fee: amount(taker_fee, FEE_DECIMALS),
-            test: purpose == terms::Purpose::Testing,
-        }
-    }
-}
-
-/// Fees are millionths of a value.
-const FEE_DECIMALS: u8 = 6;
 
 /// The lowest price at which a new order can sell now and the highest at which one can buy, as far as bands and
 /// collar limit them.

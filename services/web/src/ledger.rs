@@ -2,9 +2,11 @@
 //! (docs/MATCHING.md, section 7).
 
 use crate::history::{AccountMovement, MovementKind};
+use crate::markets::Markets;
 use orders::{Instrument, OrderManager, RestingOrder};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use wire::event::{Event, EventData, Filled, HoldResolved, MoneyTransferred, TradeSide};
+use wire::market::{Balances, HouseFees};
 use wire::terms::{Checks, InstrumentTerms, Side, Transfer, TransferMode};
 use wire::{
     AccountId, CurrencyCode, CurrencyId, InstrumentId, Money, Nanos, ParticipantId, Price, Qty, SessionId,
@@ -37,6 +39,15 @@ pub struct Ledger {
     pub(crate) corrected: Option<(TradeId, Price, Qty)>,
     /// What the last event changed.
     pub(crate) movements: Vec<AccountMovement>,
+    /// What its trade has changed of an opened account's money, without the balances.
+    pub(crate) settlements: Vec<AccountMovement>,
+    pub(crate) markets: Markets,
+    /// The accounts of the configuration, and the opened ones that have had an order.
+    pub(crate) by_owner: BTreeSet<(ParticipantId, AccountId)>,
+    /// `owners`, by participant.
+    pub(crate) sessions: BTreeSet<(ParticipantId, SessionId)>,
+    /// Deposits less withdrawals, and the balance of the house account `fees`.
+    pub(crate) house: BTreeMap<CurrencyId, (i128, i128)>,
 }
 
 /// Why an account changes.
@@ -47,16 +58,51 @@ struct Cause {
     trade: TradeId,
 }
 
+impl Cause {
+    /// `None` if nothing has changed.
+    fn movement(
+        self,
+        account: AccountId,
+        (currency, instrument): (CurrencyId, InstrumentId),
+        amount: i128,
+        balance: i128,
+    ) -> Option<AccountMovement> {
+        let (Self { at, kind, trade }, reserved) = (self, [0; 5]);
+        (amount != 0).then_some(AccountMovement {
+            at,
+            account,
+            instrument,
+            currency,
+            kind,
+            reserved,
+            amount,
+            balance,
+            trade,
+        })
+    }
+}
+
 impl Ledger {
     /// Applies the next event. `orders` must not have applied it yet.
     pub fn apply(&mut self, event: &Event<'_>, orders: &OrderManager) {
         let header = event.header();
         self.movements.clear();
+        self.settlements.clear();
         let Ok(data) = event.data() else { return };
         if header.copied().is_some() {
             return;
         }
         let at = header.timestamp;
+        self.markets.apply((event, &data), || self.owners.get(&{ header.session }).copied(), orders);
+        if let EventData::MoneyMoved(body) = data {
+            let (deposited, fees) = self.house.entry(body.currency).or_default();
+            let amount = if body.direction == Transfer::Deposit { body.amount.0 } else { -body.amount.0 };
+            if event.attachments().value::<HouseFees>().is_some() {
+                *fees -= amount
+            } else {
+                *deposited += amount
+            }
+        }
         let transfer = |direction| {
             let kind = match direction {
                 Transfer::Deposit => MovementKind::Deposit,
@@ -71,12 +117,22 @@ impl Ledger {
             }
             EventData::AccountDefined(body) => {
                 self.accounts.insert(body.account, body.participant);
+                self.by_owner.insert((body.participant, body.account));
+            }
+            EventData::Accepted(body) if event.attachments().value::<Balances>().is_some() => {
+                self.by_owner
+                    .extend(self.participant_of(header.session).map(|owner| (owner, body.order.account)));
             }
             EventData::SessionAssigned(body) => {
-                match body.participant {
-                    ParticipantId(0) => self.owners.remove(&{ body.session }),
-                    participant => self.owners.insert(body.session, participant),
-                };
+                let (session, participant) = (body.session, body.participant);
+                self.owners
+                    .remove(&session)
+                    .into_iter()
+                    .for_each(|before| _ = self.sessions.remove(&(before, session)));
+                if participant != ParticipantId(0) {
+                    self.owners.insert(session, participant);
+                    self.sessions.insert((participant, session));
+                }
             }
             EventData::MoneyMoved(body) if self.accounts.contains_key(&{ body.account }) => {
                 let has = { body.available }.0 + { body.withheld }.0;
@@ -161,42 +217,26 @@ impl Ledger {
         self.owners.get(&session).copied()
     }
 
+    /// The sessions and API keys of a participant, by number.
+    pub(crate) fn sessions_of(&self, owner: ParticipantId) -> impl Iterator<Item = SessionId> {
+        self.sessions.range((owner, SessionId(0))..=(owner, SessionId(u32::MAX))).map(|(_, session)| *session)
+    }
+
     fn move_money(&mut self, cause: Cause, account: AccountId, currency: CurrencyId, amount: i128) {
+        if !self.accounts.contains_key(&account) {
+            return self.settlements.extend(cause.movement(account, (currency, InstrumentId(0)), amount, 0));
+        }
         let balance = self.money.entry((account, currency)).or_default();
         *balance += amount;
         let balance = *balance;
-        self.record(cause, account, (currency, InstrumentId(0)), amount, balance);
+        self.movements.extend(cause.movement(account, (currency, InstrumentId(0)), amount, balance));
     }
 
     fn move_shares(&mut self, cause: Cause, account: AccountId, instrument: InstrumentId, amount: i128) {
         let balance = self.shares.entry((account, instrument)).or_default();
         *balance += amount;
         let balance = *balance;
-        self.record(cause, account, (CurrencyId(0), instrument), amount, balance);
-    }
-
-    fn record(
-        &mut self,
-        Cause { at, kind, trade }: Cause,
-        account: AccountId,
-        (currency, instrument): (CurrencyId, InstrumentId),
-        amount: i128,
-        balance: i128,
-    ) {
-        if amount != 0 {
-            let reserved = [0; 5];
-            self.movements.push(AccountMovement {
-                at,
-                account,
-                instrument,
-                currency,
-                kind,
-                reserved,
-                amount,
-                balance,
-                trade,
-            });
-        }
+        self.movements.extend(cause.movement(account, (CurrencyId(0), instrument), amount, balance));
     }
 
     fn fill(&mut self, at: Nanos, instrument: &Instrument, side: Side, body: &Filled) {
@@ -255,13 +295,30 @@ impl Ledger {
             return;
         }
         let gains = if side == Side::Buy { sign } else { -sign };
-        self.move_shares(cause, account, terms.instrument, gains * i128::from(qty.0));
+        match self.base_amount(terms, qty) {
+            Some((base, amount)) => self.move_money(cause, account, base, gains * amount),
+            None => self.move_shares(cause, account, terms.instrument, gains * i128::from(qty.0)),
+        }
         if terms.checks == Checks::Funds {
             let value = self.value(terms, price, qty);
             self.move_money(cause, account, terms.currency, -gains * value);
             let kind = if cause.kind == MovementKind::Trade { MovementKind::Fee } else { cause.kind };
             self.move_money(Cause { kind, ..cause }, account, terms.currency, -sign * fee.0);
+            self.house.entry(terms.currency).or_default().1 += sign * fee.0;
         }
+    }
+
+    /// The base asset of an instrument, if it has one, and a quantity in its unit.
+    pub(crate) fn base_amount(&self, terms: &InstrumentTerms, qty: Qty) -> Option<(CurrencyId, i128)> {
+        let base = self.markets.base(terms.instrument)?;
+        let finer = self.currency(base)?.decimals.saturating_sub(terms.quantity_decimals());
+        Some((base, i128::from(qty.0) * 10_i128.pow(finer.into())))
+    }
+
+    /// The currency in which an open order withholds; `None` for shares.
+    #[must_use]
+    pub fn withheld_currency(&self, terms: &InstrumentTerms, side: Side) -> Option<CurrencyId> {
+        if side == Side::Buy { Some(terms.currency) } else { self.markets.base(terms.instrument) }
     }
 
     /// The decimals of the money in which an instrument is paid.
@@ -275,7 +332,7 @@ impl Ledger {
         i128::from(price.0) * i128::from(qty.0) * 10_i128.pow(finer)
     }
 
-    /// The money that an open buy order needs, or the shares that a sell order needs; 0 if nothing is
+    /// The money that an open buy order needs, or the shares or base asset that a sell order needs; 0 if nothing is
     /// withheld.
     #[must_use]
     pub fn needs(&self, terms: &InstrumentTerms, order: &RestingOrder) -> i128 {
@@ -284,19 +341,20 @@ impl Ledger {
             return 0;
         }
         if { order.view.terms }.side == Side::Sell {
-            return i128::from(leaves.0);
+            return self.base_amount(terms, leaves).map_or(leaves.0.into(), |(_, amount)| amount);
         }
         let value = self.value(terms, order.price, leaves);
-        value + value * i128::from({ terms.maker_fee }.max(terms.taker_fee)) / 1_000_000
+        value + value * self.markets.reserved_rate(terms, order.view.order) / 1_000_000
     }
 
-    /// The accounts of the participant that owns a session.
+    /// The accounts of the participant that owns a session: those of the configuration, then the opened ones that have had an order.
     pub fn accounts_of(&self, session: SessionId) -> impl Iterator<Item = AccountId> {
-        let owner = self.owners.get(&session).copied();
-        self.accounts
-            .iter()
-            .filter(move |(_, participant)| Some(**participant) == owner)
-            .map(|(account, _)| *account)
+        self.participant_of(session).into_iter().flat_map(|owner| self.trading_accounts(owner))
+    }
+
+    /// The same for a participant.
+    pub(crate) fn trading_accounts(&self, owner: ParticipantId) -> impl Iterator<Item = AccountId> {
+        self.by_owner.range((owner, AccountId(0))..=(owner, AccountId(u32::MAX))).map(|(_, account)| *account)
     }
 
     /// The money of an account, by currency.

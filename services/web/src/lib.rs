@@ -11,13 +11,14 @@
 //! ```
 //!
 //! - `node`: the threads, their shared state (`app`), and the handler of events
-//! - `state`, `ledger`, `market_buys`, `wallet`, `history`: the state from which requests are answered, and its past
+//! - `state`, `ledger`, `markets`, `market_buys`, `wallet`, `history`: the state from which requests are answered, and its past
 //! - `commands`, `rebuild`: whole commands for readers, and the history that a node lacks
 //! - `router`: requests as FIX messages, and the recovery of a session after a gateway has died
 //! - `pending`, `answered`: requests that wait for their outcome, and answers that the state does not show yet
 //! - `idempotency`: requests that come again
 //! - `deadlines`: dead man's switches
 //! - `api`: routes, fields, responses, errors and the OpenAPI description
+//! - `admin`, `directory`: the operators' API and page, and what they show of participants and sessions
 //! - `feed`: channels and WebSocket connections
 //! - `webhooks`: postings, sent to the URLs of participants
 //! - `serve`, `keys`: connection limits, rate limits and API keys
@@ -33,6 +34,7 @@
 
 #![forbid(unsafe_code)]
 
+mod admin;
 mod answered;
 mod api;
 mod app;
@@ -40,6 +42,7 @@ mod auction;
 mod checkpoint;
 mod commands;
 mod deadlines;
+mod directory;
 mod feed;
 mod history;
 mod idempotency;
@@ -48,7 +51,9 @@ mod json;
 mod keyring;
 mod keys;
 mod ledger;
+mod listing;
 mod market_buys;
+mod markets;
 mod node;
 mod pending;
 mod rate_limit;
@@ -60,6 +65,7 @@ mod wallet;
 mod webhooks;
 
 pub use crate::node::run;
+pub use admin::admin_openapi;
 pub use api::openapi;
 pub use ledger::Ledger;
 pub use state::ExchangeState;

@@ -1,6 +1,7 @@
 //! The node. One thread follows the exchange, one the status of the cluster, one answers public requests and
-//! one those of traders, so that public requests do not delay the traders' ones.
+//! one those of traders, so that public requests do not delay the traders' ones. Operators have two threads of their own.
 
+use crate::admin::{self, Control, Results};
 use crate::answered::AnsweredOrders;
 use crate::api;
 use crate::app::{App, Nodes};
@@ -123,11 +124,22 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     if let Some(address) = node.listeners.http {
         listen(&public, address, api::public(&app(ApiKeys::default(), None)), "http")?;
     }
+    let (results, mut answering) = (Arc::<Results>::default(), Vec::new());
+    if let Some(&address) = configuration.extensions.admin.get(&node.id) {
+        let own = keys.trusted.as_ref().map(|own| (own.session.id, own.hash()));
+        let own = own.context(
+            "admin needs an entry with `trusted = true` in this node's file of keys: see docs/ADMIN.md",
+        )?;
+        let (operators, (control, thread)) = (runtime()?, Control::start(started)?);
+        let router = admin::router(&app(ApiKeys::default(), None), control, Arc::clone(&results), own);
+        listen(&operators, address, router, "admin")?;
+        answering.extend([thread, start_server(operators, "admin", shutdown)?]);
+    }
     if let Some(address) = node.listeners.api {
         listen(&private, address, api::private(&app(keys, router)), "api")?;
     }
-    let mut answering =
-        vec![start_server(public, "public", shutdown)?, start_server(private, "private", shutdown)?];
+    answering
+        .extend([start_server(public, "public", shutdown)?, start_server(private, "private", shutdown)?]);
     if let Some(file) = &configuration.web.webhooks {
         let sending = runtime()?;
         crate::webhooks::start(file, &configuration.data_of(node), &app(ApiKeys::default(), None), &sending)?;
@@ -141,6 +153,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     let mut handler = EventHandler {
         state,
         pending,
+        results,
         protocol,
         channels,
         latency,
@@ -289,6 +302,7 @@ fn limits(configuration: &Configuration) -> market::Limits {
 pub(crate) struct EventHandler {
     pub(crate) state: Arc<RwLock<ExchangeState>>,
     pub(crate) pending: Arc<PendingRequests>,
+    results: Arc<Results>,
     /// Tells the router what the rules allow.
     protocol: tokio::sync::watch::Sender<Option<Protocol>>,
     pub(crate) channels: Arc<Channels>,
@@ -374,6 +388,7 @@ impl EventHandler {
             }
         }
         self.has_history_due |= state.history.is_due() || state.wallet.transfers.pending_run().is_some();
+        self.results.record(events, &state);
         drop(state);
         for event in events {
             self.outcomes.record(event, &self.pending);

@@ -2,6 +2,7 @@
 //! answered from it.
 
 use crate::auction::Calls;
+use crate::directory::Directory;
 use crate::history::{FinishedOrder, HistoricExecution, HistoricTrade, History, LogKey, OrderUpdate};
 use crate::idempotency::{ExecutedRequests, HashedKeys};
 use crate::keyring::Keyring;
@@ -19,8 +20,8 @@ use wire::attachment::Amount;
 use wire::event::{EventData, EventHeader, Liquidity, OrderStatus, OrderView, TradeSide};
 use wire::terms::{EngineLimit, Side, Terms};
 use wire::{
-    AccountId, ClOrdId, Event, InstrumentId, Money, Nanos, Notional, OrderId, Outbound, ParticipantId, Price,
-    Qty, SessionId, Symbol, TradeId,
+    AccountId, ClOrdId, CurrencyId, Event, InstrumentId, Money, Nanos, Notional, OrderId, Outbound,
+    ParticipantId, Price, Qty, SessionId, Symbol, TradeId,
 };
 
 /// The state up to one event.
@@ -45,6 +46,8 @@ pub struct ExchangeState {
     /// Every key of the log is a trader, and any participant may get one.
     pub(crate) serves_customers: bool,
     pub(crate) keyring: Keyring,
+    /// Complete only if it serves customers.
+    pub(crate) directory: Directory,
     /// What the traders' requests of this day did.
     pub(crate) executed: ExecutedRequests<ExecutedRequest>,
     /// What no longer fits in memory.
@@ -134,6 +137,7 @@ impl ExchangeState {
             participants: BTreeSet::new(),
             serves_customers: false,
             keyring: Keyring::default(),
+            directory: Directory::default(),
             executed: ExecutedRequests::default(),
             history: History::default(),
             updates_after: Outbound(0),
@@ -189,6 +193,7 @@ impl ExchangeState {
         self.ledger.apply(event, &self.orders);
         if !self.traders.is_empty() {
             self.wallet.apply(event, &self.ledger, &mut self.history);
+            self.wallet.apply_order(event, (&self.ledger, &self.orders), &mut self.history);
         }
         let outcome = self.orders.apply(event)?;
         if let Ok(data) = event.data() {
@@ -211,6 +216,9 @@ impl ExchangeState {
             _ => {}
         }
         self.record(event, &change, &outcome);
+        if self.serves_customers {
+            self.record_administration(event);
+        }
         self.place = EventPosition::of(event);
         Ok((change, outcome))
     }
@@ -453,6 +461,58 @@ impl ExchangeState {
         };
         merged.sort_unstable();
         only.into_iter().flatten().chain(merged).rev().filter_map(|order| self.orders.order(order))
+    }
+
+    /// The open orders of all sessions and keys of a participant, newest first.
+    pub(crate) fn open_orders_within(
+        &self,
+        participant: ParticipantId,
+    ) -> impl Iterator<Item = &TrackedOrder> {
+        let owners = self.ledger.sessions_of(participant);
+        let entries =
+            owners.flat_map(|session| self.by_session.range((session, *ALL.start())..=(session, *ALL.end())));
+        let mut ids: Vec<_> = entries.map(|(_, order)| *order).collect();
+        ids.sort_unstable();
+        ids.into_iter().rev().filter_map(|order| self.orders.order(order))
+    }
+
+    /// The account of a participant's orders that name none: its first one of the configuration, or else the first that was opened.
+    pub(crate) fn default_account(&self, owner: ParticipantId) -> Option<AccountId> {
+        let configured = self
+            .ledger
+            .trading_accounts(owner)
+            .next()
+            .filter(|account| self.ledger.owner_of(*account).is_some());
+        configured.or_else(|| self.wallet.accounts.first_of(owner))
+    }
+
+    /// The available and the withheld money of any account, by currency.
+    pub(crate) fn balances(&self, account: AccountId) -> Vec<(CurrencyId, Money, Money)> {
+        if self.ledger.owner_of(account).is_none() {
+            let funds = self.wallet.accounts.funds(account).into_iter();
+            return funds.map(|(currency, funds)| (currency, funds.available, funds.withheld)).collect();
+        }
+        let mut for_orders = BTreeMap::new();
+        self.withheld(account, |instrument, order, needs| {
+            *for_orders
+                .entry(self.ledger.withheld_currency(&instrument.terms, order.terms.side))
+                .or_insert(0) += needs;
+        });
+        let balance = |(currency, Money(total))| {
+            let withheld =
+                for_orders.get(&Some(currency)).copied().unwrap_or(0) + self.ledger.held(account, currency).0;
+            (currency, Money(total - withheld), Money(withheld))
+        };
+        self.ledger.money_of(account).map(balance).collect()
+    }
+
+    /// The shares of an instrument that the open sells of an account withhold.
+    pub(crate) fn withheld_shares(&self, account: AccountId, id: InstrumentId) -> i128 {
+        let mut shares = 0;
+        self.withheld(account, |_, order, needs| {
+            shares += if (order.terms.instrument, order.terms.side) == (id, Side::Sell) { needs } else { 0 };
+        });
+        shares
     }
 
     /// Passes on what each open order of an account has withheld: money in the currency's unit, or shares of

@@ -4,6 +4,7 @@ use crate::control::{self, ControlError};
 use crate::quorum_loss::RecoveryOrder;
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use wire::customers::Receipt;
 use wire::{
     Attachments, Command, CommandKind, ExtraCommandKind, FrameError, Nanos, NodeId, OperatorName, Position,
     ReasonText, Rules,
@@ -90,11 +91,28 @@ impl AdminCommand {
         self
     }
 
+    /// Adds a value to what is attached.
+    #[must_use]
+    pub fn with_value(&self, value: &impl wire::attachment::Attachment) -> Self {
+        let (body, attachments) = self.parts();
+        let mut all = wire::AttachmentBuffer::default();
+        all.set(attachments);
+        all.add(value);
+        Self { kind: self.kind, body: body.to_vec() }.with(all.get())
+    }
+
     /// The body and the attachments. Bodies have fixed lengths, so what follows one is attached.
     #[must_use]
     pub fn parts(&self) -> (&[u8], Attachments<'_>) {
         let is_plain = wire::AnyCommand::read(self.kind, &self.body).is_ok();
         Attachments::split(&self.body).filter(|_| !is_plain).unwrap_or((&self.body, Attachments::NONE))
+    }
+
+    /// The operators that it names: in its body, and in its receipt.
+    pub fn operators(&self) -> impl Iterator<Item = OperatorName> {
+        let in_body = self.any_command().ok().and_then(|command| command.act());
+        let in_receipt = self.parts().1.value().map(|Receipt { act, .. }| act);
+        in_body.into_iter().chain(in_receipt).map(|act| act.by)
     }
 
     /// The first rules under which engines execute all of it.
@@ -166,12 +184,19 @@ impl OperatorRequest {
         match self {
             Self::Command(order) => match ExtraCommandKind::of(order.kind) {
                 Some(ExtraCommandKind::ResetTime) => Some(OperatorPermission::Recovery),
-                Some(ExtraCommandKind::SetReference) => Some(OperatorPermission::Market),
-                Some(ExtraCommandKind::SetLedgerRights) => Some(OperatorPermission::Money),
+                Some(ExtraCommandKind::SetReference | ExtraCommandKind::SetMarket) => {
+                    Some(OperatorPermission::Market)
+                }
+                Some(ExtraCommandKind::SetLedgerRights | ExtraCommandKind::SetFeeTier) => {
+                    Some(OperatorPermission::Money)
+                }
                 Some(
                     ExtraCommandKind::CreateKey
                     | ExtraCommandKind::RevokeKey
-                    | ExtraCommandKind::TrustSession,
+                    | ExtraCommandKind::TrustSession
+                    | ExtraCommandKind::CreateCustomer
+                    | ExtraCommandKind::OpenAccountFor
+                    | ExtraCommandKind::SetSession,
                 ) => Some(OperatorPermission::Members),
                 _ => permission_for(CommandKind::of(order.kind)?),
             },

@@ -131,6 +131,11 @@ impl OperatorState {
         waiting.chain([command]).map(command_len).sum::<usize>() <= MAX_UNCOMMITTED_BYTES
     }
 
+    /// Whether no further instruction can be remembered at this time.
+    pub(crate) fn is_full(&self, at: Nanos) -> bool {
+        self.accepted.len() >= MAX_REMEMBERED && self.accepted.values().all(|(until, _)| *until >= at)
+    }
+
     /// Ends the promotion of this node: it has the lead now, or was drained.
     pub(crate) fn clear_promotion(&mut self, node: NodeId) {
         self.promoted = self.promoted.filter(|(promoted, _)| *promoted != node);

@@ -243,6 +243,8 @@ tags! {
     PROTECTION_WINDOW = 5038, "ProtectionWindow";
     PROTECTION_RESET = 5039, "ProtectionReset";
     QUOTE_POST_ONLY = 5040, "QuotePostOnly";
+    WHOLE_PARTICIPANT = 5041, "WholeParticipant";
+    KILL_SWITCH = 5042, "KillSwitch";
     CANCEL_ON_DISCONNECT_TYPE = 35002, "CancelOnDisconnectType";
     COD_TIMEOUT_WINDOW = 35003, "CODTimeoutWindow";
 }

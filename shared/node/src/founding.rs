@@ -95,15 +95,15 @@ impl Configuration {
         })
     }
 
-    /// What is attached to a founding command under rules 6: an instrument's price controls, if it has any.
+    /// What is attached to a founding command under rules 6: an instrument's price controls and further terms, if it has any.
     #[must_use]
     pub fn founding_attachments(&self, command: &FoundingCommand) -> AttachmentBuffer {
         let FoundingCommand::Instrument(body) = command else { return AttachmentBuffer::default() };
-        self.extensions
-            .price_controls
-            .get(&{ body.terms.instrument })
-            .map(AttachmentBuffer::of)
-            .unwrap_or_default()
+        let id = body.terms.instrument;
+        let mut attached =
+            self.extensions.price_controls.get(&id).map(AttachmentBuffer::of).unwrap_or_default();
+        self.extensions.markets.get(&id).into_iter().for_each(|market| market.write(&mut attached));
+        attached
     }
 
     /// The commands that found the exchange. Each refers only to what an earlier one has defined.

@@ -310,8 +310,15 @@ impl Books {
             }
             _ => {
                 let changed = self.instruments.check(&data)?;
+                let tick_of = |books: &Self| Some(books.instruments.get(changed?)?.terms.tick);
+                let tick_before = tick_of(self);
                 self.instruments.record(&data);
-                self.instruments.record_last_price(event, &data);
+                self.instruments.record_attached(event, &data);
+                if let (Some(id), Some((before, tick))) = (changed, tick_before.zip(tick_of(self)))
+                    && before != tick
+                {
+                    self.rejoin(id);
+                }
                 match data {
                     EventData::RulesActivated(body) => {
                         self.activate(body.rules);
@@ -557,6 +564,17 @@ impl Books {
             self.store.leave(slot);
             self.join(slot);
         }
+    }
+
+    /// The tick has changed, and with it the keys of an instrument's levels. Its orders keep their order.
+    fn rejoin(&mut self, id: InstrumentId) {
+        let ladders = [OrderQueue::Book, OrderQueue::Stop]
+            .into_iter()
+            .flat_map(|queue| [(queue, Side::Buy), (queue, Side::Sell)]);
+        let levels = ladders.flat_map(|(queue, side)| self.ladder_levels(id, queue, side));
+        let slots: Vec<_> = levels.flat_map(|level| self.store.queue(level)).collect();
+        slots.iter().for_each(|slot| self.store.leave(*slot));
+        slots.into_iter().for_each(|slot| self.join(slot));
     }
 
     fn move_to(&mut self, slot: Slot, queue: OrderQueue) {

@@ -5,6 +5,7 @@ use crate::rulebook;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use wire::attachment::LastPrice;
+use wire::market::MarketTerms;
 use wire::terms::{InstrumentTerms, Phase, Terms};
 use wire::{Event, EventData, InstrumentId, Price};
 
@@ -122,10 +123,13 @@ impl Instruments {
         }
     }
 
-    /// Records the last price that a bust or correction has restored.
-    pub(crate) fn record_last_price(&mut self, event: &Event<'_>, data: &EventData<'_>) {
+    /// Records the last price that a bust or correction has restored, and terms that an operator has changed.
+    pub(crate) fn record_attached(&mut self, event: &Event<'_>, data: &EventData<'_>) {
         if let (EventData::BandsChanged(body), Some(LastPrice(price))) = (data, event.attachments().value()) {
             self.change(body.instrument, |it| it.last = price);
+        }
+        if let Some((id, market)) = MarketTerms::of_event(data, event.attachments()) {
+            self.change(id, |it| market.apply_to(&mut it.terms));
         }
     }
 

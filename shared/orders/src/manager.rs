@@ -152,7 +152,7 @@ impl OrderManager {
         self.executions.check_complete()?;
         if let Some(id) = self.instruments.check(&data)? {
             self.instruments.record(&data);
-            self.instruments.record_last_price(event, &data);
+            self.instruments.record_attached(event, &data);
             return Ok(Outcome::InstrumentChanged(id));
         }
         match data {

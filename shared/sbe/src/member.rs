@@ -7,7 +7,9 @@ use std::fmt;
 use wire::batch::RefusalDetail;
 use wire::event::{CancelReason, Liquidity, OrderStatus, RejectReason};
 use wire::quotes::{QuoteAction, QuoteStatus};
-use wire::terms::{CancelWhen, HoldAction, MassScope, OrderType, Phase, SelfTrade, Side, TimeInForce};
+use wire::terms::{
+    CancelWhen, HoldAction, MassScope, OrderType, Phase, SelfTrade, Side, TimeInForce, Trading,
+};
 use wire::{
     AccountId, CurrencyId, InstrumentId, Money, Nanos, Notional, OrderId, Outbound, Price, Qty, Seq,
     SessionId, TradeId,
@@ -200,6 +202,7 @@ choices! {
     SelfTrade = "SelfTrade",
     Side = "Side",
     TimeInForce = "TimeInForce",
+    Trading = "Trading",
 }
 
 /// Appends the header of a group. More entries than it can count make the message too long for any reader.

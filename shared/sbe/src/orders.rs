@@ -5,7 +5,7 @@ use crate::member::Member;
 use crate::record::{DecodeError, Record, enums, records};
 use crate::schema::{MemberName, Schema};
 use wire::event::{CancelReason, Liquidity, OrderStatus, RejectReason};
-use wire::terms::{MassScope, OrderType, PostOnly, SelfTrade, Side, Terms, TimeInForce};
+use wire::terms::{MassScope, OrderType, PostOnly, SelfTrade, Side, Terms, TimeInForce, Trading};
 use wire::{
     AccountId, InstrumentId, Money, Nanos, Notional, OrderId, Outbound, Price, Qty, SessionId, TradeId,
 };
@@ -124,11 +124,11 @@ records! {
         original_id: Text,
     }
 
-    /// Cancels open orders of the session.
+    /// Cancels open orders of the session, or of its participant.
     MassCancel = 13 {
-        /// Session, Instrument or Account.
+        /// Session, Instrument or Account: the session's orders. Participant: those of all its sessions and keys.
         scope: MassScope,
-        /// The number of the instrument or the account; 0 for the session.
+        /// The number of the instrument or the account; otherwise 0.
         subject: u32,
         /// Cancel later, unless another such request comes first (a dead man's switch). Only for the session.
         delayed: bool,
@@ -136,6 +136,10 @@ records! {
         delay_ms: u32,
         /// With `delayed`: the switch is one of this session's own, beside that of the orders' owner.
         own_switch: bool,
+        /// With the scope Participant: only the order with this number. Otherwise 0.
+        order_id: OrderId,
+        /// With the scope Participant: its own kill switch. Stopped also refuses new orders; Allowed ends that, and cancels nothing.
+        trading: Option<Trading>,
         /// The API key or session whose request it is; 0 for the own session.
         on_behalf_of: SessionId,
         /// Comes back in the answer.
@@ -152,11 +156,11 @@ records! {
         original_id: Text,
     }
 
-    /// Asks for the session's open orders. If there is none, it is rejected with UnknownOrder.
+    /// Asks for the open orders of the session, or of its participant. If there is none, it is rejected with UnknownOrder.
     OpenOrdersRequest = 15 {
-        /// Session, Instrument or Account.
+        /// Session, Instrument or Account: the session's orders. Participant: those of all its sessions and keys.
         scope: MassScope,
-        /// The number of the instrument or the account; 0 for the session.
+        /// The number of the instrument or the account; otherwise 0.
         subject: u32,
         /// The API key or session whose request it is; 0 for the own session.
         on_behalf_of: SessionId,
@@ -330,6 +334,24 @@ impl NewOrder {
             amount: Money(0),
             on_behalf_of: SessionId(0),
             request_id: id.into(),
+        }
+    }
+}
+
+impl MassCancel {
+    /// Cancels all orders of the session, or of its participant, at once.
+    #[must_use]
+    pub fn new(request_id: impl Into<Text>, scope: MassScope) -> Self {
+        Self {
+            scope,
+            subject: 0,
+            delayed: false,
+            delay_ms: 0,
+            own_switch: false,
+            order_id: OrderId(0),
+            trading: None,
+            on_behalf_of: SessionId(0),
+            request_id: request_id.into(),
         }
     }
 }

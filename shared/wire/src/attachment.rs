@@ -107,6 +107,30 @@ pub enum AttachmentKind {
     OwnSwitch = 0x9F,
     /// [`Renumber`].
     Renumber = 0xA0,
+    /// [`KillSwitch`].
+    KillSwitch = 0xA1,
+    /// [`BaseAsset`](crate::market::BaseAsset).
+    BaseAsset = 0xA2,
+    /// An instrument's [`TickBand`](crate::market::TickBand)s.
+    TickTable = 0xA3,
+    /// An instrument's [`Fees`](crate::market::Fees), from tier 0 on.
+    FeeSchedule = 0xA4,
+    /// [`Lot`](crate::market::Lot).
+    Lot = 0xA5,
+    /// [`Delisted`](crate::market::Delisted).
+    Delisted = 0xA6,
+    /// [`PriceGrid`](crate::market::PriceGrid).
+    PriceGrid = 0xA7,
+    /// [`FeeTier`](crate::market::FeeTier).
+    FeeTier = 0xA8,
+    /// [`HouseFees`](crate::market::HouseFees).
+    HouseFees = 0xA9,
+    /// [`Balances`](crate::market::Balances).
+    Balances = 0xAA,
+    /// [`SessionLogin`](crate::customers::SessionLogin).
+    SessionLogin = 0xAB,
+    /// [`Receipt`](crate::customers::Receipt).
+    Receipt = 0xAC,
 }
 
 /// An attachment with a fixed layout.
@@ -130,6 +154,8 @@ macro_rules! attachments {
     };
 }
 
+pub(crate) use attachments;
+
 attachments! {
     /// A new order is for so much money, without fees (FIX 152). The engine computes its quantity.
     Amount(Money);
@@ -145,6 +171,9 @@ attachments! {
     OwnSwitch(u8);
     /// A logon that resets the message numbers also lets the report numbers begin at 1, if all reports are delivered. Always 1.
     Renumber(u8);
+    /// A mass cancel of a whole participant also turns the participant's own kill switch on (1), or only turns it off (0). Comes back in
+    /// the answer.
+    KillSwitch(u8);
 }
 
 impl Attachment for PriceControls {

@@ -1,5 +1,5 @@
 //! The commands: one table of their bodies. The sequencer itself sends kinds 0x01-0x0F, gateways 0x10-0x3F,
-//! and operators 0x40-0x5F.
+//! and operators 0x40-0x5F and 0x70-0x7F.
 
 use crate::bodies::bodies;
 pub use crate::terms::{

@@ -5,12 +5,13 @@
 
 use crate::batch::LedgerRights;
 use crate::bodies::bodies;
+use crate::customers::SessionLogin;
 use crate::keys::{Scopes, TokenHash};
 use crate::quotes::{Protection, QuoteAction};
-use crate::terms::{OperatorAction, PostOnly, SelfTrade};
+use crate::terms::{OperatorAction, PostOnly, SelfTrade, Verification};
 use crate::{
-    AccountId, ClOrdId, Command, CommandKind, FrameError, InstrumentId, Nanos, ParticipantId, Price, Rules,
-    SessionId,
+    AccountId, AccountName, ClOrdId, Command, CommandKind, CompId, FrameError, InstrumentId, Nanos,
+    ParticipantId, ParticipantName, Price, Rules, SessionId,
 };
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
@@ -133,6 +134,65 @@ bodies! {
         /// The operator, and the reason.
         act: OperatorAction,
     }
+
+    /// Creates a participant with the next free number, its first account, and an API key unless `token` is [`TokenHash::NONE`]. The
+    /// account's name is unique, so a repetition creates nothing.
+    0x70 CreateCustomer {
+        /// The participant's name; may be empty.
+        name: ParticipantName,
+        /// The account's name.
+        account: AccountName,
+        /// Whether it may trade.
+        verification: Verification,
+        /// What the key may do.
+        scopes: Scopes,
+        /// The key is valid before this time; 0 for ever.
+        expires: Nanos,
+        /// The key's token.
+        token: TokenHash,
+        /// The operator, and the reason.
+        act: OperatorAction,
+    }
+
+    /// Opens an account of the ledger for a participant. The event is an `AccountOpened`.
+    0x71 OpenAccountFor {
+        /// Its owner.
+        participant: ParticipantId,
+        /// Its name.
+        account: AccountName,
+        /// The operator, and the reason.
+        act: OperatorAction,
+    }
+
+    /// Creates a session with the next free number, or changes how such a session logs on. The last event is a `SessionNamed`.
+    0x72 SetSession {
+        /// Its owner.
+        participant: ParticipantId,
+        /// Its CompID.
+        comp_id: CompId,
+        /// How it logs on.
+        login: SessionLogin,
+        /// The operator, and the reason.
+        act: OperatorAction,
+    }
+
+    /// Sets the [attached](crate::market) terms of an instrument. The last event is a `BandsChanged`.
+    0x73 SetMarket {
+        /// The instrument.
+        instrument: InstrumentId,
+        /// The operator, and the reason.
+        act: OperatorAction,
+    }
+
+    /// Sets the tier of a participant's new orders in every fee schedule. The event is a `VerificationChanged`.
+    0x74 SetFeeTier {
+        /// The participant.
+        participant: ParticipantId,
+        /// The tier.
+        tier: u8,
+        /// The operator, and the reason.
+        act: OperatorAction,
+    }
 }
 
 /// A command of either table.
@@ -193,6 +253,11 @@ impl<'a> AnyCommand<'a> {
             Self::Extra(ExtraCommand::CreateKey(body)) => Some(body.act),
             Self::Extra(ExtraCommand::RevokeKey(body)) => Some(body.act),
             Self::Extra(ExtraCommand::TrustSession(body)) => Some(body.act),
+            Self::Extra(ExtraCommand::CreateCustomer(body)) => Some(body.act),
+            Self::Extra(ExtraCommand::OpenAccountFor(body)) => Some(body.act),
+            Self::Extra(ExtraCommand::SetSession(body)) => Some(body.act),
+            Self::Extra(ExtraCommand::SetMarket(body)) => Some(body.act),
+            Self::Extra(ExtraCommand::SetFeeTier(body)) => Some(body.act),
             Self::Extra(ExtraCommand::LedgerBatch(_) | ExtraCommand::MassQuote(_)) => None,
         }
     }

@@ -119,16 +119,19 @@ impl Scopes {
     pub const WITHDRAW: Self = Self(8);
     /// Set the status and the bounds of accounts.
     pub const MANAGE: Self = Self(16);
+    /// Revoke the participant's keys, and create keys that may do no more than this one.
+    pub const KEYS: Self = Self(32);
     /// Each with its name.
-    pub const NAMED: [(&str, Self); 5] = [
+    pub const NAMED: [(&str, Self); 6] = [
         ("read", Self::READ),
         ("trade", Self::TRADE),
         ("transfer", Self::TRANSFER),
         ("withdraw", Self::WITHDRAW),
         ("manage", Self::MANAGE),
+        ("keys", Self::KEYS),
     ];
     /// All of them.
-    pub const ALL: Self = Self(31);
+    pub const ALL: Self = Self(63);
 
     /// Whether it has all of these.
     #[must_use]

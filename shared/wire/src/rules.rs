@@ -96,6 +96,12 @@ behaviours! {
     has_quotes since 6;
     /// API keys are in the log, and sessions act for them and for each other.
     has_api_keys since 6;
+    /// A client can list and cancel all orders of its participant, and stop its trading.
+    has_participant_scope since 6;
+    /// Accounts of the ledger can trade, and an instrument can have a base asset.
+    has_assets since 6;
+    /// Operators change ticks, lots and fees, delist instruments, and create participants and sessions.
+    has_changing_markets since 6;
     /// A currency can have up to 18 decimals, not 12.
     allows_fine_currencies since 6;
 }

@@ -188,7 +188,7 @@ choice!(
         Instrument = 2,
         /// Those of one account.
         Account = 3,
-        /// All of a participant: an operator's only.
+        /// All of a participant. Before rules 6 an operator's only.
         Participant = 4,
         /// All: an operator's only.
         Everything = 5,

@@ -104,7 +104,7 @@ fn number(at: u32) -> AccountId {
 }
 
 impl LedgerAccounts {
-    pub(super) fn new(participants: u32, places: u32) -> Self {
+    pub(crate) fn new(participants: u32, places: u32) -> Self {
         Self {
             accounts: GrowingList::new(),
             further: GrowingList::new(),
@@ -114,7 +114,7 @@ impl LedgerAccounts {
     }
 
     /// Raises the limits of participants and of places.
-    pub(super) fn raise(&mut self, participants: u32, places: u32) {
+    pub(crate) fn raise(&mut self, participants: u32, places: u32) {
         self.places.raise(participants, places);
     }
 
@@ -126,7 +126,7 @@ impl LedgerAccounts {
         self.len() == 0
     }
 
-    pub(super) fn places(&self) -> &Shares {
+    pub(crate) fn places(&self) -> &Shares {
         &self.places
     }
 

@@ -171,7 +171,7 @@ impl Exchange {
         details: impl FnOnce(&mut AttachmentBuffer),
     ) {
         let Request { sender, fingerprint, number, start, operation, .. } = *request;
-        let receiver = receiver.and_then(|account| self.account_terms(account));
+        let receiver = receiver.and_then(|account| self.accounts.terms(account));
         let mut flags = if answer == (Answer::NotExecuted { uses_id: false }) { 0 } else { Step::USES_ID };
         if receiver.is_some_and(|terms| terms.participant == sender.participant) {
             flags |= Step::OWN_CREDIT;
@@ -213,7 +213,7 @@ impl Exchange {
         let reserved = detail.map_or(0, |detail| detail as u8);
         let body = TransferRejected { id, kind, reason, leg, reserved, first };
         let answer = (request, Answer::NotExecuted { uses_id });
-        match self.ledger.accounts.name(moved_to) {
+        match self.accounts.opened.name(moved_to) {
             Some(extension) => {
                 self.answer_request(context, answer, None, &Extended { body, extension }, |_| {});
             }

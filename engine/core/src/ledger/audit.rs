@@ -9,7 +9,7 @@ use wire::{AccountId, ParticipantId};
 
 /// Checks holds, ids and the places of participants. [`crate::audit`] checks the money.
 pub(crate) fn audit_ledger(exchange: &Exchange) -> Result<(), Violation> {
-    let ledger = &exchange.ledger;
+    let (ledger, opened) = (&exchange.ledger, &exchange.accounts.opened);
     let mut incoming: BTreeMap<AccountId, u32> = BTreeMap::new();
     let mut held: BTreeMap<ParticipantId, u32> = BTreeMap::new();
     let mut timed = 0;
@@ -28,28 +28,27 @@ pub(crate) fn audit_ledger(exchange: &Exchange) -> Result<(), Violation> {
         return Err(Violation::Ledger { what: "the number of holds that expire" });
     }
     let receives = |account: &AccountId| {
-        ledger.accounts.terms(*account).is_some_and(|terms| terms.status == AccountStatus::ReceiveOnly)
+        opened.terms(*account).is_some_and(|terms| terms.status == AccountStatus::ReceiveOnly)
     };
     if let Some(account) = ledger.moved.keys().find(|account| !receives(account)) {
         return Err(Violation::Account { account: *account });
     }
     let mut places: BTreeMap<ParticipantId, u32> = BTreeMap::new();
-    for (account, name, terms) in ledger.accounts.iter() {
-        let currencies = ledger.accounts.balances(account).count();
+    for (account, name, terms) in opened.iter() {
+        let currencies = opened.balances(account).count();
         *places.entry(terms.participant).or_default() += u32::try_from(currencies.max(1)).unwrap_or(u32::MAX);
         // Millions of names take a second, which only tests have.
-        if cfg!(debug_assertions) && ledger.find_account(&name) != Some(account) {
+        if cfg!(debug_assertions) && exchange.find_opened(&name) != Some(account) {
             return Err(Violation::Account { account });
         }
     }
-    for participant in (0..exchange.limits.participants).map(ParticipantId) {
-        let found = |counts: &BTreeMap<ParticipantId, u32>| counts.get(&participant).copied().unwrap_or(0);
-        let taken = (ledger.accounts.places().taken(participant), ledger.holds.shares().taken(participant));
-        if taken != (found(&places), found(&held)) {
+    for (counts, shares) in [(&places, opened.places()), (&held, ledger.holds.shares())] {
+        let is_equal = counts.iter().all(|(participant, count)| shares.taken(*participant) == *count);
+        if !is_equal || counts.values().sum::<u32>() != shares.total() {
             return Err(Violation::Ledger { what: "the places of a participant" });
         }
     }
-    let kept = exchange.accounts.all_incoming().chain(ledger.accounts.all_incoming());
+    let kept = exchange.accounts.all_incoming().chain(opened.all_incoming());
     for (account, kept) in kept.filter(|(_, kept)| *kept != 0) {
         if incoming.remove(&account) != Some(kept) {
             return Err(Violation::Account { account });

@@ -1,11 +1,11 @@
-//! Any account by name or number, and its money: trading accounts and those that clients have opened.
+//! Any account by name or number, and money that enters or leaves it without a transfer.
 
-use super::{AccountTerms, FIRST_ACCOUNT};
+use super::FIRST_ACCOUNT;
 use crate::accounts::{Cash, Currency};
 use crate::exchange::Exchange;
 use crate::limits::MAX_MONEY;
 use wire::event::RejectReason;
-use wire::{AccountId, AccountName, CurrencyId, Money};
+use wire::{AccountId, AccountName, CurrencyId};
 use zerocopy::IntoBytes;
 
 /// The account number that a name of digits stands for; `None` for any other name.
@@ -30,43 +30,15 @@ impl Exchange {
     /// The account with this name. A name of digits is the number of a trading account.
     pub(crate) fn find_account(&self, name: &AccountName) -> Option<AccountId> {
         match account_number(name) {
-            Some(number) => self.accounts.owner(number).map(|_| number),
-            None => self.ledger.find_account(name),
-        }
-    }
-
-    /// `None` if there is no such account.
-    pub(crate) fn account_terms(&self, account: AccountId) -> Option<AccountTerms> {
-        if account >= FIRST_ACCOUNT {
-            self.ledger.accounts.terms(account)
-        } else {
-            self.accounts.terms(account)
-        }
-    }
-
-    /// An account's money; zero if it has none.
-    pub(crate) fn cash_of(&self, account: AccountId, currency: CurrencyId) -> Cash {
-        if account >= FIRST_ACCOUNT {
-            self.ledger.accounts.cash(account, currency).unwrap_or_default()
-        } else {
-            self.accounts.cash(account, currency)
-        }
-    }
-
-    /// The balance of an existing account in an existing currency.
-    #[inline]
-    pub(crate) fn cash_mut(&mut self, account: AccountId, currency: CurrencyId) -> &mut Cash {
-        if account >= FIRST_ACCOUNT {
-            self.ledger.accounts.cash_mut(account, currency)
-        } else {
-            &mut self.accounts.cash[(account, currency)]
+            Some(number) => self.accounts.account(number).map(|_| number),
+            None => self.find_opened(name),
         }
     }
 
     /// Open holds whose money is for an existing account.
     pub(super) fn incoming_holds(&mut self, account: AccountId) -> &mut u32 {
         if account >= FIRST_ACCOUNT {
-            self.ledger.accounts.incoming(account)
+            self.accounts.opened.incoming(account)
         } else {
             self.accounts.incoming(account)
         }
@@ -74,30 +46,39 @@ impl Exchange {
 
     /// The money of every account in every currency that it has used, and of trading accounts in all.
     pub(crate) fn all_balances(&self) -> impl Iterator<Item = (AccountId, CurrencyId, Cash)> + Clone {
-        self.accounts.cash_balances().chain(self.ledger.accounts.all_balances())
+        self.accounts.cash_balances().chain(self.accounts.opened.all_balances())
     }
 
-    /// Deposits an amount above zero, withdraws one below, and returns the new balance. Account and currency exist.
+    /// Deposits an amount above zero, withdraws one below, and returns the new balance. Account and currency exist. `is_fees`: the
+    /// money comes from the house account `fees` or goes there, and not from outside.
     pub(crate) fn move_money_of(
         &mut self,
         account: AccountId,
         currency: CurrencyId,
-        amount: i128,
+        (amount, is_fees): (i128, bool),
     ) -> Result<Cash, RejectReason> {
-        let available = self.cash_of(account, currency).available.0;
+        let available = self.accounts.cash(account, currency).available.0;
+        let lacks_place = self.accounts.opened.lacks_place(account, currency);
         let found = self.accounts.currencies[usize::from(currency.0)].as_mut();
-        let Currency { moved, .. } = found.ok_or(RejectReason::UnknownCurrency)?;
-        if amount > MAX_MONEY.0 - moved.0 {
+        let Currency { moved, collected, .. } = found.ok_or(RejectReason::UnknownCurrency)?;
+        if is_fees && amount > collected.0.max(0) {
+            return Err(RejectReason::InsufficientFunds);
+        }
+        if !is_fees && amount > MAX_MONEY.0 - moved.0 {
             return Err(RejectReason::OutOfRange);
         }
         if amount < 0 && available < -amount {
             return Err(RejectReason::InsufficientFunds);
         }
-        if self.ledger.accounts.lacks_place(account, currency) {
+        if lacks_place {
             return Err(RejectReason::BookFull);
         }
-        *moved = Money(moved.0 + amount);
-        let cash = self.cash_mut(account, currency);
+        if is_fees {
+            collected.0 -= amount;
+        } else {
+            moved.0 += amount;
+        }
+        let cash = self.accounts.cash_mut(account, currency);
         cash.available.0 += amount;
         Ok(*cash)
     }

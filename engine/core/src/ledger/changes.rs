@@ -75,9 +75,9 @@ impl Exchange {
         context.events.roll_back(savepoint, |session| self.sessions.take_back_report(session));
         while let Some(undo) = self.ledger.scratch.undo.pop() {
             match undo {
-                Undo::Cash(account, currency, cash) => *self.cash_mut(account, currency) = cash,
-                Undo::Balance(account) => self.ledger.accounts.remove_newest_balance(account),
-                Undo::Opened(name) => self.ledger.remove_newest_account(&name),
+                Undo::Cash(account, currency, cash) => *self.accounts.cash_mut(account, currency) = cash,
+                Undo::Balance(account) => self.accounts.opened.remove_newest_balance(account),
+                Undo::Opened(name) => self.remove_newest_account(&name),
                 Undo::HoldAdded(participant, id, kind) => {
                     let at = self.ledger.find_hold(participant, &id, kind, Nanos(0));
                     self.remove_hold(at.expect("later changes are taken back already"));
@@ -101,12 +101,12 @@ impl Exchange {
         withheld: i128,
     ) -> Cash {
         if self.ledger.scratch.is_in_chain {
-            if account >= FIRST_ACCOUNT && self.ledger.accounts.cash(account, currency).is_none() {
+            if account >= FIRST_ACCOUNT && self.accounts.opened.cash(account, currency).is_none() {
                 self.ledger.scratch.record(Undo::Balance(account));
             }
-            self.ledger.scratch.record(Undo::Cash(account, currency, self.cash_of(account, currency)));
+            self.ledger.scratch.record(Undo::Cash(account, currency, self.accounts.cash(account, currency)));
         }
-        let cash = self.cash_mut(account, currency);
+        let cash = self.accounts.cash_mut(account, currency);
         cash.available.0 += available;
         cash.withheld.0 += withheld;
         *cash
@@ -114,7 +114,7 @@ impl Exchange {
 
     pub(super) fn add_account(&mut self, name: AccountName, participant: ParticipantId) -> AccountId {
         self.ledger.scratch.record(Undo::Opened(name));
-        self.ledger.open_account(name, participant)
+        self.open_named(name, participant)
     }
 
     /// The hold that a request asks for.
@@ -165,11 +165,11 @@ impl Exchange {
 
     /// Sets the status of an account of the ledger. `is_owners`: its owner may change it again.
     pub(super) fn change_status(&mut self, account: AccountId, status: AccountStatus, is_owners: bool) {
-        let terms = self.account_terms(account).expect("the caller has found the account");
+        let terms = self.accounts.terms(account).expect("the caller has found the account");
         let set = &mut self.ledger.settings.restricted_by_owner;
         let was_owners = if is_owners { !set.insert(account) } else { set.remove(&account) };
         self.ledger.scratch.record(Undo::Status(account, terms, was_owners));
-        self.ledger.accounts.set_terms(account, AccountTerms { status, ..terms });
+        self.accounts.opened.set_terms(account, AccountTerms { status, ..terms });
     }
 
     pub(super) fn change_bounds(&mut self, key: (AccountId, CurrencyId), bounds: Option<Bounds>) {

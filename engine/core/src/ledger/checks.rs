@@ -26,7 +26,7 @@ impl Exchange {
     /// The account that pays: one of the participant's. The refusal names the cluster where it is now, if it has moved.
     pub(super) fn find_payer(&self, name: &AccountName, request: &Request<'_>) -> Result<Payer, Refusal> {
         let account = self.find_account(name).ok_or(RejectReason::UnknownAccount)?;
-        let terms = self.account_terms(account).ok_or(RejectReason::UnknownAccount)?;
+        let terms = self.accounts.terms(account).ok_or(RejectReason::UnknownAccount)?;
         if terms.participant != request.participant {
             return Err(RejectReason::AccountNotPermitted.into());
         }
@@ -63,7 +63,7 @@ impl Exchange {
         request: &Request<'_>,
     ) -> Result<(AccountId, super::AccountTerms), RejectReason> {
         let account = self.find_account(name).ok_or(RejectReason::UnknownAccount)?;
-        let terms = self.account_terms(account).ok_or(RejectReason::UnknownAccount)?;
+        let terms = self.accounts.terms(account).ok_or(RejectReason::UnknownAccount)?;
         let receives = match terms.status {
             AccountStatus::Open => true,
             // If it has moved, money must be able to follow it.
@@ -87,7 +87,7 @@ impl Exchange {
         amount: Money,
         rule: AmountRule,
     ) -> Result<Money, RejectReason> {
-        let available = self.cash_of(payer.account, currency).available.0;
+        let available = self.accounts.cash(payer.account, currency).available.0;
         let lowest = match self.ledger.settings.bounds.get(&(payer.account, currency)) {
             _ if payer.is_forced => -MAX_MONEY.0,
             Some(bounds) if bounds.lowest != NO_LOWEST => bounds.lowest.0,
@@ -112,7 +112,7 @@ impl Exchange {
         request: &Request<'_>,
     ) -> Result<(), RefusalDetail> {
         let Some(bounds) = self.ledger.settings.bounds.get(&(account, currency)) else { return Ok(()) };
-        let cash = self.cash_of(account, currency);
+        let cash = self.accounts.cash(account, currency);
         let after = [cash.withheld, bounds.incoming, amount]
             .iter()
             .fold(cash.available.0, |sum, more| sum.saturating_add(more.0));
@@ -124,7 +124,7 @@ impl Exchange {
     #[inline]
     pub(super) fn check_places(&self, accounts: &[AccountId], currency: CurrencyId) -> Result<(), Refusal> {
         for (at, account) in accounts.iter().enumerate() {
-            if self.ledger.accounts.lacks_place(*account, currency) {
+            if self.accounts.opened.lacks_place(*account, currency) {
                 return Err(of_leg(at as u8 + 1)(RejectReason::BookFull));
             }
         }

@@ -19,7 +19,7 @@ impl Exchange {
     }
 
     /// Whether the name is kept for coordinators. A cluster without any leaves it to the first that asks, which is how they begin.
-    pub(super) fn is_reserved_name(&self, name: &AccountName, participant: ParticipantId) -> bool {
+    pub(crate) fn is_reserved_name(&self, name: &AccountName, participant: ParticipantId) -> bool {
         let settings = &self.ledger.settings;
         let appointed = settings.rights.iter().filter(|(_, rights)| rights.has(LedgerRights::COORDINATE));
         let mut coordinators =

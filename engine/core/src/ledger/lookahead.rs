@@ -5,7 +5,7 @@
 //! wait together, so requests take these steps in groups.
 
 use super::Ledger;
-use super::accounts::NO_ACCOUNT;
+use super::accounts::{LedgerAccounts, NO_ACCOUNT};
 use super::balances::account_number;
 use crate::lookahead::LOOKAHEAD;
 use wire::batch::{Action, Operation};
@@ -98,14 +98,14 @@ impl Ledger {
 
     /// Lets the announced requests take their next steps, at every fourth command.
     #[inline]
-    pub(crate) fn look_ahead(&mut self, now: u64) {
+    pub(crate) fn look_ahead(&mut self, accounts: &LedgerAccounts, now: u64) {
         if now.is_multiple_of(GROUP) {
-            self.prefetch_group();
+            self.prefetch_group(accounts);
         }
     }
 
-    fn prefetch_group(&mut self) {
-        let Self { lookahead, accounts, ids, .. } = self;
+    fn prefetch_group(&mut self, accounts: &LedgerAccounts) {
+        let Self { lookahead, ids, .. } = self;
         let Lookahead { upcoming, announced, indexed, found, .. } = lookahead;
         // Other commands may have come in between, and after a new epoch the same numbers again.
         let first = |after: u64, last: u64| after.clamp(last.saturating_sub(LOOKAHEAD as u64), last) + 1;
@@ -135,7 +135,12 @@ impl Ledger {
     }
 
     /// Lets the operations of a batch take both steps, all at once.
-    pub(super) fn prefetch_batch(&self, participant: ParticipantId, operations: &[Operation<'_>]) {
+    pub(super) fn prefetch_batch(
+        &self,
+        accounts: &LedgerAccounts,
+        participant: ParticipantId,
+        operations: &[Operation<'_>],
+    ) {
         let names = |operation: &Operation<'_>| match operation.action {
             Action::Transfer(transfer) => {
                 Some([&transfer.debit, &transfer.credit].map(|name| self.hash_name(name)))
@@ -144,10 +149,10 @@ impl Ledger {
         };
         for operation in operations {
             self.ids.prefetch(self.hash_id(participant, &operation.id()));
-            names(operation).into_iter().flatten().for_each(|hash| self.accounts.prefetch_index(hash));
+            names(operation).into_iter().flatten().for_each(|hash| accounts.prefetch_index(hash));
         }
         for hash in operations.iter().filter_map(names).flatten() {
-            self.accounts.prefetch(self.accounts.find_probable(hash));
+            accounts.prefetch(accounts.find_probable(hash));
         }
     }
 
@@ -160,12 +165,12 @@ impl Ledger {
     /// The account with this name, if the request that is executed has found it in advance. Names are unique, so it is the right one even if
     /// another request was announced under this number.
     #[inline]
-    pub(super) fn find_announced(&self, name: &AccountName) -> Option<AccountId> {
+    pub(super) fn find_announced(&self, accounts: &LedgerAccounts, name: &AccountName) -> Option<AccountId> {
         let Lookahead { upcoming, now, .. } = &self.lookahead;
         let upcoming = &upcoming[*now as usize % REMEMBERED];
         if upcoming.seq != *now {
             return None;
         }
-        upcoming.accounts.iter().take(upcoming.count).find_map(|at| self.accounts.confirm(*at, name))
+        upcoming.accounts.iter().take(upcoming.count).find_map(|at| accounts.confirm(*at, name))
     }
 }

@@ -1,7 +1,6 @@
 //! The ledger (docs/LEDGER.md): accounts that clients open, transfers between them and the trading accounts, and holds.
 //!
-//! Balances of trading accounts stay in [`crate::accounts`]. An [`AccountId`] says where an account's money is: numbers below
-//! [`FIRST_ACCOUNT`] are trading accounts.
+//! All balances are reached through [`crate::accounts`]. Numbers below [`FIRST_ACCOUNT`] are those of the configuration's accounts.
 //!
 //! | file | |
 //! |---|---|
@@ -12,7 +11,8 @@
 //! | `links` | transit accounts, and the positions of other clusters |
 //! | `sent_money` | requests about money for other clusters |
 //! | `moved_accounts` | accounts that have moved to another cluster, and the money that follows them |
-//! | `balances` | any account by name or number, and its money |
+//! | `balances` | any account by name or number; deposits and withdrawals |
+//! | `own_keys` | API keys that a customer creates and revokes |
 //! | `accounts`, `holds`, `ids` | the stores: opened accounts, open holds, used ids |
 //! | `growing_index`, `growing_list` | a hash table and a list that grow without a pause |
 //! | `shares` | how much of a store one participant may use |
@@ -32,6 +32,7 @@ mod links;
 mod lookahead;
 mod moved_accounts;
 mod operators;
+mod own_keys;
 mod requests;
 mod sent_money;
 mod settings;
@@ -47,6 +48,7 @@ pub(crate) use holds::{Hold, HoldKind, Holds};
 pub(crate) use ids::{Outcome, RequestIds, UsedId};
 pub(crate) use settings::{Bounds, Settings};
 
+use crate::exchange::Exchange;
 use crate::limits::{Limits, MAX_ACCOUNTS};
 use lookahead::Lookahead;
 use std::collections::BTreeMap;
@@ -67,7 +69,6 @@ const HOUSE_ACCOUNTS: [&[u8]; 2] = [b"bank", b"fees"];
 /// The state of the ledger.
 #[derive(Clone, Debug)]
 pub(crate) struct Ledger {
-    pub(crate) accounts: LedgerAccounts,
     pub(crate) holds: Holds,
     pub(crate) ids: RequestIds,
     /// Accounts that have moved, with the account that stands for their cluster here.
@@ -86,7 +87,6 @@ impl Ledger {
     /// An empty ledger. It allocates memory as it is used.
     pub(crate) fn new(limits: &Limits) -> Self {
         Self {
-            accounts: LedgerAccounts::new(limits.participants, places(limits)),
             holds: Holds::new(limits.participants, limits.names),
             ids: RequestIds::new(limits.names),
             moved: BTreeMap::new(),
@@ -100,21 +100,8 @@ impl Ledger {
 
     /// Raises the limits of the exchange to these.
     pub(crate) fn raise(&mut self, limits: &Limits) {
-        self.accounts.raise(limits.participants, places(limits));
         self.holds.raise(limits.participants, limits.names);
         self.ids.raise(limits.names);
-    }
-
-    /// How many of the exchange's `names` open holds and accounts need.
-    pub(crate) fn used_names(&self) -> u32 {
-        self.holds.shares().total().max(self.accounts.places().total().div_ceil(PLACES_PER_NAME))
-    }
-
-    /// Changes the seed while nothing depends on it.
-    pub(crate) fn seed(&mut self, seed: u64) {
-        if self.accounts.is_empty() && self.ids.is_empty() {
-            self.seed = seed;
-        }
     }
 
     fn hash_name(&self, name: &AccountName) -> u64 {
@@ -123,23 +110,6 @@ impl Ledger {
 
     pub(super) fn hash_id(&self, participant: ParticipantId, id: &ClOrdId) -> u64 {
         hash_id(self.seed, participant, id)
-    }
-
-    /// The account that a client has opened under this name.
-    #[inline]
-    pub(crate) fn find_account(&self, name: &AccountName) -> Option<AccountId> {
-        self.find_announced(name).or_else(|| self.accounts.find(self.hash_name(name), name))
-    }
-
-    /// Opens an account, whose name must be new.
-    pub(crate) fn open_account(&mut self, name: AccountName, participant: ParticipantId) -> AccountId {
-        let (hash, seed) = (self.hash_name(&name), self.seed);
-        self.accounts.open(hash, name, participant, |name| self::hash_name(seed, name))
-    }
-
-    /// Takes back the last [`Ledger::open_account`], which was for this name.
-    fn remove_newest_account(&mut self, name: &AccountName) {
-        self.accounts.remove_newest(self.hash_name(name));
     }
 
     /// What an id was used for, as far as the engine remembers it.
@@ -183,8 +153,44 @@ impl Ledger {
     }
 }
 
+impl Exchange {
+    /// How many of the exchange's `names` open holds and accounts need.
+    pub(crate) fn names_of_ledger(&self) -> u32 {
+        self.ledger
+            .holds
+            .shares()
+            .total()
+            .max(self.accounts.opened.places().total().div_ceil(PLACES_PER_NAME))
+    }
+
+    /// Changes the seed while nothing depends on it.
+    pub(crate) fn seed_ledger(&mut self, seed: u64) {
+        if self.accounts.opened.is_empty() && self.ledger.ids.is_empty() {
+            self.ledger.seed = seed;
+        }
+    }
+
+    /// The account that was opened under this name.
+    #[inline]
+    pub(crate) fn find_opened(&self, name: &AccountName) -> Option<AccountId> {
+        let opened = &self.accounts.opened;
+        self.ledger.find_announced(opened, name).or_else(|| opened.find(self.ledger.hash_name(name), name))
+    }
+
+    /// Opens an account, whose name must be new.
+    pub(crate) fn open_named(&mut self, name: AccountName, participant: ParticipantId) -> AccountId {
+        let seed = self.ledger.seed;
+        self.accounts.opened.open(hash_name(seed, &name), name, participant, |name| hash_name(seed, name))
+    }
+
+    /// Takes back the last [`Exchange::open_named`], which was for this name.
+    fn remove_newest_account(&mut self, name: &AccountName) {
+        self.accounts.opened.remove_newest(self.ledger.hash_name(name));
+    }
+}
+
 /// How many places for accounts there are.
-fn places(limits: &Limits) -> u32 {
+pub(crate) fn places(limits: &Limits) -> u32 {
     limits.names.saturating_mul(PLACES_PER_NAME).min(MOST_PLACES)
 }
 

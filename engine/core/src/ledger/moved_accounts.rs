@@ -48,10 +48,10 @@ impl Exchange {
         self.ledger.moved.insert(account, via);
         self.ledger.settings.restricted_by_owner.remove(&account);
         let mut currencies: Vec<CurrencyId> =
-            self.ledger.accounts.balances(account).map(|(currency, _)| currency).collect();
+            self.accounts.opened.balances(account).map(|(currency, _)| currency).collect();
         currencies.sort_unstable();
         for currency in &currencies {
-            let Cash { available, .. } = self.cash_of(account, *currency);
+            let Cash { available, .. } = self.accounts.cash(account, *currency);
             // The count is lost together with a move, so the repeated move has the same id.
             let moves = self.ledger.settings.moves.get(&(account, *currency)).map_or(1, |moves| moves + 1);
             let id = ClOrdId::new(moves.to_string().as_bytes()).expect("ten digits at the most");
@@ -65,7 +65,7 @@ impl Exchange {
             currencies.push(CurrencyId(0));
         }
         for currency in currencies {
-            let Cash { available, withheld } = self.cash_of(account, currency);
+            let Cash { available, withheld } = self.accounts.cash(account, currency);
             let reserved = [0; 2];
             context.events.announce(&AccountMoved {
                 account,
@@ -85,15 +85,19 @@ impl Exchange {
         account: AccountId,
         via: &AccountName,
     ) -> Result<(ParticipantId, AccountId), RejectReason> {
-        let terms = self.account_terms(account).ok_or(RejectReason::UnknownAccount)?;
+        let terms = self.accounts.terms(account).ok_or(RejectReason::UnknownAccount)?;
         if account < FIRST_ACCOUNT || terms.overdraft == Overdraft::Allowed {
             return Err(RejectReason::NotPermitted);
         }
         if terms.status == AccountStatus::Closed {
             return Err(RejectReason::AccountStatus);
         }
-        if self.ledger.accounts.balances(account).any(|(_, cash)| cash.available < Money(0)) {
+        if self.accounts.opened.balances(account).any(|(_, cash)| cash.available < Money(0)) {
             return Err(RejectReason::InsufficientFunds);
+        }
+        // What their fills bring in would not follow it.
+        if self.has_orders_or_shares(account) {
+            return Err(RejectReason::AccountInUse);
         }
         let via = self.find_account(via).filter(|via| self.takes_for_cluster(*via));
         Ok((terms.participant, via.ok_or(RejectReason::AccountNotPermitted)?))
@@ -101,7 +105,7 @@ impl Exchange {
 
     /// Whether money for another cluster can be sent through this account.
     pub(super) fn takes_for_cluster(&self, via: AccountId) -> bool {
-        self.account_terms(via).is_some_and(|terms| {
+        self.accounts.terms(via).is_some_and(|terms| {
             terms.overdraft == Overdraft::Allowed
                 && matches!(terms.status, AccountStatus::Open | AccountStatus::ReceiveOnly)
         })
@@ -143,10 +147,10 @@ impl Exchange {
             self.ledger.scratch.received.push(received);
             return false;
         }
-        let owner = self.ledger.accounts.terms(account).zip(self.ledger.accounts.name(account));
+        let owner = self.accounts.opened.terms(account).zip(self.accounts.opened.name(account));
         let (AccountTerms { participant, .. }, credit) = owner.expect("only accounts of the ledger move");
         let has_room = self.ledger.holds.shares().has_room(participant)
-            && !self.ledger.accounts.lacks_place(via, currency);
+            && !self.accounts.opened.lacks_place(via, currency);
         if !has_room || !self.takes_for_cluster(via) {
             return false;
         }

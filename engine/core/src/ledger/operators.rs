@@ -4,14 +4,13 @@ use super::moved_accounts::Received;
 use super::{AccountTerms, FIRST_ACCOUNT};
 use crate::accounts::Cash;
 use crate::exchange::{CommandContext, Exchange};
-use crate::phases::refuse_command;
+use crate::phases::{refuse_command, refuse_extra};
 use twox_hash::XxHash3_64;
 use wire::batch::{ForwardStep, Label, LedgerRights, MovementId, NamedAccount};
 use wire::command::{AccountStatus, MoveMoney, OperatorAction, Overdraft, SetAccountStatus, Transfer};
-use wire::event::{
-    AccountStatusChanged, AdministrationRefused, MoneyMoved, RejectReason, VerificationChanged,
-};
+use wire::event::{AccountStatusChanged, MoneyMoved, RejectReason, VerificationChanged};
 use wire::extra::SetLedgerRights;
+use wire::market::HouseFees;
 use wire::{AccountId, ClOrdId, CommandKind, ExtraCommandKind, Money, ParticipantId, SessionId};
 use zerocopy::IntoBytes;
 
@@ -20,7 +19,7 @@ const NO_ACCOUNT: AccountId = AccountId(u32::MAX);
 
 impl Exchange {
     /// The account that a command names: by an attachment, or else by this number.
-    pub(super) fn named_account(&self, number: AccountId, context: &CommandContext<'_>) -> AccountId {
+    pub(crate) fn named_account(&self, number: AccountId, context: &CommandContext<'_>) -> AccountId {
         let named = context.attachments.value::<NamedAccount>();
         named.map_or(number, |named| self.find_account(&named.name).unwrap_or(NO_ACCOUNT))
     }
@@ -30,26 +29,35 @@ impl Exchange {
         let account = self.named_account(command.account, context);
         let MoveMoney { currency, direction, amount, act, .. } = *command;
         let id = context.attachments.value::<MovementId>();
+        let house_fees = context.attachments.value::<HouseFees>();
+        let is_fees = house_fees.is_some();
         // Another operator may repeat it, with another reason.
-        let fields =
-            XxHash3_64::oneshot(MoveMoney { account, act: OperatorAction::default(), ..*command }.as_bytes());
+        let fields = XxHash3_64::oneshot_with_seed(
+            is_fees.into(),
+            MoveMoney { account, act: OperatorAction::default(), ..*command }.as_bytes(),
+        );
         let done = match id.and_then(|id| self.ledger.settings.movements.get(&id.id)) {
             Some(known) if *known == fields => Err(RejectReason::DuplicateClOrdId),
             Some(_) => Err(RejectReason::IdReused),
-            None if self.account_terms(account).is_none() => Err(RejectReason::UnknownAccount),
+            None if self.accounts.terms(account).is_none() => Err(RejectReason::UnknownAccount),
             None if self.accounts.currency(currency).is_none() => Err(RejectReason::UnknownCurrency),
             None if amount <= Money(0) => Err(RejectReason::OutOfRange),
-            None if direction == Transfer::Deposit => self.move_money_of(account, currency, amount.0),
-            None => self.move_money_of(account, currency, -amount.0),
+            None if direction == Transfer::Deposit => {
+                self.move_money_of(account, currency, (amount.0, is_fees))
+            }
+            None => self.move_money_of(account, currency, (-amount.0, is_fees)),
         };
         let Cash { available, withheld } = match done {
             Ok(cash) => cash,
             Err(reason) => return refuse_command(CommandKind::MoveMoney, reason, context),
         };
         self.ledger.settings.movements.extend(id.map(|id| (id.id, fields)));
+        let string = id.and_then(|id| context.attachments.attached_string(id.id));
         let body = MoneyMoved { account, currency, direction, reserved: 0, amount, available, withheld, act };
         self.report_detailed(context, SessionId(0), &body, |attached| {
             id.iter().for_each(|id| attached.add(id));
+            string.iter().for_each(|string| _ = attached.add_string(string.as_bytes()));
+            house_fees.iter().for_each(|mark| attached.add(mark));
         });
         if direction == Transfer::Deposit && self.ledger.moved.contains_key(&account) {
             // No other command has this chain, in any history.
@@ -82,8 +90,7 @@ impl Exchange {
                 return self.report_detailed(context, SessionId(0), &body, |attached| attached.add(&rights));
             }
         };
-        let kind = ExtraCommandKind::SetLedgerRights as u8;
-        context.events.announce(&AdministrationRefused { kind, reason, reserved: [0; 6] });
+        refuse_extra(ExtraCommandKind::SetLedgerRights, reason, context);
     }
 
     /// Changes the status of an account, for good if it is closed.
@@ -94,7 +101,7 @@ impl Exchange {
     ) {
         let SetAccountStatus { account, status, overdraft, act, .. } = *command;
         let account = self.named_account(account, context);
-        let refused = match self.account_terms(account) {
+        let refused = match self.accounts.terms(account) {
             None => Some(RejectReason::UnknownAccount),
             Some(terms) if terms.status == AccountStatus::Closed => Some(RejectReason::AccountStatus),
             Some(_) if status == AccountStatus::Closed && self.is_in_use(account) => {
@@ -122,9 +129,9 @@ impl Exchange {
     /// Changes the terms of an existing account.
     pub(crate) fn change_account_terms(&mut self, account: AccountId, terms: AccountTerms) {
         if account >= FIRST_ACCOUNT {
-            self.ledger.accounts.set_terms(account, terms);
+            self.accounts.opened.set_terms(account, terms);
             let stands_for_cluster =
-                || self.ledger.accounts.name(account).is_some_and(|name| name.cluster().is_some());
+                || self.accounts.opened.name(account).is_some_and(|name| name.cluster().is_some());
             if terms.overdraft == Overdraft::Allowed && stands_for_cluster() {
                 self.ledger.settings.transit.insert(account, terms.participant);
             } else {
@@ -139,7 +146,8 @@ impl Exchange {
     pub(super) fn is_in_use(&mut self, account: AccountId) -> bool {
         *self.incoming_holds(account) != 0
             || if account >= FIRST_ACCOUNT {
-                self.ledger.accounts.balances(account).any(|(_, cash)| cash != Cash::default())
+                self.accounts.opened.balances(account).any(|(_, cash)| cash != Cash::default())
+                    || self.has_orders_or_shares(account)
             } else {
                 self.accounts.has_shares(account)
                     || self.orders.slots().any(|(_, order)| { order.view.account } == account)

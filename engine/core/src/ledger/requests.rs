@@ -75,7 +75,7 @@ impl Exchange {
         let operation = Operation { check: check.unwrap_or(operation.check), ..operation };
         let request = Request::new(sender, operation, fingerprint, 1, context.events.outbound());
         self.execute_chain(&Some(request).into_iter(), refused.map(Refusal::from), context);
-        self.ledger.drop_unused_strings();
+        self.drop_unused_strings();
     }
 
     /// Executes the chains of a batch, one after the other. With `is_quarantined` they are only refused.
@@ -92,7 +92,7 @@ impl Exchange {
         let refused = if is_quarantined { Some(RejectReason::Quarantined) } else { refused };
         // Each is read once: the checks of a chain go through it several times.
         let operations: SmallVec<[Operation<'_>; MAX_OPERATIONS]> = operations.iter().collect();
-        self.ledger.prefetch_batch(sender.participant, &operations);
+        self.ledger.prefetch_batch(&self.accounts.opened, sender.participant, &operations);
         let mut before = 0;
         for chain in operations.split_inclusive(|operation| !operation.is_linked) {
             let (sender, refused) = if chain.iter().any(|operation| operation.acts_for().is_some()) {
@@ -112,7 +112,7 @@ impl Exchange {
             self.sessions.act_for(None);
             before += chain.len() as u8;
         }
-        self.ledger.drop_unused_strings();
+        self.drop_unused_strings();
     }
 
     /// The sender, and why none of its requests is executed.
@@ -262,10 +262,10 @@ impl Exchange {
         for request in chain.clone() {
             self.check_forgotten_id(&request, context).map_err(|refusal| (request.number, refusal))?;
         }
-        // A participant that is stopped may still end what was promised before.
+        // A participant that is stopped may still end what was promised before, and replace its keys.
         let acts = |request: &Request<'_>| match request.operation.action {
             Action::Resolve(resolve) => resolve.action != HoldAction::Void,
-            Action::ResolveSent(_) | Action::Link(_) => false,
+            Action::ResolveSent(_) | Action::Link(_) | Action::AddKey(_) | Action::RemoveKey(_) => false,
             _ => request.rebook.is_none(),
         };
         let Some(request) = chain.clone().find(acts) else { return Ok(()) };
@@ -347,6 +347,8 @@ impl Exchange {
             Action::SetBounds(body) => self.set_bounds(body, request, context).map(nothing),
             Action::Describe(body) => self.describe_account(body, request, context).map(nothing),
             Action::Link(body) => self.replace_link(body, request, context).map(nothing),
+            Action::AddKey(body) => self.add_own_key(body, request, context).map(nothing),
+            Action::RemoveKey(body) => self.remove_own_key(body, request, context).map(nothing),
             other => unreachable!("{other:?} is executed by no rules"),
         }
     }
@@ -380,10 +382,16 @@ impl Exchange {
     }
 }
 
-/// What another cluster takes part in cannot be taken back here.
+/// What another cluster takes part in cannot be taken back here, and neither can a change of keys.
 fn can_be_linked(operation: &Operation<'_>) -> bool {
-    !matches!(operation.action, Action::Remit(_) | Action::ResolveSent(_) | Action::Link(_))
-        && operation.attachments.get(AttachmentKind::Partner).is_none()
+    !matches!(
+        operation.action,
+        Action::Remit(_)
+            | Action::ResolveSent(_)
+            | Action::Link(_)
+            | Action::AddKey(_)
+            | Action::RemoveKey(_)
+    ) && operation.attachments.get(AttachmentKind::Partner).is_none()
 }
 
 /// The scopes that an API key needs for an operation; `None` for the operations of coordinators. A payment to another participant
@@ -394,6 +402,7 @@ fn needed_scopes(operation: &Operation<'_>) -> Option<Scopes> {
         _ if of_coordinators.into_iter().any(|kind| operation.attachments.get(kind).is_some()) => None,
         Action::ResolveSent(_) | Action::Link(_) => None,
         Action::SetStatus(_) | Action::SetBounds(_) => Some(Scopes::MANAGE),
+        Action::AddKey(_) | Action::RemoveKey(_) => Some(Scopes::KEYS),
         Action::Remit(_) => Some(Scopes::TRANSFER.with(Scopes::WITHDRAW)),
         _ => Some(Scopes::TRANSFER),
     }

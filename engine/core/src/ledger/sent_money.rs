@@ -88,7 +88,7 @@ impl Exchange {
         let at = self.ledger.find_hold(sender, &sent, HoldKind::Sent, context.timestamp);
         let at = at.ok_or(RejectReason::UnknownHold)?;
         let Hold { credit, currency, amount, .. } = *self.ledger.holds.get(at);
-        if self.account_terms(credit).map(|terms| terms.participant) != Some(request.participant) {
+        if self.accounts.terms(credit).map(|terms| terms.participant) != Some(request.participant) {
             return Err(RejectReason::AccountNotPermitted.into());
         }
         let posted = if action == HoldAction::Post { amount } else { Money(0) };

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use wire::batch::{
     Describe, HistoryId, LedgerRights, LinkState, NO_HIGHEST, NO_LOWEST, RefusalDetail, SetBounds, SetStatus,
 };
-use wire::command::{AccountStatus, OperatorAction};
+use wire::command::{AccountStatus, OperatorAction, Overdraft};
 use wire::event::{AccountStatusChanged, RejectReason};
 use wire::{AccountId, AccountName, AttachmentKind, ClOrdId, CurrencyId, Money, ParticipantId};
 
@@ -126,7 +126,7 @@ impl Exchange {
         request: &Request<'_>,
     ) -> Result<(AccountId, AccountTerms), Refusal> {
         let account = self.find_account(name).ok_or(RejectReason::UnknownAccount)?;
-        let terms = self.account_terms(account).ok_or(RejectReason::UnknownAccount)?;
+        let terms = self.accounts.terms(account).ok_or(RejectReason::UnknownAccount)?;
         if terms.participant != request.participant {
             return Err(RejectReason::AccountNotPermitted.into());
         }
@@ -142,15 +142,15 @@ impl Exchange {
         Ok((account, terms))
     }
 
-    /// Answers an operation that moves no money with the account's present status.
+    /// Answers an operation that moves no money with the account's present status. The account is 0 for one about keys.
     pub(super) fn answer_change(
         &mut self,
         account: AccountId,
         request: &Request<'_>,
         context: &mut CommandContext<'_>,
     ) {
-        let AccountTerms { status, overdraft, .. } =
-            self.account_terms(account).expect("the caller has found it");
+        let terms = self.accounts.terms(account).map(|terms| (terms.status, terms.overdraft));
+        let (status, overdraft) = terms.unwrap_or((AccountStatus::Open, Overdraft::Refused));
         let body = AccountStatusChanged {
             account,
             status,

@@ -1,7 +1,7 @@
 //! The strings of account names and of the ids of open holds, where 20 bytes cannot hold them ([`wire::strings`]).
 
-use super::Ledger;
 use super::answers::Request;
+use crate::exchange::Exchange;
 use std::collections::BTreeMap;
 use wire::{AccountName, Attachments, ClOrdId, ParticipantId};
 
@@ -41,22 +41,22 @@ impl Strings {
     }
 }
 
-impl Ledger {
+impl Exchange {
     /// Whether there is an account or an open hold with this key.
-    pub(crate) fn has_key(&self, (participant, key): StringKey) -> bool {
+    pub(crate) fn has_string_key(&self, (participant, key): StringKey) -> bool {
         if participant == ParticipantId(0) {
-            self.find_account(&zerocopy::transmute!(key)).is_some()
+            self.find_opened(&zerocopy::transmute!(key)).is_some()
         } else {
-            self.holds.find(self.hash_id(participant, &key), participant, &key).is_some()
+            self.ledger.holds.find(self.ledger.hash_id(participant, &key), participant, &key).is_some()
         }
     }
 
     /// Drops the strings of holds that have ended, and of what a chain has taken back.
     #[inline]
     pub(super) fn drop_unused_strings(&mut self) {
-        while let Some(key) = self.strings.changed.pop() {
-            if !self.has_key(key) {
-                self.strings.kept.remove(&key);
+        while let Some(key) = self.ledger.strings.changed.pop() {
+            if !self.has_string_key(key) {
+                self.ledger.strings.kept.remove(&key);
             }
         }
     }

@@ -10,8 +10,10 @@ use wire::batch::{
     ForwardStep, Label, Leg, Legs, MAX_BATCH_LEGS, Open, Partner, RefusalDetail, Resolve, Transfer,
 };
 use wire::command::{AmountRule, HoldAction, TransferMode};
+use wire::customers::owner_in_name;
 use wire::event::{AccountOpened, HoldResolved, LegPosted, MoneyTransferred, RejectReason};
 use wire::{AccountId, AttachmentBuffer, ClOrdId, CurrencyId, Money, Nanos, SessionId};
+use wire::{AccountName, Attachments, ParticipantId};
 
 /// The most holds that expire before one command: at most some milliseconds of work.
 const EXPIRED_AT_ONCE: usize = 10_000;
@@ -30,6 +32,30 @@ pub(super) struct HoldEnd<'a> {
 }
 
 impl Exchange {
+    pub(crate) fn check_unused_name(&self, name: &AccountName) -> Result<(), RejectReason> {
+        if !is_valid_name(name) || account_number(name).is_some() {
+            return Err(RejectReason::OutOfRange);
+        }
+        if HOUSE_ACCOUNTS.contains(&name.as_bytes()) || self.find_opened(name).is_some() {
+            return Err(RejectReason::AlreadyDefined);
+        }
+        Ok(())
+    }
+
+    /// Whether the name says that it is another participant's. A hashed name without its string could be such a name.
+    pub(crate) fn is_name_of_another(
+        &self,
+        name: AccountName,
+        participant: ParticipantId,
+        attached: [Attachments<'_>; 2],
+    ) -> bool {
+        let key = name.to_id();
+        let is_foreign = |string| owner_in_name(string).is_some_and(|owner| owner != participant.to_string());
+        self.rules.allows_any_id()
+            && key.is_hashed()
+            && attached.into_iter().find_map(|attached| attached.attached_string(key)).is_none_or(is_foreign)
+    }
+
     pub(super) fn open_account(
         &mut self,
         &Open { name, id }: &Open,
@@ -37,16 +63,17 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) -> Result<(), Refusal> {
         let participant = request.participant;
-        if !is_valid_name(&name) || account_number(&name).is_some() {
-            return Err(RejectReason::OutOfRange.into());
-        }
-        if HOUSE_ACCOUNTS.contains(&name.as_bytes()) || self.ledger.find_account(&name).is_some() {
-            return Err(RejectReason::AlreadyDefined.into());
-        }
-        if self.is_reserved_name(&name, participant) && request.rebook.is_none() {
+        self.check_unused_name(&name)?;
+        let is_reserved = self.is_reserved_name(&name, participant)
+            || self.is_name_of_another(
+                name,
+                participant,
+                [request.operation.attachments, context.attachments],
+            );
+        if is_reserved && request.rebook.is_none() {
             return Err(RefusalDetail::ReservedName.into());
         }
-        if !self.ledger.accounts.places().has_room(participant) {
+        if !self.accounts.opened.places().has_room(participant) {
             return Err(RejectReason::BookFull.into());
         }
         let account = self.add_account(name, participant);
@@ -265,6 +292,6 @@ impl Exchange {
             let end = HoldEnd { posted: Money(0), action: HoldAction::Expire, request: None, reason: 0 };
             self.end_hold(at, &end, context);
         }
-        self.ledger.drop_unused_strings();
+        self.drop_unused_strings();
     }
 }

@@ -33,7 +33,7 @@ const DEFAULT_STATUS: (AccountStatus, Overdraft) = (AccountStatus::Open, Overdra
 
 impl Exchange {
     pub(super) fn write_ledger(&self, to: &mut impl Write) -> io::Result<()> {
-        let accounts = &self.ledger.accounts;
+        let accounts = &self.accounts.opened;
         write_section(
             to,
             accounts
@@ -76,8 +76,8 @@ impl Exchange {
 
     pub(super) fn read_moved_accounts(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
         read_section(from, "moved accounts", |MovedAccountRecord { account, via }| {
-            self.ledger.accounts.terms(account)?;
-            self.account_terms(via)?;
+            self.accounts.opened.terms(account)?;
+            self.accounts.terms(via)?;
             self.ledger.moved.insert(account, via);
             Some(())
         })
@@ -113,24 +113,24 @@ impl Exchange {
     pub(super) fn read_ledger(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
         read_section(from, "opened accounts", |OpenedAccountRecord { participant, name }| {
             self.accounts.participant(participant)?;
-            if self.ledger.find_account(&name).is_some() {
+            if self.find_opened(&name).is_some() {
                 return None;
             }
-            self.ledger.open_account(name, participant);
+            self.open_named(name, participant);
             Some(())
         })?;
         read_section(
             from,
             "opened accounts' cash",
             |CashRecord { account, currency, available, withheld }| {
-                self.ledger.accounts.terms(account)?;
+                self.accounts.opened.terms(account)?;
                 self.accounts.currency(currency)?;
-                *self.ledger.accounts.cash_mut(account, currency) = Cash { available, withheld };
+                *self.accounts.opened.cash_mut(account, currency) = Cash { available, withheld };
                 Some(())
             },
         )?;
         read_section(from, "account status", |AccountStatusRecord { account, status, overdraft }| {
-            let AccountTerms { participant, .. } = self.account_terms(account)?;
+            let AccountTerms { participant, .. } = self.accounts.terms(account)?;
             self.change_account_terms(account, AccountTerms { participant, status, overdraft });
             Some(())
         })?;
@@ -160,7 +160,7 @@ impl Exchange {
             let HoldRecord {
                 first, session, participant, id, fields, debit, credit, currency, amount, ..
             } = record;
-            let exists = |account| self.account_terms(account).is_some();
+            let exists = |account| self.accounts.terms(account).is_some();
             if !exists(debit) || !exists(credit) || self.accounts.currency(currency).is_none() {
                 return None;
             }

@@ -77,7 +77,7 @@ impl Exchange {
     pub(super) fn read_ledger_settings(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
         self.ledger.settings.history = read_record(from, "history")?;
         read_section(from, "bounds", |BoundsRecord { account, currency, lowest, highest }| {
-            self.ledger.accounts.cash(account, currency)?;
+            self.accounts.opened.cash(account, currency)?;
             (lowest == NO_LOWEST || (-MAX_MONEY.0..=MAX_MONEY.0).contains(&lowest.0)).then_some(())?;
             self.ledger
                 .settings
@@ -125,7 +125,7 @@ impl Exchange {
             let key = ClOrdId::key_of(bytes)
                 .ok()
                 .map(|key| (participant, key))
-                .filter(|key| self.ledger.has_key(*key));
+                .filter(|key| self.has_string_key(*key));
             let (key, string) =
                 key.zip(std::str::from_utf8(bytes).ok()).ok_or(SnapshotError::Record { section })?;
             self.ledger.strings.kept.insert(key, string.into());

@@ -38,8 +38,8 @@ use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 /// - 8: the state of rules 3: when ClOrdIDs were used, and what is known of forgotten ones; the ledger
 /// - 9: the state of rules 4: sessions that were moved, money for other clusters
 /// - 10: the state of rules 5: accounts that have moved to other clusters
-/// - 11: the state of rules 6: corridors and calls, what market buys withhold, attachments, dead man's switches, API keys; the ledger's
-///   bounds, rights and links
+/// - 11: the state of rules 6: corridors and calls, what market buys withhold, attachments, dead man's and kill switches, API keys; the
+///   ledger's bounds, rights and links; base assets, tick tables, fees, and what operators have set for customers
 pub const SNAPSHOT_VERSION: u32 = 11;
 /// The oldest version that this build reads.
 pub const OLDEST_SNAPSHOT_VERSION: u32 = 1;
@@ -122,13 +122,14 @@ records! {
     /// By number.
     MovedSessionRecord { session: SessionId, by: Seq, at: Nanos, }
     DropCopyRecord { session: SessionId, scope: MassScope, subject: u32, }
-    PartyRecord { order: OrderId, session: SessionId, account: AccountId, holding: u32, cl_ord_id: ClOrdId, rate: u32, fee: Money, }
+    PartyRecord { order: OrderId, session: SessionId, account: AccountId, holding: u32, cl_ord_id: ClOrdId, rate: i32, fee: Money, }
     TradeRecord { trade: TradeId, instrument: InstrumentId, busted: Flag, price: Price, qty: Qty, buyer: PartyRecord, seller: PartyRecord, }
 }
 
 // Behind the macro that it uses.
 mod ledger;
 mod ledger_settings;
+mod markets;
 mod rules_6;
 
 /// A boolean with two valid values.

@@ -23,7 +23,6 @@ use book::Slot;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use std::io::Read;
-use wire::command::Verification;
 use wire::event::OrderStatus;
 use wire::{Nanos, OrderId, Qty, Seq};
 
@@ -55,7 +54,7 @@ impl Exchange {
         exchange.epoch = head.epoch;
         exchange.rules = head.rules;
         exchange.cl_ord_ids.seed(head.seed);
-        exchange.ledger.seed(head.seed);
+        exchange.seed_ledger(head.seed);
         exchange.trades.last = head.last_trade;
         exchange.trades.before_today = head.before_today;
         exchange.restore_accounts(from)?;
@@ -124,6 +123,7 @@ impl Exchange {
         if head.version >= 11 {
             exchange.read_rules_6(from)?;
             exchange.read_ledger_settings(from)?;
+            exchange.read_markets(from)?;
         }
         exchange.scratch = Scratch::default();
         exchange.audit()?;
@@ -182,8 +182,7 @@ impl Exchange {
             Some(())
         })?;
         read_section(from, "participants", |ParticipantRecord { participant, trading }| {
-            *accounts.participants.get_mut(participant.0 as usize)? =
-                Some(Participant { trading, verification: Verification::Verified });
+            *accounts.participants.get_mut(participant.0 as usize)? = Some(Participant::new(trading));
             accounts.participants.mark_used(participant.0);
             Some(())
         })?;
@@ -276,6 +275,7 @@ impl Exchange {
                 view,
                 limit,
                 funded_at: limit,
+                fees: self.instruments.existing(view.terms.instrument).market.fees,
                 echo: EchoId::NONE,
                 session,
                 participant,

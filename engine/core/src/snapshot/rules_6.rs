@@ -51,6 +51,11 @@ records! {
         state: ApiKey,
     }
 
+    /// One whose own kill switch is on.
+    StoppedRecord {
+        participant: ParticipantId,
+    }
+
     TokenRecord {
         session: SessionId,
         token: TokenHash,
@@ -154,6 +159,9 @@ impl Exchange {
                 }
             }),
         )?;
+        let participants = (0..).map(ParticipantId).zip(self.accounts.participants.iter());
+        let stopped = participants.filter(|(_, found)| found.is_some_and(|found| found.has_stopped_itself));
+        write_section(to, stopped.map(|(participant, _)| StoppedRecord { participant }))?;
         let deadlines = self.disconnects.deadlines.iter();
         write_section(
             to,
@@ -207,6 +215,10 @@ impl Exchange {
             let set = DatedPrice { price: record.set, trade: record.set_after };
             let settled = DatedPrice { price: record.settled, trade: record.settled_by };
             instrument.prices = PriceState { controls, static_reference, set, settled, call };
+            Some(())
+        })?;
+        read_section(from, "kill switches", |StoppedRecord { participant }| {
+            self.accounts.participant_mut(participant).ok()?.has_stopped_itself = true;
             Some(())
         })?;
         read_section(from, "deadlines", |DeadlineRecord { session, holder, due, delay }| {

@@ -159,6 +159,7 @@ impl Exchange {
         if version >= 11 {
             self.write_rules_6(to)?;
             self.write_ledger_settings(to)?;
+            self.write_markets(to)?;
         }
         Ok(())
     }

@@ -36,7 +36,7 @@ pub(crate) fn answer<O: Outbox>(
     instruments: &Instruments,
 ) {
     let found: Vec<&Instrument> = match request.instruments {
-        InstrumentFilter::All => instruments.iter().collect(),
+        InstrumentFilter::All => instruments.iter().filter(|found| !found.is_delisted).collect(),
         InstrumentFilter::One(instrument) => instruments.get(instrument).into_iter().collect(),
         InstrumentFilter::Unknown(_) | InstrumentFilter::Unsupported => Vec::new(),
     };

@@ -3,9 +3,9 @@
 use super::{Refusal, read_account, read_id, read_instrument, read_side};
 use crate::exchange::reference_data::Instruments;
 use fix::{FieldError, Message, tags};
-use wire::attachment::CancelAfter;
+use wire::attachment::{CancelAfter, KillSwitch, NamedOrder};
 use wire::command::{MassCancel, MassScope, MassStatusRequest, StatusRequest};
-use wire::{AccountId, AttachmentBuffer, ClOrdId, InstrumentId, Rules, SessionId};
+use wire::{AccountId, AttachmentBuffer, ClOrdId, InstrumentId, OrderId, Rules, SessionId};
 
 /// The fields that an OrderMassCancelReport (r) repeats of a refused request.
 #[derive(Clone, Debug, PartialEq)]
@@ -26,7 +26,7 @@ const UNKNOWN_SECURITY: u64 = 1;
 /// The longest delay of a mass cancel: a day.
 pub(crate) const MAX_CANCEL_AFTER_MS: u32 = 86_400_000;
 
-/// The open orders of the session that a request selects.
+/// The open orders that a request selects.
 struct OrderSelection {
     scope: MassScope,
     /// 0 unless the scope is an instrument.
@@ -81,7 +81,39 @@ fn read_selection(
             return invalid(NOT_SUPPORTED, text);
         }
     };
+    let scope = match (message.get(tags::WHOLE_PARTICIPANT), scope) {
+        (Some(b"Y"), MassScope::Session) => MassScope::Participant,
+        (Some(b"Y"), _) => {
+            let text =
+                format!("WholeParticipant(5041) goes with {name}({type_tag})=7 without Account(1) only");
+            return invalid(NOT_SUPPORTED, text);
+        }
+        _ => scope,
+    };
     Ok(Ok(OrderSelection { scope, instrument, account: account.unwrap_or_default() }))
+}
+
+/// Attaches the order or the kill switch that a mass cancel of a whole participant can name.
+fn read_participant_options(
+    message: &Message<'_>,
+    scope: MassScope,
+    attached: &mut AttachmentBuffer,
+) -> Result<(), &'static str> {
+    match (message.get(tags::ORDER_ID), message.get(tags::KILL_SWITCH)) {
+        (None, None) => {}
+        _ if scope != MassScope::Participant => {
+            return Err("OrderID(37) and KillSwitch(5042) go with WholeParticipant(5041)=Y only");
+        }
+        (Some(_), Some(_)) => return Err("KillSwitch(5042) is for all orders: leave out OrderID(37)"),
+        (None, Some(switch)) => attached.add(&KillSwitch((switch == b"Y").into())),
+        (Some(_), None) => {
+            let number = message
+                .u64(tags::ORDER_ID)
+                .map_err(|_| "OrderID(37) must be the number that the order's reports have")?;
+            attached.add(&NamedOrder(OrderId(number)));
+        }
+    }
+    Ok(())
 }
 
 pub(super) fn mass_cancel(
@@ -98,6 +130,8 @@ pub(super) fn mass_cancel(
     };
     let OrderSelection { scope, instrument, account } =
         read_selection(message, tags::MASS_CANCEL_REQUEST_TYPE, instruments)?.map_err(refused)?;
+    read_participant_options(message, scope, attached)
+        .map_err(|text| refused(InvalidSelection { reason: NOT_SUPPORTED, text: text.to_owned() }))?;
     if let Some(delay) = message.optional(tags::CANCEL_AFTER, Message::u64)? {
         let problem = |why: String| {
             refused(InvalidSelection { reason: NOT_SUPPORTED, text: format!("CancelAfter(5029) {why}") })
@@ -111,7 +145,7 @@ pub(super) fn mass_cancel(
             }
             _ if scope != MassScope::Session => {
                 return Err(problem(
-                    "is for all orders: use MassCancelRequestType(530)=7 without Account(1)".to_owned(),
+                    "is for all orders of the session: use MassCancelRequestType(530)=7 without Account(1) and WholeParticipant(5041)".to_owned(),
                 ));
             }
             Ok(delay @ ..=MAX_CANCEL_AFTER_MS) => attached.add(&CancelAfter(delay)),

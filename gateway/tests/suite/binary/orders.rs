@@ -90,15 +90,7 @@ fn every_answer_names_its_request() {
     ];
     assert_eq!(answers, expected);
 
-    let all = MassCancel {
-        on_behalf_of: wire::SessionId(0),
-        own_switch: false,
-        scope: MassScope::Instrument,
-        subject: ABC.0,
-        delayed: false,
-        delay_ms: 0,
-        request_id: "all".into(),
-    };
+    let all = MassCancel { subject: ABC.0, ..MassCancel::new("all", MassScope::Instrument) };
     let answers = peer.ask(&mut harness, &all);
     assert!(
         matches!(&answers[..], [ExecutionReport(b), MassCancelReport(done)] if b.request_id.is_empty() && done.cancelled == 1),

@@ -15,7 +15,7 @@ use wire::{Nanos, ParticipantId, SessionId};
 pub(crate) struct CreateKeyArgs {
     /// The number of the participant that owns it.
     participant: u32,
-    /// What it may do, with commas: read, trade, transfer (between own accounts), withdraw (also to others), manage (status and limits of accounts).
+    /// What it may do, with commas: read, trade, transfer (between own accounts), withdraw (also to others), manage (status and limits of accounts), keys (create and revoke keys).
     #[arg(long, value_name = "SCOPES", value_parser = scopes)]
     may: Scopes,
     /// When it expires: a date, such as 2030-01-31 (0:00 UTC), or a time, such as 2030-01-31T18:00:00Z.

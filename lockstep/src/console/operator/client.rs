@@ -1,18 +1,22 @@
 //! Sends an instruction until the supervisors have decided about it, and shows the result.
 
-use super::describe;
+use super::{Identity, describe};
 use anyhow::{Context, bail, ensure};
 use archive::HistoryClient;
 use cluster::status::Detail;
+use cluster::{AdminCommand, InstructionRefusal};
 use cluster::{EngineMode, LeaderHeartbeat, Message, Role, SignedInstruction};
 use node::{Configuration, Shutdown, Supplement};
 use std::io::Write;
 use std::time::Duration;
 use watch::monitor::ClusterMonitor;
+use wire::customers::Receipt;
 use wire::{Event, Frame, Nanos, OPERATORS, Outbound, Position, Rules, Seq, prelude};
 
 /// How often an instruction is repeated until it is answered.
 const REPEAT_INTERVAL: Nanos = Nanos::from_millis(100);
+/// Engines report the active rules twice a second.
+const RULES_TIMEOUT: Nanos = Nanos::SECOND;
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Sends instructions to a cluster, and waits for their results.
@@ -37,6 +41,33 @@ impl InstructionClient {
     /// The cluster's configuration.
     pub(crate) fn configuration(&self) -> &Configuration {
         &self.monitor.configuration
+    }
+
+    /// Completes the configuration with what operators have listed at run time. False if no logger answers.
+    pub(super) fn add_listed(&mut self) -> bool {
+        let log = crate::console::configuration::definitions(self.configuration());
+        log.map(|(log, _)| self.monitor.configuration.add_listed(&log)).is_ok()
+    }
+
+    /// Adds the operator to a command whose body names none, for the audit trail.
+    pub(super) fn with_operator(
+        &mut self,
+        command: AdminCommand,
+        identity: &Identity,
+    ) -> anyhow::Result<AdminCommand> {
+        if command.any_command()?.act().is_some() {
+            return Ok(command);
+        }
+        let until = self.monitor.now().saturating_add(RULES_TIMEOUT);
+        while self.active_rules().is_none() && self.monitor.now() < until {
+            self.receive("an engine that is hot", &mut |_| {})?;
+        }
+        let receipt = Receipt { id: rand::random(), act: identity.act() };
+        Ok(if self.active_rules().is_some_and(Rules::has_attachments) {
+            command.with_value(&receipt)
+        } else {
+            command
+        })
     }
 
     /// Receives messages for a moment. An error if the time is over.
@@ -81,6 +112,12 @@ impl InstructionClient {
             on_message(message);
         })?;
         match refusal {
+            // Commands of the administration API may fill the queue for a moment.
+            Some(InstructionRefusal::TooManyPending)
+                if self.monitor.now().saturating_add(Nanos::SECOND) < self.until =>
+            {
+                Ok(())
+            }
             Some(why) => bail!("the supervisors refuse: {why}; nothing was changed"),
             None => Ok(()),
         }

@@ -4,6 +4,7 @@ use super::account::{AccountArgs, LedgerRightsArgs, MoveAccountArgs};
 use super::api_keys::{CreateKeyArgs, RevokeKeyArgs, TrustArgs};
 use super::deposit::TransferArgs;
 use super::limits::{LimitsArgs, RaiseLimitArgs};
+use super::market::{FeeTierArgs, MarketArgs};
 use super::{ClusterArgs, Identity, InstructionClient, checks, describe};
 use anyhow::{Context, anyhow, bail, ensure};
 use clap::ValueEnum;
@@ -76,6 +77,12 @@ pub(crate) enum ExchangeCommand {
     Bands(WithIdentity<BandsArgs>),
     /// Sets the reference price of an instrument, from which its collar and corridors are measured until the next trade.
     Reference(WithIdentity<ReferenceArgs>),
+    /// Sets an instrument's ticks, lot and fees to those of the configuration, or delists it. Open orders keep their prices and fees.
+    Market(WithIdentity<MarketArgs>),
+    /// Sets the tier of a participant's new orders in every fee schedule.
+    FeeTier(WithIdentity<FeeTierArgs>),
+    /// Pays money of the house account `fees` into an account. With the same `--id` it is executed once.
+    PayFees(WithIdentity<TransferArgs>),
     /// Adds an entry of the configuration to the exchange: an instrument, a participant, an account, a session or a currency.
     Define(WithIdentity<DefineArgs>),
     /// Resets both sequence numbers of a session to 1, and logs its client out.
@@ -114,6 +121,9 @@ impl ExchangeCommand {
             Self::RaiseLimit(args) => args.run(),
             Self::Bands(args) => args.run(),
             Self::Reference(args) => args.run(),
+            Self::Market(args) => args.run(),
+            Self::FeeTier(args) => args.run(),
+            Self::PayFees(args) => args.submit(TransferArgs::fee_payment),
             Self::Define(args) => args.run(),
             Self::ResetSession(args) => args.run(),
             Self::EndDay(args) => args.run(),
@@ -148,11 +158,19 @@ impl<T: clap::Args> WithIdentity<T> {
 
     fn submit(
         &self,
-        commands: impl FnOnce(&T, &mut InstructionClient, &Identity) -> anyhow::Result<Vec<AdminCommand>>,
+        commands: impl Fn(&T, &mut InstructionClient, &Identity) -> anyhow::Result<Vec<AdminCommand>>,
     ) -> anyhow::Result<()> {
         let Self { what, identity, target } = self;
         let mut client = InstructionClient::open(target)?;
-        let commands = commands(what, &mut client, identity)?;
+        let commands = commands(what, &mut client, identity).or_else(|error| {
+            // The log may have an instrument or a currency that the file lacks. Reading it takes a while.
+            let is_unlisted = format!("{error:#}").contains(" lists no instrument ");
+            if is_unlisted && client.add_listed() {
+                commands(what, &mut client, identity)
+            } else {
+                Err(error)
+            }
+        })?;
         ensure!(
             commands.len() == 1 || identity.hand_over.is_none(),
             "these are {} orders: hand them over one at a time",
@@ -168,6 +186,7 @@ impl<T: clap::Args> WithIdentity<T> {
         }
         let cluster = client.configuration().cluster_id();
         for order in commands {
+            let order = client.with_operator(order, identity)?;
             if let Some(signed) =
                 identity.sign(cluster, client.monitor.now(), OperatorRequest::Command(order))?
             {

@@ -9,8 +9,9 @@ use node::quantity::parse_scaled;
 use std::io::Write;
 use wire::batch::MovementId;
 use wire::command::{MoveMoney, MoveShares};
+use wire::market::HouseFees;
 use wire::terms::Transfer;
-use wire::{ClOrdId, Money, Nanos, Qty, Rules};
+use wire::{ClOrdId, CommandKind, Money, Nanos, Qty, Rules};
 
 /// How long an instruction for another operator waits for the cluster's rules. It can be written while the cluster is down.
 const HAND_OVER_WAIT: Nanos = Nanos::from_millis(2_500);
@@ -35,6 +36,17 @@ fn id(text: &str) -> Result<ClOrdId, String> {
 }
 
 impl TransferArgs {
+    /// A deposit whose money comes from the house account `fees`.
+    pub(super) fn fee_payment(
+        &self,
+        client: &mut InstructionClient,
+        identity: &Identity,
+    ) -> anyhow::Result<Vec<AdminCommand>> {
+        let deposit = self.commands(Transfer::Deposit, client, identity)?.remove(0);
+        ensure!(deposit.kind == CommandKind::MoveMoney as u8, "fees are money: give the code of a currency");
+        Ok(vec![deposit.with_value(&HouseFees(1))])
+    }
+
     pub(super) fn commands(
         &self,
         direction: Transfer,

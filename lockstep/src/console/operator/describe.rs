@@ -5,11 +5,43 @@ use anyhow::{Context, bail};
 use cluster::AdminCommand;
 use node::Configuration;
 use std::io::Write;
+use watch::actions::{Names, describe_command, describe_event};
 use wire::batch::{MovementId, NamedAccount};
 use wire::event::RejectReason;
 use wire::keys::ApiKey;
-use wire::terms::Transfer;
+use wire::market::HouseFees;
+use wire::terms::{InstrumentTerms, Transfer};
 use wire::{AccountId, AnyCommand, Attachments, Command, CurrencyId, Event, EventData, Frame, Money};
+use wire::{CurrencyCode, InstrumentId, ParticipantId, SessionId, TradeId};
+
+/// The names in the configuration.
+struct Configured<'a>(&'a Configuration);
+
+impl Names for Configured<'_> {
+    fn currency(&self, id: CurrencyId) -> Option<(CurrencyCode, u8)> {
+        self.0.currencies.iter().find(|entry| entry.id == id).map(|entry| (entry.code, entry.decimals))
+    }
+
+    fn instrument(&self, id: InstrumentId) -> Option<InstrumentTerms> {
+        self.0.instruments.iter().find(|terms| { terms.instrument } == id).copied()
+    }
+
+    fn participant(&self, id: ParticipantId) -> Option<String> {
+        self.0.participants.iter().find(|entry| entry.id == id).map(|entry| entry.name.to_string())
+    }
+
+    fn account(&self, _: AccountId) -> Option<String> {
+        None
+    }
+
+    fn session(&self, id: SessionId) -> Option<String> {
+        self.0.sessions.iter().find(|entry| entry.id == id).map(|entry| entry.comp_id.clone())
+    }
+
+    fn traded_instrument(&self, _: TradeId) -> Option<InstrumentId> {
+        None
+    }
+}
 
 /// An amount such as "12.50 USD".
 fn money(amount: Money, currency: CurrencyId, configuration: &Configuration) -> String {
@@ -33,6 +65,8 @@ fn movement(
     configuration: &Configuration,
 ) -> Option<String> {
     let AnyCommand::Base(Command::MoveMoney(body)) = command else { return None };
+    // The words below are those of money that comes from outside.
+    attached.value::<HouseFees>().is_none().then_some(())?;
     let (verb, preposition) =
         if body.direction == Transfer::Deposit { ("deposit", "into") } else { ("withdraw", "from") };
     let (amount, account) =
@@ -47,8 +81,11 @@ fn movement(
 /// A command that is not sent yet.
 pub(super) fn command(order: &AdminCommand, configuration: &Configuration) -> anyhow::Result<String> {
     let (command, attached) = (order.any_command()?, order.parts().1);
-    Ok(movement(&command, attached, configuration)
-        .unwrap_or_else(|| logger::format_any_command(&command) + &logger::format_attachments(attached)))
+    Ok(movement(&command, attached, configuration).unwrap_or_else(|| {
+        let exact = logger::format_any_command(&command) + &logger::format_attachments(attached);
+        let words = describe_command(&command, attached, &Configured(configuration));
+        words.map_or_else(|| exact.clone(), |words| format!("{words}\n  in the log: {exact}"))
+    }))
 }
 
 /// The committed frame of a command.
@@ -69,7 +106,7 @@ pub(super) fn result(
 ) -> anyhow::Result<()> {
     let attached = Frame::read(frame).context("a logger's frame cannot be read")?.attachments();
     let id = attached.value().map(|MovementId { id }| id);
-    let mut refusal = None;
+    let (mut refusal, mut done) = (None, Vec::new());
     for bytes in events {
         let event = Event::read(bytes).context("an event cannot be read")?;
         let balance = |available, withheld, currency| {
@@ -105,6 +142,11 @@ pub(super) fn result(
             _ => logger::format_event(bytes),
         };
         writeln!(out, "{line}")?;
+        done.extend(describe_event(&event, &Configured(configuration)).map(|(words, _)| words));
+    }
+    done.dedup();
+    if refusal.is_none() && !done.is_empty() {
+        writeln!(out, "Done: {}", done.join("; "))?;
     }
     match (refusal, id) {
         (None, _) => Ok(()),

@@ -11,6 +11,7 @@
 //! | [`account`] | what accounts and participants may do in the ledger, and in which cluster an account is |
 //! | [`api_keys`] | API keys, and the sessions that act for them |
 //! | [`limits`] | the limits of the exchange, and those of an account |
+//! | [`market`] | ticks, lots, fees and delisting |
 //! | [`nodes`] | which nodes work |
 //! | [`approve`] | a second operator approves an instruction |
 
@@ -24,6 +25,7 @@ mod deposit;
 mod describe;
 mod key;
 mod limits;
+mod market;
 mod nodes;
 
 pub(crate) use approve::{ApproveArgs, approve};

@@ -11,11 +11,9 @@ use crate::state::ExchangeState;
 use axum::extract::{RawQuery, State};
 use axum::response::Response;
 use serde::Serialize;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use utoipa::ToSchema;
-use wire::terms::Side;
-use wire::{AccountId, OrderId};
+use wire::{AccountId, Money, OrderId};
 
 /// Executions.
 #[derive(Serialize, ToSchema)]
@@ -29,14 +27,17 @@ pub(crate) struct Executions {
 /// What the owner of a key has.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Holdings {
-    /// By account; orders are for the first one.
+    /// Those that have a number or have traded. Orders that name no account are for the first one.
     pub(crate) accounts: Vec<Account>,
+    /// The owner's tier in the `feeTiers` of every instrument.
+    #[serde(rename = "feeTier")]
+    pub(crate) fee_tier: u8,
 }
 
 /// One account.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Account {
-    /// Its number.
+    /// Its name, or its number if it has none.
     pub(crate) id: String,
     /// Its money.
     pub(crate) balances: Vec<Balance>,
@@ -237,34 +238,27 @@ pub(super) async fn movements(
 )]
 pub(super) async fn holdings(State(app): State<Arc<App>>, trader: Trader) -> Response {
     let state = app.state();
-    let accounts =
-        state.ledger.accounts_of(trader.session).map(|account| of_account(&state, account)).collect();
-    json(&Holdings { accounts })
+    let owner = state.ledger.participant_of(trader.session).unwrap_or_default();
+    let first = state.default_account(owner);
+    let others = state.ledger.trading_accounts(owner).filter(|account| Some(*account) != first);
+    let accounts = first.into_iter().chain(others).map(|account| of_account(&state, account)).collect();
+    json(&Holdings { accounts, fee_tier: state.ledger.markets.tier(owner) })
 }
 
-pub(super) fn of_account(state: &ExchangeState, account: AccountId) -> Account {
-    let (mut money, mut shares) = (BTreeMap::new(), BTreeMap::new());
-    state.withheld(account, |instrument, order, needs| match { order.terms }.side {
-        Side::Buy => *money.entry(instrument.terms.currency).or_insert(0) += needs,
-        Side::Sell => *shares.entry(instrument.terms.instrument).or_insert(0) += needs,
-    });
-    let balance = |(currency, has): (_, wire::Money)| {
+pub(crate) fn of_account(state: &ExchangeState, account: AccountId) -> Account {
+    let balance = |(currency, Money(available), Money(withheld))| {
         let known = state.ledger.currency(currency)?;
-        let withheld = money.get(&currency).copied().unwrap_or(0) + state.ledger.held(account, currency).0;
-        Some(Balance {
-            currency: known.code.to_string(),
-            available: amount(has.0 - withheld, known.decimals),
-            withheld: amount(withheld, known.decimals),
-        })
+        let (available, withheld) = (amount(available, known.decimals), amount(withheld, known.decimals));
+        Some(Balance { currency: known.code.to_string(), available, withheld })
     };
     let position = |(instrument, has): (_, i128)| {
         let (symbol, decimals) = crate::json::names(state, instrument);
-        let withheld = shares.get(&instrument).copied().unwrap_or(0);
+        let withheld = state.withheld_shares(account, instrument);
         Position { symbol, quantity: decimals.shares_text(has), withheld: decimals.shares_text(withheld) }
     };
     Account {
-        id: account.to_string(),
-        balances: state.ledger.money_of(account).filter_map(balance).collect(),
+        id: state.wallet.name(account),
+        balances: state.balances(account).into_iter().filter_map(balance).collect(),
         positions: state.ledger.shares_of(account).map(position).collect(),
     }
 }

@@ -28,7 +28,7 @@ const BODY_TIMEOUT: Duration = Duration::from_secs(15);
 const MIN_COMPRESSED_LEN: u64 = 1_400;
 
 /// Reads the whole body before the request is handled.
-pub(super) async fn read(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
+pub(crate) async fn read(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
     let (parts, body) = request.into_parts();
     if body.is_end_stream() {
         return next.run(Request::from_parts(parts, body)).await;

@@ -1,6 +1,6 @@
 //! The OpenAPI description, generated from the request handlers.
 
-use super::{Format, account, bodies, fields, market, order_list, orders, wallet};
+use super::{Format, account, bodies, fields, keys, market, order_list, orders, participant, wallet};
 use axum::http::HeaderMap;
 use axum::http::header::{CACHE_CONTROL, CONTENT_ENCODING, CONTENT_TYPE, VARY};
 use axum::response::{IntoResponse, Response};
@@ -21,7 +21,8 @@ use utoipa::{Modify, OpenApi as _};
         orders::place, orders::list, orders::show, orders::change, orders::cancel, orders::cancel_all,
         orders::show_by_client_order_id, orders::change_by_client_order_id, orders::cancel_by_client_order_id,
         orders::batch, orders::cancel_all_after,
-        account::executions, account::movements, account::holdings,
+        participant::list, participant::cancel_all, participant::cancel, participant::turn_kill_switch,
+        account::executions, account::movements, account::holdings, keys::list, keys::create, keys::revoke,
         wallet::singles::open, wallet::reads::accounts, wallet::reads::account, wallet::reads::history, wallet::reads::postings,
         wallet::singles::balance_transfer, wallet::singles::transfer_legs, wallet::reads::transfer, wallet::reads::holds,
         wallet::singles::hold, wallet::singles::post_hold, wallet::singles::void_hold, wallet::bulk::bulk,

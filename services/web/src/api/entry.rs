@@ -9,7 +9,7 @@ use orders::Instrument;
 use serde::Serialize;
 use utoipa::ToSchema;
 use wire::terms::{self, PostOnly, SelfTrade, Terms};
-use wire::{Money, Nanos, Price, Qty};
+use wire::{AccountId, AccountName, Money, Nanos, ParticipantId, Price, Qty};
 
 /// A new order. Its fields are read one by one, so that each refusal names its own; this is their description.
 #[derive(Serialize, ToSchema)]
@@ -48,6 +48,8 @@ pub(crate) struct NewOrder {
     /// The client's name for the order, and its Idempotency-Key if there is no such header.
     #[schema(pattern = "^[!-~]{1,128}$")]
     client_order_id: Option<String>,
+    /// The account that trades, by its name or number; the first one of `GET /v1/account` if it is left out.
+    account: Option<String>,
     /// Check the order and estimate what it costs, and place nothing.
     dry_run: Option<bool>,
 }
@@ -104,6 +106,18 @@ pub(super) fn read_key(
         }
         _ => Ok(Some(key)),
     }
+}
+
+/// Reads the account that a new order names, which must be one of this participant.
+pub(super) fn read_account(
+    state: &ExchangeState,
+    owner: ParticipantId,
+    name: &str,
+) -> Result<AccountId, Problem> {
+    let found =
+        AccountName::key_of(name.as_bytes()).ok().and_then(|name| state.wallet.find(&state.ledger, name));
+    let own = found.filter(|account| state.wallet.owner_of(&state.ledger, *account) == Some(owner));
+    own.ok_or_else(|| Problem::rule("account", Code::UnknownAccount, "this key's owner has no such account"))
 }
 
 /// A new order as it was requested.

@@ -152,6 +152,28 @@ impl Fields {
         }
     }
 
+    /// A list of strings.
+    pub(crate) fn list(&mut self, name: &'static str) -> Result<Option<Vec<String>>, Problem> {
+        let wrong = |_| Problem::field(name, format!("{name} must be a list of strings"));
+        serde_json::from_value(self.0.remove(name).unwrap_or_default()).map_err(wrong)
+    }
+
+    /// The remaining fields as a struct.
+    pub(crate) fn into_struct<T: serde::de::DeserializeOwned>(self) -> Result<T, Problem> {
+        serde_path_to_error::deserialize(Value::Object(self.0)).map_err(|error| {
+            let detail = if error.path().iter().next().is_none() {
+                error.inner().to_string()
+            } else {
+                error.to_string()
+            };
+            Problem::new(
+                StatusCode::BAD_REQUEST,
+                Code::InvalidField,
+                detail.chars().take(400).collect::<String>(),
+            )
+        })
+    }
+
     /// Fails if the field is missing.
     pub(crate) fn required<T>(name: &'static str, value: Option<T>) -> Result<T, Problem> {
         value.ok_or_else(|| Problem::field(name, format!("{name} is missing")).coded(Code::MissingField))
@@ -288,9 +310,14 @@ impl Fields {
 
     /// A flag that is false if it is missing.
     pub(crate) fn flag(&mut self, name: &'static str) -> Result<bool, Problem> {
+        self.optional_flag(name).map(Option::unwrap_or_default)
+    }
+
+    /// An optional flag.
+    pub(crate) fn optional_flag(&mut self, name: &'static str) -> Result<Option<bool>, Problem> {
         match self.0.remove(name) {
-            None | Some(Value::Null) => Ok(false),
-            Some(Value::Bool(flag)) => Ok(flag),
+            None | Some(Value::Null) => Ok(None),
+            Some(Value::Bool(flag)) => Ok(Some(flag)),
             Some(_) => Err(Problem::field(name, format!("{name} must be true or false"))),
         }
     }

@@ -18,7 +18,7 @@ use wire::keys::{Scopes, TokenHash};
 use wire::{Nanos, SessionId};
 
 /// Security headers of every response.
-const SECURITY_HEADERS: [(HeaderName, &str); 3] = [
+pub(crate) const SECURITY_HEADERS: [(HeaderName, &str); 3] = [
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     (header::REFERRER_POLICY, "no-referrer"),
     (header::X_FRAME_OPTIONS, "DENY"),
@@ -66,7 +66,7 @@ pub(super) async fn pass(State(app): State<Arc<App>>, request: Request, next: Ne
 
 /// Rejects requests while the exchange's state is outdated, since clients would take it for the present one. Reads
 /// also wait for the events of what was answered before.
-pub(super) async fn require_current(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
+pub(crate) async fn require_current(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
     let now = app.clock.now();
     let reads = request.method() == Method::GET;
     if app.progress.is_current(now) && (!reads || AnsweredOrders::arrived(&app).await) {
@@ -178,7 +178,7 @@ impl Trader {
 }
 
 /// The token of a request.
-pub(super) fn token(headers: &HeaderMap) -> Option<&str> {
+pub(crate) fn token(headers: &HeaderMap) -> Option<&str> {
     headers.get(AUTHORIZATION)?.to_str().ok()?.strip_prefix("Bearer ")
 }
 
@@ -188,6 +188,7 @@ impl FromRequestParts<Arc<App>> for Trader {
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Self, Problem> {
         let needed = match parts.uri.path().strip_prefix("/v1/wallet/") {
             _ if matches!(parts.method, Method::GET | Method::HEAD) => Scopes::READ,
+            None if parts.uri.path().starts_with("/v1/keys") => Scopes::KEYS,
             None => Scopes::TRADE,
             // The engine knows which scope each operation needs, and who owns the account that receives.
             Some(_) => Scopes::TRANSFER,

@@ -1,17 +1,19 @@
 //! The HTTP routes: a public router, and one for owners of API keys that includes the public one.
 
-mod account;
-mod bodies;
+pub(crate) mod account;
+pub(crate) mod bodies;
 mod csv;
 mod demo;
 mod description;
 mod entry;
 pub(crate) mod fields;
-mod guard;
+pub(crate) mod guard;
+pub(crate) mod keys;
 mod market;
 mod order_list;
 mod orders;
-mod page;
+pub(crate) mod page;
+mod participant;
 mod preview;
 pub(crate) mod problem;
 mod queue;
@@ -70,6 +72,11 @@ pub(crate) fn private(app: &Arc<App>) -> Router {
         )
         .route("/v1/order/batch", post(orders::batch))
         .route("/v1/order/cancelAllAfter", post(orders::cancel_all_after))
+        .route("/v1/participant/order", get(participant::list).delete(participant::cancel_all))
+        .route("/v1/participant/order/{id}", axum::routing::delete(participant::cancel))
+        .route("/v1/participant/killSwitch", post(participant::turn_kill_switch))
+        .route("/v1/keys", get(keys::list).post(keys::create))
+        .route("/v1/keys/{id}", axum::routing::delete(keys::revoke))
         .route("/v1/execution", get(account::executions))
         .route("/v1/movement", get(account::movements))
         .route("/v1/account", get(account::holdings))

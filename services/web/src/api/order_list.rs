@@ -42,7 +42,7 @@ pub(super) struct OrderQuery {
 }
 
 /// Orders, and where the next page begins.
-type OrderPage = (Vec<Order>, Option<u64>);
+pub(super) type OrderPage = (Vec<Order>, Option<u64>);
 
 impl OrderQuery {
     /// The page before this cursor, the newest order first.
@@ -98,7 +98,7 @@ impl OrderQuery {
     }
 
     /// The first of these open orders that are asked for. `limit` is at least 1.
-    fn open<'a>(
+    pub(super) fn open<'a>(
         &self,
         orders: impl Iterator<Item = &'a TrackedOrder>,
         limit: usize,

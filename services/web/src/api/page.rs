@@ -21,7 +21,7 @@ const ASSETS: [(&str, &str, &[u8]); 3] = [
 static COMPRESSED: LazyLock<[Vec<u8>; ASSETS.len()]> =
     LazyLock::new(|| ASSETS.map(|(.., bytes)| bodies::gzip(bytes)));
 /// Only resources of this server are allowed. The chart sets styles of its elements.
-const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; \
+pub(crate) const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; \
      connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 /// The page, with attributes that enable the features of this node.
@@ -37,7 +37,7 @@ pub(super) async fn index(State(app): State<Arc<App>>) -> Response {
     (headers, page).into_response()
 }
 
-pub(super) async fn asset(Path(name): Path<String>, headers: HeaderMap) -> Result<Response, Problem> {
+pub(crate) async fn asset(Path(name): Path<String>, headers: HeaderMap) -> Result<Response, Problem> {
     let found = ASSETS.iter().position(|(known, ..)| *known == name);
     let index = found.ok_or_else(|| Problem::not_found(Code::NotFound, "the page has no such part"))?;
     let (_, kind, bytes) = ASSETS[index];

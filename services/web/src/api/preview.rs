@@ -2,7 +2,6 @@
 //! the present book. Limits of the account and permissions are known to the exchange alone.
 
 use super::entry::RequestedOrder;
-use super::guard::Trader;
 use super::problem::Problem;
 use super::refusals;
 use crate::json::{Decimals, amount, price_limits};
@@ -12,7 +11,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 use wire::event::RejectReason;
 use wire::terms::{Checks, MAX_PRICE, MAX_QTY, OrderType, Phase, PostOnly, Side, Terms, TimeInForce};
-use wire::{Money, Price, Qty};
+use wire::{AccountId, Money, ParticipantId, Price, Qty};
 
 /// From this distance to the last price on, in percent, an order gets a warning.
 const FAR_PERCENT: i128 = 10;
@@ -33,7 +32,7 @@ pub(crate) struct Preview {
     pub(crate) value: String,
     /// The fee of these fills.
     pub(crate) fee: String,
-    /// What the account needs at most: money for a purchase with its fee, shares for a sale.
+    /// What the account needs at most: money for a purchase with its fee, shares or the base asset for a sale.
     pub(crate) required: String,
     /// The currency or symbol of `required`.
     pub(crate) required_asset: String,
@@ -44,65 +43,77 @@ pub(crate) struct Preview {
 /// Checks and estimates an order.
 pub(super) fn of(
     state: &ExchangeState,
-    trader: Trader,
+    (owner, account): (ParticipantId, AccountId),
     instrument: &Instrument,
     requested: &RequestedOrder,
 ) -> Result<Preview, Problem> {
-    let refused = |reason| refusals::of(reason, Some(instrument));
+    let refused = |reason| refusals::of_order(reason, state, instrument.terms.instrument);
     let mut terms = requested.terms;
     if let Some(amount) = requested.amount {
         terms.qty = quantity_for(state, instrument, &terms, amount).map_err(refused)?;
     }
     let terms = &terms;
-    check_terms(instrument, terms).map_err(refused)?;
+    check_terms(instrument, &state.ledger.markets.of(&instrument.terms), terms).map_err(refused)?;
     let limit = instrument.limit(terms);
     let fills = estimate(state, instrument, terms, limit);
     if terms.post_only == PostOnly::Yes && fills.qty > 0 {
         return Err(refused(RejectReason::WouldTake));
     }
     let (ledger, rules) = (&state.ledger, &instrument.terms);
-    let currency = ledger.currency(rules.currency);
     let decimals = ledger.money_decimals(rules);
     let qty_text = |qty| Decimals::of(rules).qty_text(Qty(qty));
-    let highest_fee = { rules.maker_fee }.max(rules.taker_fee);
+    let fees = ledger.markets.fees(rules, owner);
     let value = ledger.value(rules, Price(1), Qty(1)) * fills.notional;
-    let with_fee = |value: i128, fee: u32| value + value * i128::from(fee) / MILLION;
-    let at = |price| with_fee(ledger.value(rules, price, terms.qty), highest_fee);
+    let with_fee = |value: i128, fee: i32| value + value * i128::from(fee) / MILLION;
+    let at = |price| with_fee(ledger.value(rules, price, terms.qty), fees.highest());
     let cost = match terms.order_type {
         _ if !state.has_rules_6() => at(limit),
         OrderType::Limit | OrderType::StopLimit => at(limit),
         OrderType::Stop => at(terms.stop_price),
-        OrderType::Market if trades_at_once(instrument, terms) => with_fee(value, rules.taker_fee),
+        OrderType::Market if trades_at_once(instrument, terms) => with_fee(value, fees.taker),
         OrderType::Market => at(instrument.reference),
     };
-    let (required, available) = match terms.side {
-        Side::Buy => (cost, available_money(state, trader, instrument)),
-        Side::Sell => (i128::from({ terms.qty }.0), available_shares(state, trader, instrument)),
+    let money = match terms.side {
+        Side::Buy => Some((rules.currency, cost)),
+        Side::Sell => ledger.base_amount(rules, terms.qty),
     };
-    if rules.checks == Checks::Funds && required > available {
-        let reason = if terms.side == Side::Buy {
+    let is_covered = match money {
+        Some((currency, required)) => {
+            let balance = state.balances(account).into_iter().find(|(of, ..)| *of == currency);
+            required <= balance.map_or(0, |(_, available, _)| available.0)
+        }
+        None => {
+            let held = ledger
+                .shares_of(account)
+                .find(|(of, _)| *of == { rules.instrument })
+                .map_or(0, |(_, held)| held);
+            i128::from(terms.qty.0) <= held - state.withheld_shares(account, rules.instrument)
+        }
+    };
+    if rules.checks == Checks::Funds && !is_covered {
+        return Err(refused(if money.is_some() {
             RejectReason::InsufficientFunds
         } else {
             RejectReason::InsufficientShares
-        };
-        return Err(refused(reason));
+        }));
     }
     let average = (fills.qty > 0).then(|| {
         let average = fills.notional * 100 / i128::from(fills.qty);
         amount(average, rules.price_decimals + 2)
     });
-    let (required, required_asset) = match terms.side {
-        Side::Buy => {
-            (amount(required, decimals), currency.map_or_else(String::new, |it| it.code.to_string()))
-        }
-        Side::Sell => (amount(required, rules.quantity_decimals()), { rules.symbol }.to_string()),
+    let (required, required_asset) = match money
+        .map(|(currency, required)| (ledger.currency(currency), required))
+    {
+        Some((Some(currency), required)) => (amount(required, currency.decimals), currency.code.to_string()),
+        Some((None, required)) => (amount(required, decimals), String::new()),
+        None => (amount(terms.qty.0, rules.quantity_decimals()), { rules.symbol }.to_string()),
     };
     Ok(Preview {
         filled_quantity: qty_text(fills.qty),
         remaining_quantity: qty_text({ terms.qty }.0 - fills.qty),
         average_price: average,
         value: amount(value, decimals),
-        fee: amount(value * i128::from(rules.taker_fee) / MILLION, decimals),
+        fee: amount(value * i128::from(fees.taker) / MILLION, decimals),
         required,
         required_asset,
         warnings: warnings(instrument, terms, &fills),
@@ -186,7 +197,11 @@ fn estimate(state: &ExchangeState, instrument: &Instrument, terms: &Terms, limit
 }
 
 /// The checks that depend on the instrument alone, in the exchange's order.
-fn check_terms(instrument: &Instrument, terms: &Terms) -> Result<(), RejectReason> {
+fn check_terms(
+    instrument: &Instrument,
+    market: &wire::market::MarketTerms,
+    terms: &Terms,
+) -> Result<(), RejectReason> {
     use OrderType::{Limit, Market, Stop, StopLimit};
     use TimeInForce::{
         AtTheClose, AtTheOpen, Day, FillOrKill, GoodTillCancel, GoodTillDate, ImmediateOrCancel,
@@ -206,8 +221,9 @@ fn check_terms(instrument: &Instrument, terms: &Terms) -> Result<(), RejectReaso
     if !is_supported {
         return Err(RejectReason::UnsupportedOrder);
     }
-    let (tick, lot, qty) = (instrument.terms.tick, instrument.terms.lot, terms.qty);
-    let is_price = |price: Price| price > Price(0) && price.0 % tick.0 == 0 && price <= MAX_PRICE;
+    let (lot, qty) = (market.lot, terms.qty);
+    let is_price =
+        |price: Price| price > Price(0) && price.0 % market.tick_at(price).0 == 0 && price <= MAX_PRICE;
     let checks = [
         (qty == Qty(0), RejectReason::ZeroQuantity),
         (!qty.0.is_multiple_of(lot.0), RejectReason::OffLot),
@@ -217,7 +233,7 @@ fn check_terms(instrument: &Instrument, terms: &Terms) -> Result<(), RejectReaso
     let price = terms.price;
     let price_checks = [
         (price <= Price(0), RejectReason::PriceNotPositive),
-        (price.0 % tick.0 != 0, RejectReason::OffTick),
+        (price.0 % market.tick_at(price).0 != 0, RejectReason::OffTick),
         (price > MAX_PRICE, RejectReason::PriceTooLarge),
     ];
     let has_stop = matches!(terms.order_type, Stop | StopLimit);
@@ -253,35 +269,6 @@ fn phase_accepts(phase: Phase, time: TimeInForce, is_immediate: bool) -> bool {
         Phase::Continuous => time != TimeInForce::AtTheOpen,
         Phase::ClosingAuction => !is_immediate && time != TimeInForce::AtTheOpen,
     }
-}
-
-/// The money that the trader's first account can spend.
-fn available_money(state: &ExchangeState, trader: Trader, instrument: &Instrument) -> i128 {
-    let Some(account) = state.ledger.accounts_of(trader.session).next() else { return 0 };
-    let currency = instrument.terms.currency;
-    let has =
-        state.ledger.money_of(account).find(|(known, _)| *known == currency).map_or(0, |(_, has)| has.0);
-    let mut withheld = 0;
-    state.withheld(account, |of, order, needs| {
-        if { order.terms }.side == Side::Buy && { of.terms.currency } == currency {
-            withheld += needs;
-        }
-    });
-    has - withheld
-}
-
-/// The shares that the trader's first account can sell.
-fn available_shares(state: &ExchangeState, trader: Trader, instrument: &Instrument) -> i128 {
-    let Some(account) = state.ledger.accounts_of(trader.session).next() else { return 0 };
-    let id = instrument.terms.instrument;
-    let has = state.ledger.shares_of(account).find(|(known, _)| *known == id).map_or(0, |(_, has)| has);
-    let mut withheld = 0;
-    state.withheld(account, |of, order, needs| {
-        if { order.terms }.side == Side::Sell && { of.terms.instrument } == id {
-            withheld += needs;
-        }
-    });
-    has - withheld
 }
 
 fn warnings(instrument: &Instrument, terms: &Terms, fills: &Fills) -> Vec<String> {

@@ -3,8 +3,10 @@
 use super::problem::{Code, Problem};
 use crate::idempotency;
 use crate::json::{Decimals, amount, price_limits};
+use crate::state::ExchangeState;
 use axum::http::StatusCode;
 use orders::Instrument;
+use wire::InstrumentId;
 use wire::event::RejectReason;
 use wire::{Nanos, Price};
 
@@ -73,10 +75,10 @@ pub(super) fn of(reason: RejectReason, instrument: Option<&Instrument>) -> Probl
         R::NotInThisPhase => {
             rule("symbol", Code::TradingPhase, "the instrument's trading phase does not accept this order")
         }
-        R::UnknownAccount => forbidden(Code::NotPermitted, "this key's session has no account"),
+        R::UnknownAccount => forbidden(Code::NotPermitted, "this key's owner has no account that can trade this instrument"),
         R::AccountNotPermitted => forbidden(Code::NotPermitted, "the account is not this key's"),
         R::ParticipantStopped => {
-            forbidden(Code::TradingStopped, "trading of this participant was stopped by the exchange")
+            forbidden(Code::TradingStopped, "trading of this participant was stopped by the exchange, or by its own kill switch")
         }
         R::NotVerified => forbidden(
             Code::NotVerified,
@@ -84,7 +86,7 @@ pub(super) fn of(reason: RejectReason, instrument: Option<&Instrument>) -> Probl
         ),
         R::NotPermitted => forbidden(
             Code::NotPermitted,
-            "the account may not trade this instrument, or may only close its position",
+            "the account may not trade this instrument, or may only close its position. A wallet account trades only while it is open and has no balance limits",
         )
         .of("symbol"),
         R::DropCopyOnly => forbidden(
@@ -147,6 +149,29 @@ pub(super) fn of_order_by_amount(problem: Problem) -> Problem {
             .of("amount")
             .saying("the amount pays for less than one lot, or the book is empty: raise it, or give a limit"),
         (Some("quantity"), _) if problem.status == StatusCode::UNPROCESSABLE_ENTITY => problem.of("amount"),
+        _ => problem,
+    }
+}
+
+/// The same for an order in this instrument, with what only the state knows of it.
+pub(super) fn of_order(reason: RejectReason, state: &ExchangeState, id: InstrumentId) -> Problem {
+    let instrument = state.orders.instrument(id);
+    let problem = of(reason, instrument);
+    let Some(Instrument { terms, .. }) = instrument else { return problem };
+    let (market, price) =
+        (state.ledger.markets.of(terms), |price: Price| amount(price.0, terms.price_decimals));
+    match reason {
+        RejectReason::OffTick | RejectReason::StopPriceRefused
+            if market.ticks().iter().any(|band| { band.tick } != market.grid) =>
+        {
+            let bands: Vec<_> = market
+                .ticks()
+                .iter()
+                .map(|band| format!("{} from {}", price(band.tick), price(band.from)))
+                .collect();
+            problem.saying(format!("the price must be a multiple of its tick: {}", bands.join(", ")))
+        }
+        RejectReason::NotInThisPhase if market.is_delisted => problem.saying("the instrument is delisted"),
         _ => problem,
     }
 }

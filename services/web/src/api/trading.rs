@@ -125,6 +125,10 @@ async fn place_order(
 ) -> Answered {
     let key = entry::read_key(header, &mut fields)?;
     let is_dry_run = fields.flag("dryRun")?;
+    let named_account = fields.text("account")?;
+    if named_account.is_some() {
+        require_rules_6(app, "account")?;
+    }
     if is_dry_run {
         // It is a read, so it includes the effect of earlier answers.
         AnsweredOrders::arrived(app).await;
@@ -136,9 +140,13 @@ async fn place_order(
         let owner = state.ledger.participant_of(trader.session);
         let self_trade = owner.and_then(|owner| app.configuration.extensions.self_trade.get(&owner).copied());
         let (instrument, requested) = entry::read(&state, self_trade.unwrap_or(SelfTrade::Allow), fields)?;
-        let terms = requested.terms;
+        let (terms, owner) = (requested.terms, owner.unwrap_or_default());
+        let account = match &named_account {
+            Some(name) => entry::read_account(&state, owner, name)?,
+            None => state.default_account(owner).unwrap_or_default(),
+        };
         if is_dry_run {
-            let preview = preview::of(&state, trader, instrument, &requested)?;
+            let preview = preview::of(&state, (owner, account), instrument, &requested)?;
             return Ok((StatusCode::OK, Answer::Preview(preview)));
         }
         let (symbol, decimals) = (instrument.terms.symbol, Decimals::of(&instrument.terms));
@@ -149,22 +157,33 @@ async fn place_order(
                 (amount, state.ledger.money_decimals(&instrument.terms)),
             )
         });
-        let request =
-            ExchangeRequest { cl_ord_id, instrument: terms.instrument, symbol, side: terms.side, kind };
+        let request = ExchangeRequest {
+            cl_ord_id,
+            instrument: terms.instrument,
+            symbol,
+            side: terms.side,
+            account,
+            kind,
+        };
         if let Some(key) = &key {
             app.hashed_keys.remember(cl_ord_id, key);
         }
-        let json = Order::requested(terms, cl_ord_id, &state);
+        let json = Order::requested(terms, (cl_ord_id, account), &state);
         (
             request,
             requested,
             KnownOrder { owner: session, cl_ord_id, entered_as: cl_ord_id, terms, decimals, json },
         )
     };
+    let account = known.json.account.clone();
+    let repeated = |first| match find_order(app, trader, first)? {
+        first if named_account.is_some() && first.account != account => Err(idempotency::reused()),
+        first => order(StatusCode::OK, first),
+    };
     if let Some(key) = &key
         && let Some(first) = find_placed(app, trader, key, &requested)?
     {
-        return order(StatusCode::OK, find_order(app, trader, first)?);
+        return repeated(first);
     }
     match send_request(app, (trader, session), request).await? {
         RequestOutcome::Reported(report) => {
@@ -179,7 +198,7 @@ async fn place_order(
             let search = |state: &ExchangeState| state.executed.get(trader.session, cl_ord_id).map(|_| ());
             wait_for(app, search).await;
             let first = find_placed(app, trader, &key, &requested)?.ok_or_else(idempotency::reused)?;
-            order(StatusCode::OK, find_order(app, trader, first)?)
+            repeated(first)
         }
         outcome => {
             let id = executed_order(app, requested.terms.instrument, outcome)?;
@@ -300,6 +319,7 @@ async fn alter(
         instrument: known.terms.instrument,
         symbol,
         side: known.terms.side,
+        account: wire::AccountId(0),
         kind,
     };
     match send_request(app, (trader, known.owner), request).await? {
@@ -350,20 +370,26 @@ pub(crate) async fn cancel_all(
         }
         None => (CancelScope::Session, InstrumentId(0), Symbol::default()),
     };
-    let cl_ord_id = cl_ord_id_of(app, key.as_ref());
-    let request = ExchangeRequest {
-        cl_ord_id,
-        instrument,
-        symbol,
-        side: Side::Buy,
-        kind: RequestKind::CancelAll(scope),
-    };
+    cancelled(mass_cancel(app, trader, cl_ord_id_of(app, key.as_ref()), scope, (instrument, symbol)).await?)
+}
+
+/// Sends a mass cancel, and returns how many orders it has cancelled.
+pub(super) async fn mass_cancel(
+    app: &App,
+    trader: Trader,
+    cl_ord_id: ClOrdId,
+    scope: CancelScope,
+    (instrument, symbol): (InstrumentId, Symbol),
+) -> Result<u32, Problem> {
+    let kind = RequestKind::CancelAll(scope);
+    let request =
+        ExchangeRequest { cl_ord_id, instrument, symbol, account: wire::AccountId(0), side: Side::Buy, kind };
     match send_request(app, (trader, owner_of_new_orders(app, trader).await?), request).await? {
         RequestOutcome::CancelledAll { orders, event } => {
             app.answered.record_event(event);
-            cancelled(orders)
+            Ok(orders)
         }
-        outcome => executed_order(app, InstrumentId(0), outcome).and_then(|_| cancelled(0)),
+        outcome => executed_order(app, InstrumentId(0), outcome).map(|_| 0),
     }
 }
 
@@ -384,16 +410,7 @@ pub(crate) async fn cancel_after(
     cl_ord_id: ClOrdId,
     scope: CancelScope,
 ) -> Result<(), Problem> {
-    let kind = RequestKind::CancelAll(scope);
-    let request = ExchangeRequest {
-        cl_ord_id,
-        instrument: InstrumentId(0),
-        symbol: Symbol::default(),
-        side: Side::Buy,
-        kind,
-    };
-    let owner = owner_of_new_orders(app, trader).await?;
-    executed_order(app, InstrumentId(0), send_request(app, (trader, owner), request).await?).map(|_| ())
+    mass_cancel(app, trader, cl_ord_id, scope, Default::default()).await.map(|_| ())
 }
 
 /// The session or key under which the exchange keeps a trader's new orders: the same at every web node. For a key in the file that is
@@ -526,7 +543,7 @@ fn executed_order(app: &App, instrument: InstrumentId, outcome: RequestOutcome) 
         RequestOutcome::Reported(report) => Ok(report.order),
         RequestOutcome::CancelledAll { .. } => Ok(OrderId(0)),
         RequestOutcome::EngineRejected { reason, .. } => {
-            Err(refusals::of(reason, app.state().orders.instrument(instrument)))
+            Err(refusals::of_order(reason, &app.state(), instrument))
         }
         RequestOutcome::GatewayRejected { reason, retryable: true } => {
             Err(Problem::new(StatusCode::TOO_MANY_REQUESTS, Code::ExchangeBusy, reason).later(Nanos::SECOND))

@@ -47,6 +47,8 @@ pub(crate) enum LogKey {
     ShortPostings(ParticipantId),
     /// The bytes that postings refer to, such as metadata.
     Details,
+    /// [`AuditRecord`](crate::directory::AuditRecord)s.
+    Audit,
 }
 
 impl LogKey {
@@ -63,6 +65,7 @@ impl LogKey {
             Self::Postings(participant) => format!("ledger-{participant}"),
             Self::ShortPostings(participant) => format!("postings-{participant}"),
             Self::Details => "details".to_owned(),
+            Self::Audit => "audit".to_owned(),
         }
     }
 }

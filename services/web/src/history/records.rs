@@ -117,6 +117,7 @@ impl LogKey {
             Self::Postings(_) => size_of::<Posting>(),
             Self::ShortPostings(_) => size_of::<ShortPosting>(),
             Self::Details => 1,
+            Self::Audit => size_of::<crate::directory::AuditRecord>(),
         };
         len as u64
     }

@@ -160,17 +160,17 @@ fn refusal(error: Error) -> Result<(String, bool), RequestError> {
 /// `None` for what only a FIX session sends.
 fn message(
     on_behalf_of: SessionId,
-    &ExchangeRequest { cl_ord_id, instrument, side, kind, .. }: &ExchangeRequest,
+    &ExchangeRequest { cl_ord_id, instrument, side, account, kind, .. }: &ExchangeRequest,
 ) -> Option<Request> {
     let text = |id: ClOrdId| id.text().as_bytes().into();
     let (request_id, order_id) = (text(cl_ord_id), OrderId(0));
     Some(match kind {
         RequestKind::New(terms, _) => {
-            NewOrder { on_behalf_of, ..NewOrder::new(request_id, terms.into()) }.into()
+            NewOrder { account, on_behalf_of, ..NewOrder::new(request_id, terms.into()) }.into()
         }
         RequestKind::NewForAmount(terms, _, (amount, _)) => {
             let terms = client::OrderTerms { quantity: wire::Qty(0), ..terms.into() };
-            NewOrder { amount, on_behalf_of, ..NewOrder::new(request_id, terms) }.into()
+            NewOrder { account, amount, on_behalf_of, ..NewOrder::new(request_id, terms) }.into()
         }
         RequestKind::Cancel(order) => {
             CancelOrder { instrument, side, order_id, on_behalf_of, request_id, original_id: text(order) }
@@ -181,17 +181,15 @@ fn message(
                 .into()
         }
         RequestKind::CancelAll(scope) => {
-            let all = MassCancel {
-                scope: MassScope::Session,
-                subject: 0,
-                delayed: false,
-                delay_ms: 0,
-                own_switch: false,
-                on_behalf_of,
-                request_id,
-            };
+            let all = MassCancel { on_behalf_of, ..MassCancel::new(request_id, MassScope::Session) };
             match scope {
                 CancelScope::Session => all,
+                CancelScope::Participant { only, trading } => MassCancel {
+                    scope: MassScope::Participant,
+                    order_id: only.unwrap_or(OrderId(0)),
+                    trading,
+                    ..all
+                },
                 CancelScope::Symbol => {
                     MassCancel { scope: MassScope::Instrument, subject: instrument.0, ..all }
                 }

@@ -224,6 +224,7 @@ impl OrderRouter {
 
 fn ledger_request(id: ClOrdId, request: LedgerRequest) -> ExchangeRequest {
     ExchangeRequest {
+        account: wire::AccountId(0),
         cl_ord_id: id,
         instrument: InstrumentId(0),
         symbol: Symbol::default(),

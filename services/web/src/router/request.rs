@@ -4,8 +4,8 @@ use super::ledger::LedgerRequest;
 use crate::json::{Decimals, amount};
 use fix::Fields;
 use fix::tags::{self, msg_type};
-use wire::terms::{OrderType, PostOnly, Side, Terms, TimeInForce};
-use wire::{ClOrdId, InstrumentId, Money, Nanos, Qty, Symbol};
+use wire::terms::{OrderType, PostOnly, Side, Terms, TimeInForce, Trading};
+use wire::{ClOrdId, InstrumentId, Money, Nanos, OrderId, Qty, Symbol};
 
 /// A request with its ClOrdID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,6 +18,8 @@ pub(crate) struct ExchangeRequest {
     pub(crate) symbol: Symbol,
     /// Side (54).
     pub(crate) side: Side,
+    /// Of a new order in the binary protocol; 0 leaves it to the gateway.
+    pub(crate) account: wire::AccountId,
     pub(crate) kind: RequestKind,
 }
 
@@ -45,6 +47,11 @@ pub(crate) enum RequestKind {
 pub(crate) enum CancelScope {
     Symbol,
     Session,
+    /// Those of all sessions and keys of the participant, or one of them. `trading` turns its own kill switch.
+    Participant {
+        only: Option<OrderId>,
+        trading: Option<Trading>,
+    },
     /// Those of the session after so many milliseconds, unless another such request comes before. 0 calls it off. This node's own
     /// switch is another one than that of the key, which any node moves.
     SessionAfter {
@@ -83,6 +90,15 @@ impl ExchangeRequest {
             }
             if let CancelScope::SessionAfter { ms: delay_ms, .. } = scope {
                 fields.u64(tags::CANCEL_AFTER, delay_ms);
+            }
+            if let CancelScope::Participant { only, trading } = scope {
+                fields.char(tags::WHOLE_PARTICIPANT, 'Y');
+                if let Some(order) = only {
+                    fields.u64(tags::ORDER_ID, order.0);
+                }
+                if let Some(trading) = trading {
+                    fields.char(tags::KILL_SWITCH, if trading == Trading::Stopped { 'Y' } else { 'N' });
+                }
             }
             return fields.timestamp(tags::TRANSACT_TIME, now);
         }
@@ -154,6 +170,7 @@ mod tests {
         let name = |text: &str| ClOrdId::new(text.as_bytes()).expect("short");
         let symbol = Symbol::new(b"AMZN").expect("short");
         let request = ExchangeRequest {
+            account: wire::AccountId(0),
             cl_ord_id: name("mine"),
             instrument: InstrumentId(1),
             symbol,

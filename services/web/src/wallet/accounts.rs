@@ -339,11 +339,7 @@ impl Accounts {
         if !posting.kind.changes_account() || self.account(account).is_none() {
             return (0, 0);
         }
-        if { posting.withheld } == Money(0) {
-            self.withheld.remove(&(account, currency));
-        } else {
-            self.withheld.insert((account, currency), posting.withheld);
-        }
+        self.set_withheld((account, currency), posting.withheld);
         let Some(balance) = self.balance_mut(account, currency) else { return (0, 0) };
         let (previous, nth) = (balance.last, balance.postings.saturating_add(1));
         *balance = Balance { available: posting.available, last: number + 1, postings: nth, ..*balance };
@@ -351,6 +347,46 @@ impl Accounts {
             self.checkpoints.entry((account, currency)).or_default().push(number);
         }
         (previous, nth)
+    }
+
+    fn set_withheld(&mut self, key: (AccountId, CurrencyId), withheld: Money) {
+        if withheld == Money(0) {
+            self.withheld.remove(&key)
+        } else {
+            self.withheld.insert(key, withheld)
+        };
+    }
+
+    /// An order has withheld or released money.
+    pub(super) fn set_funds(
+        &mut self,
+        (account, currency): (AccountId, CurrencyId),
+        available: Money,
+        withheld: Money,
+    ) {
+        self.set_withheld((account, currency), withheld);
+        let is_known = self.all_balances(account).any(|(known, _)| known == currency);
+        if let Some(balance) = is_known.then(|| self.balance_mut(account, currency)).flatten() {
+            balance.available = available;
+        }
+    }
+
+    /// The first account that was opened for a participant.
+    pub(crate) fn first_of(&self, owner: ParticipantId) -> Option<AccountId> {
+        self.owned.get(&owner)?.first().map(|index| AccountId(self.first.0 + index))
+    }
+
+    /// The money of all accounts, available and withheld, by currency. It takes time in proportion to their number.
+    pub(crate) fn totals(&self) -> BTreeMap<CurrencyId, i128> {
+        let first = self.chunks.iter().flatten().map(|account| (account.currency, account.balance.available));
+        let further = self.further.iter().map(|((_, currency), balance)| (*currency, balance.available));
+        let withheld = self.withheld.iter().map(|((_, currency), withheld)| (*currency, *withheld));
+        let mut totals = BTreeMap::new();
+        first
+            .chain(further)
+            .chain(withheld)
+            .for_each(|(currency, money)| *totals.entry(currency).or_default() += money.0);
+        totals
     }
 
     /// Adds what a posting has credited to the total of its balance, and returns that total; 0 if no balance is kept here.

@@ -5,6 +5,7 @@
 //! | `accounts` | names, owners and balances, in memory |
 //! | `postings` | every change of a balance, in one log for each participant; balances at a past moment |
 //! | `booking`, `positions` | the postings of an event, and their position in the log |
+//! | `trades` | the postings of trades |
 //! | `details` | metadata and other attachments of requests |
 //! | `transfers` | where the request with an id stands in these logs |
 //! | `holds` | the open holds |
@@ -26,6 +27,7 @@ mod recent_ids;
 mod sent_money;
 #[cfg(test)]
 mod tests;
+mod trades;
 mod transfers;
 mod upgrade;
 

@@ -39,6 +39,12 @@ pub(crate) enum PostingKind {
     Sent = 11,
     /// A request that changes no balance was executed. Rules 6.
     Executed = 12,
+    /// Paid or received in a trade.
+    Trade = 13,
+    /// The fee or the rebate of a trade.
+    Fee = 14,
+    /// A trade was busted or corrected.
+    Correction = 15,
 }
 
 impl PostingKind {
@@ -91,7 +97,8 @@ pub(crate) struct Posting {
     pub(crate) credits: u128,
     /// The participant whose request it is. For the end of a hold: the one that has made the hold.
     pub(crate) requester: ParticipantId,
-    /// If it ends a hold: the number of the hold's posting in the log of `requester`, from 1; else 0.
+    /// If it ends a hold: the number of the hold's posting in the log of `requester`, from 1. For a posting of a trade: the
+    /// trade. Else 0.
     pub(crate) held: u64,
     /// By which the engine recognises the request; 0 before rules 6.
     pub(crate) fingerprint: u64,
@@ -123,6 +130,12 @@ impl Posting {
         (self.kind == PostingKind::Sent).then(|| zerocopy::transmute!(self.hold))
     }
 
+    /// The trade that has caused it.
+    pub(crate) fn trade(&self) -> Option<u64> {
+        matches!(self.kind, PostingKind::Trade | PostingKind::Fee | PostingKind::Correction)
+            .then_some(self.held)
+    }
+
     /// What the reason of a refusal does not say.
     pub(crate) fn refusal_detail(&self) -> Option<RefusalDetail> {
         RefusalDetail::try_read_from_bytes(&[self.detail]).ok()
@@ -130,9 +143,13 @@ impl Posting {
 
     /// What it adds to the account's money, available and withheld together; 0 if it adds nothing.
     pub(super) fn credit(&self) -> u128 {
-        use PostingKind::{Deposit, Leg, Post, Transfer};
+        use PostingKind::{Correction, Deposit, Fee, Leg, Post, Trade, Transfer};
         let amount = u128::try_from({ self.amount }.0).unwrap_or(0);
-        if matches!(self.kind, Deposit | Transfer | Post | Leg) { amount } else { 0 }
+        if matches!(self.kind, Deposit | Transfer | Post | Leg | Trade | Fee | Correction) {
+            amount
+        } else {
+            0
+        }
     }
 
     /// The balance after it.

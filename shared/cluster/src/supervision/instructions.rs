@@ -16,6 +16,9 @@ const REQUEST_VALIDITY: u64 = 4;
 /// The maximum number of instructions that are considered at a time.
 const MAX_RECEIVED: usize = 64;
 
+/// Each announcement repeats the answers to at most so many.
+const MAX_ANSWERED: usize = 16;
+
 /// The instructions that are being considered.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct PendingInstructions {
@@ -45,6 +48,11 @@ impl Supervisor {
                 self.instructions
                     .received
                     .retain(|_, (_, at)| now.since(*at) < Nanos(failover * REQUEST_VALIDITY));
+                // Those that are recorded are kept only for their answer, and a repetition gets that again.
+                if self.instructions.received.len() >= MAX_ANSWERED {
+                    let operators = self.control.operators();
+                    self.instructions.received.retain(|id, _| operators.accepted(*id).is_none());
+                }
                 if self.instructions.received.len() < MAX_RECEIVED
                     || self.instructions.received.contains_key(&instruction.id)
                 {
@@ -125,6 +133,9 @@ impl Supervisor {
                 Some(InstructionRefusal::Expired)
             }
             _ if self.instructions.followed.contains(&instruction.id) => Some(InstructionRefusal::Expired),
+            _ if self.control.operators().is_full(self.record_time(now)) => {
+                Some(InstructionRefusal::TooManyPending)
+            }
             OperatorRequest::Command(command) => {
                 (!self.control.operators().has_room(command, self.instructions.committed))
                     .then_some(InstructionRefusal::TooManyPending)

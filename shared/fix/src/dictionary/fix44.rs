@@ -15,6 +15,8 @@ pub static FIX44: Dictionary = Dictionary {
         (5038, Format::Count),
         (5039, Format::Bool),
         (5040, Format::Bool),
+        (5041, Format::Bool),
+        (5042, Format::Bool),
         (35002, Format::WordOf("0 1 2 3")),
         (35003, Format::Count),
     ],
@@ -88,15 +90,15 @@ pub static FIX44: Dictionary = Dictionary {
         MessageRule {
             msg_type: "q",
             required: &[11, 530, 60],
-            // The standard has no Account(1) here. It limits a mass cancel to one account.
-            optional: &[55, 54, 1, 5029],
+            // The standard has no Account(1) here. It limits a mass cancel to one account, as OrderID(37) does to one order.
+            optional: &[55, 54, 1, 37, 5029, 5041, 5042],
             ignored: &[&[58, 336, 526, 625], ENCODED_TEXT, INSTRUMENT, UNDERLYING],
             groups: &[SECURITY_IDS, EVENTS, UNDERLYING_IDS, UNDERLYING_STIPULATIONS],
         },
         MessageRule {
             msg_type: "AF",
             required: &[584, 585],
-            optional: &[55, 54, 1],
+            optional: &[55, 54, 1, 5041],
             ignored: &[&[336, 625, 660], INSTRUMENT, UNDERLYING],
             groups: &[PARTIES, SECURITY_IDS, EVENTS, UNDERLYING_IDS, UNDERLYING_STIPULATIONS],
         },

@@ -8,7 +8,7 @@ use hotfix_dictionary::FixDatatype;
 use std::collections::BTreeSet;
 
 /// Fields that we support and the standard does not have in these messages: (MsgType, tag).
-const EXTENSIONS: [(&str, u32); 11] = [
+const EXTENSIONS: [(&str, u32); 15] = [
     ("i", 2964),
     ("i", 5037),
     ("i", 5038),
@@ -17,7 +17,11 @@ const EXTENSIONS: [(&str, u32); 11] = [
     ("D", 2964),
     ("G", 2964),
     ("q", 1),
+    ("q", 37),
     ("q", 5029),
+    ("q", 5041),
+    ("q", 5042),
+    ("AF", 5041),
     ("A", 35002),
     ("A", 35003),
 ];

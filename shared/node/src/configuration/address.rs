@@ -149,6 +149,7 @@ pub(super) struct NodeAddresses {
     pub(super) commands: Option<SocketAddrV4>,
     pub(super) listeners: Listeners,
     pub(super) publisher: super::PublisherSettings,
+    pub(super) admin: Option<SocketAddr>,
 }
 
 impl NodeAddresses {
@@ -169,6 +170,7 @@ impl NodeAddresses {
                 api: any("api", &raw.api)?,
                 metrics: any("metrics", &raw.metrics)?,
             },
+            admin: any("admin", &raw.admin)?,
             publisher: super::PublisherSettings {
                 feed_format: raw.feed_format.unwrap_or_default(),
                 market_fix: any("market_fix", &raw.market_fix)?,

@@ -5,6 +5,7 @@ use crate::FoundingCommand;
 use std::collections::BTreeMap;
 use std::fmt;
 use wire::command::{EngineLimit, NameSession};
+use wire::market::MarketTerms;
 use wire::terms::{InstrumentTerms, Permission, Purpose, RiskLimits};
 use wire::{AccountId, CompId, CurrencyId, InstrumentId, ParticipantId, SessionId};
 
@@ -229,6 +230,27 @@ impl Configuration {
                     format!("{key} = {configured}, but in the log it is {defined}"),
                     remedy.to_owned(),
                 ));
+                continue;
+            }
+            let configured = self.market_terms(terms);
+            // A sequencer knows no attachments of the commands since its snapshot.
+            let is_plain = !self.extensions.markets.contains_key(&id);
+            let Some(defined) =
+                log.markets.get(&id).copied().or_else(|| is_plain.then(|| MarketTerms::of(known)))
+            else {
+                continue;
+            };
+            if configured.base != defined.base {
+                let remedy =
+                    "A base asset never changes: give a new instrument an id and a symbol of its own";
+                found
+                    .contradictions
+                    .push(contradiction("base is another one in the log".to_owned(), remedy.to_owned()));
+            } else if let Some(what) = changed_market(&configured, &defined, terms.quantity_decimals()) {
+                let remedy = format!(
+                    "The log's value counts. To have the exchange follow the file: lockstep market {symbol}"
+                );
+                found.differences.push(contradiction(what, remedy));
             }
         }
     }
@@ -397,18 +419,34 @@ fn changed_term(
             ("symbol", { terms.symbol }.to_string()),
             ("price_decimals", terms.price_decimals.to_string()),
             ("quantity_decimals", terms.quantity_decimals().to_string()),
-            ("tick", { terms.tick }.to_string()),
-            ("lot", quantity({ terms.lot }.0, terms.quantity_decimals())),
             ("currency", code(terms.currency)),
             ("checks", kebab_case(terms.checks)),
             ("algorithm", kebab_case(terms.algorithm)),
             ("test", (terms.purpose == Purpose::Testing).to_string()),
-            ("maker_fee_ppm", { terms.maker_fee }.to_string()),
-            ("taker_fee_ppm", { terms.taker_fee }.to_string()),
         ]
     };
     let mut both = values(configured).into_iter().zip(values(defined));
     both.find(|(one, other)| one != other).map(|((key, one), (_, other))| (key, one, other))
+}
+
+/// The first difference among the terms that operators can change.
+fn changed_market(configured: &MarketTerms, defined: &MarketTerms, decimals: u8) -> Option<String> {
+    let values = |market: &MarketTerms| {
+        [
+            ("tick", market.tick_at(wire::Price(0)).to_string()),
+            ("lot", quantity(market.lot.0, decimals)),
+            ("maker_fee_ppm", { market.fees(0).maker }.to_string()),
+            ("taker_fee_ppm", { market.fees(0).taker }.to_string()),
+        ]
+    };
+    match values(configured).into_iter().zip(values(defined)).find(|(one, other)| one != other) {
+        Some(((key, one), (_, other))) => Some(format!("{key} = {one}, but in the log it is {other}")),
+        None if configured.ticks() != defined.ticks() => Some("ticks are others in the log".to_owned()),
+        None if configured.fee_tiers() != defined.fee_tiers() => {
+            Some("fee_tiers are others in the log".to_owned())
+        }
+        None => None,
+    }
 }
 
 /// A quantity as the file has it.

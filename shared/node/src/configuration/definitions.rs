@@ -1,7 +1,10 @@
 //! What the log defines of participants, accounts, sessions and instruments, for the comparison with the
 //! configuration.
 
+use super::{Configuration, CurrencyEntry};
 use std::collections::BTreeMap;
+use wire::Attachments;
+use wire::market::MarketTerms;
 use wire::terms::{Bands, InstrumentTerms, LeadMarketMaker, Permission, RiskLimits};
 use wire::{
     AccountId, Command, CompId, CurrencyCode, CurrencyId, EventData, InstrumentId, ParticipantId,
@@ -23,6 +26,8 @@ pub struct Definitions {
     /// The sessions by CompID.
     pub(super) by_comp_id: BTreeMap<String, SessionId>,
     pub(super) instruments: BTreeMap<InstrumentId, InstrumentTerms>,
+    /// Of the instruments whose events have had such terms.
+    pub(super) markets: BTreeMap<InstrumentId, MarketTerms>,
     pub(super) limits: BTreeMap<(AccountId, InstrumentId), RiskLimits>,
     pub(super) permissions: BTreeMap<(AccountId, InstrumentId), Permission>,
     /// The engines' limits, by the number of the limit. A log has them from rules version 4 on.
@@ -60,6 +65,17 @@ impl Definitions {
                 self.engine_limits.insert(raised.limit as u8, raised.value);
             }
             _ => {}
+        }
+    }
+
+    /// The same for an event with these attachments.
+    pub fn handle_attached(&mut self, event: &EventData<'_>, attached: Attachments<'_>) {
+        self.handle_event(event);
+        if let Some((id, market)) = MarketTerms::of_event(event, attached)
+            && let Some(terms) = self.instruments.get_mut(&id)
+        {
+            market.apply_to(terms);
+            self.markets.insert(id, market);
         }
     }
 
@@ -145,6 +161,29 @@ impl Definitions {
         if let Some(terms) = self.instruments.get_mut(&instrument) {
             terms.lead = lead;
         }
+    }
+}
+
+impl Configuration {
+    /// Adds the currencies and instruments that only the log has, since operators have listed them at run time.
+    pub fn add_listed(&mut self, log: &Definitions) {
+        for (&id, &(code, decimals)) in &log.currencies {
+            if self.currencies.iter().all(|entry| entry.code != code) {
+                self.currencies.push(CurrencyEntry { id, code, decimals });
+            }
+        }
+        for terms in log.instruments.values() {
+            if self.instruments.iter().all(|known| { known.symbol } != { terms.symbol }) {
+                self.instruments.push(*terms);
+                self.extensions.markets.extend(log.markets.get_key_value(&{ terms.instrument }));
+            }
+        }
+    }
+
+    /// All terms of one of its instruments.
+    #[must_use]
+    pub fn market_terms(&self, terms: &InstrumentTerms) -> MarketTerms {
+        self.extensions.markets.get(&{ terms.instrument }).copied().unwrap_or_else(|| MarketTerms::of(terms))
     }
 }
 

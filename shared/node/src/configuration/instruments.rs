@@ -5,7 +5,8 @@ use super::market::{CurrencyEntry, ParticipantEntry};
 use super::raw::{self, File};
 use super::source::{SourceFile, ascii};
 use crate::quantity::parse_scaled;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use wire::market::{Fees, MarketTerms, TickBand};
 use wire::terms::{Bands, Checks, InstrumentTerms, LeadMarketMaker, MAX_QUANTITY_DECIMALS, Phase, Purpose};
 use wire::{CurrencyId, InstrumentId, ParticipantId, Price, Qty, Symbol};
 
@@ -57,6 +58,69 @@ pub(super) fn instruments(
     Ok(instruments)
 }
 
+/// The terms of the instruments that have a base asset, a tick table, a rebate or tiers of fees.
+pub(super) fn markets(
+    source: &SourceFile<'_>,
+    file: &File,
+    currencies: &[CurrencyEntry],
+    instruments: &[InstrumentTerms],
+) -> Result<BTreeMap<InstrumentId, MarketTerms>, ConfigurationError> {
+    let mut markets = BTreeMap::new();
+    for (entry, terms) in file.instrument.iter().zip(instruments) {
+        let raw = entry.get_ref();
+        let refused =
+            |reason: String| source.error_at(entry, format!("instrument \"{}\": {reason}", raw.symbol));
+        let market = market(raw, terms, currencies).map_err(refused)?;
+        let mut deposits = file.account.iter().flat_map(|account| &account.get_ref().shares);
+        if let (Some(base), true) =
+            (&raw.base, deposits.any(|deposit| deposit.get_ref().symbol == raw.symbol))
+        {
+            return Err(refused(format!(
+                "it has the base asset {base}, so accounts hold money in {base} and no shares of it"
+            )));
+        }
+        if market != MarketTerms::of(terms) {
+            markets.insert(terms.instrument, market);
+        }
+    }
+    Ok(markets)
+}
+
+fn market(
+    raw: &raw::Instrument,
+    terms: &InstrumentTerms,
+    currencies: &[CurrencyEntry],
+) -> Result<MarketTerms, String> {
+    let mut market = MarketTerms::of(terms);
+    let mut ticks = market.ticks().to_vec();
+    for band in &raw.ticks {
+        let from = parse_scaled(&band.from, raw.price_decimals)
+            .map_err(|reason| format!("ticks: from: {reason}"))?;
+        ticks.push(TickBand { from: Price(i64::try_from(from).unwrap_or(i64::MAX)), tick: Price(band.tick) });
+    }
+    market.set_ticks(&ticks).map_err(|error| format!("ticks: {error}"))?;
+    let tiers =
+        raw.fee_tiers.iter().map(|tier| Fees { maker: tier.maker_fee_ppm, taker: tier.taker_fee_ppm });
+    let fees: Vec<_> =
+        [Fees { maker: raw.maker_fee_ppm, ..market.fees(0) }].into_iter().chain(tiers).collect();
+    market.set_fees(&fees).map_err(|error| format!("fee_tiers: {error}"))?;
+
+    let Some(code) = &raw.base else { return Ok(market) };
+    let base = currencies.iter().find(|currency| currency.code.as_bytes() == code.as_bytes());
+    let base = base.ok_or_else(|| format!("base: no [[currency]] has the code \"{code}\""))?;
+    if terms.checks != Checks::Funds || base.id == { terms.currency } {
+        return Err("a base asset needs checks = \"funds\", and another currency that pays for it".to_owned());
+    }
+    if raw.quantity_decimals > base.decimals {
+        return Err(format!(
+            "quantity_decimals must not be above the decimals of {code} ({})",
+            base.decimals
+        ));
+    }
+    market.base = base.id;
+    Ok(market)
+}
+
 /// The terms of one instrument, without the rules that concern several.
 fn terms(
     raw: &raw::Instrument,
@@ -76,7 +140,9 @@ fn terms(
     if !(1..=MAX_VALUE).contains(&tick) || !(1..=MAX_VALUE).contains(&lot) {
         return Err(format!("tick and lot must lie in 1..={MAX_VALUE}"));
     }
-    for (name, fee) in [("maker_fee_ppm", raw.maker_fee_ppm), ("taker_fee_ppm", raw.taker_fee_ppm)] {
+    for (name, fee) in
+        [("maker_fee_ppm", raw.maker_fee_ppm.unsigned_abs()), ("taker_fee_ppm", raw.taker_fee_ppm)]
+    {
         if fee > MAX_FEE_PPM {
             return Err(format!("{name} must not be above {MAX_FEE_PPM}, which is the whole value"));
         }
@@ -88,7 +154,7 @@ fn terms(
         lead: lead(raw, participants)?,
         algorithm: raw.algorithm.into(),
         purpose: if raw.test { Purpose::Testing } else { Purpose::Trading },
-        maker_fee: raw.maker_fee_ppm,
+        maker_fee: raw.maker_fee_ppm.max(0).unsigned_abs(),
         taker_fee: raw.taker_fee_ppm,
         ..InstrumentTerms::plain(InstrumentId(raw.id), symbol, raw.price_decimals, Price(raw.tick), Qty(lot))
     };

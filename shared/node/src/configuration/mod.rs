@@ -185,6 +185,12 @@ pub struct Extensions {
     pub price_controls: std::collections::BTreeMap<wire::InstrumentId, wire::auction::PriceControls>,
     /// The self-trade prevention of each participant's orders that name none.
     pub self_trade: std::collections::BTreeMap<wire::ParticipantId, wire::terms::SelfTrade>,
+    /// The terms of the instruments that have a base asset, a tick table, a rebate or tiers of fees.
+    pub markets: BTreeMap<wire::InstrumentId, wire::market::MarketTerms>,
+    /// The limits and the schedule of the sessions that operators create: those of `[fix]`.
+    pub created_sessions: (SessionLimits, ::calendar::SessionSchedule),
+    /// Where web nodes serve operators.
+    pub admin: BTreeMap<NodeId, SocketAddr>,
     host_names: host_names::HostNames,
     loggers_without_events: std::collections::BTreeSet<NodeId>,
     publishers: BTreeMap<NodeId, PublisherSettings>,

@@ -26,6 +26,7 @@ pub(super) struct Nodes {
     pub(super) nodes: Vec<NodeEntry>,
     pub(super) host_names: HostNames,
     pub(super) publishers: BTreeMap<NodeId, PublisherSettings>,
+    pub(super) admin: BTreeMap<NodeId, SocketAddr>,
 }
 
 /// The nodes of a file.
@@ -72,7 +73,17 @@ pub(super) fn nodes(source: &SourceFile<'_>, file: &File) -> Result<Nodes, Confi
             source.error_near("mode", format!("exactly one engine must have mode = \"hot\", not {hot}"))
         );
     }
-    Ok(Nodes { nodes, host_names: names, publishers })
+    let mut admin = BTreeMap::new();
+    for (entry, node) in file.node.iter().zip(&nodes) {
+        let Some(address) = names.addresses_of(entry.get_ref()).ok().and_then(|found| found.admin) else {
+            continue;
+        };
+        if let Some(reason) = web::admin_error(node, address, file) {
+            return Err(source.error_at(entry, format!("node \"{}\": {reason}", node.name)));
+        }
+        admin.insert(node.id, address);
+    }
+    Ok(Nodes { nodes, host_names: names, publishers, admin })
 }
 
 /// Checks that no name means a loopback address here, where other nodes have hosts of their own: on those hosts it would mean another one.
@@ -225,7 +236,7 @@ fn node(
     if raw.id == 0 || raw.id >= NODE_LIMIT {
         return refused(&format!("id must lie between 1 and {}", NODE_LIMIT - 1));
     }
-    let NodeAddresses { address, commands, listeners, publisher } = match names.addresses_of(raw) {
+    let NodeAddresses { address, commands, listeners, publisher, .. } = match names.addresses_of(raw) {
         Ok(addresses) => addresses,
         Err(reason) => return refused(&reason),
     };

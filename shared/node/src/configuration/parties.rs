@@ -11,6 +11,7 @@ use super::raw::{self, File};
 use super::source::{SourceFile, ascii};
 use super::validate::{COMP_ID_RULE, is_comp_id};
 use crate::quantity::parse_scaled;
+use ::calendar::SessionSchedule;
 use std::collections::{BTreeMap, BTreeSet};
 use toml::Spanned;
 use wire::terms::{CancelOnDisconnect, InstrumentTerms, MOST_DROP_COPIES, MassScope, RiskLimits};
@@ -135,6 +136,17 @@ pub(super) fn sessions(
     }
     drop_copies(source, file, participants, &mut sessions)?;
     Ok(sessions)
+}
+
+/// The limits and the schedule of a session that has none of its own.
+pub(super) fn created_sessions(file: &File) -> (SessionLimits, SessionSchedule) {
+    let plain: raw::Session =
+        toml::from_str("id = 0\ncomp_id = \"\"").expect("a session with the keys that it must have");
+    // A value of `[fix]` that every session of the file overrides need not be valid by itself.
+    let schedule = schedule(file, &plain).unwrap_or_default();
+    let limit = |value: u32| if value == 0 { u32::MAX } else { value };
+    let (rate, in_flight) = (limit(file.fix.max_rate), limit(file.fix.max_in_flight));
+    (SessionLimits { rate, hard_rate: limit(file.fix.hard_rate).max(rate), in_flight }, schedule)
 }
 
 /// Sets which sessions get copies of which execution reports.

@@ -306,6 +306,7 @@ pub(super) struct Node {
     pub(super) market_fix_tls: Option<HostPort>,
     pub(super) http: Option<HostPort>,
     pub(super) api: Option<HostPort>,
+    pub(super) admin: Option<HostPort>,
     pub(super) keys: Option<PathBuf>,
     pub(super) metrics: Option<HostPort>,
     #[serde(default)]
@@ -616,9 +617,28 @@ pub(super) struct Instrument {
     pub(super) extensions: Option<u8>,
     pub(super) random_end: Option<Duration>,
     #[serde(default)]
-    pub(super) maker_fee_ppm: u32,
+    pub(super) maker_fee_ppm: i32,
     #[serde(default)]
     pub(super) taker_fee_ppm: u32,
+    pub(super) base: Option<String>,
+    #[serde(default)]
+    pub(super) ticks: Vec<TickBand>,
+    #[serde(default)]
+    pub(super) fee_tiers: Vec<FeeTier>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct TickBand {
+    pub(super) from: String,
+    pub(super) tick: i64,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct FeeTier {
+    pub(super) maker_fee_ppm: i32,
+    pub(super) taker_fee_ppm: i32,
 }
 
 /// Enums that are spelt in kebab case in the file and convert into those of [`wire::terms`].

@@ -65,7 +65,7 @@ pub(super) fn configuration(path: &Path, text: &str) -> Result<Configuration, Co
     let streams = streams(&source, &file.streams)?;
     let rings = rings(&source, &file.rings)?;
     let timing = timing(&source, &file.timing, file.engine.standby)?;
-    let Nodes { nodes, host_names, publishers } = nodes(&source, &file)?;
+    let Nodes { nodes, host_names, publishers, admin } = nodes(&source, &file)?;
     let loggers_without_events = super::event_journals::loggers_without(&source, &file)?;
     let processes = processes(&source, &file, &nodes)?;
     let network = network(&source, &file, &nodes)?;
@@ -91,6 +91,8 @@ pub(super) fn configuration(path: &Path, text: &str) -> Result<Configuration, Co
     let sessions = parties::sessions(&source, &file, &participants)?;
     let instruments = instruments(&source, &file, &currencies, &participants)?;
     let accounts = parties::accounts(&source, &file, &currencies, &participants, &instruments)?;
+    let markets = super::instruments::markets(&source, &file, &currencies, &instruments)?;
+    let created_sessions = parties::created_sessions(&file);
     let price_controls = super::price_controls::price_controls(&source, &file)?;
     let participant_entries = file.participant.iter().map(|entry| entry.get_ref());
     let self_trade = participant_entries.map(|raw| (wire::ParticipantId(raw.id), raw.self_trade.into()));
@@ -150,6 +152,9 @@ pub(super) fn configuration(path: &Path, text: &str) -> Result<Configuration, Co
             loggers_without_events,
             scrub_rate: file.log.scrub_rate.0,
             price_controls,
+            markets,
+            created_sessions,
+            admin,
             self_trade: self_trade.collect(),
             host_names,
             publishers,

@@ -3,9 +3,9 @@
 use super::raw;
 use super::source::SourceFile;
 use super::validate::tls;
-use super::{ConfigurationError, Listeners, Tls};
+use super::{ConfigurationError, Listeners, NodeEntry, Tls};
 use cluster::Role;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
 /// The limits and the TLS settings of web nodes.
@@ -133,4 +133,20 @@ pub(super) fn address_error(node: &raw::Node, listeners: &Listeners, web: &raw::
         );
     }
     None
+}
+
+/// The rule that a node's address for operators breaks, if there is one.
+pub(super) fn admin_error(node: &NodeEntry, admin: SocketAddr, file: &raw::File) -> Option<&'static str> {
+    let Listeners { http, api, metrics, .. } = node.listeners;
+    if api.is_none() {
+        Some("admin belongs to web nodes with api")
+    } else if admin.port() == 0 || [http, api, metrics].contains(&Some(admin)) {
+        Some("admin needs a port of its own, as in \"127.0.0.1:8090\"")
+    } else if !admin.ip().is_loopback() && (file.operator.is_empty() || file.web.tls.is_none()) {
+        Some(
+            "operators send their keys to admin: it must be 127.0.0.1, unless there are [[operator]] entries and [web.tls]",
+        )
+    } else {
+        None
+    }
 }

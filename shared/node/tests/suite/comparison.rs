@@ -194,13 +194,6 @@ fn every_contradiction_names_both_values_and_a_remedy() {
             "id = 1\nparticipant = 2",
             "[[account]] 1: participant = 2, but in the log it belongs to participant 1",
         ),
-        (
-            "symbol = \"ABC\"\nprice",
-            "symbol = \"ABC\"\nmaker_fee_ppm = 7\nprice",
-            "maker_fee_ppm = 7, but in the log it is 0",
-        ),
-        ("tick = 5", "tick = 1", "[[instrument]] \"ABC\": tick = 1, but in the log it is 5"),
-        ("tick = 5", "tick = 5\nlot = 10", "lot = 10, but in the log it is 1"),
         ("price_decimals = 2", "price_decimals = 3", "price_decimals = 3, but in the log it is 2"),
         ("checks = \"funds\"", "checks = \"risk\"", "checks = risk, but in the log it is funds"),
         ("algorithm = \"pro-rata\"", "", "algorithm = price-time, but in the log it is pro-rata"),
@@ -275,4 +268,18 @@ fn a_new_account_gets_no_money_of_a_currency_that_is_another_one_in_the_log() {
         found.contradictions.iter().any(|contradiction| contradiction.name == "[[account]] 3"),
         "{found:?}"
     );
+}
+
+#[test]
+fn another_tick_lot_or_fee_is_a_difference_that_an_operator_can_apply() {
+    for (from, to, expected) in [
+        ("tick = 5", "tick = 1", "[[instrument]] \"ABC\": tick = 1, but in the log it is 5"),
+        ("tick = 5", "tick = 5\nlot = 10", "lot = 10, but in the log it is 1"),
+        ("tick = 5", "tick = 5\nmaker_fee_ppm = 7", "maker_fee_ppm = 7, but in the log it is 0"),
+    ] {
+        let found = changed(&[(from, to)]).compare(&founded(MARKET));
+        assert_eq!(found.contradictions, [], "{to}");
+        let text = found.differences[0].to_string();
+        assert!(text.contains(expected) && text.ends_with("lockstep market ABC"), "{text}");
+    }
 }

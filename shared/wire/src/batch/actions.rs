@@ -3,8 +3,9 @@
 
 use super::LinkState;
 use crate::bodies::bodies;
+use crate::keys::{Scopes, TokenHash};
 use crate::terms::{AccountStatus, AmountRule, HoldAction, TransferMode};
-use crate::{AccountName, ClOrdId, Command, CurrencyId, FrameError, Money, ParticipantId};
+use crate::{AccountName, ClOrdId, Command, CurrencyId, FrameError, Money, Nanos, ParticipantId, SessionId};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// The body of an operation.
@@ -163,6 +164,26 @@ bodies! {
         /// The new state.
         next: LinkState,
     }
+
+    /// An API key creates another one for its participant. A `SessionAssigned` follows the answer.
+    0x3B AddKey {
+        /// The id of the request.
+        id: ClOrdId,
+        /// What the new key may do.
+        scopes: Scopes,
+        /// It is valid before this time; 0 for ever.
+        expires: Nanos,
+        /// Its token.
+        token: TokenHash,
+    }
+
+    /// An API key revokes one of its participant.
+    0x3C RemoveKey {
+        /// The id of the request.
+        id: ClOrdId,
+        /// The key.
+        key: SessionId,
+    }
 }
 
 /// The lower bound of a balance that has none: zero, or what an operator's overdraft allows.
@@ -214,6 +235,8 @@ impl<'a> Action<'a> {
             | Self::SetStatus(&SetStatus { id, .. })
             | Self::SetBounds(&SetBounds { id, .. })
             | Self::Describe(&Describe { id, .. })
+            | Self::AddKey(&AddKey { id, .. })
+            | Self::RemoveKey(&RemoveKey { id, .. })
             | Self::Link(&Link { id, .. }) => id,
         }
     }
@@ -233,6 +256,8 @@ impl<'a> Action<'a> {
             Self::SetBounds(body) => body.as_bytes(),
             Self::Describe(body) => body.as_bytes(),
             Self::Link(body) => body.as_bytes(),
+            Self::AddKey(body) => body.as_bytes(),
+            Self::RemoveKey(body) => body.as_bytes(),
         }
     }
 

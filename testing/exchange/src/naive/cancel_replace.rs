@@ -272,6 +272,13 @@ impl Model {
             MassScope::Instrument if !self.instruments.contains_key(&instrument.0) => {
                 return Err(RejectReason::UnknownInstrument);
             }
+            MassScope::Participant if self.rules >= 6 => {
+                return match self.participant_of(session) {
+                    _ if self.receives_copies(session) => Err(RejectReason::DropCopyOnly),
+                    0 => Err(RejectReason::UnknownParticipant),
+                    participant => Ok(self.in_scope(scope, participant, None)),
+                };
+            }
             MassScope::Participant | MassScope::Everything => return Err(RejectReason::UnsupportedOrder),
             MassScope::Instrument => instrument.0,
             MassScope::Account => account.0,

@@ -146,3 +146,48 @@ fn a_key_of_the_log_works_at_every_web_node_within_its_scopes_until_it_is_revoke
     assert_eq!(next["error"]["status"], 401, "{next}");
     cluster.stop();
 }
+
+#[test]
+fn one_key_lists_and_cancels_the_orders_of_another_and_stops_their_participant() {
+    const ORDERS: &str = "/v1/participant/order";
+    let cluster = start();
+    ["NODE1", "NODE2"].into_iter().for_each(|session| operate(&cluster, &["trust", session]));
+    let [bot, _] = clients(&cluster, &create_key(&cluster, "read,trade").1);
+    let [_, risk] = clients(&cluster, &create_key(&cluster, "read,trade").1);
+    let [reader, _] = clients(&cluster, &create_key(&cluster, "read").1);
+    let [stranger, _] = clients(&cluster, &token_of(1));
+    let orders = ["8.00", "9.00", "10.00"].map(|price| place(&bot, &buy(price, "1")));
+    let foreign = place(&stranger, &buy("7.00", "1"));
+    let listed = |path: &str| {
+        list(&risk.get(path).body, "orders").iter().map(|order| order["id"].clone()).collect::<Vec<_>>()
+    };
+    wait_until(cluster.cluster.clock(), "the other node has the orders", || listed(ORDERS).len() == 3);
+    let next = risk.get(&format!("{ORDERS}?limit=2")).text("next").to_owned();
+    assert_eq!(listed(&format!("{ORDERS}?before={next}")), [orders[0]["id"].clone()]);
+    assert!(listed("/v1/order").is_empty(), "a key's own orders stay apart");
+
+    let delete =
+        |client: &HttpClient, rest: &str| client.request("DELETE", &format!("{ORDERS}{rest}"), None, "");
+    let path = |order: &Value| format!("/{}", order["id"].as_str().unwrap());
+    assert_eq!(code(&delete(&reader, "")), (403, "notPermitted"));
+    assert_eq!(delete(&risk, "?symbol=AMZN").status, 400);
+    for unknown in [path(&foreign), "/0".to_owned()] {
+        assert_eq!(code(&delete(&risk, &unknown)), (404, "unknownOrder"));
+    }
+    assert_eq!(delete(&risk, &path(&orders[1])).body["cancelled"], 1);
+    wait_for_orders(&cluster, &bot, &[&orders[2], &orders[0]]);
+    assert_eq!(delete(&risk, "").body["cancelled"], 2);
+
+    let turn = |body: Value| risk.request("POST", "/v1/participant/killSwitch", None, &body.to_string());
+    place(&bot, &buy("8.00", "1"));
+    assert_eq!(turn(json!({})).status, 400);
+    assert_eq!(turn(json!({ "on": true })).body["cancelled"], 1);
+    assert_eq!(
+        code(&bot.request("POST", "/v1/order", None, &buy("8.00", "1").to_string())),
+        (403, "tradingStopped")
+    );
+    assert_eq!(turn(json!({ "on": false })).body["cancelled"], 0);
+    place(&bot, &buy("8.00", "1"));
+    wait_for_orders(&cluster, &stranger, &[&foreign]);
+    cluster.stop();
+}

@@ -3,16 +3,20 @@
 use super::{Books, Op, chain, hold, open, pay, status};
 use exchange::{Exchange, StateMachine};
 use test_exchange::support::{
-    ALICE, BANK, BOB, CAROL, GATEWAY, HOUSE, INCARNATION, LIMITS, OwnedEvent, SAVINGS, SentEvent, accepted,
-    act, book, cancel, for_account, lines, logon, mass_cancel, order, reason,
+    ALICE, BANK, BOB, CAROL, GATEWAY, HOUSE, INCARNATION, LIMITS, OwnedEvent, SAVINGS, SentEvent, VAULT,
+    accepted, act, book, cancel, for_account, lines, logon, mass_cancel, mass_status, order, reason,
 };
-use wire::attachment::{CancelAfter, OwnSwitch};
+use wire::attachment::{CancelAfter, KillSwitch, NamedOrder, OwnSwitch};
 use wire::batch::RefusalDetail;
-use wire::command::{AccountStatus, MassScope, NewOrder, Side, Tick, Transfer};
+use wire::command::{
+    AccountStatus, AssignSession, MassScope, NewOrder, SetTrading, Side, Tick, Trading, Transfer,
+};
 use wire::event::RejectReason;
 use wire::extra::{CreateKey, RevokeKey, TrustSession};
 use wire::keys::{ActsFor, Agent, LogonToken, Scopes, TokenHash};
-use wire::{AttachmentBuffer, Attachments, ExtraCommandBody, Frame, Nanos, ParticipantId, SessionId};
+use wire::{
+    AttachmentBuffer, Attachments, ExtraCommandBody, Frame, Nanos, OrderId, ParticipantId, SessionId,
+};
 
 /// A web node. It has no participant.
 const WEB: SessionId = SessionId(4);
@@ -257,4 +261,68 @@ fn the_agent_gets_the_rejection_of_a_quarantined_request() {
     let frame = books.0.log.stamp_with((GATEWAY, INCARNATION), &bid(key, "1"), attached.get());
     books.0.replica.skip(&Frame::read(&frame).unwrap()).unwrap();
     assert_eq!(books.recipients(), [WEB]);
+}
+
+/// [`HOUSE`] has a bid of a key and one of [`ALICE`], and [`BOB`] has one for another participant. Returns the key and the orders.
+fn with_three_bids() -> (Books, SessionId, [OrderId; 3]) {
+    let mut books = Books::with_web_node();
+    let key = books.create("a", Scopes::ALL);
+    books.0.money(VAULT, Transfer::Deposit, 1_000_000_000);
+    let of_key = accepted(&books.0.send_with(&bid(key, "key"), &Agent(WEB)));
+    let of_alice = accepted(&books.0.send(&bid(ALICE, "alice")));
+    let of_bob = accepted(&books.0.send(&for_account(VAULT, order(BOB, "bob", Side::Buy, 10, 100))));
+    (books, key, [of_key, of_alice, of_bob])
+}
+
+#[test]
+fn any_session_or_key_lists_and_cancels_the_orders_of_its_participant_and_of_no_other() {
+    let (mut books, key, [of_key, _, of_bob]) = with_three_bids();
+    let both = ["1 of 2: key is New", "2 of 2: alice is New"];
+    assert_eq!(books.0.run(&mass_status(ALICE, MassScope::Participant)), both);
+    assert_eq!(books.recipients(), [ALICE, ALICE]);
+    assert_eq!(lines(&books.0.send_with(&mass_status(key, MassScope::Participant), &Agent(WEB))), both);
+    assert_eq!(books.recipients(), [WEB, WEB]);
+
+    let all = mass_cancel(ALICE, "x", MassScope::Participant);
+    assert_eq!(lines(&books.0.send_with(&all, &NamedOrder(of_bob))), ["x refused: UnknownOrder"]);
+    assert_eq!(lines(&books.0.send_with(&all, &CancelAfter(1_000))), ["x refused: UnsupportedOrder"]);
+    books.operate(&RevokeKey { key, reserved: [0; 4], act: act() });
+    let events = books.0.send_with(&all, &NamedOrder(of_key));
+    assert_eq!(lines(&events), ["key Cancelled: MassCancel", "x: 1 cancelled"]);
+    assert_eq!(events[0].session, key);
+
+    // The order stays one of HOUSE, whose money it withholds.
+    books.0.send(&AssignSession { session: ALICE, participant: BANK });
+    assert_eq!(books.0.run(&mass_status(ALICE, MassScope::Participant)), ["1 of 1: bob is New"]);
+    let other = books.create("b", Scopes::ALL);
+    let events = books.0.send_with(&mass_cancel(other, "y", MassScope::Participant), &Agent(WEB));
+    assert_eq!(lines(&events), ["alice Cancelled: MassCancel", "y: 1 cancelled"]);
+    assert_eq!(
+        books.0.run(&mass_cancel(WEB, "z", MassScope::Participant)),
+        ["z refused: UnknownParticipant"]
+    );
+    assert_eq!(books.bids(), 1);
+    books.0.audit();
+}
+
+#[test]
+fn a_participants_own_kill_switch_lasts_and_does_not_undo_an_operators() {
+    let (mut books, key, _) = with_three_bids();
+    let turn = |books: &mut Books, is_on: bool| {
+        lines(&books.0.send_with(&mass_cancel(ALICE, "x", MassScope::Participant), &KillSwitch(is_on.into())))
+    };
+    let refusal = |books: &mut Books| reason(&books.0.send_with(&bid(key, "new"), &Agent(WEB)));
+    let set = |trading| SetTrading { participant: HOUSE, trading, reserved: [0; 3], act: act() };
+    assert_eq!(turn(&mut books, false), ["x: 0 cancelled"]);
+    assert_eq!(turn(&mut books, true).last().unwrap(), "x: 2 cancelled");
+    assert_eq!(books.bids(), 1);
+    books.restore(LIMITS);
+    books.0.send(&set(Trading::Allowed));
+    assert_eq!(refusal(&mut books), RejectReason::ParticipantStopped);
+    assert_eq!(books.refusals(ALICE, &[open("wallet", "still-possible")]), [None]);
+    books.0.send(&set(Trading::Stopped));
+    turn(&mut books, false);
+    assert_eq!(refusal(&mut books), RejectReason::ParticipantStopped);
+    books.0.send(&set(Trading::Allowed));
+    accepted(&books.0.send_with(&bid(key, "last"), &Agent(WEB)));
 }

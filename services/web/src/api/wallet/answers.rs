@@ -109,7 +109,7 @@ pub(crate) struct WalletAccount {
 
 impl WalletAccount {
     /// An account as it stands.
-    pub(super) fn of(state: &ExchangeState, account: AccountId) -> Self {
+    pub(crate) fn of(state: &ExchangeState, account: AccountId) -> Self {
         let balances = if state.wallet.accounts.owner_of(account).is_some() {
             let funds = state.wallet.accounts.funds(account);
             funds.into_iter().map(|(id, funds)| balance(state, id, funds)).collect()
@@ -205,6 +205,12 @@ pub(crate) enum PostingType {
     Expire,
     /// Money was withheld for an account of another cluster.
     Send,
+    /// Paid or received in a trade.
+    Trade,
+    /// The fee of a trade, or above zero its rebate.
+    Fee,
+    /// The exchange has busted or corrected a trade.
+    Correction,
 }
 
 /// What a request has said beyond its accounts and amounts.
@@ -286,13 +292,16 @@ pub(crate) struct PostingView {
     pub(crate) reference: Option<String>,
     /// The cluster that is to receive the money, if it is another one.
     pub(crate) to_cluster: Option<String>,
+    /// The trade that has caused it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) trade_id: Option<String>,
     #[serde(flatten)]
     pub(crate) annotations: Annotations,
 }
 
 impl PostingView {
     /// The columns of a table.
-    pub(super) const COLUMNS: [&str; 18] = [
+    pub(super) const COLUMNS: [&str; 19] = [
         "seq",
         "time",
         "account",
@@ -311,6 +320,7 @@ impl PostingView {
         "reverses",
         "reversed_by",
         "metadata",
+        "trade_id",
     ];
 
     /// `None` for a record that changes no account of its log's owner.
@@ -324,6 +334,9 @@ impl PostingView {
             PostingKind::Void => PostingType::Void,
             PostingKind::Expire => PostingType::Expire,
             PostingKind::Sent => PostingType::Send,
+            PostingKind::Trade => PostingType::Trade,
+            PostingKind::Fee => PostingType::Fee,
+            PostingKind::Correction => PostingType::Correction,
             PostingKind::ForeignLeg | PostingKind::Refused | PostingKind::Executed => return None,
         };
         let (currency, other) = (posting.currency, posting.other);
@@ -346,6 +359,7 @@ impl PostingView {
             code: own_code(posting),
             reference: own_reference(posting),
             to_cluster: cluster_of(state, posting),
+            trade_id: posting.trade().map(|trade| trade.to_string()),
             annotations: Annotations::of(state, posting),
         })
     }

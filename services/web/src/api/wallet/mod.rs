@@ -27,7 +27,7 @@ mod repeats;
 pub(crate) mod requests;
 mod schemas;
 pub(super) mod singles;
-mod submit;
+pub(super) mod submit;
 mod writes;
 
 use super::guard::Trader;

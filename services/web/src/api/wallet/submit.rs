@@ -125,7 +125,7 @@ fn report_of(app: &App, outcome: Result<LedgerOutcome, RequestError>) -> Result<
 }
 
 /// Sends one operation.
-pub(super) async fn send(
+pub(in crate::api) async fn send(
     app: &App,
     trader: Trader,
     operation: &OwnedOperation,
@@ -143,7 +143,7 @@ pub(super) async fn execute(
 }
 
 /// Passes on the report of an operation that is not linked, if it was executed.
-pub(super) async fn check(
+pub(in crate::api) async fn check(
     app: &App,
     trader: Trader,
     operation: &OwnedOperation,

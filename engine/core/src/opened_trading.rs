@@ -1,0 +1,124 @@
+//! Trading for accounts that were opened by name. Rules 6.
+//!
+//! Such an account has no record for trading: its holdings are made by its first orders, and only limits that an operator sets are
+//! stored. It trades where orders are covered by its money. Readers of the log keep its balances from the events, so every event about
+//! one of its orders has them.
+
+use crate::accounts::{Account, Holding};
+use crate::echoes::EchoId;
+use crate::exchange::{CommandContext, Exchange};
+use crate::instruments::MatchingTerms;
+use crate::ledger::FIRST_ACCOUNT;
+use wire::command::{AccountStatus, Overdraft, Permission, RiskLimits};
+use wire::event::RejectReason;
+use wire::market::Balances;
+use wire::{AccountId, EventBody, InstrumentId, ParticipantId, SessionId};
+
+impl Exchange {
+    /// An opened account as the checks of an order in this instrument see it; `None` if there is none that could trade there.
+    #[inline(never)]
+    pub(crate) fn opened_trader(&self, number: AccountId, market: &MatchingTerms) -> Option<Account> {
+        let terms =
+            self.accounts.opened.terms(number).filter(|_| market.is_funded() && self.rules.has_assets())?;
+        let rights = self.accounts.opened_rights.get(&number).copied();
+        let is_limited = self.accounts.participant(terms.participant).is_some_and(|found| found.is_limited);
+        // Fills cannot be refused, so they would pass the bounds of a balance, and stay behind when an account has moved.
+        let has_bounds = |currency| self.ledger.settings.bounds.contains_key(&(number, currency));
+        let may_trade = (terms.status, terms.overdraft) == (AccountStatus::Open, Overdraft::Refused)
+            && !market.currencies().any(has_bounds)
+            && (rights.is_some() || !is_limited);
+        let (limits, permission) = rights.unwrap_or((RiskLimits::default(), Permission::Trade));
+        let mut account = Account::new(terms.participant, limits);
+        account.permission = permission;
+        account.status = if may_trade { AccountStatus::Open } else { AccountStatus::Frozen };
+        Some(account)
+    }
+
+    /// Whether there is room for the balances that the fills of an opened account change.
+    #[inline(never)]
+    pub(crate) fn check_balance_places(
+        &self,
+        number: AccountId,
+        market: &MatchingTerms,
+    ) -> Result<(), RejectReason> {
+        let lacks_place =
+            market.currencies().any(|currency| self.accounts.opened.lacks_place(number, currency));
+        if lacks_place { Err(RejectReason::BookFull) } else { Ok(()) }
+    }
+
+    /// The owner of an account that an operator's command about trading may name.
+    pub(crate) fn trading_owner(&self, account: AccountId) -> Option<ParticipantId> {
+        let terms =
+            self.accounts.terms(account).filter(|_| account < FIRST_ACCOUNT || self.rules.has_assets());
+        terms.map(|terms| terms.participant)
+    }
+
+    /// An operator has set limits or a permission of an account. `restricts`: they are not the defaults.
+    pub(crate) fn record_rights(&mut self, account: AccountId, restricts: bool) {
+        if account >= FIRST_ACCOUNT {
+            self.accounts.rights_of_opened(account);
+        }
+        let owner = self.trading_owner(account).filter(|_| restricts && self.rules.has_assets());
+        if let Some(found) = owner.and_then(|owner| self.accounts.participant_mut(owner).ok()) {
+            found.is_limited = true;
+        }
+    }
+
+    /// Rules 6 begin.
+    pub(crate) fn find_limited_participants(&mut self) {
+        let restricts = |limits: &RiskLimits, permission| {
+            *limits != RiskLimits::default() || permission != Permission::Trade
+        };
+        let accounts = (0..).map(AccountId).zip(self.accounts.accounts.iter());
+        let general = accounts
+            .filter(|(_, found)| found.is_some_and(|found| restricts(&found.limits, found.permission)));
+        let own = self.accounts.rows.iter().filter(|row| {
+            let limits = self.accounts.own_limits(row).copied().unwrap_or_default();
+            restricts(&limits, row.permission.unwrap_or(Permission::Trade))
+        });
+        let limited: Vec<_> = general.map(|(account, _)| account).chain(own.map(|row| row.account)).collect();
+        limited.into_iter().for_each(|account| self.record_rights(account, true));
+    }
+
+    /// Whether the account has open orders or shares in any instrument.
+    pub(crate) fn has_orders_or_shares(&self, account: AccountId) -> bool {
+        let is_in_use = |holding: &Holding| holding.open_orders != 0 || holding.position != 0;
+        let mut holdings =
+            self.instruments.numbers().filter_map(|id| self.accounts.find_holding(account, id));
+        holdings.any(|id| is_in_use(self.accounts.holding(id)))
+    }
+
+    /// Reports a change of an order or trade of this account in this instrument.
+    #[inline(always)]
+    pub(crate) fn report_change<B: EventBody>(
+        &mut self,
+        context: &mut CommandContext<'_>,
+        addressee: (SessionId, EchoId),
+        (account, instrument): (AccountId, InstrumentId),
+        body: &B,
+    ) {
+        if account < FIRST_ACCOUNT {
+            return self.report_order(context, addressee, body);
+        }
+        let echo = self.with_balances(addressee.1, account, instrument);
+        self.report_order(context, (addressee.0, echo), body);
+        self.echoes.release(echo);
+    }
+
+    /// An order's attachments with the balances of its account, for one more user.
+    #[inline(never)]
+    fn with_balances(&mut self, echo: EchoId, account: AccountId, instrument: InstrumentId) -> EchoId {
+        let market = self.instruments.existing(instrument).market;
+        // There an order may name any number.
+        if !market.is_funded() {
+            self.echoes.share(echo);
+            return echo;
+        }
+        let balance = |currency| {
+            let cash = self.accounts.cash(account, currency);
+            [cash.available, cash.withheld]
+        };
+        let base = if market.has_base() { balance(market.base) } else { Default::default() };
+        self.echoes.with_value(echo, &Balances { quote: balance(market.currency), base })
+    }
+}

@@ -1,0 +1,99 @@
+//! A client's requests for the orders of its whole participant, whichever session or key has entered them, and the participant's own
+//! kill switch.
+
+use crate::exchange::{CommandContext, Exchange};
+use crate::mass_cancel::OrderScope;
+use crate::orders::Order;
+use book::Slot;
+use wire::attachment::{CancelAfter, KillSwitch, NamedOrder, ShortSale};
+use wire::command::{MassCancel, MassScope};
+use wire::event::{CancelReason, MassCancelled, MassStatusReported, RejectReason};
+use wire::{AttachmentBuffer, ClOrdId, ParticipantId, SessionId};
+
+impl Exchange {
+    /// Checks that the session may ask for all orders of its participant.
+    pub(crate) fn check_participant_scope(&self, session: SessionId) -> Result<(), RejectReason> {
+        if !self.rules.has_participant_scope() {
+            Err(RejectReason::UnsupportedOrder)
+        } else if self.sessions.copies.has_any(session) {
+            // An operator has chosen what it sees, which may be less.
+            Err(RejectReason::DropCopyOnly)
+        } else {
+            let participant = self.accounts.participant(self.sessions.participant(session));
+            participant.map(|_| ()).ok_or(RejectReason::UnknownParticipant)
+        }
+    }
+
+    /// The sessions and keys that can have orders of a participant. Only theirs are searched, so that a client's request does not
+    /// take longer because others have many orders. An order stays with its participant when its session moves to another one.
+    fn owners_within(&self, participant: ParticipantId) -> Vec<SessionId> {
+        let sessions = (0..).map(SessionId).zip(self.sessions.iter().take(self.sessions.used()));
+        sessions
+            .filter(|(number, known)| {
+                known.participant == participant || self.sessions.moved.contains_key(number)
+            })
+            .map(|(number, _)| number)
+            .chain(self.sessions.keys.of(participant))
+            .collect()
+    }
+
+    /// Cancels all orders of the sender's participant or a named one, or turns its kill switch. The request is checked.
+    pub(crate) fn cancel_for_participant(
+        &mut self,
+        command: &MassCancel,
+        context: &mut CommandContext<'_>,
+    ) -> Result<(), RejectReason> {
+        let MassCancel { session, cl_ord_id: request, .. } = *command;
+        let participant = self.sessions.participant(session);
+        let named = context.attachments.value().map(|NamedOrder(order)| order);
+        let switch = context.attachments.value::<KillSwitch>();
+        if context.attachments.value::<CancelAfter>().is_some() || named.is_some() && switch.is_some() {
+            return Err(RejectReason::UnsupportedOrder);
+        }
+        let mut attached = AttachmentBuffer::default();
+        attached.set(context.attachments.returned());
+        let is_on = switch.map(|KillSwitch(is_on)| is_on != 0);
+        if let Some(is_on) = is_on {
+            self.accounts.participant_mut(participant)?.has_stopped_itself = is_on;
+            attached.add(&KillSwitch(is_on.into()));
+        }
+        let owners = if is_on == Some(false) { Vec::new() } else { self.owners_within(participant) };
+        let count = self.cancel_all(OrderScope::Sessions(&owners), context, |order| {
+            let is_selected = order.participant == participant && named.is_none_or(|id| id == order.id());
+            is_selected.then_some(CancelReason::MassCancel)
+        });
+        if named.is_some() && count == 0 {
+            return Err(RejectReason::UnknownOrder);
+        }
+        let body = MassCancelled { request, count, scope: MassScope::Participant, reserved: [0; 7] };
+        self.sessions.report_with(context.events, session, &body, attached.get());
+        Ok(())
+    }
+
+    /// Reports all open orders of a session's participant to that session, and returns their count.
+    pub(crate) fn list_for_participant(
+        &mut self,
+        (session, request): (SessionId, ClOrdId),
+        context: &mut CommandContext<'_>,
+    ) -> u32 {
+        let participant = self.sessions.participant(session);
+        let (mut attached, mut nth) = (AttachmentBuffer::default(), 0);
+        let report = |exchange: &mut Self, slot: Slot, total| {
+            nth += 1;
+            let Order { view: order, echo, .. } = *exchange.orders.order(slot);
+            // The route and the broker's fields of an order are for the client that has entered it.
+            let of_order = exchange.echoes.get(echo);
+            attached.set(context.attachments.returned());
+            if let Some(side) = of_order.value::<ShortSale>() {
+                attached.add(&side);
+            }
+            if { order.cl_ord_id }.is_hashed() {
+                _ = attached.add_string(of_order.string_of(order.cl_ord_id).as_bytes());
+            }
+            let body = MassStatusReported { order, request, total, nth };
+            exchange.sessions.report_with(context.events, session, &body, attached.get());
+        };
+        let owners = self.owners_within(participant);
+        self.for_each_order(OrderScope::Sessions(&owners), |order| order.participant == participant, report)
+    }
+}

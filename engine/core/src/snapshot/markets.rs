@@ -1,0 +1,133 @@
+//! The sections of version 11 about instruments' terms, fees, and what operators have set for customers.
+
+use super::{Flag, SnapshotError, read_record, read_section, write_section};
+use crate::exchange::Exchange;
+use crate::instruments::base_digits;
+use std::collections::BTreeMap;
+use std::io::{self, Read, Write};
+use wire::command::{Permission, RiskLimits};
+use wire::customers::SessionLogin;
+use wire::market::{Fees, MarketTerms, WHOLE_VALUE};
+use wire::{AccountId, AttachmentBuffer, Attachments, InstrumentId, OrderId, ParticipantId, SessionId};
+use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
+
+records! {
+    /// `length` bytes of attachments follow it.
+    MarketRecord {
+        instrument: InstrumentId,
+        length: u16,
+    }
+
+    /// An order whose fees are not those of its instrument's tier 0.
+    OrderFeesRecord {
+        order: OrderId,
+        fees: Fees,
+    }
+
+    CustomerRecord {
+        participant: ParticipantId,
+        fee_tier: u8,
+        is_limited: Flag,
+    }
+
+    RightsRecord {
+        account: AccountId,
+        limits: RiskLimits,
+        permission: Permission,
+    }
+
+    LoginRecord {
+        session: SessionId,
+        login: SessionLogin,
+    }
+}
+
+impl Exchange {
+    pub(super) fn write_markets(&self, to: &mut impl Write) -> io::Result<()> {
+        to.write_all(&(self.instruments.markets.len() as u64).to_le_bytes())?;
+        for (&instrument, terms) in &self.instruments.markets {
+            let mut attached = AttachmentBuffer::default();
+            terms.write(&mut attached);
+            let bytes = attached.get().bytes();
+            to.write_all(MarketRecord { instrument, length: bytes.len() as u16 }.as_bytes())?;
+            to.write_all(bytes)?;
+        }
+
+        let orders = self.slots_in_queue_order().map(|slot| self.orders.order(slot));
+        let usual = |id| self.instruments.get(id).map(|found| found.market.fees);
+        let unusual = orders.filter(|order| Some(order.fees) != usual(order.instrument()));
+        write_section(to, unusual.map(|order| OrderFeesRecord { order: order.id(), fees: order.fees }))?;
+
+        let participants = (0..).map(ParticipantId).zip(self.accounts.participants.iter());
+        write_section(
+            to,
+            participants.filter_map(|(participant, found)| {
+                let found = found.filter(|found| found.fee_tier != 0 || found.is_limited)?;
+                Some(CustomerRecord {
+                    participant,
+                    fee_tier: found.fee_tier,
+                    is_limited: found.is_limited.into(),
+                })
+            }),
+        )?;
+        let rights = self.accounts.opened_rights.iter();
+        write_section(
+            to,
+            rights.map(|(&account, &(limits, permission))| RightsRecord { account, limits, permission }),
+        )?;
+        write_section(
+            to,
+            self.sessions.logins.iter().map(|(&session, &login)| LoginRecord { session, login }),
+        )
+    }
+
+    pub(super) fn read_markets(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
+        let section = "markets";
+        for _ in 0..read_record::<u64>(from, section)? {
+            let MarketRecord { instrument, length } = read_record(from, section)?;
+            let mut bytes = vec![0; length.into()];
+            from.read_exact(&mut bytes)?;
+            self.restore_market(instrument, &bytes).ok_or(SnapshotError::Record { section })?;
+        }
+
+        let mut own_fees = BTreeMap::new();
+        read_section(from, "fees of orders", |OrderFeesRecord { order, fees }| {
+            let is_valid = fees.maker.unsigned_abs() <= WHOLE_VALUE.unsigned_abs()
+                && (0..=WHOLE_VALUE).contains(&{ fees.taker });
+            (is_valid && own_fees.insert(order, fees).is_none()).then_some(())
+        })?;
+        for slot in self.slots_in_queue_order().collect::<Vec<_>>() {
+            let order = self.orders.order_mut(slot);
+            order.fees = own_fees
+                .remove(&order.id())
+                .unwrap_or(self.instruments.existing(order.instrument()).market.fees);
+        }
+        if !own_fees.is_empty() {
+            return Err(SnapshotError::Record { section: "fees of orders" });
+        }
+
+        read_section(from, "customers", |CustomerRecord { participant, fee_tier, is_limited }| {
+            let found = self.accounts.participant_mut(participant).ok()?;
+            (found.fee_tier, found.is_limited) = (fee_tier, is_limited == Flag::Yes);
+            Some(())
+        })?;
+        read_section(from, "rights of opened accounts", |RightsRecord { account, limits, permission }| {
+            self.accounts.opened.terms(account)?;
+            self.accounts.opened_rights.insert(account, (limits, permission)).is_none().then_some(())
+        })?;
+        read_section(from, "logins", |LoginRecord { session, login }| {
+            self.sessions.get(session)?;
+            self.sessions.logins.insert(session, login).is_none().then_some(())
+        })
+    }
+
+    fn restore_market(&mut self, id: InstrumentId, bytes: &[u8]) -> Option<()> {
+        let terms = self.instruments.get(id)?.terms;
+        // The orders are on their ladders already.
+        let market =
+            MarketTerms::read(Attachments::read(bytes)?).filter(|market| market.grid == { terms.tick })?;
+        let base_digits = base_digits(&terms, market.base, &self.accounts)?;
+        self.instruments.set_market_terms(id, &market, base_digits);
+        Some(())
+    }
+}

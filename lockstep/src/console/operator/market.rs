@@ -1,0 +1,59 @@
+//! `lockstep market` and `fee-tier`: the terms of instruments that can change while orders rest.
+
+use super::commands::{ToCommands, instrument};
+use cluster::AdminCommand;
+use node::Configuration;
+use wire::extra::{SetFeeTier, SetMarket};
+use wire::market::{Delisted, MAX_FEE_TIERS};
+use wire::terms::OperatorAction;
+use wire::{AttachmentBuffer, ParticipantId};
+
+/// The arguments of `lockstep market`.
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct MarketArgs {
+    /// The instrument's symbol.
+    symbol: String,
+    /// Only cancel its orders and close it. Without this option a delisted instrument is listed again, and stays closed until its next phase.
+    #[arg(long)]
+    delist: bool,
+}
+
+impl ToCommands for MarketArgs {
+    fn commands(
+        &self,
+        configuration: &Configuration,
+        act: OperatorAction,
+    ) -> anyhow::Result<Vec<AdminCommand>> {
+        let terms = instrument(configuration, &self.symbol)?;
+        let mut attached = AttachmentBuffer::default();
+        if self.delist {
+            attached.add(&Delisted(1));
+        } else {
+            configuration.market_terms(terms).write(&mut attached);
+            attached.replace(&Delisted(0));
+        }
+        Ok(vec![
+            AdminCommand::of_extra(&SetMarket { instrument: terms.instrument, act }).with(attached.get()),
+        ])
+    }
+}
+
+/// The arguments of `lockstep fee-tier`.
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct FeeTierArgs {
+    /// The number of the participant.
+    participant: u32,
+    /// 0 for the usual fees, 1 for the first of an instrument's `fee_tiers`, and so on.
+    #[arg(value_parser = clap::value_parser!(u8).range(0..MAX_FEE_TIERS as i64))]
+    tier: u8,
+}
+
+impl ToCommands for FeeTierArgs {
+    fn commands(&self, _: &Configuration, act: OperatorAction) -> anyhow::Result<Vec<AdminCommand>> {
+        Ok(vec![AdminCommand::of_extra(&SetFeeTier {
+            participant: ParticipantId(self.participant),
+            tier: self.tier,
+            act,
+        })])
+    }
+}

@@ -1,0 +1,94 @@
+//! Customers, and the terms of instruments that change, as text.
+
+use super::{keys, shared};
+use std::fmt;
+use wire::customers::{Receipt, SessionLogin};
+use wire::extra::{CreateCustomer, OpenAccountFor, SetFeeTier, SetMarket, SetSession};
+use wire::keys::TokenHash;
+use wire::market::{Balances, BaseAsset, Delisted, FeeTier, Fees, HouseFees, Lot, PriceGrid, TickBand};
+use wire::{Attachments, CurrencyId, ExtraCommand};
+
+pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &ExtraCommand<'_>) -> fmt::Result {
+    let act = match *command {
+        ExtraCommand::CreateCustomer(&CreateCustomer {
+            name,
+            account,
+            verification,
+            scopes,
+            expires,
+            token,
+            act,
+        }) => {
+            write!(f, "create participant {name:?}, {verification:?}, with account {account:?}")?;
+            if token != TokenHash::NONE {
+                f.write_str(" and an API key: ")?;
+                keys::terms(f, token, scopes, expires)?;
+            }
+            act
+        }
+        ExtraCommand::OpenAccountFor(&OpenAccountFor { participant, account, act }) => {
+            write!(f, "open account {account:?} for participant {participant}")?;
+            act
+        }
+        ExtraCommand::SetSession(&SetSession { participant, comp_id, login, act }) => {
+            write!(f, "set session {comp_id:?} of participant {participant}")?;
+            session_login(f, login)?;
+            act
+        }
+        ExtraCommand::SetMarket(&SetMarket { instrument, act }) => {
+            write!(f, "set the terms of instrument {instrument}")?;
+            act
+        }
+        ExtraCommand::SetFeeTier(&SetFeeTier { participant, tier, act }) => {
+            write!(f, "set fee tier {tier} for participant {participant}")?;
+            act
+        }
+        other => return write!(f, "{other:?}"),
+    };
+    write!(f, "{}", shared::operator(act))
+}
+
+fn session_login(
+    f: &mut fmt::Formatter<'_>,
+    SessionLogin { version, password }: SessionLogin,
+) -> fmt::Result {
+    match password {
+        TokenHash::NONE => f.write_str("; it cannot log on"),
+        password => write!(f, "; {version:?}, password hash {password}"),
+    }
+}
+
+/// Each attachment after a semicolon.
+pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>) -> fmt::Result {
+    if let Some(BaseAsset(base @ CurrencyId(1..))) = attached.value() {
+        write!(f, "; base asset {base}")?;
+    }
+    for &TickBand { from, tick } in TickBand::all_of(attached) {
+        write!(f, "; tick {tick} from {from}")?;
+    }
+    let tiers = Fees::all_of(attached);
+    for (tier, &Fees { maker, taker }) in tiers.iter().enumerate() {
+        write!(f, "; tier {tier} pays {maker} ppm as maker, {taker} as taker")?;
+    }
+    attached.value().map_or(Ok(()), |Lot(lot)| write!(f, "; lot {lot}"))?;
+    attached
+        .value()
+        .map_or(Ok(()), |Delisted(is)| f.write_str(if is == 0 { "; listed" } else { "; delisted" }))?;
+    attached.value().map_or(Ok(()), |PriceGrid(grid)| write!(f, "; all prices are multiples of {grid}"))?;
+    attached.value().map_or(Ok(()), |FeeTier(tier)| write!(f, "; fee tier {tier}"))?;
+    attached
+        .value()
+        .map_or(Ok(()), |HouseFees(_)| f.write_str("; the other side is the house account fees"))?;
+    if let Some(Balances { quote: [available, withheld], base: [base_available, base_withheld] }) =
+        attached.value()
+    {
+        write!(
+            f,
+            "; {available} available and {withheld} withheld, of the base asset {base_available} and {base_withheld}"
+        )?;
+    }
+    attached.value().map_or(Ok(()), |login| session_login(f, login))?;
+    attached
+        .value()
+        .map_or(Ok(()), |Receipt { id, act }| write!(f, "; receipt {id:x}{}", shared::operator(act)))
+}

@@ -1,0 +1,176 @@
+//! What all requests that change something share: each becomes one command of the log.
+
+use super::Admin;
+use super::operator::Operator;
+use super::submit::{Outcome, Stage};
+use crate::api::fields::Fields;
+use crate::api::{Code, Problem, json};
+use crate::state::ExchangeState;
+use axum::body::Bytes;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use cluster::AdminCommand;
+use serde::de::DeserializeOwned;
+use std::sync::Arc;
+use utoipa::ToSchema;
+use wire::event::RejectReason;
+use wire::keys::TokenHash;
+use wire::terms::{InstrumentTerms, OperatorAction};
+use wire::{
+    AccountId, AccountName, CurrencyId, InstrumentId, ParticipantId, Price, Qty, ReasonText, TextError,
+};
+
+/// The body of a request, without its `reason`. The doc comment of the type describes the endpoint.
+pub(super) trait Action: DeserializeOwned + ToSchema + Send + 'static {
+    const PATH: &str;
+    /// Why the exchange may refuse it, where the usual words would not do.
+    const REFUSALS: &[(RejectReason, &str)] = &[];
+
+    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem>;
+}
+
+/// What a request is read with.
+pub(super) struct Context<'a> {
+    pub(super) admin: &'a Admin,
+    pub(super) state: &'a ExchangeState,
+    pub(super) act: OperatorAction,
+    secret: Option<String>,
+}
+
+pub(super) async fn perform<A: Action>(
+    State(admin): State<Arc<Admin>>,
+    operator: Operator,
+    body: Bytes,
+) -> Result<Response, Problem> {
+    let mut fields = Fields::of_body(&body)?;
+    let why = text("reason", &Fields::required("reason", fields.text("reason")?)?, ReasonText::new)?;
+    let (action, act) = (fields.into_struct::<A>()?, OperatorAction { by: operator.name, why });
+    let (command, secret) = {
+        let state = admin.app.state();
+        if !state.has_rules_6() {
+            let detail =
+                "the administration API needs rules 6: upgrade all nodes, then run `lockstep rules 6`";
+            return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, detail));
+        }
+        let mut context = Context { admin: &admin, state: &state, act, secret: None };
+        (action.command(&mut context)?, context.secret)
+    };
+    let mut outcome = admin.execute(&operator, (command, act), A::REFUSALS).await?;
+    outcome.secret = secret;
+    Ok(respond(&outcome))
+}
+
+pub(super) fn respond(outcome: &Outcome) -> Response {
+    let is_open = matches!(outcome.status, Stage::NeedsApproval | Stage::Accepted);
+    (if is_open { StatusCode::ACCEPTED } else { StatusCode::OK }, json(outcome)).into_response()
+}
+
+/// A short text of the log.
+pub(super) fn text<T>(
+    field: &'static str,
+    text: &str,
+    new: fn(&[u8]) -> Result<T, TextError>,
+) -> Result<T, Problem> {
+    new(text.trim().as_bytes()).map_err(|error| Problem::field(field, format!("{field} {error}")))
+}
+
+pub(super) fn invalid(field: &'static str, detail: impl Into<String>) -> Problem {
+    Problem::rule(field, Code::InvalidField, detail)
+}
+
+/// A decimal number, in units of so many decimals.
+pub(super) fn units<T: TryFrom<i128>>(field: &'static str, text: &str, decimals: u8) -> Result<T, Problem> {
+    let (sign, digits) = text.trim().strip_prefix('-').map_or((1, text.trim()), |digits| (-1, digits));
+    let units = node::quantity::parse_scaled(digits, decimals)
+        .map_err(|why| invalid(field, format!("{field}: {why}")))?;
+    T::try_from(sign * units).map_err(|_| invalid(field, format!("{field} is out of range")))
+}
+
+pub(super) fn price(field: &'static str, text: &str, terms: &InstrumentTerms) -> Result<Price, Problem> {
+    let price = Some(Price(units(field, text, terms.price_decimals)?))
+        .filter(|price| (Price(0)..=wire::terms::MAX_PRICE).contains(price));
+    price.ok_or_else(|| {
+        invalid(field, format!("{field} is out of range: use fewer decimals for the instrument's prices"))
+    })
+}
+
+pub(super) fn quantity(field: &'static str, text: &str, terms: &InstrumentTerms) -> Result<Qty, Problem> {
+    units(field, text, terms.quantity_decimals()).map(Qty)
+}
+
+impl Context<'_> {
+    /// The hash of a new token, which the answer shows.
+    pub(super) fn new_secret(&mut self) -> TokenHash {
+        TokenHash::of_token(self.secret.insert(crate::api::keys::new_token()).as_bytes())
+    }
+
+    pub(super) fn instrument(&self, symbol: &str) -> Result<InstrumentTerms, Problem> {
+        let unknown = || Problem::rule("symbol", Code::UnknownSymbol, format!("{symbol:?} is not listed"));
+        self.state.instrument(symbol).map(|found| found.terms).ok_or_else(unknown)
+    }
+
+    /// All instruments without a symbol.
+    pub(super) fn instrument_or_all(&self, symbol: Option<&str>) -> Result<InstrumentId, Problem> {
+        symbol.map_or(Ok(InstrumentId::ALL), |symbol| Ok(self.instrument(symbol)?.instrument))
+    }
+
+    /// The number and the decimals of an asset.
+    pub(super) fn asset(&self, field: &'static str, code: &str) -> Result<(CurrencyId, u8), Problem> {
+        let unknown = || {
+            Problem::rule(field, Code::UnknownCurrency, format!("there is no asset {code:?}: add it first"))
+        };
+        self.state
+            .ledger
+            .find_currency(code)
+            .map(|(id, currency)| (id, currency.decimals))
+            .ok_or_else(unknown)
+    }
+
+    pub(super) fn participant(&self, number: u32) -> Result<ParticipantId, Problem> {
+        let known =
+            Some(ParticipantId(number)).filter(|id| self.state.directory.participants.contains_key(id));
+        known.ok_or_else(|| invalid("participant", format!("there is no participant {number}")))
+    }
+
+    /// An account, by its name or number.
+    pub(super) fn account(&self, name: &str) -> Result<AccountId, Problem> {
+        let found = AccountName::key_of(name.as_bytes())
+            .ok()
+            .and_then(|name| self.state.wallet.find(&self.state.ledger, name));
+        found.ok_or_else(|| Problem::rule("account", Code::UnknownAccount, "there is no such account"))
+    }
+}
+
+/// An enum of the API that stands for one of the log.
+macro_rules! choice {
+    ($(#[$doc:meta])* $name:ident for $of:ty { $($variant:ident),* }) => {
+        $(#[$doc])*
+        #[derive(Clone, Copy, Debug, serde::Serialize, serde::Deserialize, utoipa::ToSchema)]
+        #[serde(rename_all = "camelCase")]
+        pub(super) enum $name { $($variant),* }
+
+        impl From<$name> for $of {
+            fn from(value: $name) -> Self {
+                match value { $($name::$variant => Self::$variant),* }
+            }
+        }
+
+        impl From<$of> for $name {
+            fn from(value: $of) -> Self {
+                match value { $(<$of>::$variant => Self::$variant),* }
+            }
+        }
+    };
+}
+
+/// The bodies of requests.
+macro_rules! requests {
+    ($($request:item)*) => {$(
+        #[derive(serde::Deserialize, utoipa::ToSchema)]
+        #[serde(rename_all = "camelCase", deny_unknown_fields)]
+        $request
+    )*};
+}
+
+pub(super) use {choice, requests};

@@ -1,0 +1,132 @@
+//! The thread that sends instructions to the supervisors until they have decided, and watches the cluster for the page.
+
+use cluster::status::Detail;
+use cluster::{EngineMode, InstructionRefusal, Message, Role, SignedInstruction};
+use node::process::spawn_essential;
+use node::{LimitUsage, Started};
+use serde_json::Value;
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread::{JoinHandle, Thread};
+use tokio::sync::oneshot;
+use watch::monitor::ClusterMonitor;
+use wire::Nanos;
+
+/// How often an instruction is repeated until it is answered.
+const REPEAT_INTERVAL: Nanos = Nanos::from_millis(100);
+const STATUS_INTERVAL: Nanos = Nanos::from_millis(500);
+/// Instructions that wait for the thread.
+const MAX_WAITING: usize = 1_024;
+/// So many new customers are sent at a time. The supervisors consider few instructions, and a halt must be among them.
+const MAX_BULK_SENT: usize = 8;
+
+#[derive(Debug)]
+struct Submission {
+    id: u64,
+    signed: SignedInstruction,
+    is_bulk: bool,
+    send_at: Nanos,
+    /// Closed once the request has ended.
+    verdict: oneshot::Sender<Result<(), InstructionRefusal>>,
+}
+
+/// What the nodes have reported.
+#[derive(Clone, Debug, Default)]
+pub(super) struct ClusterView {
+    /// As `lockstep status --json` prints it.
+    pub(super) status: Value,
+    pub(super) limits: Vec<LimitUsage>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Control {
+    submissions: SyncSender<Submission>,
+    thread: Thread,
+    view: Arc<Mutex<ClusterView>>,
+}
+
+impl Control {
+    pub(crate) fn start(started: &Started) -> anyhow::Result<(Self, JoinHandle<()>)> {
+        let (configuration, interface) = (started.description.clone(), *started.node.address.ip());
+        let ((submissions, received), view) =
+            (sync_channel(MAX_WAITING), Arc::<Mutex<ClusterView>>::default());
+        let shown = Arc::clone(&view);
+        let handle = spawn_essential("instructions", &started.shutdown, move |shutdown| {
+            let ran = ClusterMonitor::open(configuration, Some(interface))
+                .and_then(|monitor| run(monitor, &received, &shown, &|| shutdown.requested()));
+            if let Err(error) = ran {
+                tracing::error!("the administration API cannot reach the supervisors: {error:#}");
+            }
+        })?;
+        Ok((Self { submissions, thread: handle.thread().clone(), view }, handle))
+    }
+
+    /// The supervisors' decision; `None` if too many instructions wait. It is sent until the future is dropped.
+    pub(super) async fn submit(
+        &self,
+        id: u64,
+        signed: SignedInstruction,
+        is_bulk: bool,
+    ) -> Option<Result<(), InstructionRefusal>> {
+        let (verdict, decided) = oneshot::channel();
+        self.submissions.try_send(Submission { id, signed, is_bulk, send_at: Nanos(0), verdict }).ok()?;
+        self.thread.unpark();
+        decided.await.ok()
+    }
+
+    pub(super) fn view(&self) -> ClusterView {
+        self.view.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+}
+
+fn run(
+    mut monitor: ClusterMonitor,
+    received: &Receiver<Submission>,
+    view: &Mutex<ClusterView>,
+    has_to_stop: &dyn Fn() -> bool,
+) -> anyhow::Result<()> {
+    let (mut open, mut show_at) = (Vec::<Submission>::new(), Nanos(0));
+    while !has_to_stop() {
+        monitor.poll(&mut |_, message| {
+            let (id, verdict) = match message {
+                Message::InstructionAccepted { id, .. } => (id, Ok(())),
+                // There is room again as soon as the commands before it are committed.
+                Message::InstructionRefused { id, why } if why != InstructionRefusal::TooManyPending => {
+                    (id, Err(why))
+                }
+                _ => return,
+            };
+            for decided in open.extract_if(.., |submission| submission.id == id) {
+                _ = decided.verdict.send(verdict.clone());
+            }
+        })?;
+        open.retain(|submission| !submission.verdict.is_closed());
+        open.extend(received.try_iter().take(MAX_WAITING.saturating_sub(open.len())));
+
+        let (now, mut bulk) = (monitor.now(), 0);
+        for submission in &mut open {
+            bulk += usize::from(submission.is_bulk);
+            if submission.send_at <= now && (!submission.is_bulk || bulk <= MAX_BULK_SENT) {
+                submission.send_at = now.saturating_add(REPEAT_INTERVAL);
+                monitor.send(Message::Instruction(submission.signed.clone()));
+            }
+        }
+        if now >= show_at {
+            show_at = now.saturating_add(STATUS_INTERVAL);
+            *view.lock().unwrap_or_else(PoisonError::into_inner) = view_of(&monitor, now);
+        }
+    }
+    Ok(())
+}
+
+fn view_of(monitor: &ClusterMonitor, now: Nanos) -> ClusterView {
+    let board = &monitor.board;
+    let is_hot = |id| {
+        board
+            .status(id)
+            .is_some_and(|status| matches!(status.detail, Detail::Engine { mode: EngineMode::Hot, .. }))
+    };
+    let hot = monitor.configuration.nodes_of(Role::Engine).find(|node| is_hot(node.id));
+    let limits = hot.and_then(|node| board.supplement(node.id)).map(|found| found.limits.clone());
+    ClusterView { status: board.document(now), limits: limits.unwrap_or_default() }
+}

@@ -1,0 +1,416 @@
+//! Requests about participants, their accounts, sessions and API keys.
+
+use super::actions::{Action, Context, choice, invalid, quantity, requests, text, units};
+use crate::api::fields::Fields;
+use crate::api::{Problem, keys};
+use cluster::AdminCommand;
+use serde_json::Value;
+use wire::command::{SetAccountStatus, SetLimits, SetPermission, SetTrading, SetVerification};
+use wire::customers::{FixVersion, SessionLogin};
+use wire::event::RejectReason;
+use wire::extra::{
+    CreateCustomer, CreateKey, OpenAccountFor, RevokeKey, SetFeeTier, SetSession, TrustSession,
+};
+use wire::keys::{Scopes, TokenHash};
+use wire::market::MAX_FEE_TIERS;
+use wire::terms::{self, RiskLimits};
+use wire::{
+    AccountName, AttachmentBuffer, CompId, InstrumentId, Money, Nanos, ParticipantName, Qty, SessionId,
+};
+
+choice!(
+    /// Whether a participant's identity is verified. Only a verified one trades and pays; `suspended` also cancels its orders.
+    Verification for terms::Verification { Pending, Verified, Suspended }
+);
+choice!(
+    /// The exchange's kill switch for a participant.
+    Trading for terms::Trading { Allowed, Stopped }
+);
+choice!(
+    /// What an account may do in an instrument.
+    Permission for terms::Permission { Trade, CloseOnly, Nothing }
+);
+choice!(
+    /// What an account may do with its money. `closed` is for good.
+    AccountStatus for terms::AccountStatus { Open, ReceiveOnly, Frozen, Closed }
+);
+
+requests! {
+    /// Creates a participant with its first account, and optionally an API key, whose token is `secret` of the answer.
+    pub(super) struct NewCustomer {
+        /// The name of its account, such as your id of the customer: up to 128 bytes. It is unique, so a repetition creates nothing.
+        /// The log keeps it for good, so it should be no personal data.
+        account: String,
+        /// A name of up to 16 characters of ASCII for reports.
+        name: Option<String>,
+        /// `pending` if it is left out.
+        verification: Option<Verification>,
+        /// The scopes of its key: read, trade, transfer, withdraw, manage, keys. Without them it gets none.
+        scopes: Option<Vec<String>>,
+        /// When the key expires.
+        #[schema(value_type = Option<crate::api::fields::Time>)]
+        expire_time: Option<Value>,
+    }
+
+    /// Sets whether a participant is verified.
+    pub(super) struct Verify {
+        /// The participant.
+        participant: u32,
+        /// Its new state.
+        verification: Verification,
+    }
+
+    /// Stops a participant, which cancels its orders, or allows it to trade again.
+    pub(super) struct ChangeTrading {
+        /// The participant.
+        participant: u32,
+        /// Its new state.
+        trading: Trading,
+    }
+
+    /// Sets the tier of a participant's new orders in every fee schedule.
+    pub(super) struct ChangeFeeTier {
+        /// The participant.
+        participant: u32,
+        /// 0 to 15.
+        tier: u8,
+    }
+
+    /// Opens a further account for a participant.
+    pub(super) struct NewAccount {
+        /// Its owner.
+        participant: u32,
+        /// Its name: up to 128 bytes, unique in the exchange.
+        account: String,
+    }
+
+    /// Sets what an account may do with its money. Its open orders stay.
+    pub(super) struct ChangeStatus {
+        /// The account's name or number.
+        account: String,
+        /// Its new status.
+        status: AccountStatus,
+        /// Whether transfers may take it below zero; as before if this is left out.
+        overdraft: Option<bool>,
+    }
+
+    /// Sets all risk limits of an account in one instrument. What is left out has no limit. From then on, accounts that its owner
+    /// opens trade only once they have limits too.
+    pub(super) struct ChangeLimits {
+        /// The account's name or number.
+        account: String,
+        /// The instrument. Without it only `openOrders` can be set, for each instrument without limits of its own.
+        symbol: Option<String>,
+        /// The largest quantity of an order.
+        order_quantity: Option<String>,
+        /// The largest value of an order.
+        order_value: Option<String>,
+        /// The largest position, with open orders.
+        position: Option<String>,
+        /// The largest volume of a day, with open orders.
+        day_volume: Option<String>,
+        /// The most open orders.
+        open_orders: Option<u32>,
+    }
+
+    /// Sets what an account may do in an instrument.
+    pub(super) struct ChangePermission {
+        /// The account's name or number.
+        account: String,
+        /// The instrument; if it is left out, each one without a permission of its own.
+        symbol: Option<String>,
+        /// What it may do.
+        permission: Permission,
+    }
+
+    /// Creates an API key, whose token is `secret` of the answer.
+    pub(super) struct AddKey {
+        /// Its owner.
+        participant: u32,
+        /// What it may do: read, trade, transfer, withdraw, manage, keys.
+        scopes: Vec<String>,
+        /// When it expires.
+        #[schema(value_type = Option<crate::api::fields::Time>)]
+        expire_time: Option<Value>,
+    }
+
+    /// Revokes an API key for good. Its open orders stay.
+    pub(super) struct RemoveKey {
+        /// The key's id.
+        key: String,
+    }
+
+    /// Creates a session for FIX and the binary protocol, whose password is `secret` of the answer. For a session that was created
+    /// here, it sets a new password and logs its client out.
+    pub(super) struct ChangeSession {
+        /// Its owner.
+        participant: u32,
+        /// Its CompID: up to 32 characters.
+        comp_id: String,
+        /// "4.4", which is the default, or "4.2".
+        fix_version: Option<String>,
+        /// True leaves it without a password, so that it cannot log on.
+        disabled: Option<bool>,
+    }
+
+    /// Lets this web node serve the API keys of the log. It is needed once for each web node.
+    pub(super) struct TrustNode {}
+}
+
+const NAME_REFUSALS: &[(RejectReason, &str)] = &[
+    (RejectReason::AlreadyDefined, "an account has this name already"),
+    (
+        RejectReason::NotPermitted,
+        "the name is reserved for another participant, or for the account of another cluster",
+    ),
+];
+
+/// The name of a new account, and the attachment that brings its string.
+fn new_name(name: &str) -> Result<(AccountName, AttachmentBuffer), Problem> {
+    let key = AccountName::key_of(name.as_bytes())
+        .map_err(|error| Problem::field("account", format!("account {error}")))?;
+    if name.bytes().all(|byte| byte.is_ascii_digit()) {
+        return Err(invalid(
+            "account",
+            "digits alone are the number of an account: add a prefix, as in \"users:4711\"",
+        ));
+    }
+    let mut attached = AttachmentBuffer::default();
+    attached.add_string(name.as_bytes());
+    Ok((key, attached))
+}
+
+fn expiry(context: &Context<'_>, given: Option<Value>) -> Result<Nanos, Problem> {
+    let text = given.map(|given| given.as_str().map_or_else(|| given.to_string(), str::to_owned));
+    let Some(text) = text else { return Ok(Nanos(0)) };
+    let expires = Fields::of_query(None)?.with("expireTime", text)?.time("expireTime")?;
+    expires
+        .filter(|at| *at > context.admin.app.clock.now())
+        .ok_or_else(|| invalid("expireTime", "expireTime must be in the future"))
+}
+
+impl Action for NewCustomer {
+    const PATH: &str = "/admin/v1/participants";
+    const REFUSALS: &[(RejectReason, &str)] = NAME_REFUSALS;
+
+    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
+        let (account, attached) = new_name(&self.account)?;
+        let scopes = self.scopes.as_deref().map(keys::scopes).transpose()?;
+        let body = CreateCustomer {
+            name: self
+                .name
+                .map(|name| text("name", &name, ParticipantName::new))
+                .transpose()?
+                .unwrap_or_default(),
+            account,
+            verification: self.verification.unwrap_or(Verification::Pending).into(),
+            scopes: scopes.unwrap_or(Scopes(0)),
+            expires: expiry(context, self.expire_time)?,
+            token: scopes.map_or(TokenHash::NONE, |_| context.new_secret()),
+            act: context.act,
+        };
+        Ok(AdminCommand::of_extra(&body).with(attached.get()))
+    }
+}
+
+impl Action for Verify {
+    const PATH: &str = "/admin/v1/participants/verification";
+
+    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
+        let (participant, verification) = (context.participant(self.participant)?, self.verification.into());
+        Ok(AdminCommand::of(&SetVerification {
+            participant,
+            verification,
+            reserved: [0; 3],
+            act: context.act,
+        }))
+    }
+}
+
+impl Action for ChangeTrading {
+    const PATH: &str = "/admin/v1/participants/trading";
+
+    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
+        let (participant, trading) = (context.participant(self.participant)?, self.trading.into());
+        Ok(AdminCommand::of(&SetTrading { participant, trading, reserved: [0; 3], act: context.act }))
+    }
+}
+
+impl Action for ChangeFeeTier {
+    const PATH: &str = "/admin/v1/participants/feeTier";
+
+    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
+        if usize::from(self.tier) >= MAX_FEE_TIERS {
+            return Err(invalid("tier", format!("tier must be below {MAX_FEE_TIERS}")));
+        }
+        Ok(AdminCommand::of_extra(&SetFeeTier {
+            participant: context.participant(self.participant)?,
+            tier: self.tier,
+            act: context.act,
+        }))
+    }
+}
+
+impl Action for NewAccount {
+    const PATH: &str = "/admin/v1/accounts";
+    const REFUSALS: &[(RejectReason, &str)] = NAME_REFUSALS;
+
+    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
+        let (participant, (account, attached)) =
+            (context.participant(self.participant)?, new_name(&self.account)?);
+        Ok(AdminCommand::of_extra(&OpenAccountFor { participant, account, act: context.act })
+            .with(attached.get()))
+    }
+}
+
+impl Action for ChangeStatus {
+    const PATH: &str = "/admin/v1/accounts/status";
+    const REFUSALS: &[(RejectReason, &str)] =
+        &[(RejectReason::AccountStatus, "the account is closed for good")];
+
+    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
+        let account = context.account(&self.account)?;
+        let overdraft = match self.overdraft {
+            None => context.state.wallet.accounts.status(account).1,
+            Some(true) => terms::Overdraft::Allowed,
+            Some(false) => terms::Overdraft::Refused,
+        };
+        Ok(AdminCommand::of(&SetAccountStatus {
+            account,
+            status: self.status.into(),
+            overdraft,
+            reserved: [0; 2],
+            act: context.act,
+        }))
+    }
+}
+
+impl Action for ChangeLimits {
+    const PATH: &str = "/admin/v1/accounts/limits";
+
+    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
+        let terms = self.symbol.as_deref().map(|symbol| context.instrument(symbol)).transpose()?;
+        let needs_symbol =
+            |field| invalid(field, format!("{field} needs a symbol, since instruments have different units"));
+        let qty = |field, given: &Option<String>| {
+            given.as_deref().map_or(Ok(Qty(0)), |given| {
+                quantity(field, given, &terms.ok_or_else(|| needs_symbol(field))?)
+            })
+        };
+        let value = |given: &str| {
+            let terms = terms.ok_or_else(|| needs_symbol("orderValue"))?;
+            units("orderValue", given, context.state.ledger.money_decimals(&terms)).map(Money)
+        };
+        let limits = RiskLimits {
+            order_qty: qty("orderQuantity", &self.order_quantity)?,
+            order_value: self.order_value.as_deref().map_or(Ok(Money(0)), value)?,
+            position: qty("position", &self.position)?,
+            day_volume: qty("dayVolume", &self.day_volume)?,
+            open_orders: self.open_orders.unwrap_or(0),
+            reserved: [0; 4],
+        };
+        let (account, instrument) =
+            (context.account(&self.account)?, terms.map_or(InstrumentId::ALL, |terms| terms.instrument));
+        Ok(AdminCommand::of(&SetLimits { account, instrument, limits, act: context.act }))
+    }
+}
+
+impl Action for ChangePermission {
+    const PATH: &str = "/admin/v1/accounts/permission";
+
+    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
+        let (account, instrument) =
+            (context.account(&self.account)?, context.instrument_or_all(self.symbol.as_deref())?);
+        let permission = self.permission.into();
+        Ok(AdminCommand::of(&SetPermission {
+            account,
+            instrument,
+            permission,
+            reserved: [0; 7],
+            act: context.act,
+        }))
+    }
+}
+
+impl Action for AddKey {
+    const PATH: &str = "/admin/v1/keys";
+
+    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
+        let (participant, scopes) = (context.participant(self.participant)?, keys::scopes(&self.scopes)?);
+        let (expires, token) = (expiry(context, self.expire_time)?, context.new_secret());
+        Ok(AdminCommand::of_extra(&CreateKey {
+            participant,
+            scopes,
+            reserved: [0; 3],
+            expires,
+            token,
+            act: context.act,
+        }))
+    }
+}
+
+impl Action for RemoveKey {
+    const PATH: &str = "/admin/v1/keys/revoke";
+
+    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
+        let key = self
+            .key
+            .trim()
+            .parse()
+            .ok()
+            .map(SessionId)
+            .filter(|key| context.state.keyring.key(*key).is_some());
+        let key = key.ok_or_else(|| {
+            invalid("key", "there is no such key. One in a web node's file is removed from that file")
+        })?;
+        Ok(AdminCommand::of_extra(&RevokeKey { key, reserved: [0; 4], act: context.act }))
+    }
+}
+
+impl Action for ChangeSession {
+    const PATH: &str = "/admin/v1/sessions";
+    const REFUSALS: &[(RejectReason, &str)] = &[(
+        RejectReason::AlreadyDefined,
+        "the CompID is that of a [[session]], or of a session with another owner or FIX version",
+    )];
+
+    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
+        let comp_id = text("compId", &self.comp_id, CompId::new)?;
+        let is_configured = context
+            .admin
+            .app
+            .configuration
+            .sessions
+            .iter()
+            .any(|entry| entry.comp_id.as_bytes() == comp_id.as_bytes());
+        if is_configured || comp_id.as_bytes().contains(&b' ') {
+            return Err(invalid("compId", "compId must have no blanks, and be that of no [[session]]"));
+        }
+        let known = context
+            .state
+            .directory
+            .sessions
+            .values()
+            .find(|(known, _)| *known == comp_id)
+            .and_then(|(_, login)| *login);
+        let version = match self.fix_version.as_deref() {
+            None => known.map_or(FixVersion::Fix44, |login| login.version),
+            Some("4.4") => FixVersion::Fix44,
+            Some("4.2") => FixVersion::Fix42,
+            Some(_) => return Err(Problem::field("fixVersion", "fixVersion must be \"4.4\" or \"4.2\"")),
+        };
+        let password = if self.disabled == Some(true) { TokenHash::NONE } else { context.new_secret() };
+        let (participant, login) =
+            (context.participant(self.participant)?, SessionLogin { version, password });
+        Ok(AdminCommand::of_extra(&SetSession { participant, comp_id, login, act: context.act }))
+    }
+}
+
+impl Action for TrustNode {
+    const PATH: &str = "/admin/v1/trust";
+
+    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
+        let (session, token) = context.admin.own_session;
+        Ok(AdminCommand::of_extra(&TrustSession { session, reserved: [0; 4], token, act: context.act }))
+    }
+}

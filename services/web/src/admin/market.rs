@@ -1,0 +1,396 @@
+//! Requests about assets, instruments, trading phases, trades and orders.
+
+use super::actions::{Action, Context, choice, invalid, price, quantity, requests, text, units};
+use crate::api::Problem;
+use crate::listing::{FEE_DECIMALS, FeeTier, TickBand};
+use cluster::AdminCommand;
+use wire::auction::{Corridor, PriceControls};
+use wire::command::{
+    BustTrade, CorrectTrade, DefineCurrency, DefineInstrument, MassCancelFor, RaiseLimit, SetPhase,
+};
+use wire::event::RejectReason;
+use wire::extra::{SetMarket, SetReference};
+use wire::market::{self, BaseAsset, Delisted, Fees, Lot, MarketError, MarketTerms};
+use wire::terms::{self, Checks, EngineLimit, InstrumentTerms, MAX_QUANTITY_DECIMALS, MassScope};
+use wire::{
+    AttachmentBuffer, AttachmentKind, CurrencyCode, CurrencyId, InstrumentId, Price, Qty, Symbol, TradeId,
+};
+use zerocopy::IntoBytes;
+
+/// The most decimals of an asset, and of a price.
+const MAX_DECIMALS: (u8, u8) = (18, 12);
+/// How many more decimals than prices and quantities together the paying asset may have.
+const MAX_SURPLUS_DECIMALS: u8 = 12;
+/// The call after a price has left the corridor.
+const INTERRUPTION_MS: u32 = 120_000;
+
+choice!(
+    /// A trading phase. `openingAuction` collects orders, which `continuous` then matches at one price.
+    NewPhase for terms::Phase { Closed, PreOpen, OpeningAuction, Continuous, ClosingAuction, Halted }
+);
+
+requests! {
+    /// Adds an asset: a currency, a coin or a token.
+    pub(super) struct AddAsset {
+        /// Its code, of up to 8 characters.
+        code: String,
+        /// The decimals of its smallest unit, up to 18. One that pays for an instrument needs those of a price and a quantity together.
+        decimals: u8,
+    }
+
+    /// Lists an instrument. Its orders are covered by their accounts, and its trades are settled at once.
+    pub(super) struct ListInstrument {
+        /// Its symbol, of up to 16 characters.
+        symbol: String,
+        /// The asset that a buyer receives. Without it, trades deliver shares of the instrument.
+        base: Option<String>,
+        /// The asset that pays.
+        quote: String,
+        /// The step of its prices, such as "0.01". Its decimals are those of all prices, unless `priceDecimals` gives more.
+        tick: String,
+        /// The step of its quantities, such as "0.0001". Its decimals are those of all quantities, unless `quantityDecimals` gives more.
+        lot: String,
+        /// Leaves room for a finer tick later.
+        price_decimals: Option<u8>,
+        /// Leaves room for a finer lot later.
+        quantity_decimals: Option<u8>,
+        /// The fees, from tier 0 on; none if this is left out.
+        fee_tiers: Option<Vec<FeeTier>>,
+        /// The reference price until the first trade.
+        reference_price: Option<String>,
+        /// Orders that are priced further from the reference price are rejected.
+        collar: Option<String>,
+        /// A trade that would be further from the last price, in percent, begins an auction of two minutes instead.
+        corridor: Option<String>,
+        /// Its first phase; by default that of the calendar, or `continuous`.
+        phase: Option<NewPhase>,
+    }
+
+    /// Changes the ticks, the lot or the fees of an instrument, or delists it. Open orders keep their prices, places and fees.
+    pub(super) struct ChangeInstrument {
+        /// The instrument.
+        symbol: String,
+        /// Its tick table: up to 24 bands, the first from 0.
+        ticks: Option<Vec<TickBand>>,
+        /// The step of new quantities.
+        lot: Option<String>,
+        /// The fees of new orders, from tier 0 on: up to 16 tiers.
+        fee_tiers: Option<Vec<FeeTier>>,
+        /// True cancels its orders and closes it. False lists it again; it stays closed until its next phase.
+        delisted: Option<bool>,
+    }
+
+    /// Halts or resumes trading, or begins an auction.
+    pub(super) struct ChangePhase {
+        /// The instrument; all if it is left out.
+        symbol: Option<String>,
+        /// The new phase.
+        phase: NewPhase,
+    }
+
+    /// Sets the reference price, from which the collar and the corridors are measured until the next trade.
+    pub(super) struct SetReferencePrice {
+        /// The instrument.
+        symbol: String,
+        /// The price.
+        price: String,
+    }
+
+    /// Busts a trade of this day.
+    pub(super) struct Bust {
+        /// The trade's id.
+        trade: String,
+    }
+
+    /// Corrects the price and the quantity of a trade of this day.
+    pub(super) struct Correct {
+        /// The trade's id.
+        trade: String,
+        /// The correct price.
+        price: String,
+        /// The correct quantity.
+        quantity: String,
+    }
+
+    /// Cancels the open orders of an instrument or of a participant.
+    pub(super) struct CancelOrders {
+        /// The instrument.
+        symbol: Option<String>,
+        /// The participant.
+        participant: Option<u32>,
+    }
+
+    /// Raises a limit of the exchange, to at most four times its value. `lockstep raise-limit` allows more, after it has checked the
+    /// engines' memory.
+    pub(super) struct RaiseEngineLimit {
+        /// Its name in `limits` of the overview.
+        limit: String,
+        /// Its new value.
+        value: u32,
+    }
+}
+
+impl Action for AddAsset {
+    const PATH: &str = "/admin/v1/assets";
+    const REFUSALS: &[(RejectReason, &str)] =
+        &[(RejectReason::OutOfRange, "there is no room for it: raise the limit currencies")];
+
+    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
+        if self.decimals > MAX_DECIMALS.0 {
+            return Err(invalid("decimals", format!("decimals must not be above {}", MAX_DECIMALS.0)));
+        }
+        let configured = context.admin.app.configuration.currencies.iter().map(|entry| entry.id);
+        let highest =
+            context.state.ledger.currencies.keys().copied().chain(configured).max().unwrap_or_default();
+        let (currency, code) = (CurrencyId(highest.0 + 1), text("code", &self.code, CurrencyCode::new)?);
+        Ok(AdminCommand::of(&DefineCurrency { currency, decimals: self.decimals, reserved: [0; 5], code }))
+    }
+}
+
+/// The decimals that a number is written with.
+fn decimals_of(number: &str) -> u8 {
+    number.trim().split_once('.').map_or(0, |(_, fraction)| u8::try_from(fraction.len()).unwrap_or(u8::MAX))
+}
+
+fn attach_fees(tiers: &[FeeTier], to: &mut AttachmentBuffer) -> Result<(), Problem> {
+    let rates = |tier: &FeeTier| {
+        Ok(Fees {
+            maker: units("makerFee", &tier.maker_fee, FEE_DECIMALS)?,
+            taker: units("takerFee", &tier.taker_fee, FEE_DECIMALS)?,
+        })
+    };
+    let fees = tiers.iter().map(rates).collect::<Result<Vec<_>, Problem>>()?;
+    if !(1..=market::MAX_FEE_TIERS).contains(&fees.len()) {
+        return Err(invalid("feeTiers", MarketError::Fees.to_string()));
+    }
+    to.add_bytes(AttachmentKind::FeeSchedule, fees.as_bytes());
+    Ok(())
+}
+
+fn check_terms(terms: &InstrumentTerms, attached: &AttachmentBuffer) -> Result<(), Problem> {
+    MarketTerms::of(terms).changed_by(attached.get()).map(|_| ()).map_err(|error| {
+        let field = match error {
+            MarketError::Ticks => "ticks",
+            MarketError::Fees => "feeTiers",
+            _ => "lot",
+        };
+        invalid(field, error.to_string())
+    })
+}
+
+impl ListInstrument {
+    /// The decimals of prices and of quantities, if every trade can be settled exactly with them.
+    fn decimals(&self, context: &Context<'_>) -> Result<(u8, u8), Problem> {
+        let for_price = self.price_decimals.unwrap_or_else(|| decimals_of(&self.tick));
+        let for_qty = self.quantity_decimals.unwrap_or_else(|| decimals_of(&self.lot));
+        if for_price > MAX_DECIMALS.1 || for_qty > MAX_QUANTITY_DECIMALS {
+            return Err(invalid(
+                if for_price > MAX_DECIMALS.1 { "tick" } else { "lot" },
+                "prices and quantities have up to 12 decimals",
+            ));
+        }
+        let (needed, quote, (_, paying)) =
+            (for_price + for_qty, &self.quote, context.asset("quote", &self.quote)?);
+        let least = paying.saturating_sub(MAX_SURPLUS_DECIMALS);
+        if !(least..=paying).contains(&needed) {
+            let detail = format!(
+                "prices have {for_price} decimals and quantities {for_qty}. Together they must have {least} to {paying}, since {quote} has \
+                 {paying} and every trade is paid exactly"
+            );
+            return Err(invalid("lot", detail));
+        }
+        Ok((for_price, for_qty))
+    }
+}
+
+impl Action for ListInstrument {
+    const PATH: &str = "/admin/v1/instruments";
+    const REFUSALS: &[(RejectReason, &str)] = &[(
+        RejectReason::InstrumentRefused,
+        "another instrument was listed meanwhile, or the limit instruments is reached",
+    )];
+
+    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
+        let (configuration, symbol) =
+            (&context.admin.app.configuration, text("symbol", &self.symbol, Symbol::new)?);
+        if context.instrument(self.symbol.trim()).is_ok() {
+            return Err(invalid("symbol", format!("{symbol} is listed already")));
+        }
+        let listed =
+            context.state.orders.instruments().map(|found| &found.terms).chain(&configuration.instruments);
+        let id = InstrumentId(listed.map(|terms| terms.instrument.0).max().unwrap_or(0) + 1);
+        let (price_decimals, qty_decimals) = self.decimals(context)?;
+        let mut terms = InstrumentTerms::plain(id, symbol, price_decimals, Price(1), Qty(1))
+            .with_quantity_decimals(qty_decimals);
+        (terms.currency, terms.checks) = (context.asset("quote", &self.quote)?.0, Checks::Funds);
+        (terms.tick, terms.lot) = (price("tick", &self.tick, &terms)?, quantity("lot", &self.lot, &terms)?);
+        if { terms.tick } == Price(0) {
+            return Err(invalid("tick", "tick must be above zero"));
+        }
+        let optional = |field, given: &Option<String>| {
+            given.as_deref().map_or(Ok(Price(0)), |given| price(field, given, &terms))
+        };
+        (terms.bands.reference, terms.bands.collar) =
+            (optional("referencePrice", &self.reference_price)?, optional("collar", &self.collar)?);
+        let scheduled =
+            configuration.calendar.as_ref().map(|calendar| calendar.phase(context.admin.app.clock.now()));
+        terms.phase = self.phase.map(Into::into).or(scheduled).unwrap_or(terms::Phase::Continuous);
+
+        let mut attached = AttachmentBuffer::of(&Lot(terms.lot));
+        attached.add_bytes(AttachmentKind::TickTable, MarketTerms::of(&terms).ticks().as_bytes());
+        if let Some(code) = &self.base {
+            let (base, decimals) = context.asset("base", code)?;
+            if base == { terms.currency } || qty_decimals > decimals {
+                return Err(invalid(
+                    "base",
+                    format!("base must be another asset than quote, with at least {qty_decimals} decimals"),
+                ));
+            }
+            attached.add(&BaseAsset(base));
+        }
+        if let Some(percent) = &self.corridor {
+            let dynamic_corridor = Corridor(units("corridor", percent.trim_end_matches('%'), 2)?);
+            let controls = PriceControls {
+                dynamic_corridor,
+                interruption_ms: INTERRUPTION_MS,
+                ..PriceControls::default()
+            };
+            attached.add(
+                &Some(controls)
+                    .filter(PriceControls::is_valid)
+                    .ok_or_else(|| invalid("corridor", "corridor is at most 100"))?,
+            );
+        }
+        self.fee_tiers.iter().try_for_each(|tiers| attach_fees(tiers, &mut attached))?;
+        check_terms(&terms, &attached)?;
+        Ok(AdminCommand::of(&DefineInstrument { terms }).with(attached.get()))
+    }
+}
+
+impl Action for ChangeInstrument {
+    const PATH: &str = "/admin/v1/instruments/change";
+
+    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
+        let (terms, mut attached) = (context.instrument(&self.symbol)?, AttachmentBuffer::default());
+        if let Some(bands) = &self.ticks {
+            let band = |band: &TickBand| {
+                Ok(market::TickBand {
+                    from: price("from", &band.from, &terms)?,
+                    tick: price("tick", &band.tick, &terms)?,
+                })
+            };
+            let bands = bands.iter().map(band).collect::<Result<Vec<_>, Problem>>()?;
+            MarketTerms::of(&terms).set_ticks(&bands).map_err(|error| invalid("ticks", error.to_string()))?;
+            attached.add_bytes(AttachmentKind::TickTable, bands.as_bytes());
+        }
+        if let Some(lot) = &self.lot {
+            attached.add(&Lot(quantity("lot", lot, &terms)?));
+        }
+        self.fee_tiers.iter().try_for_each(|tiers| attach_fees(tiers, &mut attached))?;
+        self.delisted.into_iter().for_each(|is_delisted| attached.add(&Delisted(is_delisted.into())));
+        if attached.get().is_empty() {
+            return Err(invalid(
+                "symbol",
+                "there is nothing to change: give ticks, lot, feeTiers or delisted",
+            ));
+        }
+        check_terms(&terms, &attached)?;
+        Ok(AdminCommand::of_extra(&SetMarket { instrument: terms.instrument, act: context.act })
+            .with(attached.get()))
+    }
+}
+
+impl Action for ChangePhase {
+    const PATH: &str = "/admin/v1/instruments/phase";
+
+    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
+        let instrument = context.instrument_or_all(self.symbol.as_deref())?;
+        Ok(AdminCommand::of(&SetPhase {
+            instrument,
+            phase: self.phase.into(),
+            reserved: [0; 3],
+            act: context.act,
+        }))
+    }
+}
+
+impl Action for SetReferencePrice {
+    const PATH: &str = "/admin/v1/instruments/reference";
+    const REFUSALS: &[(RejectReason, &str)] =
+        &[(RejectReason::OutOfRange, "the price must be above zero and a multiple of the tick")];
+
+    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
+        let terms = context.instrument(&self.symbol)?;
+        let price = price("price", &self.price, &terms)?;
+        Ok(AdminCommand::of_extra(&SetReference {
+            instrument: terms.instrument,
+            reserved: [0; 4],
+            price,
+            act: context.act,
+        }))
+    }
+}
+
+/// A trade that can still be changed, and the terms of its instrument.
+fn trade(context: &Context<'_>, id: &str) -> Result<(TradeId, InstrumentTerms), Problem> {
+    let orders = &context.state.orders;
+    let found = id.trim().parse().ok().and_then(|id| orders.execution(TradeId(id)));
+    let found = found.and_then(|found| Some((found.trade, orders.instrument(found.instrument)?.terms)));
+    found.ok_or_else(|| invalid("trade", "there is no such trade among the last ones of this day"))
+}
+
+impl Action for Bust {
+    const PATH: &str = "/admin/v1/trades/bust";
+
+    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
+        Ok(AdminCommand::of(&BustTrade { trade: trade(context, &self.trade)?.0, act: context.act }))
+    }
+}
+
+impl Action for Correct {
+    const PATH: &str = "/admin/v1/trades/correct";
+    const REFUSALS: &[(RejectReason, &str)] = &[(
+        RejectReason::OutOfRange,
+        "price and quantity must be above zero, and multiples of the tick and the lot",
+    )];
+
+    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
+        let (trade, terms) = trade(context, &self.trade)?;
+        let (price, qty) =
+            (price("price", &self.price, &terms)?, quantity("quantity", &self.quantity, &terms)?);
+        Ok(AdminCommand::of(&CorrectTrade { trade, price, qty, act: context.act }))
+    }
+}
+
+impl Action for CancelOrders {
+    const PATH: &str = "/admin/v1/orders/cancel";
+
+    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
+        let (scope, subject) = match (&self.symbol, self.participant) {
+            (Some(symbol), None) => (MassScope::Instrument, context.instrument(symbol)?.instrument.0),
+            (None, Some(participant)) => (MassScope::Participant, context.participant(participant)?.0),
+            _ => return Err(invalid("symbol", "give either symbol or participant")),
+        };
+        Ok(AdminCommand::of(&MassCancelFor { scope, reserved: [0; 3], subject, act: context.act }))
+    }
+}
+
+impl Action for RaiseEngineLimit {
+    const PATH: &str = "/admin/v1/limits";
+
+    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
+        let limit = EngineLimit::ALL.into_iter().find(|limit| limit.name() == self.limit);
+        let limit = limit.ok_or_else(|| {
+            invalid("limit", format!("the limits are {}", EngineLimit::ALL.map(EngineLimit::name).join(", ")))
+        })?;
+        let present = context.admin.control.view().limits.into_iter().find(|usage| usage.name == self.limit);
+        let present = present.ok_or_else(|| invalid("limit", "no hot engine has reported its limits"))?.value;
+        if !(present + 1..=present.saturating_mul(4)).contains(&self.value) {
+            return Err(invalid(
+                "value",
+                format!("value must be above {present}, and at most four times that"),
+            ));
+        }
+        Ok(AdminCommand::of(&RaiseLimit { limit, reserved: [0; 3], value: self.value, act: context.act }))
+    }
+}

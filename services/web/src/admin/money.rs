@@ -1,0 +1,88 @@
+//! Requests that move money or shares into or out of an account without a transfer.
+
+use super::actions::{Action, Context, invalid, quantity, requests, units};
+use crate::api::Problem;
+use cluster::AdminCommand;
+use wire::batch::MovementId;
+use wire::command::{MoveMoney, MoveShares};
+use wire::market::HouseFees;
+use wire::terms::Transfer;
+use wire::{AttachmentBuffer, ClOrdId, Money};
+
+/// Where the money comes from or goes.
+#[derive(Clone, Copy, PartialEq, Eq, serde::Deserialize, utoipa::ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) enum Direction {
+    /// From outside the exchange into the account.
+    Deposit,
+    /// Out of the account and the exchange.
+    Withdrawal,
+    /// From the house account `fees` into the account.
+    FeePayout,
+}
+
+requests! {
+    /// Deposits or withdraws money or shares, or pays collected fees into an account.
+    pub(super) struct NewMovement {
+        /// What is done.
+        #[serde(rename = "type")]
+        direction: Direction,
+        /// The account's name or number.
+        account: String,
+        /// The code of an asset, or the symbol of an instrument without a base asset.
+        asset: String,
+        /// How much.
+        amount: String,
+        /// Required for an asset: your id of the movement, such as the bank's reference. It is executed once under it.
+        id: Option<String>,
+    }
+}
+
+impl Action for NewMovement {
+    const PATH: &str = "/admin/v1/movements";
+
+    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
+        let (account, act) = (context.account(&self.account)?, context.act);
+        let direction =
+            if self.direction == Direction::Withdrawal { Transfer::Withdrawal } else { Transfer::Deposit };
+        let asset = context.asset("asset", &self.asset);
+        let shares = context
+            .instrument(&self.asset)
+            .ok()
+            .filter(|terms| context.state.ledger.markets.base(terms.instrument).is_none());
+        if let Some(terms) = shares.filter(|_| asset.is_err() && self.direction != Direction::FeePayout) {
+            if self.id.is_some() {
+                return Err(invalid(
+                    "id",
+                    "id is for assets only: a repeated movement of shares is executed again",
+                ));
+            }
+            let qty = quantity("amount", &self.amount, &terms)?;
+            return Ok(AdminCommand::of(&MoveShares {
+                account,
+                instrument: terms.instrument,
+                direction,
+                reserved: [0; 7],
+                qty,
+                act,
+            }));
+        }
+        let (currency, decimals) = asset?;
+        let amount = Money(units("amount", &self.amount, decimals)?);
+        if amount <= Money(0) {
+            return Err(invalid("amount", "amount must be above zero"));
+        }
+        let id = self.id.ok_or_else(|| {
+            Problem::field("id", "id is missing: with it the request can be repeated safely")
+        })?;
+        let key =
+            ClOrdId::key_of(id.as_bytes()).map_err(|error| Problem::field("id", format!("id {error}")))?;
+        let mut attached = AttachmentBuffer::of(&MovementId { id: key });
+        attached.add_string(id.as_bytes());
+        if self.direction == Direction::FeePayout {
+            attached.add(&HouseFees(1));
+        }
+        Ok(AdminCommand::of(&MoveMoney { account, currency, direction, reserved: 0, amount, act })
+            .with(attached.get()))
+    }
+}

@@ -1,0 +1,489 @@
+//! What operators see: the cluster, the market, the participants and the audit trail.
+
+use super::Admin;
+use super::customers::{AccountStatus, Permission, Trading, Verification};
+use super::operator::Operator;
+use super::submit::summarize;
+use crate::api::account::{self, Account};
+use crate::api::fields::Fields;
+use crate::api::keys::Key;
+use crate::api::{Code, Problem, history_unavailable, instrument_if_given, json};
+use crate::directory::{AuditRecord, Rights};
+use crate::history::LogKey;
+use crate::json::{Decimals, TradeState, amount, millis, names};
+use crate::listing::Listing;
+use crate::state::ExchangeState;
+use axum::extract::{Path, RawQuery, State};
+use axum::response::Response;
+use orders::{Execution, ExecutionState};
+use serde::Serialize;
+use serde_json::Value;
+use std::sync::Arc;
+use utoipa::ToSchema;
+use watch::actions::Names;
+use wire::customers::FixVersion;
+use wire::keys::TokenHash;
+use wire::terms::{Phase, RiskLimits};
+use wire::{AccountId, AccountName, InstrumentId, Money, Nanos, ParticipantId, Qty};
+
+pub(super) const OVERVIEW: &str = "/admin/v1/overview";
+/// From this share on, in percent, a limit causes an alert.
+const NEARLY_FULL: u64 = 80;
+/// The most accounts that are shown of one participant.
+const MAX_ACCOUNTS: usize = 100;
+
+macro_rules! answers {
+    ($($answer:item)*) => {$(
+        #[derive(Serialize, ToSchema)]
+        #[serde(rename_all = "camelCase")]
+        $answer
+    )*};
+}
+
+answers! {
+    /// The state of the cluster.
+    pub(super) struct Overview {
+        /// The operator who asks.
+        operator: String,
+        /// What this operator may do: market, money, members, nodes, recovery.
+        may: Vec<String>,
+        /// What needs a second operator.
+        needs_two: Vec<String>,
+        /// The instructions that wait for one at this node.
+        approvals: usize,
+        /// Whether this web node serves the API keys of the log.
+        trusted: bool,
+        /// What needs attention.
+        alerts: Vec<String>,
+        /// The limits of the exchange.
+        limits: Vec<Limit>,
+        /// As `lockstep status --json` prints it.
+        #[schema(value_type = Object)]
+        cluster: Value,
+    }
+
+    /// A limit of the exchange.
+    pub(super) struct Limit {
+        /// Its name in the section [engine].
+        name: String,
+        /// How much is used.
+        used: u32,
+        /// Its value.
+        limit: u32,
+    }
+
+    /// All instruments.
+    pub(super) struct Instruments {
+        /// In the order in which they were listed.
+        instruments: Vec<Listing>,
+    }
+
+    /// All assets.
+    pub(super) struct Assets {
+        /// In the order in which they were added.
+        assets: Vec<Asset>,
+    }
+
+    /// An asset. `accounts` and `fees` add up to `deposited`.
+    pub(super) struct Asset {
+        /// Its code.
+        code: String,
+        /// The decimals of its smallest unit.
+        decimals: u8,
+        /// Operators' deposits less their withdrawals.
+        deposited: String,
+        /// The balance of the house account `fees`.
+        fees: String,
+        /// The sum of all accounts; only with `totals=true`.
+        accounts: Option<String>,
+    }
+
+    /// A page of participants.
+    pub(super) struct Participants {
+        /// The newest first.
+        participants: Vec<Participant>,
+        /// How many the exchange has.
+        total: usize,
+        /// Where the next page begins (`before`); absent on the last one.
+        next: Option<String>,
+    }
+
+    /// A participant.
+    pub(super) struct Participant {
+        /// Its number.
+        id: u32,
+        /// Its name, or that of its first account.
+        name: String,
+        /// Whether it is verified.
+        verification: Verification,
+        /// Whether an operator has stopped it.
+        trading: Trading,
+        /// Its tier in every fee schedule.
+        fee_tier: u8,
+    }
+
+    /// A participant with all that it has.
+    pub(super) struct ParticipantDetails {
+        #[serde(flatten)]
+        participant: Participant,
+        /// The number of its open orders.
+        open_orders: usize,
+        /// Up to 100 of its accounts: those that trade, then the newest.
+        accounts: Vec<AccountDetails>,
+        /// Its sessions.
+        sessions: Vec<Session>,
+        /// Its API keys.
+        keys: Vec<Key>,
+    }
+
+    /// An account with what an operator has set for it.
+    pub(super) struct AccountDetails {
+        #[serde(flatten)]
+        account: Account,
+        /// Its number, which FIX and binary orders name.
+        number: u32,
+        /// What it may do with its money.
+        status: AccountStatus,
+        /// Its limits and permissions.
+        limits: Vec<AccountLimits>,
+    }
+
+    /// The limits of an account in an instrument. What is absent has no limit.
+    pub(super) struct AccountLimits {
+        /// Absent for each instrument without limits of its own. Then the values count the smallest units.
+        symbol: Option<String>,
+        /// What it may do.
+        permission: Permission,
+        /// The largest quantity of an order.
+        order_quantity: Option<String>,
+        /// The largest value of an order.
+        order_value: Option<String>,
+        /// The largest position.
+        position: Option<String>,
+        /// The largest volume of a day.
+        day_volume: Option<String>,
+        /// The most open orders.
+        open_orders: Option<u32>,
+    }
+
+    /// A session for FIX and the binary protocol.
+    pub(super) struct Session {
+        /// Its CompID.
+        comp_id: String,
+        /// "4.2" or "4.4"; absent for a session of the configuration, which cannot be changed here.
+        fix_version: Option<&'static str>,
+        /// It cannot log on.
+        disabled: bool,
+    }
+
+    /// The last trades of the day, which can be busted and corrected.
+    pub(super) struct Trades {
+        /// The newest first.
+        trades: Vec<Trade>,
+    }
+
+    /// A trade with both sides.
+    pub(super) struct Trade {
+        /// Its id.
+        id: String,
+        /// When.
+        time: u64,
+        /// The instrument.
+        symbol: String,
+        /// The price.
+        price: String,
+        /// The quantity.
+        quantity: String,
+        /// The participant that has bought.
+        buyer: Option<String>,
+        /// The participant that has sold.
+        seller: Option<String>,
+        /// What became of it.
+        state: TradeState,
+    }
+
+    /// A page of the audit trail.
+    pub(super) struct Audit {
+        /// The newest first.
+        entries: Vec<AuditEntry>,
+        /// Where the next page begins (`before`); absent on the last one.
+        next: Option<String>,
+    }
+
+    /// One command of the log.
+    pub(super) struct AuditEntry {
+        /// Its number.
+        seq: u64,
+        /// When.
+        time: u64,
+        /// Who has given it; empty if that was the configuration, the exchange itself, or a customer.
+        operator: String,
+        /// Why.
+        reason: String,
+        /// What it has done.
+        summary: String,
+    }
+}
+
+/// The parameters `limit` and `before`.
+fn page(fields: &mut Fields) -> Result<(usize, u64), Problem> {
+    let limit = fields.number("limit", 1..=1_000)?.unwrap_or(100);
+    Ok((usize::try_from(limit).unwrap_or(usize::MAX), fields.id("before")?.unwrap_or(u64::MAX)))
+}
+
+pub(super) async fn overview(State(admin): State<Arc<Admin>>, operator: Operator) -> Response {
+    let (app, view, now) = (&admin.app, admin.control.view(), admin.app.clock.now());
+    let (state, (session, token)) = (app.state(), admin.own_session);
+    let mut alerts = Vec::new();
+    alerts.extend(
+        (!app.progress.is_current(now))
+            .then(|| "This web node does not have the present state of the exchange.".to_owned()),
+    );
+    alerts.extend(view.status["engines"]["differ"].as_str().map(|how| format!("The engines differ: {how}")));
+    for node in view.status["nodes"].as_array().into_iter().flatten().filter(|node| node["ready"] != true) {
+        let why = if node["state"] == "up" { node["unready"].as_str() } else { None };
+        alerts.push(format!(
+            "Node {}: {}",
+            node["name"].as_str().unwrap_or_default(),
+            why.unwrap_or("it does not report")
+        ));
+    }
+    // The oldest trades are dropped, so that limit is always reached.
+    for usage in view.limits.iter().filter(|usage| usage.name != "trades") {
+        let percent = u64::from(usage.used) * 100 / u64::from(usage.value.max(1));
+        alerts.extend(
+            (percent >= NEARLY_FULL).then(|| format!("The limit {} is {percent} % full.", usage.name)),
+        );
+    }
+    let halted = state.orders.instruments().filter(|found| found.phase() == Phase::Halted);
+    alerts.extend(
+        Some(summarize(halted.map(|found| format!("{} is halted", found.terms.symbol))))
+            .filter(|text| !text.is_empty()),
+    );
+    let words = |all: &[cluster::OperatorPermission]| all.iter().map(ToString::to_string).collect();
+    json(&Overview {
+        operator: operator.name.to_string(),
+        may: words(&operator.may),
+        needs_two: words(&app.configuration.operators.two),
+        approvals: admin.approvals.count(now),
+        trusted: state.directory.trusted.get(&session) == Some(&token),
+        alerts,
+        limits: view
+            .limits
+            .iter()
+            .map(|usage| Limit { name: usage.name.to_string(), used: usage.used, limit: usage.value })
+            .collect(),
+        cluster: view.status,
+    })
+}
+
+pub(super) async fn instruments(State(admin): State<Arc<Admin>>, _: Operator) -> Response {
+    let state = admin.app.state();
+    json(&Instruments {
+        instruments: state.orders.instruments().map(|found| Listing::of(found, &state)).collect(),
+    })
+}
+
+pub(super) async fn assets(
+    State(admin): State<Arc<Admin>>,
+    _: Operator,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Problem> {
+    let mut fields = Fields::of_query(query.as_deref())?;
+    let has_totals = fields.word("totals", &[("true", true), ("false", false)])?.unwrap_or(false);
+    fields.finish()?;
+    let state = admin.app.state();
+    let totals = has_totals.then(|| {
+        let mut totals = state.wallet.accounts.totals();
+        state
+            .ledger
+            .money
+            .iter()
+            .for_each(|((_, currency), money)| *totals.entry(*currency).or_default() += money);
+        totals
+    });
+    let asset = |(id, currency): (_, &crate::ledger::Currency)| {
+        let ((deposited, fees), decimals) =
+            (state.ledger.house.get(id).copied().unwrap_or_default(), currency.decimals);
+        let accounts = totals.as_ref().map(|totals| amount(totals.get(id).copied().unwrap_or(0), decimals));
+        Asset {
+            code: currency.code.to_string(),
+            decimals,
+            deposited: amount(deposited, decimals),
+            fees: amount(fees, decimals),
+            accounts,
+        }
+    };
+    Ok(json(&Assets { assets: state.ledger.currencies.iter().map(asset).collect() }))
+}
+
+impl Participant {
+    fn of(state: &ExchangeState, id: ParticipantId) -> Option<Self> {
+        let found = state.directory.participants.get(&id)?;
+        Some(Self {
+            id: id.0,
+            name: Names::participant(state, id).unwrap_or_default(),
+            verification: found.verification.into(),
+            trading: found.trading.into(),
+            fee_tier: state.ledger.markets.tier(id),
+        })
+    }
+}
+
+pub(super) async fn participants(
+    State(admin): State<Arc<Admin>>,
+    _: Operator,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Problem> {
+    let mut fields = Fields::of_query(query.as_deref())?;
+    let ((limit, before), search) = (page(&mut fields)?, fields.text("search")?.unwrap_or_default());
+    fields.finish()?;
+    let (state, search) = (admin.app.state(), search.trim());
+    let account =
+        AccountName::key_of(search.as_bytes()).ok().and_then(|name| state.wallet.find(&state.ledger, name));
+    let exact = [
+        account.and_then(|account| state.wallet.owner_of(&state.ledger, account)),
+        search.parse().ok().map(ParticipantId),
+    ];
+    let has_part = |name: &[u8]| {
+        search.is_empty()
+            || name.windows(search.len()).any(|part| part.eq_ignore_ascii_case(search.as_bytes()))
+    };
+    let all = &state.directory.participants;
+    let earlier = all.range(..ParticipantId(u32::try_from(before).unwrap_or(u32::MAX))).rev();
+    let mut found =
+        earlier.filter(|(id, found)| exact.contains(&Some(**id)) || has_part(found.name.as_bytes()));
+    let participants: Vec<_> =
+        found.by_ref().take(limit).filter_map(|(id, _)| Participant::of(&state, *id)).collect();
+    let next = found.next().and(participants.last()).map(|last| last.id.to_string());
+    Ok(json(&Participants { participants, total: all.len(), next }))
+}
+
+fn account_details(state: &ExchangeState, id: AccountId) -> AccountDetails {
+    let limits =
+        |(&(_, instrument), &Rights { limits, permission }): (&(AccountId, InstrumentId), &Rights)| {
+            let terms = state.orders.instrument(instrument).map(|found| found.terms);
+            let RiskLimits { order_qty, order_value, position, day_volume, open_orders, .. } = limits;
+            let qty = |qty: Qty| {
+                (qty != Qty(0)).then(|| terms.as_ref().map(Decimals::of).unwrap_or_default().qty_text(qty))
+            };
+            let decimals = terms.map_or(0, |terms| state.ledger.money_decimals(&terms));
+            AccountLimits {
+                symbol: terms.map(|terms| terms.symbol.to_string()),
+                permission: permission.into(),
+                order_quantity: qty(order_qty),
+                order_value: (order_value != Money(0)).then(|| amount(order_value.0, decimals)),
+                position: qty(position),
+                day_volume: qty(day_volume),
+                open_orders: Some(open_orders).filter(|most| *most != 0),
+            }
+        };
+    AccountDetails {
+        account: account::of_account(state, id),
+        number: id.0,
+        status: state.wallet.accounts.status(id).0.into(),
+        limits: state
+            .directory
+            .rights
+            .range((id, InstrumentId(0))..=(id, InstrumentId::ALL))
+            .map(limits)
+            .collect(),
+    }
+}
+
+pub(super) async fn participant(
+    State(admin): State<Arc<Admin>>,
+    _: Operator,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    let (state, id) = (admin.app.state(), ParticipantId(id.parse().unwrap_or(0)));
+    let participant = Participant::of(&state, id)
+        .ok_or_else(|| Problem::not_found(Code::NotFound, "there is no such participant"))?;
+    let trading: Vec<_> = state.ledger.trading_accounts(id).take(MAX_ACCOUNTS).collect();
+    let others = state
+        .wallet
+        .accounts
+        .owned_by(id, u64::MAX)
+        .map(|(_, account)| account)
+        .filter(|account| !trading.contains(account));
+    let accounts = trading.iter().copied().chain(others).take(MAX_ACCOUNTS);
+    let session = |session| {
+        let (comp_id, login) = state.directory.sessions.get(&session)?;
+        let fix_version = login.map(|login| if login.version == FixVersion::Fix42 { "4.2" } else { "4.4" });
+        Some(Session {
+            comp_id: comp_id.to_string(),
+            fix_version,
+            disabled: login.is_some_and(|login| login.password == TokenHash::NONE),
+        })
+    };
+    Ok(json(&ParticipantDetails {
+        participant,
+        open_orders: state.open_orders_within(id).count(),
+        accounts: accounts.map(|account| account_details(&state, account)).collect(),
+        sessions: state.ledger.sessions_of(id).filter_map(session).collect(),
+        keys: Key::all_of(&state, id),
+    }))
+}
+
+pub(super) async fn trades(
+    State(admin): State<Arc<Admin>>,
+    _: Operator,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Problem> {
+    let mut fields = Fields::of_query(query.as_deref())?;
+    let ((limit, before), symbol) = (page(&mut fields)?, fields.text("symbol")?);
+    fields.finish()?;
+    let state = admin.app.state();
+    let instrument = instrument_if_given(&state, symbol.as_deref())?;
+    let trade = |found: &Execution| {
+        let (symbol, decimals) = names(&state, found.instrument);
+        let name = |party: Option<orders::Party>| {
+            Names::participant(&*state, state.ledger.participant_of(party?.session)?)
+        };
+        Trade {
+            id: found.trade.to_string(),
+            time: millis(found.at),
+            symbol,
+            price: decimals.price_text(found.price),
+            quantity: decimals.qty_text(found.qty),
+            buyer: name(found.buyer),
+            seller: name(found.seller),
+            state: match found.standing {
+                ExecutionState::Done => TradeState::Done,
+                ExecutionState::Corrected => TradeState::Corrected,
+                ExecutionState::Busted => TradeState::Busted,
+            },
+        }
+    };
+    let is_asked =
+        |found: &&Execution| found.trade.0 < before && instrument.is_none_or(|id| id == found.instrument);
+    Ok(json(&Trades {
+        trades: state.orders.executions().rev().filter(is_asked).take(limit).map(trade).collect(),
+    }))
+}
+
+pub(super) async fn audit(
+    State(admin): State<Arc<Admin>>,
+    _: Operator,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Problem> {
+    let mut fields = Fields::of_query(query.as_deref())?;
+    let (limit, before) = page(&mut fields)?;
+    fields.finish()?;
+    let log = admin.app.state().history.log::<AuditRecord>(LogKey::Audit);
+    let is_same_command = |one: &AuditRecord, other: &AuditRecord| { one.seq } == { other.seq };
+    let found = log
+        .page(before.min(log.end()), limit, Nanos(0), &|_| true, &is_same_command)
+        .map_err(|error| history_unavailable(&error))?;
+    let entry = |records: &[(u64, AuditRecord)]| {
+        let act =
+            records.iter().map(|(_, record)| record.act).find(|act| !act.by.is_empty()).unwrap_or_default();
+        let summary = summarize(records.iter().rev().map(|(_, record)| record.text()));
+        let (AuditRecord { seq, at, .. }, operator, reason) =
+            (records[0].1, act.by.to_string(), act.why.to_string());
+        AuditEntry { seq: seq.0, time: millis(at), operator, reason, summary }
+    };
+    let entries =
+        found.records.chunk_by(|(_, one), (_, other)| is_same_command(one, other)).map(entry).collect();
+    Ok(json(&Audit { entries, next: found.next.map(|next| next.to_string()) }))
+}

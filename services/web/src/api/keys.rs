@@ -1,0 +1,215 @@
+//! The API keys of a key's participant.
+
+use super::fields::{Fields, Time, whole};
+use super::guard::Trader;
+use super::problem::{Code, Problem};
+use super::wallet::submit;
+use crate::answered::AnsweredOrders;
+use crate::app::App;
+use crate::json::millis;
+use crate::router::{LedgerResult, OwnedOperation};
+use crate::state::ExchangeState;
+use axum::body::Bytes;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use serde::Serialize;
+use std::sync::Arc;
+use utoipa::ToSchema;
+use wire::batch::{AddKey, RefusalDetail, RemoveKey};
+use wire::event::RejectReason;
+use wire::keys::{Scopes, TokenHash};
+use wire::{Nanos, ParticipantId, SessionId};
+
+/// An API key.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Key {
+    /// Its number.
+    id: String,
+    /// What it may do: read, trade, transfer, withdraw, manage, keys.
+    scopes: Vec<&'static str>,
+    /// When it expires, if it does.
+    expire_time: Option<u64>,
+    /// It was revoked.
+    revoked: bool,
+    /// Only in the answer that creates it: what its owner sends. It is stored nowhere.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    token: Option<String>,
+}
+
+impl Key {
+    fn of(state: &ExchangeState, number: SessionId) -> Option<Self> {
+        let key = state.keyring.key(number)?;
+        let scopes =
+            Scopes::NAMED.into_iter().filter(|(_, scope)| key.scopes.includes(*scope)).map(|(name, _)| name);
+        Some(Self {
+            id: number.to_string(),
+            scopes: scopes.collect(),
+            expire_time: ({ key.expires } != Nanos(0)).then(|| millis(key.expires)),
+            revoked: key.is_revoked != 0,
+            token: None,
+        })
+    }
+
+    /// All keys of a participant, the oldest first.
+    pub(crate) fn all_of(state: &ExchangeState, owner: ParticipantId) -> Vec<Self> {
+        state.ledger.sessions_of(owner).filter_map(|number| Self::of(state, number)).collect()
+    }
+}
+
+/// The API keys of a participant.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct Keys {
+    /// The oldest first. Keys in a web node's file are not among them.
+    keys: Vec<Key>,
+    /// The `id` of the key that asks.
+    own: String,
+}
+
+/// A new API key.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct NewKey {
+    /// What it may do: some of the scopes of the key that creates it.
+    scopes: Vec<String>,
+    /// When it expires: no later than the key that creates it, and with that one if this is left out.
+    #[schema(value_type = Option<Time>)]
+    expire_time: Option<u64>,
+}
+
+/// A token, or the password of a session.
+pub(crate) fn new_token() -> String {
+    format!("{:032x}{:032x}", rand::random::<u128>(), rand::random::<u128>())
+}
+
+/// The scopes with these names.
+pub(crate) fn scopes(names: &[String]) -> Result<Scopes, Problem> {
+    let wrong = || Problem::field("scopes", format!("scopes must be a list with some of {}", Scopes::ALL));
+    let scope =
+        |name: &String| Scopes::NAMED.into_iter().find(|(known, _)| known == name).map(|(_, scope)| scope);
+    let all = names.iter().try_fold(Scopes(0), |all, name| Some(all.with(scope(name)?)));
+    let all = all.filter(|all| *all != Scopes(0)).ok_or_else(wrong)?;
+    // Alone it would allow nothing.
+    Ok(if all.includes(Scopes::WITHDRAW) { all.with(Scopes::TRANSFER) } else { all })
+}
+
+/// Lists the API keys of the key's participant.
+#[utoipa::path(
+    get, path = "/v1/keys", tag = "account", operation_id = "listKeys",
+    responses(
+        (status = 200, description = "all of them, without their tokens", body = Keys),
+        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
+        (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
+    ),
+    security(("key" = []))
+)]
+pub(super) async fn list(State(app): State<Arc<App>>, trader: Trader) -> Response {
+    let state = app.state();
+    let owner = state.ledger.participant_of(trader.session).unwrap_or_default();
+    super::json(&Keys { keys: Key::all_of(&state, owner), own: trader.session.to_string() })
+}
+
+/// Creates an API key. It needs the scope `keys`.
+#[utoipa::path(
+    post, path = "/v1/keys", tag = "account", operation_id = "createKey", request_body = NewKey,
+    responses(
+        (status = 201, description = "the key, with its token", body = Key),
+        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
+        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
+        (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
+        (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
+        (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "the time is over, or there are too many keys", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 503, description = "the exchange cannot be reached, or this node is catching up with it", body = Problem, content_type = "application/problem+json"),
+        (status = 504, description = "not known in time: list the keys, and revoke one whose token you lack", body = Problem, content_type = "application/problem+json"),
+    ),
+    security(("key" = []))
+)]
+pub(super) async fn create(
+    State(app): State<Arc<App>>,
+    trader: Trader,
+    body: Bytes,
+) -> Result<Response, Problem> {
+    let mut fields = Fields::of_body(&body)?;
+    let scopes = scopes(&Fields::required("scopes", fields.list("scopes")?)?)?;
+    let own_expiry = app.state().keyring.key(trader.session).map(|own| own.expires);
+    let expires = fields.time("expireTime")?.or(own_expiry).unwrap_or_default();
+    fields.finish()?;
+    let token = new_token();
+    let hash = TokenHash::of_token(token.as_bytes());
+    let add = OwnedOperation::new(&AddKey { id: app.cl_ord_ids.next(), scopes, expires, token: hash });
+    let invalid = Problem::rule("expireTime", Code::InvalidTime, "expireTime must be in the future");
+    execute(&app, trader, &add, invalid).await?;
+    let key = Key { token: Some(token), ..find(&app, |state| state.keyring.find(hash))? };
+    Ok((StatusCode::CREATED, super::json(&key)).into_response())
+}
+
+/// Revokes an API key for good. It needs the scope `keys`. The key's open orders stay.
+#[utoipa::path(
+    delete, path = "/v1/keys/{id}", tag = "account", operation_id = "revokeKey",
+    params(("id" = String, Path, description = "the key's id", pattern = "^[0-9]{1,19}$")),
+    responses(
+        (status = 200, description = "it is revoked", body = Key),
+        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
+        (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
+        (status = 404, description = "no key of this participant", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 503, description = "the exchange cannot be reached, or this node is catching up with it", body = Problem, content_type = "application/problem+json"),
+        (status = 504, description = "not known in time: ask again", body = Problem, content_type = "application/problem+json"),
+    ),
+    security(("key" = []))
+)]
+pub(super) async fn revoke(
+    State(app): State<Arc<App>>,
+    trader: Trader,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    let unknown = Problem::not_found(Code::NotFound, "this participant has no such key");
+    let key =
+        whole(&id).and_then(|id| u32::try_from(id).ok()).map(SessionId).ok_or_else(|| unknown.clone())?;
+    execute(&app, trader, &OwnedOperation::new(&RemoveKey { id: app.cl_ord_ids.next(), key }), unknown)
+        .await?;
+    Ok(super::json(&find(&app, |_| Some(key))?))
+}
+
+/// Returns once this node has the events. `invalid` is the answer if the engine finds a value out of range.
+async fn execute(
+    app: &App,
+    trader: Trader,
+    operation: &OwnedOperation,
+    invalid: Problem,
+) -> Result<(), Problem> {
+    let forbidden = |detail: &str| Problem::new(StatusCode::FORBIDDEN, Code::NotPermitted, detail);
+    if !trader.session.is_key() {
+        return Err(forbidden(
+            "a key in a web node's file cannot create or revoke keys: ask the exchange for one that can",
+        ));
+    }
+    let report = submit::send(app, trader, operation).await?;
+    match (report.result, report.detail) {
+        (LedgerResult::Rejected { .. }, Some(RefusalDetail::KeyNotPermitted)) => {
+            Err(forbidden("a new key may do no more than the one that creates it, and expire no later"))
+        }
+        (LedgerResult::Rejected { reason: RejectReason::OutOfRange, .. }, _) => Err(invalid),
+        (LedgerResult::Rejected { reason: RejectReason::OpenOrdersLimit, .. }, _) => Err(Problem::rule(
+            "scopes",
+            Code::Rejected,
+            "this participant has had 1,000 keys: ask the exchange for further ones",
+        )),
+        _ => {
+            submit::check(app, trader, operation, report).await?;
+            AnsweredOrders::arrived(app).await;
+            Ok(())
+        }
+    }
+}
+
+fn find(app: &App, number: impl FnOnce(&ExchangeState) -> Option<SessionId>) -> Result<Key, Problem> {
+    let state = app.state();
+    let late = || Problem::not_current(&app.progress, app.clock.now(), "it was done; list the keys later");
+    number(&state).and_then(|number| Key::of(&state, number)).ok_or_else(late)
+}

@@ -1,0 +1,167 @@
+//! The orders of a key's whole participant, whichever key or session has entered them, and its own kill switch.
+
+use super::PageSize;
+use super::fields::{Fields, whole};
+use super::guard::Trader;
+use super::order_list::{OrderFilter, OrderQuery};
+use super::orders::{CancelledAll, Orders};
+use super::problem::{Code, Problem};
+use super::trading;
+use crate::answered::AnsweredOrders;
+use crate::app::App;
+use crate::router::CancelScope;
+use axum::body::Bytes;
+use axum::extract::{Path, RawQuery, State};
+use axum::response::Response;
+use serde::Serialize;
+use std::sync::Arc;
+use utoipa::ToSchema;
+use wire::terms::Trading;
+use wire::{Nanos, OrderId};
+
+/// A participant's own kill switch.
+#[derive(Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct KillSwitch {
+    /// True cancels all its orders and refuses new ones. False allows them again.
+    on: bool,
+}
+
+/// Lists the open orders of all keys and sessions of the key's participant.
+#[utoipa::path(
+    get, path = "/v1/participant/order", tag = "orders", operation_id = "listParticipantOrders",
+    params(
+        ("symbol" = Option<String>, Query, description = "only those of this symbol"),
+        ("limit" = Option<u64>, Query, description = "how many at the most", minimum = 1, maximum = 1000),
+        ("before" = Option<String>, Query, description = "the `next` of the page before", pattern = "^[0-9]{1,19}$"),
+    ),
+    responses(
+        (status = 200, description = "the newest first", body = Orders),
+        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
+        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
+        (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
+        (status = 404, description = "no such symbol", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
+    ),
+    security(("key" = []))
+)]
+pub(super) async fn list(
+    State(app): State<Arc<App>>,
+    trader: Trader,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Problem> {
+    let mut fields = Fields::of_query(query.as_deref())?;
+    let (limit, before, symbol) =
+        (PageSize::limit(&mut fields)?, fields.id("before")?, fields.text("symbol")?);
+    fields.finish()?;
+    AnsweredOrders::arrived(&app).await;
+    let state = app.state();
+    let instrument = super::instrument_if_given(&state, symbol.as_deref())?;
+    let period = Nanos(0)..Nanos(u64::MAX);
+    let query = OrderQuery { session: trader.session, filter: OrderFilter::Open, instrument, period, limit };
+    let participant = state.ledger.participant_of(trader.session).filter(|participant| participant.0 != 0);
+    let open = participant.into_iter().flat_map(|participant| state.open_orders_within(participant));
+    let earlier = open.filter(|order| before.is_none_or(|before| { order.view.order }.0 < before));
+    let (orders, next) = query.open(earlier, limit, &state);
+    Ok(super::json(&Orders { orders, next: next.map(|next| next.to_string()) }))
+}
+
+/// Cancels the open orders of all keys and sessions of the key's participant.
+#[utoipa::path(
+    delete, path = "/v1/participant/order", tag = "orders", operation_id = "cancelParticipantOrders",
+    responses(
+        (status = 200, description = "they are cancelled, all at the same moment", body = CancelledAll),
+        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
+        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
+        (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "the exchange's rules 6 are not active", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
+        (status = 504, description = "not known in time: ask again", body = Problem, content_type = "application/problem+json"),
+    ),
+    security(("key" = []))
+)]
+pub(super) async fn cancel_all(
+    State(app): State<Arc<App>>,
+    trader: Trader,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Problem> {
+    // To ignore a filter would cancel more orders than the client means.
+    Fields::of_query(query.as_deref())?.finish()?;
+    send(&app, trader, None, None).await
+}
+
+/// Cancels an order of any key or session of the key's participant.
+#[utoipa::path(
+    delete, path = "/v1/participant/order/{id}", tag = "orders", operation_id = "cancelParticipantOrder",
+    params(("id" = String, Path, description = "the order's id", pattern = "^[0-9]{1,19}$")),
+    responses(
+        (status = 200, description = "it is cancelled", body = CancelledAll),
+        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
+        (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
+        (status = 404, description = "no open order of this participant", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "the exchange's rules 6 are not active", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
+        (status = 504, description = "not known in time: ask again", body = Problem, content_type = "application/problem+json"),
+    ),
+    security(("key" = []))
+)]
+pub(super) async fn cancel(
+    State(app): State<Arc<App>>,
+    trader: Trader,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    // In a mass cancel, 0 stands for all orders.
+    let order = whole(&id).filter(|id| *id != 0).map(OrderId);
+    let order =
+        order.ok_or_else(|| Problem::not_found(Code::UnknownOrder, "an order's id is a number above 0"))?;
+    send(&app, trader, Some(order), None).await.map_err(|problem| match problem.code {
+        Code::OrderChanged => {
+            Problem::not_found(Code::UnknownOrder, format!("this participant has no open order {order}"))
+        }
+        _ => problem,
+    })
+}
+
+/// Turns the participant's own kill switch on or off.
+#[utoipa::path(
+    post, path = "/v1/participant/killSwitch", tag = "orders", operation_id = "turnKillSwitch", request_body = KillSwitch,
+    responses(
+        (status = 200, description = "it is turned", body = CancelledAll),
+        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
+        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
+        (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
+        (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
+        (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "the exchange's rules 6 are not active", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
+        (status = 504, description = "not known in time: ask again", body = Problem, content_type = "application/problem+json"),
+    ),
+    security(("key" = []))
+)]
+pub(super) async fn turn_kill_switch(
+    State(app): State<Arc<App>>,
+    trader: Trader,
+    body: Bytes,
+) -> Result<Response, Problem> {
+    let mut fields = Fields::of_body(&body)?;
+    let is_on = Fields::required("on", fields.optional_flag("on")?)?;
+    fields.finish()?;
+    send(&app, trader, None, Some(if is_on { Trading::Stopped } else { Trading::Allowed })).await
+}
+
+async fn send(
+    app: &App,
+    trader: Trader,
+    only: Option<OrderId>,
+    trading: Option<Trading>,
+) -> Result<Response, Problem> {
+    trading::require_rules_6(app, "participant")?;
+    let scope = CancelScope::Participant { only, trading };
+    let cancelled =
+        trading::mass_cancel(app, trader, app.cl_ord_ids.next(), scope, Default::default()).await?;
+    Ok(super::json(&CancelledAll { cancelled }))
+}

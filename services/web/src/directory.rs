@@ -1,0 +1,191 @@
+//! What only operators ask for: the names and states of participants and sessions, the limits of accounts, and the audit trail.
+
+use crate::history::{LogKey, Record};
+use crate::state::ExchangeState;
+use persist::{Bytes, Malformed, Persist, Reader};
+use std::collections::BTreeMap;
+use watch::actions::{Names, describe_event};
+use wire::customers::{Receipt, SessionLogin};
+use wire::keys::{TokenHash, Trusted};
+use wire::terms::{InstrumentTerms, OperatorAction, Permission, RiskLimits, Trading, Verification};
+use wire::{
+    AccountId, CompId, CurrencyCode, CurrencyId, Event, EventData, InstrumentId, Nanos, ParticipantId,
+    ParticipantName, Seq, SessionId, TradeId,
+};
+use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
+
+#[derive(Clone, Copy, Debug, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
+#[repr(C, packed)]
+pub(crate) struct Participant {
+    pub(crate) name: ParticipantName,
+    pub(crate) verification: Verification,
+    pub(crate) trading: Trading,
+}
+
+/// What an operator has set for an account in one instrument, or in all.
+#[derive(Clone, Copy, Debug, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
+#[repr(C, packed)]
+pub(crate) struct Rights {
+    pub(crate) limits: RiskLimits,
+    pub(crate) permission: Permission,
+}
+
+persist::persist_bytes!(Participant, Rights);
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Directory {
+    pub(crate) participants: BTreeMap<ParticipantId, Participant>,
+    /// With the login of those that operators have created.
+    pub(crate) sessions: BTreeMap<SessionId, (CompId, Option<SessionLogin>)>,
+    pub(crate) trusted: BTreeMap<SessionId, TokenHash>,
+    pub(crate) rights: BTreeMap<(AccountId, InstrumentId), Rights>,
+}
+
+/// The most bytes of what one event says. A longer text is cut.
+const MAX_TEXT_LEN: usize = 440;
+
+/// What one event of an operator's command says.
+#[derive(Clone, Copy, Debug, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
+#[repr(C, packed)]
+pub(crate) struct AuditRecord {
+    pub(crate) at: Nanos,
+    /// The command.
+    pub(crate) seq: Seq,
+    /// Empty if only another event of the command names the operator.
+    pub(crate) act: OperatorAction,
+    /// Padded with zeros.
+    text: [u8; MAX_TEXT_LEN],
+}
+
+impl AuditRecord {
+    pub(crate) fn text(&self) -> String {
+        String::from_utf8_lossy(self.text.split(|byte| *byte == 0).next().unwrap_or_default()).into_owned()
+    }
+}
+
+impl Record for AuditRecord {
+    fn at(&self) -> Nanos {
+        self.at
+    }
+
+    fn set_at(&mut self, at: Nanos) {
+        self.at = at;
+    }
+}
+
+impl Directory {
+    fn apply(&mut self, event: &Event<'_>, data: &EventData<'_>) -> Option<()> {
+        let unrestricted = Rights { limits: RiskLimits::default(), permission: Permission::Trade };
+        match data {
+            EventData::ParticipantDefined(body) => {
+                let (verification, trading) = (Verification::Verified, Trading::Allowed);
+                self.participants
+                    .insert(body.participant, Participant { name: body.name, verification, trading });
+            }
+            EventData::VerificationChanged(body) => {
+                self.participants.get_mut(&{ body.participant })?.verification = body.verification
+            }
+            EventData::TradingChanged(body) => {
+                self.participants.get_mut(&{ body.participant })?.trading = body.trading
+            }
+            EventData::SessionNamed(body) => {
+                _ = self.sessions.insert(body.session, (body.comp_id, event.attachments().value()))
+            }
+            EventData::SessionAssigned(body) => {
+                _ = self.trusted.insert(body.session, event.attachments().value::<Trusted>()?.0)
+            }
+            EventData::LimitsChanged(body) => {
+                self.rights.entry((body.account, body.instrument)).or_insert(unrestricted).limits =
+                    body.limits
+            }
+            EventData::PermissionChanged(body) => {
+                self.rights.entry((body.account, body.instrument)).or_insert(unrestricted).permission =
+                    body.permission;
+            }
+            _ => {}
+        }
+        Some(())
+    }
+}
+
+impl ExchangeState {
+    /// Records an event that the rest of the state has applied, if an operator has caused it.
+    pub(crate) fn record_administration(&mut self, event: &Event<'_>) {
+        let (header, Ok(data)) = (event.header(), event.data()) else { return };
+        self.directory.apply(event, &data);
+        let receipt = event.attachments().value::<Receipt>();
+        let (text, act) = match (describe_event(event, self), data, receipt) {
+            (Some(described), ..) => described,
+            (None, EventData::AdministrationRefused(body), Some(_)) => {
+                (format!("refused: {:?}", body.reason), Default::default())
+            }
+            (None, _, Some(_)) => Default::default(),
+            (None, _, None) => return,
+        };
+        let act = receipt.map_or(act, |receipt| receipt.act);
+        let mut record =
+            AuditRecord { at: header.timestamp, seq: header.cause_seq, act, text: [0; MAX_TEXT_LEN] };
+        record.text.iter_mut().zip(text.bytes()).for_each(|(to, byte)| *to = byte);
+        self.history.push(LogKey::Audit, &record);
+    }
+}
+
+impl Names for ExchangeState {
+    fn currency(&self, id: CurrencyId) -> Option<(CurrencyCode, u8)> {
+        self.ledger.currency(id).map(|currency| (currency.code, currency.decimals))
+    }
+
+    fn instrument(&self, id: InstrumentId) -> Option<InstrumentTerms> {
+        self.orders.instrument(id).map(|instrument| instrument.terms)
+    }
+
+    /// A customer without a name goes by that of its first account.
+    fn participant(&self, id: ParticipantId) -> Option<String> {
+        let own =
+            self.directory.participants.get(&id).map(|found| found.name).filter(|name| !name.is_empty());
+        own.map(|name| name.to_string()).or_else(|| self.account(self.wallet.accounts.first_of(id)?))
+    }
+
+    fn account(&self, id: AccountId) -> Option<String> {
+        Some(self.wallet.name(id))
+    }
+
+    fn session(&self, id: SessionId) -> Option<String> {
+        self.directory.sessions.get(&id).map(|(comp_id, _)| comp_id.to_string())
+    }
+
+    fn traded_instrument(&self, trade: TradeId) -> Option<InstrumentId> {
+        self.orders.execution(trade).map(|execution| execution.instrument)
+    }
+}
+
+impl Persist for Directory {
+    fn save(&self, to: &mut Vec<u8>) {
+        self.participants.save(to);
+        self.rights.save(to);
+        let session = |(&id, (comp_id, login)): (_, &(CompId, Option<SessionLogin>))| {
+            (
+                id,
+                Bytes(IntoBytes::as_bytes(comp_id).to_vec()),
+                login.map(|login| Bytes(login.as_bytes().to_vec())),
+            )
+        };
+        self.sessions.iter().map(session).collect::<Vec<(SessionId, _, _)>>().save(to);
+        self.trusted.iter().map(|(&id, token)| (id, token.0)).collect::<Vec<_>>().save(to);
+    }
+
+    fn load(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let ((participants, rights), wrong) = (from.read()?, from.malformed());
+        let session = |(id, comp_id, login): (SessionId, Bytes, Option<Bytes>)| {
+            let login = login
+                .map(|login| SessionLogin::try_read_from_bytes(&login.0).ok().ok_or(()))
+                .transpose()
+                .ok()?;
+            Some((id, (CompId::try_read_from_bytes(&comp_id.0).ok()?, login)))
+        };
+        let sessions = from.read::<Vec<_>>()?.into_iter().map(session).collect::<Option<_>>().ok_or(wrong)?;
+        let trusted =
+            from.read::<Vec<(SessionId, [u8; 32])>>()?.into_iter().map(|(id, token)| (id, TokenHash(token)));
+        Ok(Self { participants, sessions, trusted: trusted.collect(), rights })
+    }
+}

@@ -1,0 +1,123 @@
+//! Base assets, tick tables and fees, and the fee that each open buy has reserved. No event carries that, so it is derived by the engine's
+//! rule: an order keeps the fees that its participant had when it was accepted.
+
+use orders::OrderManager;
+use persist::{Bytes, Malformed, Persist, Reader};
+use std::collections::BTreeMap;
+use wire::event::OrderView;
+use wire::market::{FeeTier, Fees, MarketTerms};
+use wire::terms::{InstrumentTerms, Side};
+use wire::{
+    AttachmentBuffer, Attachments, CurrencyId, Event, EventData, InstrumentId, OrderId, ParticipantId, Qty,
+};
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Markets {
+    /// Of the instruments whose events have had such terms.
+    terms: BTreeMap<InstrumentId, MarketTerms>,
+    tiers: BTreeMap<ParticipantId, u8>,
+    /// Open buys that have reserved another rate than the highest one of their instrument's [`InstrumentTerms`].
+    reserved_rates: BTreeMap<OrderId, i32>,
+}
+
+impl Markets {
+    /// Applies an event that `orders` has not applied yet. `owner` is the participant of its session.
+    pub(crate) fn apply(
+        &mut self,
+        (event, data): (&Event<'_>, &EventData<'_>),
+        owner: impl FnOnce() -> Option<ParticipantId>,
+        orders: &OrderManager,
+    ) {
+        let usual_rate =
+            |id| orders.instrument(id).map(|known| MarketTerms::of(&known.terms).fees(0).highest());
+        match data {
+            EventData::Accepted(body) if body.order.terms.side == Side::Buy => {
+                let id = body.order.terms.instrument;
+                let Some(terms) = self.terms.get(&id) else { return };
+                let rate = terms.fees(self.tier(owner().unwrap_or_default())).highest();
+                if Some(rate) != usual_rate(id) {
+                    self.reserved_rates.insert(body.order.order, rate);
+                }
+            }
+            EventData::Filled(body) => self.forget_if_done(&body.order),
+            EventData::Cancelled(body) => self.forget_if_done(&body.order),
+            EventData::Replaced(body) => self.forget_if_done(&body.order),
+            EventData::VerificationChanged(body) => {
+                self.tiers.extend(event.attachments().value().map(|FeeTier(tier)| (body.participant, tier)));
+            }
+            _ => {
+                let Some((id, terms)) = MarketTerms::of_event(data, event.attachments()) else { return };
+                if let Some(before) = usual_rate(id).filter(|before| *before != terms.fees(0).highest()) {
+                    let is_buy =
+                        |view: &OrderView| (view.terms.instrument, view.terms.side) == (id, Side::Buy);
+                    for order in orders.open().filter(|order| is_buy(&order.view)) {
+                        self.reserved_rates.entry(order.view.order).or_insert(before);
+                    }
+                }
+                self.terms.insert(id, terms);
+            }
+        }
+    }
+
+    fn forget_if_done(&mut self, order: &OrderView) {
+        if { order.leaves } == Qty(0) {
+            self.reserved_rates.remove(&{ order.order });
+        }
+    }
+
+    /// All terms of an instrument.
+    pub(crate) fn of(&self, terms: &InstrumentTerms) -> MarketTerms {
+        self.terms.get(&{ terms.instrument }).copied().unwrap_or_else(|| MarketTerms::of(terms))
+    }
+
+    /// The base asset of an instrument, if it has one.
+    pub(crate) fn base(&self, id: InstrumentId) -> Option<CurrencyId> {
+        self.terms.get(&id).map(|terms| terms.base).filter(|base| *base != CurrencyId(0))
+    }
+
+    pub(crate) fn tier(&self, participant: ParticipantId) -> u8 {
+        self.tiers.get(&participant).copied().unwrap_or(0)
+    }
+
+    /// The fees of a participant's new order.
+    pub(crate) fn fees(&self, terms: &InstrumentTerms, participant: ParticipantId) -> Fees {
+        self.of(terms).fees(self.tier(participant))
+    }
+
+    /// The fee that an open buy has reserved, in millionths.
+    pub(crate) fn reserved_rate(&self, terms: &InstrumentTerms, order: OrderId) -> i128 {
+        let own = self.reserved_rates.get(&order).map(|rate| i128::from(*rate));
+        own.unwrap_or_else(|| { terms.maker_fee }.max(terms.taker_fee).into())
+    }
+}
+
+impl Persist for Markets {
+    fn save(&self, to: &mut Vec<u8>) {
+        let encoded = |(&id, terms): (_, &MarketTerms)| {
+            let mut attached = AttachmentBuffer::default();
+            terms.write(&mut attached);
+            (id, Bytes(attached.get().bytes().to_vec()))
+        };
+        self.terms.iter().map(encoded).collect::<Vec<(InstrumentId, Bytes)>>().save(to);
+        self.tiers.save(to);
+        self.reserved_rates
+            .iter()
+            .map(|(&order, &rate)| (order, rate.cast_unsigned()))
+            .collect::<Vec<_>>()
+            .save(to);
+    }
+
+    fn load(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let wrong = from.malformed();
+        let decoded = |(id, Bytes(bytes))| Some((id, MarketTerms::read(Attachments::read(&bytes)?)?));
+        let terms =
+            from.read::<Vec<(InstrumentId, Bytes)>>()?.into_iter().map(decoded).collect::<Option<_>>();
+        let (terms, tiers) = (terms.ok_or(wrong)?, from.read()?);
+        let rates = from.read::<Vec<(OrderId, u32)>>()?.into_iter();
+        Ok(Self {
+            terms,
+            tiers,
+            reserved_rates: rates.map(|(order, rate)| (order, rate.cast_signed())).collect(),
+        })
+    }
+}

@@ -1,0 +1,66 @@
+//! What orders do to opened accounts. The events have the balances: a trade is a posting, and an order that only withholds is none.
+
+use super::{Posting, PostingKind, Wallet};
+use crate::history::{History, LogKey, MovementKind};
+use crate::ledger::Ledger;
+use orders::OrderManager;
+use wire::market::Balances;
+use wire::{AccountId, Event, EventData, InstrumentId, Money};
+
+/// The account and the instrument of an event about an order or a trade.
+fn subject(data: &EventData<'_>) -> Option<(AccountId, InstrumentId)> {
+    let order = match data {
+        EventData::Accepted(body) => body.order,
+        EventData::Filled(body) => body.order,
+        EventData::Cancelled(body) => body.order,
+        EventData::Replaced(body) => body.order,
+        EventData::Restated(body) => body.order,
+        EventData::TradeBusted(body) => return Some((body.trade.account, body.trade.instrument)),
+        EventData::TradeCorrected(body) => return Some((body.trade.account, body.trade.instrument)),
+        _ => return None,
+    };
+    Some((order.account, order.terms.instrument))
+}
+
+impl Wallet {
+    /// Applies an event that `ledger` has applied, if it has the balances of an opened account.
+    pub(crate) fn apply_order(
+        &mut self,
+        event: &Event<'_>,
+        (ledger, orders): (&Ledger, &OrderManager),
+        history: &mut History,
+    ) -> Option<()> {
+        let header = event.header();
+        let Balances { quote, base } = event.attachments().value().filter(|_| header.copied().is_none())?;
+        let (account, instrument) = subject(&event.data().ok()?)?;
+        let (owner, terms) = (self.accounts.owner_of(account)?, orders.instrument(instrument)?.terms);
+        let base = ledger.markets.base(instrument).map(|currency| (currency, base));
+        for (currency, [available, withheld]) in [(terms.currency, quote)].into_iter().chain(base) {
+            let changes = ledger.settlements.iter().filter(|change| { change.currency } == currency);
+            let mut still_to_come: i128 = changes.clone().map(|change| change.amount).sum();
+            for change in changes {
+                still_to_come -= change.amount;
+                let posting = Posting {
+                    account,
+                    currency,
+                    kind: match change.kind {
+                        MovementKind::Fee => PostingKind::Fee,
+                        MovementKind::Correction => PostingKind::Correction,
+                        _ => PostingKind::Trade,
+                    },
+                    amount: Money(change.amount),
+                    available: Money(available.0 - still_to_come),
+                    withheld,
+                    requester: owner,
+                    held: change.trade.0,
+                    ..Posting::blank(header.timestamp, header.outbound)
+                };
+                let (previous, nth) = self.accounts.post(&posting, history.end(LogKey::Postings(owner)));
+                self.append(history, owner, Posting { previous, nth, ..posting });
+                self.changed = vec![owner];
+            }
+            self.accounts.set_funds((account, currency), available, withheld);
+        }
+        Some(())
+    }
+}

@@ -107,7 +107,7 @@ impl RequestReader<'_> {
                         return Err("orderId and trading go with the scope Participant".into());
                     }
                     (OrderId(0), Some(trading)) => {
-                        self.attached.add(&KillSwitch((trading == Trading::Stopped).into()))
+                        self.attached.add(&KillSwitch((trading == Trading::Stopped).into()));
                     }
                     (order, None) => self.attached.add(&NamedOrder(order)),
                     (_, Some(_)) => return Err("trading is for all orders: orderId must be 0".into()),

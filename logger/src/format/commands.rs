@@ -434,6 +434,6 @@ pub(super) fn any_command(f: &mut fmt::Formatter<'_>, any: &AnyCommand<'_>) -> f
         AnyCommand::Extra(ExtraCommand::CreateKey(body)) => super::keys::create(f, body),
         AnyCommand::Extra(ExtraCommand::RevokeKey(body)) => super::keys::revoke(f, body),
         AnyCommand::Extra(ExtraCommand::TrustSession(body)) => super::keys::trust(f, body),
-        AnyCommand::Extra(other) => super::markets::command(f, &other),
+        AnyCommand::Extra(other) => super::markets::command(f, other),
     }
 }

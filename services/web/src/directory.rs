@@ -83,20 +83,20 @@ impl Directory {
                     .insert(body.participant, Participant { name: body.name, verification, trading });
             }
             EventData::VerificationChanged(body) => {
-                self.participants.get_mut(&{ body.participant })?.verification = body.verification
+                self.participants.get_mut(&{ body.participant })?.verification = body.verification;
             }
             EventData::TradingChanged(body) => {
-                self.participants.get_mut(&{ body.participant })?.trading = body.trading
+                self.participants.get_mut(&{ body.participant })?.trading = body.trading;
             }
             EventData::SessionNamed(body) => {
-                _ = self.sessions.insert(body.session, (body.comp_id, event.attachments().value()))
+                self.sessions.insert(body.session, (body.comp_id, event.attachments().value()));
             }
             EventData::SessionAssigned(body) => {
-                _ = self.trusted.insert(body.session, event.attachments().value::<Trusted>()?.0)
+                self.trusted.insert(body.session, event.attachments().value::<Trusted>()?.0);
             }
             EventData::LimitsChanged(body) => {
                 self.rights.entry((body.account, body.instrument)).or_insert(unrestricted).limits =
-                    body.limits
+                    body.limits;
             }
             EventData::PermissionChanged(body) => {
                 self.rights.entry((body.account, body.instrument)).or_insert(unrestricted).permission =

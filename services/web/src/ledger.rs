@@ -98,9 +98,9 @@ impl Ledger {
             let (deposited, fees) = self.house.entry(body.currency).or_default();
             let amount = if body.direction == Transfer::Deposit { body.amount.0 } else { -body.amount.0 };
             if event.attachments().value::<HouseFees>().is_some() {
-                *fees -= amount
+                *fees -= amount;
             } else {
-                *deposited += amount
+                *deposited += amount;
             }
         }
         let transfer = |direction| {

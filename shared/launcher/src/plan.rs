@@ -53,6 +53,8 @@ pub struct LocalPlan {
     pub relay: bool,
     /// Web nodes. Each has a key of its own, and a session called WEB1, WEB2 and so on.
     pub webs: usize,
+    /// Whether each of them has an address for operators, and a session of its own called NODE1, NODE2 and so on.
+    pub admin: bool,
     /// Sessions for clients, called CLIENT1, CLIENT2 and so on.
     pub sessions: usize,
     /// Sessions that no load uses, called GUEST1, GUEST2 and so on: for people who try the cluster with clients of their own.
@@ -103,6 +105,7 @@ impl Default for LocalPlan {
             reporters: 0,
             relay: false,
             webs: 0,
+            admin: false,
             sessions: 4,
             guests: 0,
             instruments: vec![
@@ -169,7 +172,8 @@ impl LocalPlan {
         std::fs::write(&path, self.text()?).with_context(|| format!("cannot write {}", path.display()))?;
         for n in 1..=self.webs {
             let key = ApiKey { comp_id: format!("WEB{n}"), token: token_of(n) };
-            key.write(&format!("web-{n}"), &directory.join(keys_of(n)))?;
+            let own = self.admin.then(|| ApiKey { comp_id: format!("NODE{n}"), token: token_of(OWN_SESSIONS + n) });
+            key.write(&format!("web-{n}"), own.as_ref(), &directory.join(keys_of(n)))?;
         }
         Ok(path)
     }
@@ -256,10 +260,15 @@ impl LocalPlan {
         }
         for n in 1..=self.webs {
             let (http, api) = (ports.tcp()?, ports.tcp()?);
-            let more = format!(
+            let mut more = format!(
                 "\nhttp = \"127.0.0.1:{http}\"\napi = \"127.0.0.1:{api}\"\nkeys = \"{}\"",
                 keys_of(n)
             );
+            if self.admin {
+                write!(more, "\nadmin = \"127.0.0.1:{}\"", ports.tcp()?)?;
+                writeln!(text, "\n[[session]]\nid = {}\ncomp_id = \"NODE{n}\"", OWN_SESSIONS + n)?;
+                writeln!(text, "max_rate = 0\nhard_rate = 0\nmax_in_flight = 0")?;
+            }
             node(&mut text, format!("web-{n}"), "web", more, ports.udp()?)?;
         }
         for (name, nodes) in self.processes() {
@@ -283,6 +292,9 @@ fn relay_section(port: u16) -> String {
         "[relay]\nto = \"127.0.0.1:{port}\"\nname = \"site.example\"\ncertificate = \"site.pem\"\nkey = \"site.key\"\nauthority = \"authority.pem\""
     )
 }
+
+/// The numbers of the web nodes' own sessions follow this one.
+const OWN_SESSIONS: usize = 900;
 
 /// The file with the keys of a web node.
 fn keys_of(web: usize) -> String {

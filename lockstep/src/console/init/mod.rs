@@ -17,6 +17,8 @@ use std::path::{Path, PathBuf};
 pub(crate) const KEY_NAME: &str = "first-steps";
 /// The session of that key, in `web_customer.toml` and `wallet.toml`.
 const KEY_COMP_ID: &str = "WEB1";
+/// The session with which the web node serves the API keys of the log, in `web_node.toml`.
+const NODE_COMP_ID: &str = "NODE1";
 /// Where the nodes keep their files, beside the configuration.
 pub(crate) const DATA_DIRECTORY: &str = "data";
 
@@ -32,6 +34,8 @@ const METRICS_PORT: u16 = 31_300;
 const FIX_PORT: u16 = 9_878;
 /// Where the web node serves the page and HTTP.
 const HTTP_PORT: u16 = 8_080;
+/// Where it serves operators.
+const ADMIN_PORT: u16 = 8_090;
 
 /// The options of `lockstep init`.
 #[derive(Clone, Debug, clap::Args)]
@@ -128,8 +132,8 @@ pub(crate) fn write(path: &Path, cluster: NewCluster<'_>) -> anyhow::Result<Conf
     };
     file.write_all(text.as_bytes()).with_context(|| format!("cannot write {shown}"))?;
     if cluster.has_web_node() {
-        let token = format!("{:032x}", rand::rng().random::<u128>());
-        ApiKey { comp_id: KEY_COMP_ID.to_owned(), token }.write(KEY_NAME, &keys)?;
+        let key = |comp_id: &str| ApiKey { comp_id: comp_id.to_owned(), token: format!("{:032x}", rand::rng().random::<u128>()) };
+        key(KEY_COMP_ID).write(KEY_NAME, Some(&key(NODE_COMP_ID)), &keys)?;
     }
     Ok(configuration)
 }
@@ -258,6 +262,7 @@ fn text(cluster: NewCluster<'_>, keys_file: &str, mut ports: PortChooser) -> any
             "gateway" => writeln!(text, "fix = \"{address}:{}\" # where clients connect", port(FIX_PORT))?,
             "web" => {
                 writeln!(text, "api = \"{address}:{}\" # the page, HTTP and WebSocket", port(HTTP_PORT))?;
+                writeln!(text, "admin = \"127.0.0.1:{}\" # the operators' page and API: docs/ADMIN.md", port(ADMIN_PORT))?;
                 writeln!(text, "keys = {}", toml::Value::from(keys_file))?;
             }
             _ => {}
@@ -277,8 +282,8 @@ fn text(cluster: NewCluster<'_>, keys_file: &str, mut ports: PortChooser) -> any
         writeln!(text, "[[process]]\nname = \"{}\"\nnodes = {names:?}", host_name(host))?;
     }
     let market: &[&str] = match (cluster.is_wallet, cluster.has_web_node()) {
-        (true, _) => &[include_str!("wallet.toml")],
-        (false, true) => &[include_str!("exchange.toml"), include_str!("web_customer.toml")],
+        (true, _) => &[include_str!("wallet.toml"), include_str!("web_node.toml")],
+        (false, true) => &[include_str!("exchange.toml"), include_str!("web_customer.toml"), include_str!("web_node.toml")],
         (false, false) => &[include_str!("exchange.toml")],
     };
     write!(text, "\n{}", market.join("\n"))?;

@@ -92,7 +92,7 @@ impl Results {
             match data {
                 EventData::ParticipantDefined(body) => outcome.participant = Some(body.participant.0),
                 EventData::SessionAssigned(body) if body.session.is_key() => {
-                    outcome.key = Some({ body.session }.to_string())
+                    outcome.key = Some({ body.session }.to_string());
                 }
                 _ => {}
             }

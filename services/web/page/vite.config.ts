@@ -1,4 +1,4 @@
-// Builds the page into services/web/assets, which the binary embeds. File names have no hashes, so that commits show what changed.
+// Builds both pages into services/web/assets, which the binary embeds. File names have no hashes, so that commits show what changed.
 import { defineConfig } from 'vite';
 
 export default defineConfig({
@@ -8,9 +8,12 @@ export default defineConfig({
     emptyOutDir: true,
     assetsInlineLimit: 0,
     modulePreload: false,
+    cssCodeSplit: false,
     rollupOptions: {
+      input: { page: 'index.html', operator: 'operator.html' },
       output: {
-        entryFileNames: 'page.js',
+        entryFileNames: '[name].js',
+        chunkFileNames: 'shared.js',
         assetFileNames: 'page[extname]',
       },
     },
@@ -24,6 +27,9 @@ export default defineConfig({
     },
   ],
   server: {
-    proxy: { '/v1': { target: process.env.LOCKSTEP_WEB ?? 'http://127.0.0.1:8080', ws: true } },
+    proxy: {
+      '/v1': { target: process.env.LOCKSTEP_WEB ?? 'http://127.0.0.1:8080', ws: true },
+      '/admin': { target: process.env.LOCKSTEP_ADMIN ?? 'http://127.0.0.1:8090' },
+    },
   },
 });

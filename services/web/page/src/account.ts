@@ -30,7 +30,8 @@ export const isOpen = ({ remainingQuantity }: Order) => remainingQuantity !== '0
 export class Account {
   isSignedIn = false;
   token?: string;
-  holdings?: Holdings;
+  accounts: Holdings[] = [];
+  feeTier = 0;
   private readonly orders = new Map<string, Order>();
   private readonly executions = new Map<string, Fill>();
   private unsubscribe = () => {};
@@ -55,7 +56,7 @@ export class Account {
     this.isSignedIn = Boolean(token);
     this.orders.clear();
     this.executions.clear();
-    this.holdings = undefined;
+    this.accounts = [];
     this.unsubscribe();
     this.unsubscribe = () => {};
     if (token) {
@@ -63,6 +64,11 @@ export class Account {
       void this.load();
     }
     this.onChange();
+  }
+
+  /** The account that orders are for. */
+  get holdings(): Holdings | undefined {
+    return this.accounts[0];
   }
 
   /** The newest first. */
@@ -102,15 +108,17 @@ export class Account {
   }
 
   /** Requests the holdings. Changes that come meanwhile cause one further request. */
-  private async load() {
+  async load() {
     this.isOutdated = true;
     if (this.isLoading) return;
     this.isLoading = true;
     while (this.isOutdated && this.isSignedIn) {
       this.isOutdated = false;
       try {
-        const { accounts } = await request<{ accounts: Holdings[] }>('GET', '/v1/account');
-        this.holdings = accounts[0];
+        const { token } = this;
+        const { accounts, feeTier } = await request<{ accounts: Holdings[]; feeTier: number }>('GET', '/v1/account');
+        if (token !== this.token) continue;
+        [this.accounts, this.feeTier] = [accounts, feeTier];
         this.onChange();
       } catch (error) {
         if (error instanceof RequestError && error.status === 401) this.enter(undefined);

@@ -16,6 +16,11 @@ export interface Instrument {
   /** What may be paid and asked now, if that is limited. */
   lowestPrice: string | null;
   highestPrice: string | null;
+  /** The asset that a buyer receives; shares of the instrument if there is none. */
+  base: string | null;
+  ticks: { from: string; tick: string }[];
+  feeTiers: { makerFee: string; takerFee: string }[];
+  delisted: boolean;
 }
 
 export type OrderType = 'market' | 'limit' | 'stop' | 'stopLimit';
@@ -67,6 +72,8 @@ export interface Balance {
 }
 
 export interface Holdings {
+  /** The account's name, or its number if it has none. */
+  id: string;
   balances: Balance[];
   positions: { symbol: string; quantity: string; withheld: string }[];
 }
@@ -99,12 +106,14 @@ export async function request<T>(method: string, path: string, body?: object, ke
   return result;
 }
 
+/** Without TLS browsers make no UUIDs. Ids of the wallet have up to 20 characters. */
+export const newId = (): string => crypto.randomUUID?.() ?? `${Date.now().toString(36)}-${Math.random().toString(36).slice(2, 12)}`;
+
 const RETRY_FOR = 15_000;
 
 /** Repeats a request until its outcome is known. The idempotency key makes sure that it is executed once. */
 export async function requestUntilAnswered<T>(method: string, path: string, body?: object): Promise<T> {
-  // Without TLS browsers make no UUIDs. Ids of the wallet have up to 20 characters.
-  const key = crypto.randomUUID?.() ?? `${Date.now().toString(36)}-${Math.random().toString(36).slice(2, 12)}`;
+  const key = newId();
   const until = Date.now() + RETRY_FOR;
   for (;;) {
     try {
@@ -118,7 +127,7 @@ export async function requestUntilAnswered<T>(method: string, path: string, body
 }
 
 /** The texts of the API begin in lower case and have no full stop. */
-const sentence = (text: string) => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
+export const sentence = (text: string) => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
 
 /** What is shown to people when a request has failed. */
 export const errorText = (error: unknown) => (error instanceof RequestError ? sentence(error.message) : 'This server cannot be reached.');

@@ -6,7 +6,7 @@ export function find<E extends Element = HTMLElement>(selector: string): E {
   return found;
 }
 
-type Child = Node | string | undefined;
+export type Child = Node | string | undefined;
 
 /** Children that are texts become text nodes, so markup in them has no effect. */
 export function make(tag: string, attributes: Record<string, string> = {}, ...children: Child[]): HTMLElement {

@@ -1,6 +1,6 @@
 // What an order would cost, and how large an order can be: estimates from the book, shown before the order is sent.
 
-import type { Instrument, OrderType, Side } from './api';
+import type { Holdings, Instrument, OrderType, Side } from './api';
 import type { Row, Sides } from './book';
 import { exact } from './format';
 
@@ -23,6 +23,15 @@ export interface Estimate {
 /** Beyond this share, the page asks to look at the price again. */
 export const FAR = 0.05;
 
+/** What an account can spend and sell in an instrument. With a base asset, the balance of that asset is the position. */
+export function available(holdings: Holdings | undefined, { symbol, base, currency }: Instrument) {
+  const balance = (code: string | null) => Number(holdings?.balances.find((one) => one.currency === code)?.available ?? 0);
+  const position = holdings?.positions.find((one) => one.symbol === symbol);
+  return { money: balance(currency), shares: base ? balance(base) : exact(Number(position?.quantity ?? 0) - Number(position?.withheld ?? 0)) };
+}
+
+/** The instrument with the fees of a tier. Those above the last one pay its fees. */
+export const inTier = (instrument: Instrument, tier: number): Instrument => ({ ...instrument, ...instrument.feeTiers.slice(0, tier + 1).at(-1) });
 
 /** The levels that an order trades against, the best first. */
 const opposite = ({ side }: Draft, { bids, asks }: Sides): Row[] => (side === 'buy' ? asks : bids);

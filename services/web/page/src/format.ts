@@ -8,13 +8,25 @@ const cents = new Intl.NumberFormat('en-US', { minimumFractionDigits: 2, maximum
 const fractions = new Intl.NumberFormat('en-US', { minimumFractionDigits: 2, maximumFractionDigits: 4 });
 
 /** Digits behind the point that prices of this instrument need. */
-export const digits = ({ tick }: Instrument) => (tick.split('.')[1] ?? '').replace(/0+$/, '').length;
+export const digits = ({ ticks }: Instrument) => Math.max(...ticks.map(({ tick }) => (tick.split('.')[1] ?? '').replace(/0+$/, '').length));
 
-export function price(text: string, instrument: Instrument): string {
+/** A number with every digit that matters, and zeros up to `least` decimals. It stays a string, since assets have up to 18 decimals. */
+export function decimal(text: string, least = 2): string {
   const [whole = '0', fraction = ''] = text.split('.');
-  const shown = fraction.slice(0, digits(instrument));
-  const grouping = whole.replace(/\B(?=(\d{3})+$)/g, ',');
-  return shown ? `${grouping}.${shown}` : grouping;
+  const shown = fraction.slice(0, least) + fraction.slice(least).replace(/0+$/, '');
+  return `${whole.replace(/\B(?=(\d{3})+$)/g, ',')}${shown && `.${shown}`}`;
+}
+
+/** Digits beyond the tick are shown if there are any, since orders keep their prices when the tick changes. */
+export const price = (text: string, instrument: Instrument) => decimal(text.replace(new RegExp(`(\\.\\d{${instrument.priceDecimals}})\\d+`), '$1'), digits(instrument));
+
+/** Multiplies by a power of ten without rounding. What is no number stays as it is, and the exchange rejects it. */
+export function movePoint(text: string, places: number): string {
+  const [, sign, whole, fraction = ''] = /^(-?)(\d+)(?:\.(\d+))?$/.exec(text) ?? [];
+  if (whole === undefined) return text;
+  const zeros = '0'.repeat(Math.abs(places));
+  const [all, point] = [zeros + whole + fraction + zeros, zeros.length + whole.length + places];
+  return sign + `${all.slice(0, point)}.${all.slice(point)}`.replace(/^0+(?=\d)/, '').replace(/\.?0*$/, '');
 }
 
 /** A sum of quantities without the error of binary fractions. Quantities have 12 decimals at the most. */
@@ -37,14 +49,12 @@ export function typedDecimal(typed: string): string {
 export const money = (value: string | number, currency: string | null) =>
   `${(Math.abs(Number(value)) < 1 ? fractions : cents).format(Number(value))} ${currency ?? ''}`.trim();
 
-/** An amount with every digit that matters. It stays a string, since numbers have 15 digits and currencies up to 18 decimals. */
-export function exactMoney(text: string, currency: string): string {
-  const [whole = '0', fraction = ''] = text.split('.');
-  const shown = fraction.slice(0, 2) + fraction.slice(2).replace(/0+$/, '');
-  return `${whole.replace(/\B(?=(\d{3})+$)/g, ',')}${shown && `.${shown}`} ${currency}`;
-}
+export const exactMoney = (text: string, currency: string) => `${decimal(text)} ${currency}`;
 
 export const clock = (time: number) => new Date(time).toLocaleTimeString('en-GB');
+
+/** In local time, as in `2030-01-31 17:05:00`. */
+export const dateTime = (time: number) => new Date(time).toLocaleString('sv-SE');
 
 export function duration(micros: number): string {
   if (micros < 1_000) return `${micros} µs`;

@@ -6,8 +6,12 @@ import { Book, type BookUpdate } from './book';
 import { Chart } from './chart';
 import { Cluster } from './cluster';
 import { choices, find } from './dom';
+import { digits } from './format';
+import { markets } from './markets';
 import { Orders } from './orders';
+import { keepDrawn } from './parts';
 import { phaseNotice } from './phases';
+import { portfolio } from './portfolio';
 import { Stream, type Connection, type Message } from './stream';
 import { TickerLine } from './ticker';
 import { Ticket } from './ticket';
@@ -86,25 +90,48 @@ function show(instrument: Instrument) {
   ];
 }
 
-/** Asks until there are instruments. A node that is catching up does not answer; a cluster without any is a wallet until it gets one. */
-async function begin() {
+/** Follows listings, delistings and changed terms. A cluster without instruments is a wallet until it gets one. */
+async function loadInstruments() {
   const result = await request<{ instruments: Instrument[] }>('GET', '/v1/marketdata/instruments').catch(() => undefined);
-  instruments = result?.instruments ?? [];
-  const start = instruments[0];
-  if (result) {
-    document.body.classList.toggle('wallet-only', !start);
-    wallet?.fillPage(!start);
-  }
-  if (!start) return void setTimeout(begin, result ? 2_000 : 500);
-  const names = instruments.map(({ symbol }) => [symbol, symbol] as const);
-  press = choices(find('#symbols'), names, (symbol) => show(instruments.find((known) => known.symbol === symbol) ?? start));
-  orders?.show(instruments);
-  show(start);
+  if (!result) return;
+  const symbols = () => instruments.map(({ symbol }) => symbol).join(' ');
+  const [before, shownDigits] = [symbols(), shown && digits(shown)];
+  // The parts of the page hold the selected instrument, so it is changed in place.
+  instruments = result.instruments.filter(({ delisted }) => !delisted).map((listed) => (listed.symbol === shown?.symbol ? Object.assign(shown, listed) : listed));
+  const selected = instruments.find((listed) => listed === shown) ?? instruments[0];
+  document.body.classList.toggle('wallet-only', !selected);
+  wallet?.fillPage(!selected);
+  orders?.show(result.instruments);
+  if (symbols() !== before) press = choices(find('#symbols'), instruments.map(({ symbol }) => [symbol, symbol] as const), select);
+  if (!selected) return;
+  if (selected === shown && digits(selected) !== shownDigits) chart.show(selected);
+  show(selected);
+  press(selected.symbol);
+  ticket?.update();
 }
+
+function select(symbol: string) {
+  const found = instruments.find((listed) => listed.symbol === symbol);
+  if (found) show(found);
+  if (isSheet()) location.hash = 'market';
+}
+
+/** No channel reports changed terms, or money from a deposit. A node that is catching up does not answer, and is asked again soon. */
+async function poll() {
+  if (!document.hidden || !shown) await Promise.all([loadInstruments(), account.load()]);
+  setTimeout(poll, shown ? 5_000 : 1_000);
+}
+
+const isSheet = () => ['markets', 'account'].includes(document.body.dataset.view ?? '');
+const drawSheet: () => Promise<void> = keepDrawn(find('#sheet'), async () => {
+  const { view } = document.body.dataset;
+  if (view === 'markets') return markets(instruments, select);
+  return view === 'account' ? portfolio(account, instruments, () => void drawSheet()) : [];
+});
 
 document.addEventListener('keydown', (event) => {
   const field = event.target instanceof HTMLInputElement || event.target instanceof HTMLSelectElement ? event.target : undefined;
-  if (event.metaKey || event.ctrlKey || event.altKey || document.querySelector('dialog[open]')) return;
+  if (event.metaKey || event.ctrlKey || event.altKey || isSheet() || document.querySelector('dialog[open]')) return;
   if (event.key === 'Escape') return field?.blur();
   if (field instanceof HTMLInputElement && /price$/i.test(field.name) && (event.key === 'ArrowUp' || event.key === 'ArrowDown')) {
     event.preventDefault();
@@ -123,13 +150,15 @@ document.addEventListener('keydown', (event) => {
 /** The chart shows prices over time, or the depth of the book. */
 choices(find('#chart-views'), [['price', 'Price'], ['depth', 'Depth']], (view) => (document.body.dataset.chart = view))('price');
 
-/** Small screens show one part at a time. */
+/** The markets and the account take the place of the panels. Small screens show only some panels at a time. */
 function view() {
-  const name = ['trade', 'cluster'].find((name) => location.hash === `#${name}`) ?? 'market';
+  const name = ['markets', 'trade', 'account', 'cluster'].find((name) => location.hash === `#${name}`) ?? 'market';
   document.body.dataset.view = name;
   for (const link of document.querySelectorAll('.views a')) {
     link.toggleAttribute('aria-current', link.getAttribute('href') === `#${name}`);
   }
+  find('#sheet').replaceChildren();
+  void drawSheet();
 }
 
 // The browser would keep the scroll position of the view before, since the link's target is still hidden.
@@ -143,4 +172,4 @@ find('.views').addEventListener('click', (event) => {
 });
 addEventListener('hashchange', view);
 view();
-void begin();
+void poll().then(drawSheet);

@@ -1,7 +1,8 @@
 // The trading phases of the instruments: what they mean for people, and which orders they accept.
 
 import type { Instrument, Side } from './api';
-import { clock, price, quantity } from './format';
+import { clock, price, quantity, words } from './format';
+import { badge } from './parts';
 
 /** By symbol. */
 export type Phases = ReadonlyMap<string, string>;
@@ -42,6 +43,8 @@ export function auctionText(auction: Auction, instrument: Instrument): string {
 }
 
 const isStopped = (phase: string) => phase === 'closed' || phase === 'halted';
+
+export const phaseBadge = (phase: string) => badge(words(phase), phase === 'continuous' ? 'good' : phase === 'halted' ? 'bad' : phase in STATES ? 'warning' : 'plain');
 
 /** What a phase means for an instrument; nothing in continuous trading. */
 export function phaseNotice(symbol: string, phase: string): string {

@@ -6,7 +6,11 @@ import { price, quantity } from './format';
 import { auctionText, type Auction } from './phases';
 import type { Message, Stream } from './stream';
 
-interface Ticker {
+export interface Ticker {
+  symbol?: string;
+  phase?: string;
+  bid?: [string, string] | null;
+  ask?: [string, string] | null;
   auction?: Auction | null;
   last: string | null;
   high: string | null;
@@ -18,6 +22,8 @@ interface Ticker {
 interface TickerUpdate extends Message {
   ticker: Ticker;
 }
+
+export const changeText = (percent: string) => `${Number(percent) >= 0 ? '+' : '−'}${Math.abs(Number(percent)).toFixed(2)} %`;
 
 export class TickerLine {
   private unsubscribe = () => {};
@@ -37,10 +43,9 @@ export class TickerLine {
     const shown = last === null ? '' : price(last, instrument);
     find('#last').textContent = shown;
     document.title = `${shown} ${instrument.symbol} · Lockstep`.trimStart();
-    const percent = Number(changePercent);
     const change = find('#change');
-    change.textContent = changePercent === null ? '' : `${percent >= 0 ? '+' : '−'}${Math.abs(percent).toFixed(2)} %`;
-    change.className = `change ${percent >= 0 ? 'up' : 'down'}`;
+    change.textContent = changePercent === null ? '' : changeText(changePercent);
+    change.className = `change ${Number(changePercent) >= 0 ? 'up' : 'down'}`;
     find('#range').textContent = low === null || high === null ? '–' : `${price(low, instrument)} – ${price(high, instrument)}`;
     find('#volume').textContent = quantity(volume);
   }

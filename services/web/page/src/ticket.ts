@@ -4,7 +4,7 @@ import type { Account } from './account';
 import { requestUntilAnswered, RequestError, showOutcome, type Instrument, type Order, type OrderType, type Side } from './api';
 import type { Sides } from './book';
 import { find, make, oncePerFrame } from './dom';
-import { affordable, estimate, FAR, type Draft } from './estimate';
+import { affordable, available, estimate, FAR, inTier, type Draft } from './estimate';
 import { digits, money, price, quantity, TIMES_IN_FORCE, typedDecimal } from './format';
 import { phaseRejection } from './phases';
 
@@ -132,7 +132,9 @@ export class Ticket {
     const { instrument } = this;
     if (!instrument) return;
     const from = Number(typedDecimal(field.value) || instrument.lastPrice || 0);
-    field.value = Math.max(from + ticks * Number(instrument.tick), 0).toFixed(digits(instrument));
+    // A step down from the start of a band is one of the band below.
+    const band = instrument.ticks.findLast((band) => (ticks < 0 ? Number(band.from) < from : Number(band.from) <= from)) ?? instrument;
+    field.value = Math.max(from + ticks * Number(band.tick), 0).toFixed(digits(instrument));
     this.draw();
   }
 
@@ -173,16 +175,10 @@ export class Ticket {
     list.replaceChildren(...IN_FORCE[type].map((value) => make('option', { value }, TIMES_IN_FORCE[value])));
   }
 
-  private available() {
-    const { instrument, account } = this;
-    const money = account.holdings?.balances.find(({ currency }) => currency === instrument?.currency);
-    const shares = account.holdings?.positions.find(({ symbol }) => symbol === instrument?.symbol);
-    return { money: Number(money?.available ?? 0), shares: Number(shares?.quantity ?? 0) - Number(shares?.withheld ?? 0) };
-  }
-
   private take(share: number) {
-    if (!this.instrument) return;
-    const amount = affordable(this.drafted(), share, this.available(), this.sides, this.instrument);
+    const { instrument, account } = this;
+    if (!instrument) return;
+    const amount = affordable(this.drafted(), share, available(account.holdings, instrument), this.sides, inTier(instrument, account.feeTier));
     this.field('quantity').value = quantity(amount).replaceAll(',', '');
     this.draw();
   }
@@ -211,8 +207,8 @@ export class Ticket {
 
   private renderEstimate(instrument: Instrument) {
     const draft = this.drafted();
-    const found = estimate(draft, this.sides, instrument);
-    const { money: spendable, shares } = this.available();
+    const found = estimate(draft, this.sides, inTier(instrument, this.account.feeTier));
+    const { money: spendable, shares } = available(this.account.holdings, instrument);
     find('#cost-name').textContent = draft.side === 'buy' ? 'Cost' : 'Proceeds';
     find('#cost').textContent = found ? `≈ ${money(found.value, instrument.currency)}` : '–';
     find('#fee').textContent = found ? `≈ ${money(found.fee, instrument.currency)}` : '–';
@@ -226,13 +222,13 @@ export class Ticket {
 
   /** The money that can be spent, and the position in the selected instrument. */
   private renderHoldings(instrument: Instrument) {
-    const { money: spendable, shares } = this.available();
+    const { money: spendable, shares } = available(this.account.holdings, instrument);
     const list = find('#holdings');
     list.hidden = !this.account.holdings;
     find('#wallet-open').hidden = list.hidden;
     const rows = [
       ['To spend', money(spendable, instrument.currency)],
-      ['To sell', `${quantity(shares)} ${instrument.symbol}`],
+      ['To sell', `${quantity(shares)} ${instrument.base ?? instrument.symbol}`],
     ] as const;
     list.replaceChildren(...rows.flatMap(([name, value]) => [make('dt', {}, name), make('dd', {}, value)]));
   }

@@ -114,7 +114,7 @@ export class Wallet {
     this.update();
   }
 
-  /** Requests the accounts. Changes that come meanwhile cause one further request. Trading accounts go by their numbers. */
+  /** Requests the accounts. Changes that come meanwhile cause one further request. */
   private async load() {
     this.isOutdated = true;
     if (this.isLoading) return;
@@ -126,7 +126,9 @@ export class Wallet {
         request<{ accounts: WalletAccount[] }>('GET', `/v1/wallet/accounts?limit=${LISTED}`).catch(() => undefined),
       ]);
       if (trading && opened) {
-        this.accounts = [...trading.accounts.map(({ id, balances }) => ({ account: id, balances })), ...opened.accounts];
+        // An account with a name is in both lists once it has traded.
+        const others = opened.accounts.filter(({ account }) => !trading.accounts.some(({ id }) => id === account));
+        this.accounts = [...trading.accounts.map(({ id, balances }) => ({ account: id, balances })), ...others];
         this.show();
       } else {
         this.isOutdated = true;
@@ -141,7 +143,7 @@ export class Wallet {
     find('#wallet-accounts').replaceChildren(
       ...accounts.flatMap(({ account, balances }) => {
         const amounts = balances.filter(({ available, withheld }) => Number(available) !== 0 || Number(withheld) !== 0).map(balanceLine);
-        const isTrading = /^\d+$/.test(account) && this.panel.hidden;
+        const isTrading = this.account.accounts.some(({ id }) => id === account) && this.panel.hidden;
         return [make('dt', {}, isTrading ? `${account} (trading)` : account), make('dd', {}, ...(amounts.length > 0 ? amounts : ['empty']))];
       }),
     );

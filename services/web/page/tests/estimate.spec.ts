@@ -1,7 +1,8 @@
 import { expect, test } from '@playwright/test';
 import type { Instrument } from '../src/api';
 import type { Sides } from '../src/book';
-import { affordable, estimate, type Draft } from '../src/estimate';
+import { affordable, available, estimate, inTier, type Draft } from '../src/estimate';
+import { movePoint, price } from '../src/format';
 
 const instrument: Instrument = {
   symbol: 'AMZN',
@@ -15,6 +16,10 @@ const instrument: Instrument = {
   takerFee: '0.002',
   lowestPrice: '80.00',
   highestPrice: '120.00',
+  base: null,
+  ticks: [{ from: '0', tick: '0.01' }],
+  feeTiers: [{ makerFee: '0.001', takerFee: '0.002' }, { makerFee: '-0.0001', takerFee: '0.001' }],
+  delisted: false,
 };
 const level = (value: number, quantity: number) => ({ price: String(value), value, quantity, sum: 0 });
 const book: Sides = { bids: [level(99, 50), level(98, 50)], asks: [level(101, 50), level(102, 50)] };
@@ -50,4 +55,22 @@ test('a share of what is available becomes a quantity in whole lots', () => {
   expect(quantity(1, { price: 0 })).toBe(0);
   const fractional = { ...instrument, lot: '0.0100' };
   expect(affordable(draft({ side: 'sell' }), 1, { money: 0, shares: 0.079 }, book, fractional)).toBe(0.07);
+});
+
+test('with a base asset its balance is the position', () => {
+  const balances = [{ currency: 'USD', available: '10.5', withheld: '1' }, { currency: 'BTC', available: '0.25', withheld: '0.5' }];
+  const holdings = { id: 'users:1', balances, positions: [{ symbol: 'AMZN', quantity: '0.3', withheld: '0.1' }] };
+  expect(available(holdings, instrument)).toEqual({ money: 10.5, shares: 0.2 });
+  expect(available(holdings, { ...instrument, symbol: 'BTC-USD', base: 'BTC' })).toEqual({ money: 10.5, shares: 0.25 });
+});
+
+test('fees are those of the tier, or of the last one', () => {
+  expect([0, 1, 9].map((tier) => inTier(instrument, tier).makerFee)).toEqual(['0.001', '-0.0001', '-0.0001']);
+});
+
+test('percentages and prices keep their digits', () => {
+  expect(['0.001000', '-0.000025', '0.000000', '1'].map((share) => movePoint(share, 2))).toEqual(['0.1', '-0.0025', '0', '100']);
+  expect(['0.07', '10', '0', '1,5'].map((percent) => movePoint(percent, -2))).toEqual(['0.0007', '0.1', '0', '1,5']);
+  const coarser = { ...instrument, ticks: [{ from: '0', tick: '0.10' }] };
+  expect(['1000.50', '1000.55', '1000.5567'].map((text) => price(text, coarser))).toEqual(['1,000.5', '1,000.55', '1,000.55']);
 });

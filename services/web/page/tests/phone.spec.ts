@@ -6,7 +6,7 @@ test.use({ viewport: { width: 390, height: 664 }, hasTouch: true, isMobile: true
 
 test('each tab lands on its content, wherever the one before was scrolled', async ({ page, address }) => {
   await open(page, address);
-  for (const [tab, content] of [['Trade', '#ticket .sides'], ['Cluster', '#health'], ['Market', '#symbol']] as const) {
+  for (const [tab, content] of [['Trade', '#ticket .sides'], ['Cluster', '#health'], ['Chart', '#symbol']] as const) {
     await page.evaluate(() => scrollTo(0, document.body.scrollHeight));
     await page.getByRole('link', { name: tab, exact: true }).tap();
     await expect(page.locator(content)).toBeInViewport({ ratio: 1 });

@@ -12,8 +12,10 @@ use std::sync::{Arc, LazyLock};
 const INDEX: &str = include_str!("../../assets/index.html");
 /// Names, content types and contents. The names do not change with the contents, so browsers may keep them
 /// only briefly.
-const ASSETS: [(&str, &str, &[u8]); 3] = [
+const ASSETS: [(&str, &str, &[u8]); 5] = [
     ("page.js", "text/javascript; charset=utf-8", include_bytes!("../../assets/page.js")),
+    ("operator.js", "text/javascript; charset=utf-8", include_bytes!("../../assets/operator.js")),
+    ("shared.js", "text/javascript; charset=utf-8", include_bytes!("../../assets/shared.js")),
     ("page.css", "text/css; charset=utf-8", include_bytes!("../../assets/page.css")),
     ("icon.svg", "image/svg+xml", include_bytes!("../../assets/icon.svg")),
 ];

@@ -1,0 +1,90 @@
+// Deposits and withdrawals through the exchange's payment service.
+
+import { newId, request, RequestError, requestUntilAnswered, type Balance } from './api';
+import { make } from './dom';
+import { ask, type Field, type Values } from './form';
+import { dateTime, decimal } from './format';
+import { badge, button, panel, table } from './parts';
+
+type Kind = 'deposits' | 'withdrawals';
+
+interface Payment {
+  status: 'open' | 'requested' | 'pending' | 'paid' | 'refused' | 'failed' | 'returned';
+  amount: string;
+  currency: string;
+  url?: string;
+  reason?: string | null;
+}
+
+/** A payment that was started in this browser. The API finds payments by id only. */
+interface Started {
+  kind: Kind;
+  id: string;
+  time: number;
+}
+
+/** The most payments that are remembered. */
+const KEPT = 10;
+const isOpen = ({ status }: Payment) => ['open', 'requested', 'pending'].includes(status);
+/** By id: those that have ended, which are not requested again. */
+const ended = new Map<string, Payment>();
+
+const storageKey = (account: string) => `lockstep-funding ${account}`;
+const started = (account: string) => JSON.parse(localStorage.getItem(storageKey(account)) ?? '[]') as Started[];
+const remember = (account: string, all: Started[]) => localStorage.setItem(storageKey(account), JSON.stringify(all.slice(0, KEPT)));
+
+/** The token is in sessionStorage, and is still there when the provider sends the user back. */
+const returnUrl = () => `${location.origin}/#account`;
+const isWebUrl = (url: string | undefined): url is string => /^https?:\/\//.test(url ?? '');
+const leaveFor = (url: string | undefined) => void (isWebUrl(url) && location.assign(url));
+const ifMissing = (error: unknown) => (error instanceof RequestError && error.status === 404 ? undefined : Promise.reject(error));
+
+function start(kind: Kind, account: string, currencies: string[], redraw: () => void) {
+  const isDeposit = kind === 'deposits';
+  // With one id for the dialog, a second click after a timeout moves no money twice.
+  const id = newId();
+  const fields: Field[] = [{ name: 'amount', label: 'Amount', kind: 'decimal' }, { name: 'currency', label: 'Currency', options: currencies.map((code) => [code, code] as const) }];
+  const send = async (values: Values) => {
+    // It is remembered first, since the answer may be lost.
+    const others = started(account).filter((one) => one.id !== id);
+    remember(account, [{ kind, id, time: Date.now() }, ...others]);
+    try {
+      leaveFor((await requestUntilAnswered<Payment>('POST', `/v1/funding/${kind}`, { id, ...values, ...(isDeposit && { returnUrl: returnUrl() }) })).url);
+    } catch (error) {
+      if (error instanceof RequestError && [400, 403, 422].includes(error.status)) remember(account, others);
+      throw error;
+    }
+    redraw();
+  };
+  const about = isDeposit ? 'You pay on the page of the payment provider.' : 'The money is paid to your bank account.';
+  ask({ title: isDeposit ? 'Deposit' : 'Withdraw', submit: isDeposit ? 'Continue' : 'Withdraw', about, fields, send });
+}
+
+function onboard() {
+  const send = async () => leaveFor((await request<{ url: string }>('POST', '/v1/funding/onboarding', { returnUrl: returnUrl() })).url);
+  ask({ title: 'Set up withdrawals', submit: 'Continue', about: 'The payment provider asks for your bank details once.', send });
+}
+
+async function row({ kind, id, time }: Started) {
+  const payment = ended.get(id) ?? (await request<Payment>('GET', `/v1/funding/${kind}/${id}`).catch(ifMissing));
+  if (!payment) return [];
+  if (!isOpen(payment)) ended.set(id, payment);
+  const { status, amount, currency, url, reason } = payment;
+  const state = badge(status, isOpen(payment) ? 'warning' : status === 'paid' ? 'good' : 'bad');
+  const detail = status === 'open' && isWebUrl(url) ? make('a', { href: url, rel: 'noreferrer' }, 'Pay') : (reason ?? undefined);
+  return [[kind === 'deposits' ? 'Deposit' : 'Withdrawal', dateTime(time), `${decimal(amount)} ${currency}`, state, detail]];
+}
+
+/** Nothing if the exchange has no payment service. `quotes` are the currencies that its instruments are paid in. */
+export async function funding(balances: Balance[], quotes: string[], redraw: () => void): Promise<HTMLElement | undefined> {
+  const state = await request<{ account: string; canWithdraw: boolean }>('GET', '/v1/funding').catch(ifMissing);
+  if (!state) return undefined;
+  const { account, canWithdraw } = state;
+  const currencies = [...new Set([...quotes, ...balances.map(({ currency }) => currency)])];
+  const rows = (await Promise.all(started(account).map(row))).flat();
+  const buttons = [
+    button('Deposit', () => start('deposits', account, currencies, redraw)),
+    canWithdraw ? button('Withdraw', () => start('withdrawals', account, currencies, redraw)) : button('Set up withdrawals', onboard),
+  ];
+  return panel('Deposits and withdrawals', buttons, table(['Type', 'Time', '>Amount', 'Status', 'Details'], rows, 'Those that you start in this browser appear here.'));
+}

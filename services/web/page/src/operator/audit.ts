@@ -1,0 +1,37 @@
+// Who did what and why, and the instructions that wait for a second operator.
+
+import { sentence } from '../api';
+import { ask } from '../form';
+import { dateTime } from '../format';
+import { actions, button, note, panel, table } from '../parts';
+import { admin, announce, outcomeText, pages, type Outcome } from './admin';
+
+interface Entry {
+  operator: string;
+  reason: string;
+  summary: string;
+}
+
+export async function audit(query: URLSearchParams) {
+  const { entries, next } = await admin<{ entries: (Entry & { time: number })[]; next: string | null }>('GET', `audit?limit=50&${query}`);
+  const rows = entries.map(({ time, operator, reason, summary }) => [dateTime(time), operator || '–', reason || '–', summary]);
+  const about = note('Entries without an operator come from the configuration, the exchange itself, or a customer.');
+  return [panel('Audit trail', [], table(['Time', 'Operator', 'Reason', 'What'], rows, 'Nothing has happened yet.'), about, pages('audit', query, next))];
+}
+
+/** `own` is the operator who is signed in, and who cannot approve its own instructions. */
+export async function approvals(own: string, needsTwo: string[]) {
+  const { approvals: all } = await admin<{ approvals: (Entry & { id: string; expireTime: number })[] }>('GET', 'approvals');
+  const rows = all.map(({ id, operator, reason, summary, expireTime }) => {
+    const [path, about] = [`approvals/${id}`, `${sentence(summary)} Given by ${operator}: ${reason}`];
+    const approve = async () => announce(outcomeText(await admin<Outcome>('POST', path)));
+    const discard = () => admin('DELETE', path).then(() => announce(`Discarded: ${summary}.`));
+    const buttons = actions(
+      operator === own ? undefined : button('Approve', () => ask({ title: 'Approve', about, send: approve }), summary),
+      button('Discard', () => ask({ title: 'Discard', about, send: discard, isDangerous: true }), summary),
+    );
+    return [summary, operator, reason, dateTime(expireTime), buttons];
+  });
+  const about = needsTwo.length > 0 ? `A second operator is needed for: ${needsTwo.join(', ')}.` : 'This cluster needs no second operator for anything.';
+  return [panel('Approvals', [], table(['What', 'Operator', 'Reason', 'Expires', ''], rows, 'Nothing waits at this web node.'), note(about))];
+}

@@ -1,0 +1,100 @@
+// The operator's page: signing in, and the view that the address selects.
+
+import { errorText, RequestError, showOutcome, signIn } from '../api';
+import { find, make } from '../dom';
+import { keepDrawn, patch } from '../parts';
+import { admin } from './admin';
+import { assets } from './assets';
+import { approvals, audit } from './audit';
+import { loadInstruments, market } from './market';
+import { alerts, overview, type Overview } from './overview';
+import { participant, participants } from './participants';
+import { trades } from './trades';
+
+const KEY = 'lockstep-operator';
+/** The views that have a search field: its parameter and its label. */
+const SEARCHES: Record<string, [string, string]> = {
+  participants: ['search', 'Search by name, number or account'],
+  trades: ['symbol', 'Only this symbol'],
+};
+
+const [login, search] = [find<HTMLFormElement>('#login'), find<HTMLInputElement>('#search input')];
+
+/** The address is `#VIEW`, `#VIEW?QUERY` or `#VIEW/ID`. */
+function route() {
+  const [path = '', query] = location.hash.slice(1).split('?');
+  const [name, id] = path.split('/');
+  return { name: name || 'overview', id, query: new URLSearchParams(query) };
+}
+
+async function content(state: Overview): Promise<Node[]> {
+  const { name, id, query } = route();
+  if (name === 'market') return market();
+  if (name === 'assets') return assets();
+  if (name === 'participants') return id ? participant(id) : participants(query);
+  if (name === 'trades') return trades(query);
+  if (name === 'approvals') return approvals(state.operator, state.needsTwo);
+  if (name === 'audit') return audit(query);
+  // The cluster is shown also while the web node cannot answer for the exchange.
+  const listed = (await loadInstruments().catch(() => [])).filter(({ delisted }) => !delisted);
+  return overview(state, new Map(listed.map(({ symbol, phase }) => [symbol, phase])));
+}
+
+const draw = keepDrawn(find('#view'), async () => {
+  if (!sessionStorage.getItem(KEY)) return [];
+  try {
+    const state = await admin<Overview>('GET', 'overview');
+    find('#operator').textContent = state.operator;
+    find('#waiting').textContent = state.approvals > 0 ? ` ${state.approvals}` : '';
+    patch(find('#alerts'), alerts(state));
+    return await content(state);
+  } catch (error) {
+    if (error instanceof RequestError && error.status === 401) enter(undefined);
+    return [make('p', { class: 'panel answer bad', role: 'alert' }, errorText(error))];
+  }
+});
+
+function enter(key: string | undefined) {
+  if (key) sessionStorage.setItem(KEY, key);
+  else sessionStorage.removeItem(KEY);
+  signIn(key);
+  login.hidden = Boolean(key);
+  for (const part of document.querySelectorAll<HTMLElement>('.signed-in')) part.hidden = !key;
+  find('#outcome').textContent = '';
+  navigate();
+}
+
+function navigate() {
+  const { name, id, query } = route();
+  for (const link of document.querySelectorAll('.tabs a')) link.ariaCurrent = link.getAttribute('href') === `#${name}` ? 'page' : null;
+  const [parameter, label] = (!id && SEARCHES[name]) || [];
+  find('#search').hidden = !parameter;
+  find('#search span').textContent = label ?? '';
+  search.name = parameter ?? '';
+  search.value = query.get(search.name) ?? '';
+  // The buttons of the view before must not be used while this one loads.
+  find('#view').replaceChildren();
+  void draw();
+}
+
+login.addEventListener('submit', (event) => {
+  event.preventDefault();
+  const key = String(new FormData(login).get('key')).trim();
+  void showOutcome(find('#login .answer'), async () => {
+    signIn(key);
+    await admin('GET', 'overview');
+    login.reset();
+    enter(key);
+    return '';
+  });
+});
+search.addEventListener('input', () => {
+  const text = search.value.trim();
+  history.replaceState(null, '', `#${route().name}?${new URLSearchParams(text ? { [search.name]: text } : {})}`);
+  void draw();
+});
+find('#sign-out').addEventListener('click', () => enter(undefined));
+find('.tabs').addEventListener('click', () => (find('#outcome').textContent = ''));
+addEventListener('hashchange', navigate);
+addEventListener('instructed', draw);
+enter(sessionStorage.getItem(KEY) ?? undefined);

@@ -1,0 +1,62 @@
+// Panels, tables and buttons for views that are drawn whole from their data, and `patch`, which puts them on the page.
+
+import { make, type Child } from './dom';
+
+/** `label` tells screen readers which row the button is for. */
+export function button(text: string, onClick: () => void, label?: string): HTMLElement {
+  const element = make('button', { type: 'button', ...(label && { 'aria-label': `${text} ${label}` }) }, text);
+  element.onclick = onClick;
+  return element;
+}
+
+export const actions = (...buttons: Child[]) => make('div', { class: 'actions' }, ...buttons);
+
+export const note = (text: string) => make('p', { class: 'note' }, text);
+
+export const badge = (text: string, kind: 'good' | 'warning' | 'bad' | 'plain') => make('span', { class: 'badge', 'data-kind': kind }, text);
+
+export const lines = (texts: Child[]) => make('div', {}, ...texts.map((text) => make('div', {}, text)));
+
+export const panel = (title: string, buttons: Child[], ...content: Child[]) =>
+  make('section', { class: 'panel', 'aria-label': title }, make('div', { class: 'head' }, make('h2', {}, title), actions(...buttons)), ...content);
+
+/** A title that begins with `>` is that of a column of numbers, and an empty one that of buttons. Phones show each row as a card. */
+export function table(titles: string[], rows: Child[][], ifEmpty: string): HTMLElement {
+  if (rows.length === 0) return note(ifEmpty);
+  const columns = titles.map((title) => ({ class: title.startsWith('>') ? 'number' : '', 'data-title': title.replace(/^>/, '') }));
+  const head = columns.map((column) => make('th', column, column['data-title'] || make('span', { class: 'hidden' }, 'Actions')));
+  const body = rows.map((cells) => make('tr', {}, ...cells.map((cell, at) => make('td', columns[at], cell || undefined))));
+  return make('table', {}, make('thead', {}, make('tr', {}, ...head)), make('tbody', {}, ...body));
+}
+
+/** Changes only what differs, so that a refresh loses no click, focus, selection or typed text. */
+export function patch(parent: Element, wanted: Node[]) {
+  wanted.forEach((node, at) => {
+    const there = parent.childNodes[at];
+    if (!there) {
+      parent.append(node);
+    } else if (!there.cloneNode().isEqualNode(node.cloneNode())) {
+      there.replaceWith(node);
+    } else if (there instanceof HTMLElement && node instanceof HTMLElement) {
+      there.onclick = node.onclick;
+      patch(there, [...node.childNodes]);
+    }
+  });
+  for (const rest of [...parent.childNodes].slice(wanted.length)) rest.remove();
+}
+
+/** Milliseconds between two refreshes of a view. */
+const REFRESH_AFTER = 2_000;
+
+/** Draws a view regularly while the tab is visible. Returns the function that draws it at once; an older result is then dropped. */
+export function keepDrawn(parent: Element, view: () => Promise<Node[]>): () => Promise<void> {
+  let [latest, pending] = [0, 0];
+  const draw = async () => {
+    const own = ++latest;
+    pending += 1;
+    const nodes = await view().finally(() => (pending -= 1));
+    if (own === latest) patch(parent, nodes);
+  };
+  setInterval(() => pending > 0 || document.hidden || void draw(), REFRESH_AFTER);
+  return draw;
+}

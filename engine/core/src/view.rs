@@ -213,6 +213,12 @@ impl Exchange {
         self.accounts.opened.name(account)
     }
 
+    /// The names of accounts, and the ids of open orders and holds, that 20 bytes cannot hold.
+    pub fn long_ids(&self) -> impl Iterator<Item = &str> {
+        let of_orders = self.orders.slots().flat_map(|(_, order)| self.echoes.get(order.echo).strings());
+        self.ledger.strings.kept.values().map(|string| &**string).chain(of_orders)
+    }
+
     /// The string of an account's name, which is more than its key if 20 bytes cannot hold it.
     #[must_use]
     pub fn account_string(&self, name: AccountName) -> wire::strings::IdString<'_> {

@@ -4,8 +4,9 @@ use super::tables::{account_status, hold_action, transfer_mode};
 use super::{FormatWith, Utc};
 use std::fmt::{self, Display};
 use wire::batch::{
-    Action, ForwardStep, HistoryId, Label, LedgerRights, LinkState, MovementId, NO_HIGHEST, NO_LOWEST,
-    NamedAccount, Operation, Operations, Origin, Partner, Rebook, RefusalDetail, Reverses, Step, ValueDate,
+    Action, Custodian, ForwardStep, HistoryId, Label, LedgerRights, LinkState, MovementId, NO_HIGHEST,
+    NO_LOWEST, NamedAccount, Operation, Operations, Origin, Partner, Rebook, RefusalDetail, Reverses, Step,
+    ValueDate,
 };
 use wire::extension::LedgerIdCheck;
 use wire::terms::AmountRule;
@@ -19,8 +20,8 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     if let Some(MovementId { id }) = attached.value() {
         write!(f, "; id {id:?}")?;
     }
-    if let Some(granted) = attached.value() {
-        write!(f, "; it has {}", rights(granted))?;
+    if let Some(granted) = attached.value::<LedgerRights>() {
+        write!(f, "; it has {granted}")?;
     }
     if let Some(change) = Action::of_event(attached) {
         f.write_str("; by its participant: ")?;
@@ -41,6 +42,9 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     details(f, attached)?;
     if let Some(HistoryId { chain }) = attached.value() {
         write!(f, "; in history {chain:016x}")?;
+    }
+    if let Some(Custodian { participant }) = attached.value() {
+        write!(f, "; for the custodian {participant}")?;
     }
     if let Some(Origin { participant, request, step, amount }) = attached.value() {
         write!(f, "; origin: {} {request:?} of participant {participant}, {amount}", forward_step(step))?;
@@ -190,15 +194,6 @@ pub(super) fn id_check(f: &mut fmt::Formatter<'_>, check: LedgerIdCheck) -> fmt:
     match check.first() {
         Some(first) => write!(f, ", first used by command {first}"),
         None => write!(f, ", unused up to command {}", check.checked()),
-    }
-}
-
-pub(super) const fn rights(rights: LedgerRights) -> &'static str {
-    match (rights.has(LedgerRights::CREDIT), rights.has(LedgerRights::COORDINATE)) {
-        (true, true) => "the ledger rights credit and coordinate",
-        (true, false) => "the ledger right credit",
-        (false, true) => "the ledger right coordinate",
-        (false, false) => "no ledger rights",
     }
 }
 

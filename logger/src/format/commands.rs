@@ -428,7 +428,7 @@ pub(super) fn any_command(f: &mut fmt::Formatter<'_>, any: &AnyCommand<'_>) -> f
             f,
             "set ledger rights: participant {} has {}{}",
             { body.participant },
-            batches::rights(body.rights),
+            body.rights,
             shared::operator(body.act)
         ),
         AnyCommand::Extra(ExtraCommand::CreateKey(body)) => super::keys::create(f, body),

@@ -188,19 +188,21 @@ macro_rules! texts {
 
 texts!(Symbol, CurrencyCode, ParticipantName, OperatorName, ReasonText, &str);
 
-macro_rules! long_texts {
-    ($($name:ty),*) => {$(
-        impl Cell for $name {
-            const KIND: ColumnType = ColumnType::Text;
+impl Cell for ClOrdId {
+    const KIND: ColumnType = ColumnType::Text;
 
-            fn append_to(&self, column: &mut Column) {
-                column.text(self.text().as_bytes());
-            }
-        }
-    )*};
+    fn append_to(&self, column: &mut Column) {
+        column.id(*self);
+    }
 }
 
-long_texts!(ClOrdId, AccountName);
+impl Cell for AccountName {
+    const KIND: ColumnType = ColumnType::Text;
+
+    fn append_to(&self, column: &mut Column) {
+        column.id(self.to_id());
+    }
+}
 
 /// The name of an enum variant in words, for example "immediate or cancel".
 #[must_use]

@@ -2,6 +2,7 @@
 
 use crate::cells::Amount;
 use crate::days::TradingDay;
+use crate::long_ids::Strings;
 use crate::parts::{FileRows, Folder, GrowingFile, PartWriter, StoreProgress, Table};
 use crate::record_builder::{Entry, RecordBuilder};
 use crate::records::{EndReason, Movement, OrderOutcome, Queue, Trade, TradeAction, Transfer};
@@ -112,7 +113,7 @@ impl Persist for GrowingFile {
 
     /// The file is written again, in case it was removed.
     fn load(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        Ok(Self { rows: from.read()?, changed: true, requested: false })
+        Ok(Self { rows: from.read()?, strings: Strings::new(), changed: true, requested: false })
     }
 }
 
@@ -183,6 +184,10 @@ impl Reporter {
         self.record_builder.save(to);
         self.parts.save(to);
         self.record_builder.transfers.save(to);
+        self.parts.long_ids.strings.save(to);
+        self.parts.long_ids.drop_at.save(to);
+        let of_files = self.parts.files.iter().map(|(folder, file)| (*folder, file.strings.clone()));
+        of_files.collect::<Vec<_>>().save(to);
     }
 
     /// Reads the state into a reporter that knows the files of the store and has applied no event.
@@ -195,6 +200,10 @@ impl Reporter {
         // Earlier releases end here.
         if !from.is_empty() {
             self.record_builder.transfers = from.read()?;
+            (self.parts.long_ids.strings, self.parts.long_ids.drop_at) = from.read()?;
+            for (folder, strings) in from.read::<Vec<(Folder, Strings)>>()? {
+                self.parts.files.entry(folder).and_modify(|file| file.strings = strings);
+            }
         }
         from.finish()?;
         Ok(())

@@ -3,12 +3,15 @@
 use crate::cells::Amount;
 use crate::days::TradingDay;
 use crate::file::{self, EventRange};
+use crate::long_ids::Strings;
 use crate::parts::File;
 use crate::record_builder::{RecordBuilder, some};
 use crate::records::{Balance, OpenOrder, Position, Queue, StatePosition};
 use crate::table::TableData;
 use exchange::{Exchange, Replica};
 use follower::EventPosition;
+use persist::Bytes;
+use wire::ClOrdId;
 use wire::event::OrderView;
 use wire::terms::Side;
 use wire::{Nanos, Outbound};
@@ -27,7 +30,7 @@ pub fn files(
     let day = day.date;
     let next = replica.outbound();
     let upto = EventPosition { outbound: Outbound(next.0.saturating_sub(1)), cause: at };
-    let mut balances = TableData::of::<Balance>();
+    let mut balances = TableData::of::<Balance>().with_strings(strings(exchange));
     // Both are in the order of the accounts' numbers.
     let mut opened = exchange.opened_accounts().peekable();
     for (account, currency, cash) in exchange.cash_balances() {
@@ -75,8 +78,13 @@ pub fn files(
     tables.into_iter().map(write).collect()
 }
 
+fn strings(exchange: &Exchange) -> Strings {
+    let with_key = |string: &str| Some((ClOrdId::key_of(string.as_bytes()).ok()?, Bytes(string.into())));
+    exchange.long_ids().filter_map(with_key).collect()
+}
+
 fn books(exchange: &Exchange, time: Nanos, log: StatePosition) -> TableData {
-    let mut table = TableData::of::<OpenOrder>();
+    let mut table = TableData::of::<OpenOrder>().with_strings(strings(exchange));
     for known in exchange.instruments() {
         let terms = known.terms;
         let (id, decimals) = (terms.instrument, terms.price_decimals);

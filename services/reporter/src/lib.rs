@@ -31,6 +31,7 @@ pub mod days;
 mod directory;
 pub mod end_of_day;
 pub mod file;
+mod long_ids;
 pub mod parts;
 pub mod record_builder;
 pub mod records;

@@ -15,6 +15,7 @@
 
 use crate::days::{TradingDay, TradingDays};
 use crate::file::{self, EventRange};
+use crate::long_ids::{LongIds, Strings};
 use crate::records::{Order, Record, Trade, Transfer};
 use crate::table::{Row, TableData};
 use bytes::Bytes;
@@ -186,18 +187,20 @@ impl FileRows {
             _ => unreachable!("a file has the records of its table"),
         }
     }
+}
 
+impl GrowingFile {
     /// Makes the file.
     fn file(&self, folder: &Folder, range: EventRange) -> File {
-        fn table<R: Row>(rows: &[R]) -> TableData {
-            let mut table = TableData::of::<R>();
+        fn table<R: Row>(rows: &[R], strings: &Strings) -> TableData {
+            let mut table = TableData::of::<R>().with_strings(strings.clone());
             rows.iter().for_each(|row| table.push(row));
             table
         }
-        let table = match self {
-            Self::Trades(rows) => table(rows),
-            Self::Orders(rows) => table(rows),
-            Self::Transfers(rows) => table(rows),
+        let table = match &self.rows {
+            FileRows::Trades(rows) => table(rows, &self.strings),
+            FileRows::Orders(rows) => table(rows, &self.strings),
+            FileRows::Transfers(rows) => table(rows, &self.strings),
         };
         let bytes = file::write(&table, range).expect("a table has the columns of its rows");
         File { path: format!("{folder}/{:020}.parquet", range.from.0), bytes: bytes.into() }
@@ -208,6 +211,7 @@ impl FileRows {
 #[derive(Clone, Debug)]
 pub(crate) struct GrowingFile {
     pub(crate) rows: FileRows,
+    pub(crate) strings: Strings,
     /// Whether it has records that were not written and not requested.
     pub(crate) changed: bool,
     /// Whether it is to be written.
@@ -220,7 +224,7 @@ enum Work {
     /// The requested files of the present part.
     PresentPart,
     /// The last changes of a complete part, and the events that it covers.
-    CompletePart(EventRange, VecDeque<(Folder, FileRows)>),
+    CompletePart(EventRange, VecDeque<(Folder, GrowingFile)>),
     EndOfDay {
         day: TradingDay,
         upto: Position,
@@ -263,6 +267,7 @@ pub struct PartWriter {
     pub(crate) rows: usize,
     work: VecDeque<Work>,
     task: Option<Task>,
+    pub(crate) long_ids: LongIds,
 }
 
 impl PartWriter {
@@ -286,6 +291,7 @@ impl PartWriter {
             rows: 0,
             work: VecDeque::new(),
             task: None,
+            long_ids: LongIds::default(),
         }
     }
 
@@ -339,9 +345,15 @@ impl PartWriter {
         };
         let Some(day) = self.day.filter(|_| self.place.outbound >= self.from) else { return };
         let file = self.files.entry(Folder { table, day: day.date, symbol });
-        let new = || GrowingFile { rows: FileRows::of(record), changed: true, requested: false };
+        let new = || GrowingFile {
+            rows: FileRows::of(record),
+            strings: Strings::new(),
+            changed: true,
+            requested: false,
+        };
         let file = file.or_insert_with(new);
         file.rows.push(record);
+        self.long_ids.copy(record, &mut file.strings);
         file.changed = true;
         self.rows += 1;
     }
@@ -400,7 +412,7 @@ impl PartWriter {
                         let file = self.files.get_mut(&folder)?;
                         (file.changed, file.requested) = (false, false);
                         day = Some(folder.day);
-                        Some(file.rows.file(&folder, range))
+                        Some(file.file(&folder, range))
                     };
                     next.into_iter().filter_map(make).collect()
                 }
@@ -408,7 +420,7 @@ impl PartWriter {
                     covered = *range;
                     day = files.front().map(|(folder, _)| folder.day);
                     let next = files.drain(..files.len().min(FILES_PER_TASK));
-                    next.map(|(folder, rows)| rows.file(&folder, *range)).collect()
+                    next.map(|(folder, file)| file.file(&folder, *range)).collect()
                 }
             };
             if files.is_empty() {
@@ -434,7 +446,7 @@ impl PartWriter {
         assert!(self.is_past_written(), "no part is shorter than what was written of it");
         let unwritten =
             std::mem::take(&mut self.files).into_iter().filter(|(_, file)| file.changed || file.requested);
-        let unwritten = unwritten.map(|(folder, file)| (folder, file.rows)).collect();
+        let unwritten = unwritten.collect();
         let range = self.range();
         self.rows = 0;
         self.from = self.place.outbound.next();
@@ -500,7 +512,12 @@ mod tests {
             day: Date::of(Nanos(0)),
             symbol: Some(Symbol::new(format!("S{number}").as_bytes()).unwrap()),
         };
-        let growing = || GrowingFile { rows: FileRows::Orders(Vec::new()), changed: false, requested: true };
+        let growing = || GrowingFile {
+            rows: FileRows::Orders(Vec::new()),
+            strings: Strings::new(),
+            changed: false,
+            requested: true,
+        };
         let mut files: BTreeMap<_, _> = (0..5 * FILES_PER_TASK - 3).map(|n| (folder(n), growing())).collect();
         let (mut last, mut written) = (None, BTreeSet::new());
         for _ in 0..5 {

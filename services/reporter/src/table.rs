@@ -1,7 +1,11 @@
 //! A table in memory, column by column.
 
+use crate::long_ids::Strings;
+use persist::Bytes;
 use std::fmt::Display;
 use std::slice::IterMut;
+use std::sync::Arc;
+use wire::ClOrdId;
 
 /// The last column of every table. It has the values of a row that do not fit their columns, as a JSON object by column name.
 const EXACT: &str = "exact";
@@ -70,6 +74,7 @@ pub struct Column {
     pub(crate) present: Vec<i16>,
     /// The member of [`EXACT`] for the last value, if that did not fit. It is taken when the row is complete.
     exact: Option<String>,
+    strings: Arc<Strings>,
 }
 
 impl Column {
@@ -80,7 +85,7 @@ impl Column {
             ColumnType::Text => Values::Texts { bytes: Vec::new(), ends: Vec::new() },
             ColumnType::Flag => Values::Flags(Vec::new()),
         };
-        Self { schema, values, present: Vec::new(), exact: None }
+        Self { schema, values, present: Vec::new(), exact: None, strings: Arc::default() }
     }
 
     fn mismatch(&self) -> ! {
@@ -117,6 +122,14 @@ impl Column {
         let Values::Texts { bytes, ends } = &mut self.values else { self.mismatch() };
         bytes.extend(text.iter().map(|byte| if (b' '..=b'~').contains(byte) { *byte } else { b'?' }));
         ends.push(bytes.len());
+    }
+
+    /// An id, or the name of an account.
+    pub(crate) fn id(&mut self, key: ClOrdId) {
+        match self.strings.get(&key).map(|Bytes(string)| String::from_utf8_lossy(string).into_owned()) {
+            Some(string) => self.unicode(&string),
+            None => self.text(key.text().as_bytes()),
+        }
     }
 
     pub(crate) fn unicode(&mut self, text: &str) {
@@ -189,6 +202,13 @@ impl TableData {
     #[must_use]
     pub fn of<R: Row>() -> Self {
         Self { columns: schema::<R>().into_iter().map(Column::new).collect(), rows: 0 }
+    }
+
+    /// Sets the strings of the keys in its rows.
+    pub(crate) fn with_strings(mut self, strings: Strings) -> Self {
+        let strings = Arc::new(strings);
+        self.columns.iter_mut().for_each(|column| column.strings = Arc::clone(&strings));
+        self
     }
 
     /// Appends a row.

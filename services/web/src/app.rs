@@ -30,6 +30,8 @@ pub(crate) struct App {
     pub(crate) keys: ApiKeys,
     /// `None` if this node accepts no orders.
     pub(crate) router: Option<OrderRouter>,
+    /// `None` if customers cannot deposit and withdraw here.
+    pub(crate) payments: Option<crate::api::funding::Payments>,
     pub(crate) answered: AnsweredOrders,
     pub(crate) probes: crate::api::wallet::position::Probes,
     /// The coordinators that have polled lately.

@@ -53,6 +53,7 @@ impl Persist for LogKey {
             Self::Postings(participant) => (8_u8, participant).save(to),
             Self::Details => 9_u8.save(to),
             Self::Audit => 10_u8.save(to),
+            Self::OrderIds => 11_u8.save(to),
         }
     }
 
@@ -69,6 +70,7 @@ impl Persist for LogKey {
             8 => Self::Postings(from.read()?),
             9 => Self::Details,
             10 => Self::Audit,
+            11 => Self::OrderIds,
             _ => return Err(wrong),
         })
     }
@@ -167,6 +169,9 @@ impl ExchangeState {
         self.ledger.by_owner.save(to);
         self.ledger.house.save(to);
         self.directory.save(to);
+        self.wallet.custodians.save(to);
+        self.wallet.long_names.save(to);
+        self.has_any_ids.save(to);
     }
 
     /// The part that checkpoints with short postings have too.
@@ -233,6 +238,7 @@ impl ExchangeState {
             (self.keyring, self.serves_customers) = from.read()?;
             (self.ledger.markets, self.ledger.by_owner) = from.read()?;
             (self.ledger.house, self.directory) = from.read()?;
+            (self.wallet.custodians, self.wallet.long_names, self.has_any_ids) = from.read()?;
         }
         ensure!(self.serves_customers || !needs_customers, "it does not have the past of all API keys");
         from.finish()?;

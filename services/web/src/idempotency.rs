@@ -5,6 +5,7 @@
 //! after a restart. [`ExecutedRequests`] has what each request did, whatever it was for.
 
 use crate::api::{Code, Problem};
+use crate::order_ids::LongId;
 use crate::state::ExchangeState;
 use axum::http::{HeaderMap, StatusCode};
 use idempotency_key::{Refusal, Rules, repeated};
@@ -23,9 +24,9 @@ const RULES: Rules = Rules { longest: 128, in_progress: 409 };
 pub(crate) struct IdempotencyKey {
     /// The key without quotes.
     pub(crate) text: String,
-    /// The ClOrdIDs of orders with this key: the one for exchanges that know long ids, the one for others, and
-    /// what a node of an earlier release makes of the key. A short key has the same three times.
-    pub(crate) cl_ord_ids: [ClOrdId; 3],
+    /// The ClOrdIDs of orders with this key: the one for exchanges that know any id, the one for those that know long
+    /// ids, the one for others, and what a node of an earlier release makes of the key. A short key has the same four times.
+    pub(crate) cl_ord_ids: [ClOrdId; 4],
 }
 
 impl IdempotencyKey {
@@ -37,20 +38,27 @@ impl IdempotencyKey {
 
     /// The key with this text; `None` if it has invalid characters.
     pub(crate) fn new(text: &str) -> Option<Self> {
-        RULES.allow(text).then(|| {
+        ClOrdId::key_of(text.as_bytes()).ok().map(|key| {
             let plain = ClOrdId::new(text.as_bytes()).ok();
             let hashed = cl_ord_id_of(blake3::hash(text.as_bytes()));
             let unmarked = plain.filter(|_| !looks_like_uuid(text.as_bytes()));
             let printable = encode_uuid(text).or(unmarked).unwrap_or(hashed);
             let long = ClOrdId::encode(text.as_bytes()).ok().filter(ClOrdId::is_encoded);
-            let cl_ord_ids = [long.unwrap_or(printable), printable, plain.unwrap_or(hashed)];
+            let is_attached = wire::strings::is_attached(text.as_bytes());
+            let long = long.unwrap_or(printable);
+            let cl_ord_ids = [if is_attached { key } else { long }, long, printable, plain.unwrap_or(hashed)];
             Self { text: text.to_owned(), cl_ord_ids }
         })
     }
 
+    /// The string that must travel with this one of its ClOrdIDs.
+    pub(crate) fn string_beside(&self, cl_ord_id: ClOrdId) -> Option<LongId> {
+        (cl_ord_id.is_hashed() && cl_ord_id == self.cl_ord_ids[0]).then(|| LongId::new(&self.text))
+    }
+
     /// The ClOrdID of a request with this key.
     pub(crate) fn cl_ord_id(&self, state: &ExchangeState) -> ClOrdId {
-        self.cl_ord_ids[usize::from(!state.has_long_ids)]
+        self.cl_ord_ids[if state.has_any_ids { 0 } else { 1 + usize::from(!state.has_long_ids) }]
     }
 }
 
@@ -101,7 +109,7 @@ fn format_uuid(value: u128) -> String {
     parts.join("-")
 }
 
-/// The texts of keys whose ClOrdIDs are hashes. Other web nodes, and this one after a restart, show the hash.
+/// The strings of the latest keys whose ClOrdIDs are hashes. Before rules 6 the log does not have them.
 #[derive(Debug, Default)]
 pub(crate) struct HashedKeys(Mutex<(BTreeMap<ClOrdId, String>, VecDeque<ClOrdId>)>);
 
@@ -110,13 +118,13 @@ const MAX_HASHED_KEYS: usize = 1 << 16;
 
 impl HashedKeys {
     /// Remembers the text of a key if its ClOrdID does not show it.
-    pub(crate) fn remember(&self, cl_ord_id: ClOrdId, key: &IdempotencyKey) {
-        if text_of(cl_ord_id) == key.text {
+    pub(crate) fn remember(&self, cl_ord_id: ClOrdId, text: &str) {
+        if text_of(cl_ord_id) == text {
             return;
         }
         let mut keys = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let (texts, order) = &mut *keys;
-        if texts.insert(cl_ord_id, key.text.clone()).is_none() {
+        if texts.insert(cl_ord_id, text.to_owned()).is_none() {
             order.push_back(cl_ord_id);
         }
         if order.len() > MAX_HASHED_KEYS
@@ -126,14 +134,14 @@ impl HashedKeys {
         }
     }
 
-    /// The key that a ClOrdID stands for.
-    pub(crate) fn text(&self, cl_ord_id: ClOrdId) -> String {
-        let keys = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        keys.0.get(&cl_ord_id).cloned().unwrap_or_else(|| text_of(cl_ord_id))
+    /// The key that a ClOrdID stands for, if it is remembered.
+    pub(crate) fn get(&self, cl_ord_id: ClOrdId) -> Option<String> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).0.get(&cl_ord_id).cloned()
     }
 }
 
-fn text_of(cl_ord_id: ClOrdId) -> String {
+/// The key that a ClOrdID shows by itself.
+pub(crate) fn text_of(cl_ord_id: ClOrdId) -> String {
     decode_uuid(cl_ord_id.as_bytes()).unwrap_or_else(|| cl_ord_id.text().to_string())
 }
 
@@ -237,13 +245,13 @@ mod tests {
     use super::*;
 
     fn cl_ord_id(key: &str) -> Option<ClOrdId> {
-        IdempotencyKey::new(key).map(|key| key.cl_ord_ids[0])
+        IdempotencyKey::new(key).map(|key| key.cl_ord_ids[1])
     }
 
     #[test]
     fn a_short_key_is_the_cl_ord_id_itself() {
         assert_eq!(cl_ord_id("order-1").map(|id| id.to_string()).as_deref(), Some("order-1"));
-        assert_eq!([cl_ord_id(""), cl_ord_id("a b"), cl_ord_id(&"x".repeat(129))], [None; 3]);
+        assert_eq!([cl_ord_id(""), cl_ord_id("a\tb"), cl_ord_id(&"x".repeat(129))], [None; 3]);
     }
 
     #[test]
@@ -262,14 +270,14 @@ mod tests {
         for (at, text) in keys.iter().enumerate() {
             let key = IdempotencyKey::new(text).expect("valid");
             if at < 3 {
-                assert_eq!(text_of(key.cl_ord_ids[1]), *text, "without any memory");
+                assert_eq!(text_of(key.cl_ord_ids[2]), *text, "without any memory");
             }
             for cl_ord_id in key.cl_ord_ids {
-                known.remember(cl_ord_id, &key);
-                assert_eq!(known.text(cl_ord_id), *text);
+                known.remember(cl_ord_id, text);
+                assert_eq!(known.get(cl_ord_id).unwrap_or_else(|| text_of(cl_ord_id)), *text);
             }
         }
-        let shown = |key| HashedKeys::default().text(cl_ord_id(key).expect("valid"));
+        let shown = |key| text_of(cl_ord_id(key).expect("valid"));
         assert_eq!([3, 4].map(|at| shown(keys[at])), [3, 4].map(|at| keys[at].to_owned()), "long ids");
         assert!(shown(keys[7]).len() == ClOrdId::MAX);
     }

@@ -251,7 +251,7 @@ impl Order {
         let average = ({ view.cum } > Qty(0)).then(|| average_price(view.notional, view.cum, decimals.price));
         Self {
             id: { view.order }.to_string(),
-            client_order_id: state.hashed_keys.text(entered_as),
+            client_order_id: state.client_order_id(view.order, entered_as),
             creation_time: millis(since),
             symbol,
             side: terms.side.into(),

@@ -55,6 +55,7 @@ mod listing;
 mod market_buys;
 mod markets;
 mod node;
+mod order_ids;
 mod pending;
 mod rate_limit;
 mod rebuild;

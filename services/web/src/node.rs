@@ -87,6 +87,8 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     let router = router.transpose()?;
     let conflator = FeedConflator::new(&state, *clock);
     let nodes = Arc::<Nodes>::default();
+    let payments = configuration.extensions.payments.as_ref().filter(|_| keys.trusted.is_some());
+    let payments = payments.map(api::funding::Payments::open).transpose()?;
     // The public server knows no keys.
     let app = |keys: ApiKeys, router: Option<OrderRouter>| {
         Arc::new(App {
@@ -97,6 +99,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
             channels: Arc::clone(&channels),
             by_address: RateLimiter::new(configuration.web.max_rate),
             by_key: RateLimiter::new(configuration.web.max_key_rate),
+            payments: payments.clone(),
             answered: AnsweredOrders::default(),
             probes: api::wallet::position::Probes::default(),
             shares: Default::default(),

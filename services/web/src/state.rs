@@ -64,6 +64,8 @@ pub struct ExchangeState {
     /// Whether new orders have such ClOrdIDs. Since a key must have the same ClOrdID at every web node, this
     /// begins with a trading day.
     pub(crate) has_long_ids: bool,
+    /// The same for the ids of rules 6, which travel beside their keys.
+    pub(crate) has_any_ids: bool,
 }
 
 /// What a trader's request did.
@@ -147,6 +149,7 @@ impl ExchangeState {
             hashed_keys: Arc::default(),
             knows_long_ids: false,
             has_long_ids: false,
+            has_any_ids: false,
         }
     }
 
@@ -205,6 +208,7 @@ impl ExchangeState {
             Outcome::Opened { session, order } => {
                 self.by_session.insert((session, order.order));
                 self.by_account.insert((order.account, order.order));
+                self.record_client_order_id(event, &order);
             }
             Outcome::Done { session, after, .. } => self.close(event.header(), session, &after),
             // A replace can leave nothing open too.
@@ -284,8 +288,11 @@ impl ExchangeState {
             EventData::RulesActivated(body) => {
                 self.knows_long_ids = { body.rules }.allows_long_ids();
                 self.has_long_ids |= self.knows_long_ids && self.orders.instruments().next().is_none();
+                self.has_any_ids |=
+                    { body.rules }.has_ledger_batches() && self.orders.instruments().next().is_none();
             }
             EventData::DayEnded(_) => {
+                self.has_any_ids = self.has_rules_6();
                 self.has_long_ids = self.knows_long_ids;
                 let orders = &self.orders;
                 let is_open = |order| orders.order(order).is_some_and(|order| !order.done);

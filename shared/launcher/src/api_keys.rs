@@ -31,7 +31,9 @@ fn entries(node: &NodeEntry) -> BTreeMap<String, Entry> {
 impl ApiKey {
     /// Writes a file with this key, and with the node's own session if it has one. Only its owner can read it.
     pub fn write(&self, name: &str, own: Option<&Self>, path: &Path) -> anyhow::Result<()> {
-        let entry = |name, key: &Self| format!("[{name}]\ncomp_id = \"{}\"\ntoken = \"{}\"\n", key.comp_id, key.token);
+        let entry = |name, key: &Self| {
+            format!("[{name}]\ncomp_id = \"{}\"\ntoken = \"{}\"\n", key.comp_id, key.token)
+        };
         let own = own.map(|own| format!("\n{}trusted = true\n", entry("node", own)));
         let text = entry(name, self) + own.unwrap_or_default().as_str();
         anyhow::Context::with_context(secrets::write(path, &text), || {

@@ -172,7 +172,8 @@ impl LocalPlan {
         std::fs::write(&path, self.text()?).with_context(|| format!("cannot write {}", path.display()))?;
         for n in 1..=self.webs {
             let key = ApiKey { comp_id: format!("WEB{n}"), token: token_of(n) };
-            let own = self.admin.then(|| ApiKey { comp_id: format!("NODE{n}"), token: token_of(OWN_SESSIONS + n) });
+            let own =
+                self.admin.then(|| ApiKey { comp_id: format!("NODE{n}"), token: token_of(OWN_SESSIONS + n) });
             key.write(&format!("web-{n}"), own.as_ref(), &directory.join(keys_of(n)))?;
         }
         Ok(path)

@@ -1,6 +1,7 @@
 //! What operators do, in words: with names and decimal amounts. For the audit trail, for an operator who approves, and for the console.
 
 use fix::amount::format as decimal;
+use wire::batch::LedgerRights;
 use wire::batch::NamedAccount;
 use wire::customers::SessionLogin;
 use wire::keys::{ApiKey, TokenHash, Trusted};
@@ -76,11 +77,9 @@ pub fn describe_event(event: &Event<'_>, names: &dyn Names) -> Option<(String, O
         }
         EventData::TradingChanged(body) => (say.trading(body.participant, body.trading), body.act),
         EventData::VerificationChanged(body) => {
-            let text = match (say.attached.value(), say.attached.get(AttachmentKind::LedgerRights)) {
+            let text = match (say.attached.value(), say.attached.value::<LedgerRights>()) {
                 (Some(FeeTier(tier)), _) => say.tier(body.participant, tier),
-                (None, Some(_)) => {
-                    format!("set the rights of {} in the ledger", say.participant(body.participant))
-                }
+                (None, Some(rights)) => format!("give {} {rights}", say.participant(body.participant)),
                 (None, None) => say.verification(body.participant, body.verification),
             };
             (text, body.act)

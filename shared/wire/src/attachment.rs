@@ -131,6 +131,8 @@ pub enum AttachmentKind {
     SessionLogin = 0xAB,
     /// [`Receipt`](crate::customers::Receipt).
     Receipt = 0xAC,
+    /// [`Custodian`](crate::batch::Custodian).
+    Custodian = 0xAD,
 }
 
 /// An attachment with a fixed layout.

@@ -3,7 +3,7 @@
 use super::answers::{Refusal, Request, of_leg};
 use crate::exchange::Exchange;
 use crate::limits::MAX_MONEY;
-use wire::batch::{NO_HIGHEST, NO_LOWEST, RefusalDetail};
+use wire::batch::{Action, LedgerRights, NO_HIGHEST, NO_LOWEST, RefusalDetail};
 use wire::command::{AccountStatus, AmountRule, Overdraft};
 use wire::event::RejectReason;
 use wire::keys::Scopes;
@@ -16,6 +16,8 @@ pub(super) struct Payer {
     overdraft: Overdraft,
     /// A repair books money that has gone already.
     is_forced: bool,
+    /// A custodian takes the money, and cannot use the owner's credit.
+    pub(super) is_foreign: bool,
 }
 
 impl Exchange {
@@ -23,21 +25,36 @@ impl Exchange {
         self.accounts.currency(currency).map(|_| ()).ok_or(RejectReason::UnknownCurrency)
     }
 
-    /// The account that pays: one of the participant's. The refusal names the cluster where it is now, if it has moved.
+    /// The account that pays: one of the participant's, unless that is a custodian. The refusal names the cluster where it is now, if it has moved.
     pub(super) fn find_payer(&self, name: &AccountName, request: &Request<'_>) -> Result<Payer, Refusal> {
         let account = self.find_account(name).ok_or(RejectReason::UnknownAccount)?;
         let terms = self.accounts.terms(account).ok_or(RejectReason::UnknownAccount)?;
-        if terms.participant != request.participant {
-            return Err(RejectReason::AccountNotPermitted.into());
+        let is_foreign = terms.participant != request.participant;
+        if is_foreign {
+            self.check_custody(terms.overdraft, request)?;
         }
         let is_forced = request.rebook.is_some();
         if terms.status == AccountStatus::Open || is_forced {
-            return Ok(Payer { account, overdraft: terms.overdraft, is_forced });
+            return Ok(Payer { account, overdraft: terms.overdraft, is_forced, is_foreign });
         }
         Err(match self.ledger.moved.get(&account) {
             Some(&moved_to) => Refusal { moved_to, ..RejectReason::AccountMoved.into() },
             None => RejectReason::AccountStatus.into(),
         })
+    }
+
+    /// Whether a request may pay from another participant's account. Accounts that clear money or stand for clusters are their owner's alone.
+    #[cold]
+    fn check_custody(&self, overdraft: Overdraft, request: &Request<'_>) -> Result<(), Refusal> {
+        let is_plain = !matches!(request.operation.action, Action::Remit(_)) && request.rebook.is_none();
+        let is_custodian = self.ledger.settings.has_right(request.participant, LedgerRights::CUSTODY);
+        if !is_custodian || !is_plain || overdraft == Overdraft::Allowed {
+            Err(RejectReason::AccountNotPermitted.into())
+        } else if !request.sender.scopes.includes(Scopes::WITHDRAW) {
+            Err(RefusalDetail::KeyNotPermitted.into())
+        } else {
+            Ok(())
+        }
     }
 
     /// The account that receives a transfer.
@@ -90,6 +107,7 @@ impl Exchange {
         let available = self.accounts.cash(payer.account, currency).available.0;
         let lowest = match self.ledger.settings.bounds.get(&(payer.account, currency)) {
             _ if payer.is_forced => -MAX_MONEY.0,
+            Some(bounds) if payer.is_foreign => bounds.lowest.0.max(0),
             Some(bounds) if bounds.lowest != NO_LOWEST => bounds.lowest.0,
             _ if payer.overdraft == Overdraft::Allowed => -MAX_MONEY.0,
             _ => 0,

@@ -75,7 +75,8 @@ impl Exchange {
     /// Credit limits that the participant has given stay.
     pub(crate) fn set_ledger_rights(&mut self, command: &SetLedgerRights, context: &mut CommandContext<'_>) {
         let SetLedgerRights { participant, rights, act, .. } = *command;
-        let is_valid = rights.bits & !(LedgerRights::CREDIT | LedgerRights::COORDINATE) == 0;
+        let is_valid =
+            rights.bits & !(LedgerRights::CREDIT | LedgerRights::COORDINATE | LedgerRights::CUSTODY) == 0;
         let reason = match self.accounts.participant(participant) {
             _ if !is_valid || !self.rules.has_ledger_batches() => RejectReason::OutOfRange,
             None => RejectReason::UnknownParticipant,

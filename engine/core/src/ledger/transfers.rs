@@ -7,7 +7,7 @@ use super::{HOUSE_ACCOUNTS, Hold, HoldKind, is_valid_name, strings};
 use crate::exchange::{CommandContext, Exchange};
 use crate::limits::MAX_MONEY;
 use wire::batch::{
-    ForwardStep, Label, Leg, Legs, MAX_BATCH_LEGS, Open, Partner, RefusalDetail, Resolve, Transfer,
+    Custodian, ForwardStep, Label, Leg, Legs, MAX_BATCH_LEGS, Open, Partner, RefusalDetail, Resolve, Transfer,
 };
 use wire::command::{AmountRule, HoldAction, TransferMode};
 use wire::customers::owner_in_name;
@@ -117,6 +117,7 @@ impl Exchange {
         if is_hold && !self.ledger.holds.shares().has_room(request.participant) {
             return Err(RejectReason::BookFull.into());
         }
+        let custodian = payer.is_foreign.then_some(Custodian { participant: request.participant });
         let withheld = if is_hold { amount.0 } else { 0 };
         let payer = self.change_cash(debit, currency, -amount.0, withheld);
         let payee = self.change_cash(credit, currency, amount.0 - withheld, 0);
@@ -146,7 +147,9 @@ impl Exchange {
             expires,
             reference,
         };
-        self.answer_request(context, (request, Answer::Executed), Some(credit), &body, |_| {});
+        self.answer_request(context, (request, Answer::Executed), Some(credit), &body, |to| {
+            custodian.iter().for_each(|custodian| to.add(custodian));
+        });
         if !is_hold {
             self.forward_transfer(request, (credit, currency, amount), label, context);
         }
@@ -263,8 +266,12 @@ impl Exchange {
             credit_available: payee.available,
         };
         let string = self.ledger.strings.release((participant, id));
+        let is_foreign = self.accounts.terms(debit).is_some_and(|terms| terms.participant != participant);
         let details = |to: &mut AttachmentBuffer| {
             add_label(to, label);
+            if is_foreign {
+                to.add(&Custodian { participant });
+            }
             string.iter().for_each(|string| _ = to.add_string(string.as_bytes()));
         };
         match request {

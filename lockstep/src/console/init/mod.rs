@@ -132,7 +132,10 @@ pub(crate) fn write(path: &Path, cluster: NewCluster<'_>) -> anyhow::Result<Conf
     };
     file.write_all(text.as_bytes()).with_context(|| format!("cannot write {shown}"))?;
     if cluster.has_web_node() {
-        let key = |comp_id: &str| ApiKey { comp_id: comp_id.to_owned(), token: format!("{:032x}", rand::rng().random::<u128>()) };
+        let key = |comp_id: &str| ApiKey {
+            comp_id: comp_id.to_owned(),
+            token: format!("{:032x}", rand::rng().random::<u128>()),
+        };
         key(KEY_COMP_ID).write(KEY_NAME, Some(&key(NODE_COMP_ID)), &keys)?;
     }
     Ok(configuration)
@@ -262,7 +265,11 @@ fn text(cluster: NewCluster<'_>, keys_file: &str, mut ports: PortChooser) -> any
             "gateway" => writeln!(text, "fix = \"{address}:{}\" # where clients connect", port(FIX_PORT))?,
             "web" => {
                 writeln!(text, "api = \"{address}:{}\" # the page, HTTP and WebSocket", port(HTTP_PORT))?;
-                writeln!(text, "admin = \"127.0.0.1:{}\" # the operators' page and API: docs/ADMIN.md", port(ADMIN_PORT))?;
+                writeln!(
+                    text,
+                    "admin = \"127.0.0.1:{}\" # the operators' page and API: docs/ADMIN.md",
+                    port(ADMIN_PORT)
+                )?;
                 writeln!(text, "keys = {}", toml::Value::from(keys_file))?;
             }
             _ => {}
@@ -283,7 +290,9 @@ fn text(cluster: NewCluster<'_>, keys_file: &str, mut ports: PortChooser) -> any
     }
     let market: &[&str] = match (cluster.is_wallet, cluster.has_web_node()) {
         (true, _) => &[include_str!("wallet.toml"), include_str!("web_node.toml")],
-        (false, true) => &[include_str!("exchange.toml"), include_str!("web_customer.toml"), include_str!("web_node.toml")],
+        (false, true) => {
+            &[include_str!("exchange.toml"), include_str!("web_customer.toml"), include_str!("web_node.toml")]
+        }
         (false, false) => &[include_str!("exchange.toml")],
     };
     write!(text, "\n{}", market.join("\n"))?;

@@ -30,7 +30,7 @@ impl FromStr for Account {
                 .map(|number| Self::Number(AccountId(number)))
                 .map_err(|_| "no account has such a large number".to_owned());
         }
-        AccountName::encode(text.as_bytes()).map(Self::Name).map_err(|error| format!("the name {error}"))
+        AccountName::key_of(text.as_bytes()).map(Self::Name).map_err(|error| format!("the name {error}"))
     }
 }
 
@@ -127,12 +127,17 @@ pub(crate) struct LedgerRightsArgs {
     /// It may open transit accounts, whose names begin with `to-`. For the participant of the coordinators.
     #[arg(long)]
     coordinate: bool,
+    /// It may pay from the accounts of all other participants, and read them. For the participant of the payment service.
+    #[arg(long)]
+    custody: bool,
 }
 
 impl ToCommands for LedgerRightsArgs {
     fn commands(&self, _: &Configuration, act: OperatorAction) -> anyhow::Result<Vec<AdminCommand>> {
         let bit = |is_granted, bit| if is_granted { bit } else { 0 };
-        let bits = bit(self.credit, LedgerRights::CREDIT) | bit(self.coordinate, LedgerRights::COORDINATE);
+        let bits = bit(self.credit, LedgerRights::CREDIT)
+            | bit(self.coordinate, LedgerRights::COORDINATE)
+            | bit(self.custody, LedgerRights::CUSTODY);
         let (participant, rights) = (ParticipantId(self.participant), LedgerRights { bits });
         Ok(vec![AdminCommand::of_extra(&SetLedgerRights { participant, rights, reserved: [0; 3], act })])
     }

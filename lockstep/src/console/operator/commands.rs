@@ -391,7 +391,7 @@ impl ToCommands for CancelArgs {
     ) -> anyhow::Result<Vec<AdminCommand>> {
         let session = |comp_id: &String| session(configuration, comp_id);
         if let (Some(comp_id), Some(order)) = (&self.session, &self.order) {
-            let cl_ord_id = ClOrdId::encode(order.as_bytes()).context("the order's name")?;
+            let cl_ord_id = ClOrdId::key_of(order.as_bytes()).context("the order's name")?;
             return Ok(vec![AdminCommand::of(&CancelFor { session: session(comp_id)?, cl_ord_id, act })]);
         }
         let (scope, subject) = match self {

@@ -28,11 +28,11 @@ pub(crate) struct TransferArgs {
     /// An id for money, such as the bank's reference (rules 6). The command is executed once under it, so it can be repeated when its
     /// outcome is unknown. By default an id is generated and printed.
     #[arg(long, value_name = "ID", value_parser = id)]
-    id: Option<ClOrdId>,
+    id: Option<String>,
 }
 
-fn id(text: &str) -> Result<ClOrdId, String> {
-    ClOrdId::encode(text.as_bytes()).map_err(|error| format!("the id {error}"))
+fn id(text: &str) -> Result<String, String> {
+    ClOrdId::key_of(text.as_bytes()).map(|_| text.to_owned()).map_err(|error| format!("the id {error}"))
 }
 
 impl TransferArgs {
@@ -60,8 +60,11 @@ impl TransferArgs {
             let (amount, (account, mut attached)) =
                 (Money(parse(currency.decimals)?), self.account.in_command());
             let body = MoveMoney { account, currency: currency.id, direction, reserved: 0, amount, act };
-            if let Some(id) = self.id.map_or_else(|| generate_id(client, identity), |id| Ok(Some(id)))? {
-                attached.add(&MovementId { id });
+            if let Some(id) =
+                self.id.clone().map_or_else(|| generate_id(client, identity), |id| Ok(Some(id)))?
+            {
+                attached.add(&MovementId { id: ClOrdId::key_of(id.as_bytes())? });
+                attached.add_string(id.as_bytes());
             }
             return Ok(vec![AdminCommand::of(&body).with(attached.get())]);
         }
@@ -81,7 +84,7 @@ impl TransferArgs {
 }
 
 /// A new id; `None` if the cluster's rules have no such ids. It is printed before anything is sent, since the console may die after that.
-fn generate_id(client: &mut InstructionClient, identity: &Identity) -> anyhow::Result<Option<ClOrdId>> {
+fn generate_id(client: &mut InstructionClient, identity: &Identity) -> anyhow::Result<Option<String>> {
     let until = identity.hand_over.as_ref().map(|_| client.monitor.now().saturating_add(HAND_OVER_WAIT));
     while client.hot_supplement().is_none() && until.is_none_or(|until| client.monitor.now() < until) {
         client.receive("an engine that is hot", &mut |_| {})?;
@@ -94,7 +97,7 @@ fn generate_id(client: &mut InstructionClient, identity: &Identity) -> anyhow::R
         )?;
         return Ok(None);
     }
-    let id = id(&format!("{:020x}", rand::random::<u128>() >> 48)).map_err(anyhow::Error::msg)?;
+    let id = format!("{:020x}", rand::random::<u128>() >> 48);
     writeln!(out, "If the outcome is unknown, repeat this command with --id {id}")?;
     Ok(Some(id))
 }

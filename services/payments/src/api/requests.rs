@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 /// Orders of one checkout. Providers show each to the buyer.
 pub(super) const MOST_ORDERS: usize = 100;
 pub(super) const LONGEST_ID: usize = 64;
-pub(super) const LONGEST_ACCOUNT: usize = 45;
+pub(super) const LONGEST_ACCOUNT: usize = 128;
 /// These are within the provider's limits.
 pub(super) const LONGEST_NAME: usize = 250;
 pub(super) const LONGEST_EMAIL: usize = 254;
@@ -173,8 +173,12 @@ pub(super) fn currency(fields: &mut Fields) -> Result<Currency, Problem> {
 }
 
 fn account(name: &str, text: String) -> Result<String, Problem> {
-    let is_account = text.len() <= LONGEST_ACCOUNT && text.bytes().all(|b| (b' '..=b'~').contains(&b));
-    if is_account { Ok(text) } else { Err(Problem::field(name, "has up to 45 characters of ASCII")) }
+    let is_account = text.len() <= LONGEST_ACCOUNT && !text.contains(char::is_control);
+    if is_account {
+        Ok(text)
+    } else {
+        Err(Problem::field(name, "has up to 128 bytes, and no control characters"))
+    }
 }
 
 impl NewPayment {

@@ -1,6 +1,8 @@
 //! The OpenAPI description, generated from the request handlers.
 
-use super::{Format, account, bodies, fields, keys, market, order_list, orders, participant, wallet};
+use super::{
+    Format, account, bodies, fields, funding, keys, market, order_list, orders, participant, wallet,
+};
 use axum::http::HeaderMap;
 use axum::http::header::{CACHE_CONTROL, CONTENT_ENCODING, CONTENT_TYPE, VARY};
 use axum::response::{IntoResponse, Response};
@@ -23,6 +25,7 @@ use utoipa::{Modify, OpenApi as _};
         orders::batch, orders::cancel_all_after,
         participant::list, participant::cancel_all, participant::cancel, participant::turn_kill_switch,
         account::executions, account::movements, account::holdings, keys::list, keys::create, keys::revoke,
+        funding::show, funding::deposit, funding::show_deposit, funding::onboard, funding::withdraw, funding::show_withdrawal,
         wallet::singles::open, wallet::reads::accounts, wallet::reads::account, wallet::reads::history, wallet::reads::postings,
         wallet::singles::balance_transfer, wallet::singles::transfer_legs, wallet::reads::transfer, wallet::reads::holds,
         wallet::singles::hold, wallet::singles::post_hold, wallet::singles::void_hold, wallet::bulk::bulk,

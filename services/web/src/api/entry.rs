@@ -97,7 +97,7 @@ pub(super) fn read_key(
 ) -> Result<Option<IdempotencyKey>, Problem> {
     const NAME: &str = "clientOrderId";
     let Some(text) = fields.text(NAME)? else { return Ok(header) };
-    let wrong = || Problem::field(NAME, "clientOrderId has 1 to 128 characters of ASCII and no blanks");
+    let wrong = || Problem::field(NAME, "clientOrderId has 1 to 128 bytes, and no control characters");
     let key = IdempotencyKey::new(&text).ok_or_else(wrong)?;
     match header {
         Some(header) if header != key => {

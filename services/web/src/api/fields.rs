@@ -138,6 +138,11 @@ impl Fields {
         self.0.get(name).is_some_and(|value| !value.is_null())
     }
 
+    /// A field that is a string, which stays unread.
+    pub(crate) fn peek_text(&self, name: &str) -> Option<&str> {
+        self.0.get(name)?.as_str()
+    }
+
     /// A string in a field that is an object. It is not removed.
     pub(crate) fn peek(&self, object: &str, name: &str) -> Option<&str> {
         self.0.get(object)?.get(name)?.as_str()

@@ -189,6 +189,8 @@ impl FromRequestParts<Arc<App>> for Trader {
         let needed = match parts.uri.path().strip_prefix("/v1/wallet/") {
             _ if matches!(parts.method, Method::GET | Method::HEAD) => Scopes::READ,
             None if parts.uri.path().starts_with("/v1/keys") => Scopes::KEYS,
+            None if parts.uri.path() == "/v1/funding/deposits" => Scopes::TRANSFER,
+            None if parts.uri.path().starts_with("/v1/funding") => Scopes::WITHDRAW,
             None => Scopes::TRADE,
             // The engine knows which scope each operation needs, and who owns the account that receives.
             Some(_) => Scopes::TRANSFER,

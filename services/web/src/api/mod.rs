@@ -7,6 +7,7 @@ mod demo;
 mod description;
 mod entry;
 pub(crate) mod fields;
+pub(crate) mod funding;
 pub(crate) mod guard;
 pub(crate) mod keys;
 mod market;
@@ -77,6 +78,12 @@ pub(crate) fn private(app: &Arc<App>) -> Router {
         .route("/v1/participant/killSwitch", post(participant::turn_kill_switch))
         .route("/v1/keys", get(keys::list).post(keys::create))
         .route("/v1/keys/{id}", axum::routing::delete(keys::revoke))
+        .route("/v1/funding", get(funding::show))
+        .route("/v1/funding/deposits", post(funding::deposit))
+        .route("/v1/funding/deposits/{id}", get(funding::show_deposit))
+        .route("/v1/funding/onboarding", post(funding::onboard))
+        .route("/v1/funding/withdrawals", post(funding::withdraw))
+        .route("/v1/funding/withdrawals/{id}", get(funding::show_withdrawal))
         .route("/v1/execution", get(account::executions))
         .route("/v1/movement", get(account::movements))
         .route("/v1/account", get(account::holdings))

@@ -14,7 +14,7 @@ pub(crate) enum Subject {
     /// None that an earlier or later request could name.
     Nothing,
     /// The order that was or will be entered with one of these ClOrdIDs.
-    Order(SessionId, [ClOrdId; 3]),
+    Order(SessionId, [ClOrdId; 4]),
     /// Any order.
     All,
 }
@@ -125,7 +125,7 @@ mod tests {
     use futures_util::FutureExt;
 
     fn order(name: &str) -> Subject {
-        Subject::Order(SessionId(1), [ClOrdId::new(name.as_bytes()).expect("short"); 3])
+        Subject::Order(SessionId(1), [ClOrdId::new(name.as_bytes()).expect("short"); 4])
     }
 
     fn started(queue: &RequestQueue) -> Vec<u64> {

@@ -159,6 +159,7 @@ async fn place_order(
         });
         let request = ExchangeRequest {
             cl_ord_id,
+            string: key.as_ref().and_then(|key| key.string_beside(cl_ord_id)),
             instrument: terms.instrument,
             symbol,
             side: terms.side,
@@ -166,7 +167,7 @@ async fn place_order(
             kind,
         };
         if let Some(key) = &key {
-            app.hashed_keys.remember(cl_ord_id, key);
+            app.hashed_keys.remember(cl_ord_id, &key.text);
         }
         let json = Order::requested(terms, (cl_ord_id, account), &state);
         (
@@ -253,7 +254,7 @@ pub(super) async fn change(
     fields: Fields,
 ) -> Answered {
     let id = target.resolve(app, trader).await?;
-    let subject = Subject::Order(trader.session, [find_known(app, trader, id)?.entered_as; 3]);
+    let subject = Subject::Order(trader.session, [find_known(app, trader, id)?.entered_as; 4]);
     // A change repeats the terms that it does not change. So it must not overlap with one from another connection.
     app.changes.push(subject).run(change_known(app, trader, id, key, fields)).await
 }
@@ -316,6 +317,7 @@ async fn alter(
     let cl_ord_id = cl_ord_id_of(app, key);
     let request = ExchangeRequest {
         cl_ord_id,
+        string: key.and_then(|key| key.string_beside(cl_ord_id)),
         instrument: known.terms.instrument,
         symbol,
         side: known.terms.side,
@@ -382,8 +384,15 @@ pub(super) async fn mass_cancel(
     (instrument, symbol): (InstrumentId, Symbol),
 ) -> Result<u32, Problem> {
     let kind = RequestKind::CancelAll(scope);
-    let request =
-        ExchangeRequest { cl_ord_id, instrument, symbol, account: wire::AccountId(0), side: Side::Buy, kind };
+    let request = ExchangeRequest {
+        cl_ord_id,
+        string: None,
+        instrument,
+        symbol,
+        account: wire::AccountId(0),
+        side: Side::Buy,
+        kind,
+    };
     match send_request(app, (trader, owner_of_new_orders(app, trader).await?), request).await? {
         RequestOutcome::CancelledAll { orders, event } => {
             app.answered.record_event(event);
@@ -463,7 +472,7 @@ fn subject(app: &App, trader: Trader, fields: &Fields) -> Subject {
     }
     let known = |id| app.answered.find(&app.state(), trader.session, OrderId(id));
     match named("id").and_then(whole).map(known) {
-        Some(Some(known)) => Subject::Order(trader.session, [known.entered_as; 3]),
+        Some(Some(known)) => Subject::Order(trader.session, [known.entered_as; 4]),
         // The id may be that of an order whose answer is in flight.
         Some(None) => Subject::All,
         None if fields.has("cancelAll") => Subject::All,

@@ -49,6 +49,8 @@ pub(crate) enum LogKey {
     Details,
     /// [`AuditRecord`](crate::directory::AuditRecord)s.
     Audit,
+    /// The client order ids that 20 bytes cannot hold.
+    OrderIds,
 }
 
 impl LogKey {
@@ -66,6 +68,7 @@ impl LogKey {
             Self::ShortPostings(participant) => format!("postings-{participant}"),
             Self::Details => "details".to_owned(),
             Self::Audit => "audit".to_owned(),
+            Self::OrderIds => "ids-orders".to_owned(),
         }
     }
 }

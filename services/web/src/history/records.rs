@@ -1,6 +1,7 @@
 //! The records of the history. Their layout is private to this release: files with another one are written anew.
 
 use super::LogKey;
+use crate::order_ids::EnteredId;
 use crate::wallet::{Posting, ShortPosting};
 use market::Candle;
 use market::archived::TimedRecords;
@@ -99,6 +100,7 @@ impl LogKey {
             "orders" => (size_of::<FinishedOrder>(), offset_of!(FinishedOrder, ended)),
             "executions" => (size_of::<HistoricExecution>(), offset_of!(HistoricExecution, at)),
             "updates" => (size_of::<OrderUpdate>(), offset_of!(OrderUpdate, at)),
+            "ids" => (size_of::<EnteredId>(), offset_of!(EnteredId, at)),
             "movements" => (size_of::<AccountMovement>(), offset_of!(AccountMovement, at)),
             _ => return None,
         };
@@ -117,6 +119,7 @@ impl LogKey {
             Self::Postings(_) => size_of::<Posting>(),
             Self::ShortPostings(_) => size_of::<ShortPosting>(),
             Self::Details => 1,
+            Self::OrderIds => size_of::<EnteredId>(),
             Self::Audit => size_of::<crate::directory::AuditRecord>(),
         };
         len as u64

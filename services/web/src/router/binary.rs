@@ -72,7 +72,7 @@ impl OrderReports {
             ),
             _ => return,
         };
-        if let Ok(id) = ClOrdId::encode(&id) {
+        if let Ok(id) = ClOrdId::key_of(&id) {
             self.pending.resolve_reported(self.owner(owner), id, outcome);
         }
     }
@@ -93,7 +93,7 @@ impl OrderReports {
             open: report.open_quantity,
             average: AveragePrice::Of(report.notional),
         };
-        match (ClOrdId::encode(&report.request_id), &mut self.reporting) {
+        match (ClOrdId::key_of(&report.request_id), &mut self.reporting) {
             (Ok(id), _) if report.kind != ExecutionKind::Status => self.reporting = Some((id, order)),
             (_, Some((_, known))) if known.order == order.order => {
                 *known = OrderReport { at: known.at, ..order }
@@ -160,10 +160,11 @@ fn refusal(error: Error) -> Result<(String, bool), RequestError> {
 /// `None` for what only a FIX session sends.
 fn message(
     on_behalf_of: SessionId,
-    &ExchangeRequest { cl_ord_id, instrument, side, account, kind, .. }: &ExchangeRequest,
+    &ExchangeRequest { cl_ord_id, string, instrument, side, account, kind, .. }: &ExchangeRequest,
 ) -> Option<Request> {
     let text = |id: ClOrdId| id.text().as_bytes().into();
-    let (request_id, order_id) = (text(cl_ord_id), OrderId(0));
+    let (request_id, order_id) =
+        (string.map_or_else(|| text(cl_ord_id), |string| string.bytes().into()), OrderId(0));
     Some(match kind {
         RequestKind::New(terms, _) => {
             NewOrder { account, on_behalf_of, ..NewOrder::new(request_id, terms.into()) }.into()

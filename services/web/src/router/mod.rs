@@ -226,6 +226,7 @@ fn ledger_request(id: ClOrdId, request: LedgerRequest) -> ExchangeRequest {
     ExchangeRequest {
         account: wire::AccountId(0),
         cl_ord_id: id,
+        string: None,
         instrument: InstrumentId(0),
         symbol: Symbol::default(),
         side: Side::Buy,

@@ -44,6 +44,17 @@ impl OwnedOperation {
         self
     }
 
+    /// Attaches those of these strings that it needs: see [`Operation::strings`].
+    #[must_use]
+    pub(crate) fn with_strings(mut self, strings: &AttachmentBuffer) -> Self {
+        if !strings.get().is_empty() {
+            let mut all = self.clone();
+            strings.get().strings().for_each(|string| _ = all.attachments.add_string(string.as_bytes()));
+            all.get().strings().for_each(|string| _ = self.attachments.add_string(string.as_bytes()));
+        }
+        self
+    }
+
     /// Makes it succeed or fail together with the next operation.
     #[must_use]
     pub(crate) fn linked(self) -> Self {

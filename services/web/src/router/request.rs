@@ -12,6 +12,8 @@ use wire::{ClOrdId, InstrumentId, Money, Nanos, OrderId, Qty, Symbol};
 pub(crate) struct ExchangeRequest {
     /// ClOrdID (11).
     pub(crate) cl_ord_id: ClOrdId,
+    /// Its string, if 20 bytes cannot hold that. Only the binary protocol sends it.
+    pub(crate) string: Option<crate::order_ids::LongId>,
     /// The instrument of the symbol.
     pub(crate) instrument: InstrumentId,
     /// Symbol (55).
@@ -172,6 +174,7 @@ mod tests {
         let request = ExchangeRequest {
             account: wire::AccountId(0),
             cl_ord_id: name("mine"),
+            string: None,
             instrument: InstrumentId(1),
             symbol,
             side: Side::Sell,

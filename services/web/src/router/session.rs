@@ -432,7 +432,7 @@ impl FixClient {
     }
 
     fn gateway_rejected(&self, name: &[u8], reason: String, retryable: bool, after: Duration) {
-        let Ok(name) = ClOrdId::encode(name) else { return };
+        let Ok(name) = ClOrdId::key_of(name) else { return };
         let (session, pending) = (self.config.session, Arc::clone(&self.pending));
         let outcome = RequestOutcome::GatewayRejected { reason, retryable };
         if after.is_zero() {
@@ -446,7 +446,7 @@ impl FixClient {
 }
 
 fn cl_ord_id(message: &Message<'_>) -> Option<ClOrdId> {
-    ClOrdId::encode(message.get(tags::CL_ORD_ID)?).ok()
+    ClOrdId::key_of(message.get(tags::CL_ORD_ID)?).ok()
 }
 
 /// The order in an ExecutionReport (8). A refused one has no number.

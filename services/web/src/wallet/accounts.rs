@@ -336,7 +336,7 @@ impl Accounts {
     /// in the same balance, from 1, and its own place there. Both are 0 if no balance is kept here.
     pub(super) fn post(&mut self, posting: &Posting, number: u64) -> (u64, u32) {
         let (account, currency) = (posting.account, posting.currency);
-        if !posting.kind.changes_account() || self.account(account).is_none() {
+        if !posting.changes_account() || self.account(account).is_none() {
             return (0, 0);
         }
         self.set_withheld((account, currency), posting.withheld);
@@ -391,7 +391,7 @@ impl Accounts {
 
     /// Adds what a posting has credited to the total of its balance, and returns that total; 0 if no balance is kept here.
     pub(super) fn add_credit(&mut self, posting: &Posting) -> u128 {
-        if !posting.kind.changes_account() {
+        if !posting.changes_account() {
             return 0;
         }
         let Some(balance) = self.balance_mut(posting.account, posting.currency) else { return 0 };

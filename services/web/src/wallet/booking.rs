@@ -4,7 +4,8 @@ use super::details::{self, DetailsRange};
 use super::{IdKind, Posting, PostingKind, Wallet, postings};
 use crate::history::{History, LogKey};
 use crate::ledger::Ledger;
-use wire::batch::{Action, Label, MovementId, Rebook, Reverses, Step};
+use persist::Bytes;
+use wire::batch::{Action, Custodian, Label, LedgerRights, MovementId, Rebook, Reverses, Step};
 use wire::event::{
     Event, EventData, HoldResolved, LegPosted, MoneyMoved, MoneySent, MoneyTransferred, RejectReason,
     TransferRejected,
@@ -63,6 +64,9 @@ impl<'a> Booking<'a> {
         match *data {
             EventData::AccountOpened(body) => {
                 self.wallet.accounts.open(body);
+                if let Some(name) = self.attachments.attached_string(body.name.to_id()) {
+                    self.wallet.long_names.insert(body.account, Bytes(name.into()));
+                }
                 self.wallet.accounts.describe(body.account, self.attachments);
                 return Some(body.request);
             }
@@ -76,6 +80,13 @@ impl<'a> Booking<'a> {
             }
             EventData::MoneySent(body) => self.money_sent(body),
             EventData::SentResolved(body) => return Some(body.id),
+            EventData::VerificationChanged(body) => {
+                if self.attachments.value::<LedgerRights>()?.has(LedgerRights::CUSTODY) {
+                    self.wallet.custodians.insert(body.participant);
+                } else {
+                    self.wallet.custodians.remove(&{ body.participant });
+                }
+            }
             EventData::AccountMoved(body) => self.wallet.accounts.move_away(body),
             EventData::MoneyMoved(body) => self.money_moved(body),
             EventData::HoldResolved(body) => self.hold_resolved(body),
@@ -111,6 +122,17 @@ impl<'a> Booking<'a> {
     /// Writes a posting into the log of the account's owner.
     fn push_to_owner(&mut self, posting: Posting) -> Option<Place> {
         Some(self.push(self.owner_of(posting.account)?, posting))
+    }
+
+    fn custodian(&self) -> Option<ParticipantId> {
+        self.attachments.value::<Custodian>().map(|custodian| custodian.participant)
+    }
+
+    /// Writes the posting of the account that pays, and returns where its request is found.
+    fn push_debit(&mut self, posting: Posting) -> Option<Place> {
+        let place = self.push_to_owner(posting);
+        let copy = Posting { detail: postings::CUSTODY, ..posting };
+        self.custodian().map(|custodian| self.push(custodian, copy)).or(place)
     }
 
     fn remember(&mut self, place: Option<Place>, kind: IdKind, id: ClOrdId) {
@@ -173,9 +195,9 @@ impl<'a> Booking<'a> {
             amount: Money(-amount.0),
             available: body.debit_available,
             withheld: body.debit_withheld,
-            ..self.begin(self.owner_of(debit))
+            ..self.begin(self.custodian().or_else(|| self.owner_of(debit)))
         };
-        let place = self.push_to_owner(posting);
+        let place = self.push_debit(posting);
         self.remember(place, IdKind::Request, body.id);
         self.mark_reversed(posting.requester);
         if !is_hold {
@@ -231,10 +253,10 @@ impl<'a> Booking<'a> {
             amount,
             available: body.debit_available,
             withheld: body.debit_withheld,
-            ..self.begin(self.owner_of(body.debit))
+            ..self.begin(self.custodian().or_else(|| self.owner_of(body.debit)))
         };
         let posting = self.wallet.holds.close(posting);
-        let place = self.push_to_owner(posting);
+        let place = self.push_debit(posting);
         self.remember(place, IdKind::Resolution, body.hold);
         if let Some(sent) = place.and_then(|(owner, _)| self.wallet.sent.remove(owner, body.hold)) {
             if kind == PostingKind::Post {

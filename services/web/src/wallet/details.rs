@@ -8,7 +8,8 @@ use wire::{AttachmentBuffer, AttachmentKind, Attachments};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 /// The attachments that are stored.
-const STORED: [AttachmentKind; 9] = [
+const STORED: [AttachmentKind; 10] = [
+    AttachmentKind::Strings,
     AttachmentKind::Metadata,
     AttachmentKind::ValueDate,
     AttachmentKind::Reverses,
@@ -53,6 +54,14 @@ pub(super) fn store(history: &mut History, attachments: Attachments<'_>) -> Deta
 pub(crate) struct Details(Vec<u8>);
 
 impl Details {
+    /// Replaces the key of an id or a name by its string, if that is here.
+    pub(crate) fn expand(&self, shown: &mut String) {
+        let key = wire::ClOrdId::new(shown.as_bytes()).ok();
+        if let Some(string) = key.and_then(|key| self.attachments().attached_string(key)) {
+            string.clone_into(shown);
+        }
+    }
+
     pub(crate) fn attachments(&self) -> Attachments<'_> {
         Attachments::read(&self.0).unwrap_or(Attachments::NONE)
     }

@@ -42,9 +42,10 @@ use crate::history::{History, LogKey};
 use crate::ledger::Ledger;
 use booking::{Booking, LastRequest};
 use holds::OpenHolds;
+use persist::Bytes;
 use positions::Positions;
 use sent_money::SentMoney;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use wire::event::Event;
 use wire::{AccountId, AccountName, ClOrdId, ParticipantId};
@@ -58,6 +59,10 @@ pub(crate) struct Wallet {
     pub(crate) sent: SentMoney,
     /// The requests that were reversed.
     pub(crate) reversed: BTreeSet<(ParticipantId, ClOrdId)>,
+    /// The participants that may pay from the accounts of others.
+    pub(crate) custodians: BTreeSet<ParticipantId>,
+    /// The names of accounts that 20 bytes cannot hold.
+    pub(crate) long_names: BTreeMap<AccountId, Bytes>,
     /// It began with a released checkpoint without all its postings, so totals are wrong and open holds are lacking.
     pub(crate) is_partial: bool,
     positions: Positions,
@@ -96,7 +101,10 @@ impl Wallet {
     fn append(&mut self, history: &mut History, owner: ParticipantId, posting: Posting) {
         let key = LogKey::Postings(owner);
         let posting = Posting { credits: self.accounts.add_credit(&posting), ..posting };
-        self.holds.open(owner, history.end(key), &posting);
+        // A custodian's hold is its own.
+        if [owner, ParticipantId(0)].contains(&{ posting.requester }) {
+            self.holds.open(owner, history.end(key), &posting);
+        }
         history.push(key, &posting);
     }
 
@@ -128,6 +136,9 @@ impl Wallet {
 
     /// The name of an account. An account of the configuration is named by its number.
     pub(crate) fn name(&self, account: AccountId) -> String {
+        if let Some(Bytes(name)) = self.long_names.get(&account) {
+            return String::from_utf8_lossy(name).into_owned();
+        }
         self.accounts.name(account).map_or_else(|| account.to_string(), |name| name.to_string())
     }
 

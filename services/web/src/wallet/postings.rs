@@ -47,12 +47,8 @@ pub(crate) enum PostingKind {
     Correction = 15,
 }
 
-impl PostingKind {
-    /// Whether a balance of the log's owner has changed.
-    pub(crate) const fn changes_account(self) -> bool {
-        !matches!(self, Self::ForeignLeg | Self::Refused | Self::Executed)
-    }
-}
+/// Marks the copy of a posting in the log of the custodian that has caused it, where its request is found.
+pub(super) const CUSTODY: u8 = u8::MAX;
 
 /// A change of a balance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
@@ -103,7 +99,7 @@ pub(crate) struct Posting {
     /// By which the engine recognises the request; 0 before rules 6.
     pub(crate) fingerprint: u64,
     pub(crate) details: DetailsRange,
-    /// The [`RefusalDetail`] of a refusal; 0 for none.
+    /// The [`RefusalDetail`] of a refusal; [`CUSTODY`]; else 0.
     pub(crate) detail: u8,
 }
 
@@ -125,6 +121,12 @@ pub(super) fn as_id(name: AccountName) -> ClOrdId {
 }
 
 impl Posting {
+    /// Whether a balance of the log's owner has changed.
+    pub(crate) const fn changes_account(&self) -> bool {
+        use PostingKind::{Executed, ForeignLeg, Refused};
+        !matches!(self.kind, ForeignLeg | Refused | Executed) && self.detail != CUSTODY
+    }
+
     /// The account that receives the money in another cluster.
     pub(crate) fn account_there(&self) -> Option<AccountName> {
         (self.kind == PostingKind::Sent).then(|| zerocopy::transmute!(self.hold))

@@ -55,7 +55,7 @@ pub use processes::ProcessEntry;
 pub use publishers::{FeedFormat, PublisherSettings};
 pub use reports::{Destination, Reports};
 pub use validate::{COMP_ID_RULE, is_comp_id};
-pub use web::{GatewayTls, Web};
+pub use web::{GatewayTls, PaymentService, Web};
 
 /// Why a configuration was refused.
 #[derive(Debug, thiserror::Error)]
@@ -191,6 +191,8 @@ pub struct Extensions {
     pub created_sessions: (SessionLimits, ::calendar::SessionSchedule),
     /// Where web nodes serve operators.
     pub admin: BTreeMap<NodeId, SocketAddr>,
+    /// Where customers deposit and withdraw.
+    pub payments: Option<PaymentService>,
     host_names: host_names::HostNames,
     loggers_without_events: std::collections::BTreeSet<NodeId>,
     publishers: BTreeMap<NodeId, PublisherSettings>,

@@ -209,6 +209,7 @@ section!(Web {
     gateway_ca: Option<PathBuf> = None,
     gateway_name: Option<String> = None,
     webhooks: Option<PathBuf> = None,
+    payments: Option<super::web::PaymentService> = None,
     demo: bool = false,
 });
 section!(Faults {

@@ -155,6 +155,7 @@ pub(super) fn configuration(path: &Path, text: &str) -> Result<Configuration, Co
             markets,
             created_sessions,
             admin,
+            payments: super::web::payments(&source, &file.web)?,
             self_trade: self_trade.collect(),
             host_names,
             publishers,

@@ -35,6 +35,30 @@ pub struct Web {
     pub demo: bool,
 }
 
+/// The payment service through which customers deposit and withdraw.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PaymentService {
+    /// Its address, without a path.
+    pub url: String,
+    /// The file with the token of one of its callers.
+    pub token: PathBuf,
+}
+
+pub(super) fn payments(
+    source: &SourceFile<'_>,
+    file: &raw::Web,
+) -> Result<Option<PaymentService>, ConfigurationError> {
+    let Some(PaymentService { url, token }) = &file.payments else { return Ok(None) };
+    let url = url.trim_end_matches('/').to_owned();
+    let plain = url.strip_prefix("http://").and_then(|address| address.parse::<SocketAddr>().ok());
+    if !url.starts_with("https://") && !plain.is_some_and(|address| address.ip().is_loopback()) {
+        let reason = "payments.url begins with https://, or is on this host, as in \"http://127.0.0.1:8095\"";
+        return Err(source.error_in("web", "payments", reason));
+    }
+    Ok(Some(PaymentService { url, token: source.resolve(token) }))
+}
+
 /// How a web node verifies the certificate of a gateway.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GatewayTls {

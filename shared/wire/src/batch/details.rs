@@ -102,9 +102,15 @@ layouts! {
         id: ClOrdId,
     }
 
+    /// In a `MoneyTransferred` or `HoldResolved` whose paying account is not that of the participant that has asked for it.
+    Custodian {
+        /// The one that has asked, and whose id it uses.
+        participant: ParticipantId,
+    }
+
     /// What an operator allows a participant. Attached to the `VerificationChanged` that `SetLedgerRights` causes.
     LedgerRights {
-        /// [`LedgerRights::CREDIT`] and [`LedgerRights::COORDINATE`].
+        /// [`LedgerRights::CREDIT`], [`LedgerRights::COORDINATE`] and [`LedgerRights::CUSTODY`].
         bits: u8,
     }
 }
@@ -116,7 +122,7 @@ macro_rules! attached {
         })*
     };
 }
-attached!(HistoryId Partner Rebook ValueDate Reverses Step Label NamedAccount MovementId LedgerRights Origin);
+attached!(HistoryId Partner Rebook ValueDate Reverses Step Label NamedAccount MovementId LedgerRights Origin Custodian);
 
 impl LinkState {
     /// Whether a repair has stopped transfers.
@@ -150,6 +156,11 @@ impl LedgerRights {
     pub const CREDIT: u8 = 1;
     /// It may open accounts whose names begin with `to-`.
     pub const COORDINATE: u8 = 2;
+    /// It may pay from the accounts of other participants, as the payment service does for pay-outs, refunds and disputes.
+    pub const CUSTODY: u8 = 4;
+    /// All rights with their names.
+    pub const NAMED: [(&str, u8); 3] =
+        [("credit", Self::CREDIT), ("coordinate", Self::COORDINATE), ("custody", Self::CUSTODY)];
 
     /// Whether it has this right.
     #[must_use]
@@ -192,5 +203,17 @@ impl TransferRejected {
     #[must_use]
     pub fn detail(&self) -> Option<RefusalDetail> {
         RefusalDetail::try_read_from_bytes(&[self.reserved]).ok()
+    }
+}
+
+impl std::fmt::Display for LedgerRights {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let names: Vec<_> =
+            Self::NAMED.into_iter().filter(|(_, right)| self.has(*right)).map(|(name, _)| name).collect();
+        match names[..] {
+            [] => f.write_str("no ledger rights"),
+            [only] => write!(f, "the ledger right {only}"),
+            _ => write!(f, "the ledger rights {}", names.join(" and ")),
+        }
     }
 }

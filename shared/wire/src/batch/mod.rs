@@ -111,15 +111,18 @@ impl<'a> Operation<'a> {
         self.attachments.value()
     }
 
-    /// The attached strings of its id, and of the name of the account that it opens. Other keys refer to what has its string already.
+    /// The attached strings of its id, of the name of the account that it opens or that is in another cluster, and of the id that it
+    /// reverses. Other keys refer to what has its string already.
     pub fn strings(&self) -> impl Iterator<Item = &'a str> + use<'a> {
-        let name = if let Action::Open(open) = self.action {
-            Some(open.name.to_id()).filter(|name| *name != open.id)
-        } else {
-            None
+        let (id, attached) = (self.id(), self.attachments);
+        let other = match self.action {
+            Action::Open(open) => Some(open.name.to_id()),
+            Action::Remit(remit) => Some(remit.credit.to_id()),
+            _ => attached.value::<Reverses>().map(|reverses| reverses.original),
         };
-        let attached = self.attachments;
-        [Some(self.id()), name].into_iter().filter_map(move |key| attached.attached_string(key?))
+        [Some(id), other.filter(|other| *other != id)]
+            .into_iter()
+            .filter_map(move |key| attached.attached_string(key?))
     }
 
     /// The legs of [`Action::Legs`].

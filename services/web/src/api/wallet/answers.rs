@@ -241,6 +241,7 @@ impl Annotations {
         self.metadata = attachments.get(AttachmentKind::Metadata).filter(|_| is_requester).map(metadata);
         self.value_date = attachments.value().map(|ValueDate { at }| millis(at));
         self.reverses = attachments.value().and_then(|Reverses { original }| text(original));
+        self.reverses.iter_mut().for_each(|id| details.expand(id));
     }
 }
 
@@ -253,7 +254,9 @@ pub(crate) fn posting_views(app: &App, postings: &[Posting]) -> io::Result<Vec<P
     let details = postings.iter().map(|posting| log.read(posting)).collect::<io::Result<Vec<_>>>()?;
     let state = app.state();
     let view = |(posting, details): (&Posting, &Details)| {
-        let mut view = PostingView::of(posting, &state)?;
+        let mut view = PostingView::of(posting, &state).filter(|_| posting.changes_account())?;
+        let keys = [&mut view.transaction_id, &mut view.hold_id, &mut view.other_account];
+        keys.into_iter().flatten().for_each(|key| details.expand(key));
         view.annotations.add(details, is_owned(&state, posting.account, posting.requester));
         Some(view)
     };
@@ -482,6 +485,11 @@ impl TransferView {
     /// Adds what the request has attached.
     pub(super) fn with_details(mut self, details: &Details) -> Self {
         self.annotations.add(details, true);
+        let accounts = self.legs.iter_mut().map(|leg| &mut leg.account);
+        accounts
+            .chain(&mut self.hold_id)
+            .chain([&mut self.transaction_id])
+            .for_each(|key| details.expand(key));
         self
     }
 

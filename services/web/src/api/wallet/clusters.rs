@@ -194,7 +194,7 @@ async fn resolve(
 ) -> Result<Response, Problem> {
     let operation = resolution(app, trader, id, action, reason)?;
     let report = resolved(execute(app, trader, &operation).await)?;
-    Ok(json(&Executed::of(&app.state(), operation.id(), &report)))
+    Ok(json(&Executed::of(&app.state(), operation.id().to_string(), &report)))
 }
 
 /// The request that ends the money with this `credit_id`.

@@ -7,7 +7,7 @@ use crate::state::ExchangeState;
 use serde::Serialize;
 use utoipa::openapi::{ObjectBuilder, RefOr, Schema, Type};
 use utoipa::{PartialSchema, ToSchema};
-use wire::{ClOrdId, Money};
+use wire::Money;
 
 /// A request that was executed, now or before.
 #[derive(Serialize, ToSchema)]
@@ -51,7 +51,7 @@ pub(crate) struct ResultingBalance {
 
 impl Executed {
     /// The answer with this report.
-    pub(super) fn of(state: &ExchangeState, id: ClOrdId, report: &LedgerReport) -> Self {
+    pub(super) fn of(state: &ExchangeState, transaction_id: String, report: &LedgerReport) -> Self {
         let currency = report.currency.and_then(|code| state.ledger.find_currency(&code.to_string()));
         let text = |value: Money| currency.map(|(_, currency)| amount(value.0, currency.decimals));
         let balance = |balance: &ReportedBalance| {
@@ -65,7 +65,7 @@ impl Executed {
         };
         Self {
             status: "success",
-            transaction_id: id.to_string(),
+            transaction_id,
             detail: None,
             seq: report.position.0,
             repeated: report.result != LedgerResult::Done,

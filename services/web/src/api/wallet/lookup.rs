@@ -29,7 +29,11 @@ impl KnownTransfer {
         let log = DetailsLog::of(&app.state().history);
         let details = log.read(first).map_err(|error| history_unavailable(&error))?;
         let view = TransferView::of(&app.state(), &self.postings, self.end.as_ref());
-        Ok(view.ok_or_else(problems::unknown_transfer)?.with_details(&details))
+        let mut view = view.ok_or_else(problems::unknown_transfer)?.with_details(&details);
+        if let Some((id, end)) = view.resolved_by.as_mut().zip(self.end.as_ref()) {
+            log.read(end).map_err(|error| history_unavailable(&error))?.expand(id);
+        }
+        Ok(view)
     }
 }
 

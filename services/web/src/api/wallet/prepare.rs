@@ -24,8 +24,8 @@ pub(super) fn operation(
 ) -> Result<OwnedOperation, Problem> {
     match request {
         Request::Ready(operation) => Ok(operation.clone()),
-        Request::EndHold(end) => end_hold(app, trader, end, before),
-        Request::Reverse(reversal) => reverse(app, trader, reversal),
+        Request::EndHold(end) => Ok(end_hold(app, trader, end, before)?.with_strings(&end.strings)),
+        Request::Reverse(reversal) => Ok(reverse(app, trader, reversal)?.with_strings(&reversal.strings)),
     }
 }
 

@@ -78,10 +78,12 @@ impl Moment {
     }
 }
 
-/// The account with this name, if it belongs to the key's owner.
+/// The account with this name, if the key's owner has it or is a custodian.
 fn own_account(state: &ExchangeState, trader: Trader, name: &str) -> Result<AccountId, Problem> {
     let name = requests::account("account", name).map_err(|_| problems::unknown_account())?;
-    find_own_account(state, trader, name)
+    let is_custodian = state.wallet.custodians.contains(&owner_of(state, trader));
+    let any = state.wallet.find(&state.ledger, name).filter(|_| is_custodian);
+    any.map_or_else(|| find_own_account(state, trader, name), Ok)
 }
 
 /// Lists the accounts of this key's owner.
@@ -289,7 +291,7 @@ pub(in crate::api) async fn postings(
         (state.history.log(LogKey::Postings(owner_of(&state, trader))), account, state.place.outbound)
     };
     let matches = move |posting: &Posting| {
-        posting.kind.changes_account()
+        posting.changes_account()
             && code.is_none_or(|code| u64::from(posting.code) == code)
             && reference.is_none_or(|reference| posting.reference == reference)
             && account.is_none_or(|account| { posting.account } == account)

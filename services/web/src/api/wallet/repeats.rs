@@ -120,12 +120,11 @@ pub(super) fn fill(app: &App, trader: Trader, postings: &[Posting], report: &mut
         PostingKind::Void => 0,
         _ => { first.amount }.0.abs(),
     };
-    let own =
-        postings.iter().filter(|posting| posting.kind.changes_account()).map(|posting| ReportedBalance {
-            account: posting.account,
-            available: posting.available,
-            withheld: Some(posting.withheld),
-        });
+    let own = postings.iter().filter(|posting| posting.changes_account()).map(|posting| ReportedBalance {
+        account: posting.account,
+        available: posting.available,
+        withheld: Some(posting.withheld),
+    });
     (report.currency, report.amount) = (Some(currency.code), Some(Money(amount)));
     report.balances = own.chain(receiver(app, trader, first)).collect();
 }

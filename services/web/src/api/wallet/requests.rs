@@ -12,7 +12,7 @@ use axum::http::HeaderMap;
 use fix::decimal::DecimalError;
 use wire::batch::{self, Leg, MAX_BATCH_LEGS, MAX_METADATA_LEN, NO_HIGHEST, NO_LOWEST, ValueDate};
 use wire::terms::{AccountStatus, AmountRule, HoldAction, TransferMode};
-use wire::{AccountName, AttachmentKind, ClOrdId, Money, Nanos};
+use wire::{AccountName, AttachmentBuffer, AttachmentKind, ClOrdId, Money, Nanos};
 use zerocopy::IntoBytes;
 
 const TRANSACTION_ID: &str = "transaction_id";
@@ -56,6 +56,15 @@ pub(super) enum Request {
 }
 
 impl Request {
+    /// The string of [`Self::shown_id`].
+    pub(super) fn shown_string(&self) -> String {
+        let attached = match self {
+            Self::Ready(operation) => operation.get().attachments,
+            Self::EndHold(HoldEnd { strings, .. }) | Self::Reverse(Reversal { strings, .. }) => strings.get(),
+        };
+        attached.string_of(self.shown_id()).to_string()
+    }
+
     /// The id in its answer.
     pub(super) fn shown_id(&self) -> ClOrdId {
         match self {
@@ -76,6 +85,7 @@ pub(super) struct HoldEnd {
     pub(super) action: HoldAction,
     /// Its decimals are those of the hold's currency.
     pub(super) amount: Option<String>,
+    pub(super) strings: AttachmentBuffer,
 }
 
 /// A reversal. Without a code or reference it has that of the original.
@@ -84,6 +94,7 @@ pub(super) struct Reversal {
     pub(super) code: Option<u16>,
     pub(super) reference: Option<[u8; 16]>,
     pub(super) details: Details,
+    pub(super) strings: AttachmentBuffer,
 }
 
 /// What a client attaches to a transfer.
@@ -108,11 +119,19 @@ pub(super) struct Unread {
     pub(super) kind: Kind,
     pub(super) id: Option<ClOrdId>,
     fields: Fields,
+    /// The ids and names in it that 20 bytes cannot hold.
+    strings: AttachmentBuffer,
 }
 
 impl Unread {
     /// Reads the id from `transaction_id`, or from the header Idempotency-Key without that.
     pub(super) fn new(kind: Kind, headers: &HeaderMap, mut fields: Fields) -> Result<Self, Problem> {
+        let mut strings = AttachmentBuffer::default();
+        let key = IdempotencyKey::of_header(headers).ok().flatten();
+        let named = [TRANSACTION_ID, "hold_id", "account", "to_account"].map(|name| fields.peek_text(name));
+        for string in named.into_iter().flatten().chain(key.as_ref().map(|key| key.text.as_str())) {
+            strings.add_string(string.as_bytes());
+        }
         let (own, header) = match kind {
             // Their ids follow from the request that they refer to.
             Kind::Reverse | Kind::PostSent => (None, None),
@@ -128,7 +147,7 @@ impl Unread {
             let detail = "transaction_id differs from the Idempotency-Key: give one of them";
             return Err(Problem::rule(TRANSACTION_ID, Code::InvalidField, detail));
         }
-        Ok(Self { kind, id: own.or(header), fields })
+        Ok(Self { kind, id: own.or(header), fields, strings })
     }
 
     /// An item of a list, which has one field with the name of its kind.
@@ -151,8 +170,29 @@ impl Unread {
     }
 
     /// Reads the other fields. A request that needs no id of the client and has none gets `spare`.
-    pub(super) fn read(self, app: &App, trader: Trader, spare: ClOrdId) -> Result<Request, Problem> {
-        let Self { kind, id: own, mut fields } = self;
+    pub(super) fn read(mut self, app: &App, trader: Trader, spare: ClOrdId) -> Result<Request, Problem> {
+        let (own, strings) = (self.id, std::mem::take(&mut self.strings));
+        let needs_strings = |request: &Request| match request {
+            Request::Ready(operation) => operation.get().strings().next().is_some(),
+            _ => own.is_some_and(|id| strings.get().attached_string(id).is_some()),
+        };
+        let request = match self.read_keys(app, trader, spare)? {
+            Request::Ready(operation) => Request::Ready(operation.with_strings(&strings)),
+            Request::EndHold(end) => Request::EndHold(HoldEnd { strings: strings.clone(), ..end }),
+            Request::Reverse(reversal) => Request::Reverse(Reversal { strings: strings.clone(), ..reversal }),
+        };
+        if needs_strings(&request) && !app.state().has_rules_6() {
+            let field = if own.is_some_and(ClOrdId::is_hashed) { TRANSACTION_ID } else { "account" };
+            let detail = format!(
+                "{field} has up to 20 characters of ASCII, or is a UUID or another usual id, until `lockstep rules 6`"
+            );
+            return Err(Problem::field(field, detail));
+        }
+        Ok(request)
+    }
+
+    fn read_keys(self, app: &App, trader: Trader, spare: ClOrdId) -> Result<Request, Problem> {
+        let Self { kind, id: own, mut fields, .. } = self;
         let (id, required) = (own.unwrap_or(spare), || Fields::required(TRANSACTION_ID, own));
         if matches!(kind, Kind::Status | Kind::Limits) && !trader.scopes.includes(wire::keys::Scopes::MANAGE)
         {
@@ -193,12 +233,12 @@ impl Unread {
 
 /// An id in an address or a field.
 pub(super) fn id(name: &'static str, text: &str) -> Result<ClOrdId, Problem> {
-    ClOrdId::encode(text.as_bytes()).map_err(|error| Problem::field(name, format!("{name} {error}")))
+    ClOrdId::key_of(text.as_bytes()).map_err(|error| Problem::field(name, format!("{name} {error}")))
 }
 
 /// The name of an account.
 pub(super) fn account(name: &'static str, text: &str) -> Result<AccountName, Problem> {
-    AccountName::encode(text.as_bytes()).map_err(|error| Problem::field(name, format!("{name} {error}")))
+    AccountName::key_of(text.as_bytes()).map_err(|error| Problem::field(name, format!("{name} {error}")))
 }
 
 /// The header Idempotency-Key as the id of a request.
@@ -371,7 +411,14 @@ fn hold_end(
     // The other one of the two may be null.
     fields.text("hold_id").and(fields.text(TRANSACTION_ID))?;
     fields.finish()?;
-    Ok(Request::EndHold(HoldEnd { id, has_own_id, hold: hold?, action, amount }))
+    Ok(Request::EndHold(HoldEnd {
+        id,
+        has_own_id,
+        hold: hold?,
+        action,
+        amount,
+        strings: AttachmentBuffer::default(),
+    }))
 }
 
 fn reversal(mut fields: Fields) -> Result<Reversal, Problem> {
@@ -379,7 +426,7 @@ fn reversal(mut fields: Fields) -> Result<Reversal, Problem> {
     let (code, reference, details) =
         (code(&mut fields)?, reference(&mut fields)?, Details::read(&mut fields)?);
     fields.finish()?;
-    Ok(Reversal { original: original?, code, reference, details })
+    Ok(Reversal { original: original?, code, reference, details, strings: AttachmentBuffer::default() })
 }
 
 fn status(id: ClOrdId, fields: &mut Fields) -> Result<OwnedOperation, Problem> {

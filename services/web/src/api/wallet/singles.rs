@@ -13,6 +13,7 @@ use axum::body::Bytes;
 use axum::extract::{Path, State};
 use axum::http::HeaderMap;
 use std::sync::Arc;
+use wire::ClOrdId;
 use wire::event::RejectReason;
 
 async fn execute(
@@ -48,7 +49,10 @@ async fn end_hold(
     body: &[u8],
 ) -> Result<Answer, Problem> {
     // A hold ends once even without an id, so a key that cannot be one is no error: clients send that of the hold, too.
-    let key = requests::header_id(headers).ok().flatten().filter(|key| key.text().as_str() != hold);
+    let key = requests::header_id(headers)
+        .ok()
+        .flatten()
+        .filter(|key| ClOrdId::key_of(hold.as_bytes()) != Ok(*key));
     let request = Unread::new(kind, headers, optional_body(body)?.with("hold_id", hold)?)?;
     let request = request.read(app, trader, key.unwrap_or_else(|| app.cl_ord_ids.next()))?;
     writes::execute_one(app, trader, Write::Single(request)).await

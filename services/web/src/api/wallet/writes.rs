@@ -170,7 +170,11 @@ impl<'a> Run<'a> {
             Ok(posting) => {
                 let mut report = LedgerReport::default();
                 repeats::fill(self.app, self.trader, &[posting?], &mut report);
-                Some(Ok(Answer::Executed(Executed::of(&self.app.state(), end.hold, &report))))
+                Some(Ok(Answer::Executed(Executed::of(
+                    &self.app.state(),
+                    write.requests()[0].shown_string(),
+                    &report,
+                ))))
             }
             Err(problem) => (problem.code == Code::HoldFinished).then_some(Err(problem)),
         }
@@ -207,14 +211,14 @@ impl<'a> Run<'a> {
             Write::Group(requests) => {
                 let (reports, state) = (checked?, self.app.state());
                 let executed =
-                    |(request, report): (&Request, _)| Executed::of(&state, request.shown_id(), report);
+                    |(request, report): (&Request, _)| Executed::of(&state, request.shown_string(), report);
                 return Ok(Answer::Group(ExecutedGroup::of(
                     requests.iter().zip(&reports).map(executed).collect(),
                 )));
             }
         };
         let (id, checked) = (request.shown_id(), checked.map(|mut reports| reports.swap_remove(0)));
-        let executed = |report| Executed::of(&self.app.state(), id, &report);
+        let executed = |report| Executed::of(&self.app.state(), request.shown_string(), &report);
         let executed = match (chain[0].get().action, checked) {
             (Action::Open(open), checked) => {
                 let seq = checked.as_ref().map_or(position, |report| report.position).0;

@@ -1,0 +1,66 @@
+//! The client order ids that 20 bytes cannot hold. Orders keep only their keys, so the strings have a log of their own.
+
+use crate::history::{LogKey, Record};
+use crate::idempotency::text_of;
+use crate::state::ExchangeState;
+use wire::event::OrderView;
+use wire::strings::MAX_ID_LEN;
+use wire::{ClOrdId, Event, Nanos, OrderId};
+use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
+
+/// An id, padded with zeros.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
+#[repr(transparent)]
+pub(crate) struct LongId([u8; MAX_ID_LEN]);
+
+impl LongId {
+    pub(crate) fn new(id: &str) -> Self {
+        Self(std::array::from_fn(|at| id.as_bytes().get(at).copied().unwrap_or(0)))
+    }
+
+    pub(crate) fn bytes(&self) -> &[u8] {
+        self.0.split(|byte| *byte == 0).next().unwrap_or_default()
+    }
+}
+
+/// The id with which an order was entered. The log has them in the order of the orders' numbers.
+#[derive(Clone, Copy, Debug, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
+#[repr(C, packed)]
+pub(crate) struct EnteredId {
+    pub(crate) at: Nanos,
+    order: OrderId,
+    string: LongId,
+}
+
+impl Record for EnteredId {
+    fn at(&self) -> Nanos {
+        self.at
+    }
+
+    fn set_at(&mut self, at: Nanos) {
+        self.at = at;
+    }
+}
+
+impl ExchangeState {
+    /// Takes the event that has accepted an order.
+    pub(crate) fn record_client_order_id(&mut self, event: &Event<'_>, order: &OrderView) {
+        let string = event.attachments().attached_string(order.cl_ord_id);
+        let Some(string) = string.filter(|_| !self.traders.is_empty()) else { return };
+        self.hashed_keys.remember(order.cl_ord_id, string);
+        let record =
+            EnteredId { at: event.header().timestamp, order: order.order, string: LongId::new(string) };
+        self.history.push(LogKey::OrderIds, &record);
+    }
+
+    /// The id with which an order was entered. If its string is lacking, it is the key, which names the order too.
+    pub(crate) fn client_order_id(&self, order: OrderId, key: ClOrdId) -> String {
+        let stored = || {
+            let log = key.is_hashed().then(|| self.history.log::<EnteredId>(LogKey::OrderIds))?;
+            let found = log.get(log.partition_point(&|entered| { entered.order } >= order).ok()?).ok()??;
+            let string = found.string.bytes();
+            (ClOrdId::key_of(string) == Ok(key)).then(|| String::from_utf8_lossy(string).into_owned())
+        };
+        self.hashed_keys.get(key).or_else(stored).unwrap_or_else(|| text_of(key))
+    }
+}

@@ -1,0 +1,92 @@
+// From an empty exchange to a customer who is paid out, with no file edited and no restart.
+
+import type { Page } from '@playwright/test';
+import { call, checkLook, complete, expect, go, instruct, row, signIn, submit, test } from './exchange';
+
+async function trade(page: Page, symbol: string, side: 'Buy' | 'Sell', enterQuantity: () => Promise<void>) {
+  await go(page, 'Markets');
+  await row(page, 'Markets').getByRole('link', { name: symbol }).click();
+  await expect(page.locator('#symbol')).toHaveText(symbol);
+  await expect(page.locator(`#ladder .${side === 'Buy' ? 'ask' : 'bid'}:enabled`)).toHaveCount(1);
+  await page.getByRole('radio', { name: side, exact: true }).check();
+  await enterQuantity();
+  await page.locator('#place').click();
+}
+
+test('a customer deposits, buys BTC for USD, loses its web node, sells for EUR at the other one, and is paid out', async ({ page, context, exchange }) => {
+  const { nodes: [lasting, lost], keys, admin } = exchange;
+  const sandbox = await exchange.startPayments();
+  const topUp = await fetch(`${sandbox}/dashboard/balance`, { method: 'POST', body: new URLSearchParams({ amount: '100000', currency: 'eur' }) });
+  expect(topUp.ok).toBe(true);
+
+  const operator = page;
+  for (const node of [lost, lasting]) {
+    await signIn(operator, node.admin, keys[0]);
+    await instruct(operator, 'Trust this node');
+    await expect(operator.getByRole('button', { name: 'Trust this node' })).toHaveCount(0);
+  }
+  await go(operator, 'Assets');
+  for (const [code, decimals] of [['USD', '8'], ['EUR', '8'], ['BTC', '8']] as const) await instruct(operator, 'Add an asset', { code, decimals });
+  await go(operator, 'Market');
+  for (const quote of ['USD', 'EUR']) {
+    await instruct(operator, 'List an instrument', { symbol: `BTC-${quote}`, base: 'BTC', quote, tick: '0.01', lot: '0.0001', makerFee: '0.1', takerFee: '0.2' });
+    await expect(row(operator, 'Instruments', `BTC-${quote}`)).toContainText('0.1 / 0.2 %');
+  }
+  await go(operator, 'Participants');
+  const token = await instruct(operator, 'New customer', { account: 'users:4711' });
+  await instruct(operator, 'Verification of users:4711', { verification: 'verified' });
+  await expect(row(operator, 'users:4711')).toContainText('verified');
+
+  const maker = await admin('participants', { account: 'maker', verification: 'verified', scopes: ['read', 'trade'] });
+  for (const [asset, amount] of [['BTC', '1'], ['EUR', '50000']]) await admin('movements', { type: 'deposit', account: 'maker', asset, amount, id: asset });
+  for (const [symbol, side, price] of [['BTC-USD', 'sell', '50000'], ['BTC-EUR', 'buy', '45000']]) {
+    await call(`${lasting.api}/v1/order`, maker.secret, { symbol, side, price, quantity: '0.5', orderType: 'limit' });
+  }
+
+  const customer = await context.newPage();
+  await customer.goto(`${lost.api}/#account`);
+  await complete(customer, 'Sign in', { token });
+  await submit(customer, 'Deposit', { amount: '1000', currency: 'USD' });
+  await customer.getByRole('button', { name: 'Pay', exact: true }).click();
+  await expect(row(customer, 'Deposits and withdrawals', '1,000.00 USD')).toContainText('paid');
+  await expect(row(customer, 'Portfolio', /^USD/)).toContainText('1,000.00');
+  await trade(customer, 'BTC-USD', 'Buy', () => customer.locator('#ticket [name=quantity]').fill('0.01'));
+  await expect(customer.locator('#answer')).toHaveText('0.01 filled at 50,000.00.');
+
+  const { cluster } = await admin('overview');
+  process.kill(cluster.nodes.find(({ name }: { name: string }) => name === 'web-2').process, 'SIGKILL');
+  await expect(customer.locator('#connection')).toHaveText(/^no data/);
+
+  await customer.goto(`${lasting.api}/#token=${token}`);
+  await expect(customer.locator('#holdings')).toContainText('0.01 BTC');
+  await trade(customer, 'BTC-EUR', 'Sell', () => customer.getByRole('button', { name: '100 %' }).click());
+  await expect(customer.locator('#answer')).toHaveText('0.01 filled at 45,000.00.');
+  await customer.getByRole('button', { name: 'Fills' }).click();
+  await expect(customer.locator('#mine li'), 'the fill at the lost node is here too').toHaveText([/Sell 0.01 BTC-EUR/, /Buy 0.01 BTC-USD/]);
+  await checkLook(customer, 'trading');
+
+  await go(customer, 'Account');
+  await expect(row(customer, 'Portfolio', /^EUR/)).toContainText('449.10');
+  await submit(customer, 'Set up withdrawals');
+  await customer.getByRole('button', { name: 'Complete onboarding' }).click();
+  await complete(customer, 'Withdraw', { amount: '449.10', currency: 'EUR' });
+  await expect(row(customer, 'Deposits and withdrawals', '449.10 EUR')).toContainText('paid');
+  await expect(row(customer, 'Portfolio', '449.10')).toHaveCount(0);
+  await expect(row(customer, 'Portfolio', /^USD/)).toContainText('499.00');
+  await checkLook(customer, 'account');
+  await go(customer, 'Markets');
+  await expect(row(customer, 'Markets', 'BTC-EUR')).toContainText('45,000.00');
+  await checkLook(customer, 'markets');
+
+  const units = (amount: string) => BigInt(amount.replace('.', ''));
+  const { assets } = await admin('assets?totals=true');
+  expect(assets.map(({ fees }: { fees: string }) => Number(fees))).toEqual([1.5, 1.35, 0]);
+  for (const { code, accounts, fees, deposited } of assets) expect(units(accounts) + units(fees), code).toBe(units(deposited));
+  await operator.bringToFront();
+  await go(operator, 'Assets');
+  await expect((await submit(operator, 'Check the totals')).locator('.badge')).toHaveText(['balanced', 'balanced', 'balanced']);
+  await operator.keyboard.press('Escape');
+  await go(operator, 'Overview');
+  await expect(operator.getByRole('list', { name: 'Alerts' })).toContainText('web-2');
+  await checkLook(operator, 'overview');
+});

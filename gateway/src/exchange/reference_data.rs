@@ -179,10 +179,10 @@ impl DefaultAccounts {
         self.participants.get(&session).copied()
     }
 
-    /// The account with the lowest number of the session's participant; 0 without one.
+    /// The account with the lowest number of the session's participant, or else that of a created session; 0 without one.
     pub(crate) fn get(&self, session: SessionId) -> AccountId {
         let account = self.participants.get(&session).and_then(|participant| self.accounts.get(participant));
-        account.copied().unwrap_or_default()
+        account.copied().or_else(|| Some(self.created.get(&session)?.1.account)).unwrap_or_default()
     }
 }
 

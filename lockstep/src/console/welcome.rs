@@ -25,10 +25,11 @@ impl Welcome {
         let mut text = "\nLockstep is up.\n".to_owned();
         let _ = writeln!(text, "  page  {scheme}://{api}/#token={token}");
         let _ = writeln!(text, "  HTTP  {scheme}://{api}/v1, described at /v1/openapi.json");
+        let mut variables = format!("export API={scheme}://{api} TOKEN={token}");
         if let Some(admin) = configuration.extensions.admin.get(&web.id) {
             let _ = writeln!(text, "  admin {scheme}://{admin}, the operators' page");
+            let _ = write!(variables, " ADMIN={scheme}://{admin}");
         }
-        let mut variables = format!("export API={scheme}://{api} TOKEN={token}");
         let fix = configuration.nodes.iter().find_map(|node| node.listeners.fix);
         let client = configuration.sessions.iter().find(|session| session.comp_id != comp_id);
         if let Some((fix, client)) = fix.zip(client) {

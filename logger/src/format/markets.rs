@@ -50,11 +50,11 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &ExtraCommand<'_>) ->
 
 fn session_login(
     f: &mut fmt::Formatter<'_>,
-    SessionLogin { version, password }: SessionLogin,
+    SessionLogin { version, password, account }: SessionLogin,
 ) -> fmt::Result {
     match password {
         TokenHash::NONE => f.write_str("; it cannot log on"),
-        password => write!(f, "; {version:?}, password hash {password}"),
+        password => write!(f, "; {version:?}, password hash {password}, account {account}"),
     }
 }
 

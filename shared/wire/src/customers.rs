@@ -1,9 +1,9 @@
 //! Participants and sessions that operators create while the exchange runs, and what comes back of an operator's command. Rules 6.
 
-use crate::AttachmentKind;
 use crate::attachment::Attachment;
 use crate::keys::TokenHash;
 use crate::terms::OperatorAction;
+use crate::{AccountId, AttachmentKind};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// Such participants and sessions are numbered from here on, far from the numbers that people give in the configuration.
@@ -28,6 +28,8 @@ pub struct SessionLogin {
     pub version: FixVersion,
     /// Its password, which is a long random token; [`TokenHash::NONE`] if it cannot log on.
     pub password: TokenHash,
+    /// The account of its orders that name none.
+    pub account: AccountId,
 }
 
 impl Attachment for SessionLogin {

@@ -47,6 +47,13 @@ fn send_as_operation(history: &mut ExchangeHistory, command: Command<'_>, detail
     send(history, Action::of_command(&command).unwrap(), details);
 }
 
+fn state_after(reporter: &mut Reporter, events: &[Vec<u8>]) -> Vec<u8> {
+    events.iter().for_each(|bytes| reporter.handle(&Event::read(bytes).unwrap()).unwrap());
+    let mut state = Vec::new();
+    reporter.save(&mut state);
+    state
+}
+
 /// Two holds are open at its end: one from before rules 6, whose post has no label, and one with a value date and metadata.
 fn history_with_open_holds() -> (ExchangeHistory, AttachmentBuffer) {
     let mut history = ExchangeHistory::new();
@@ -126,12 +133,6 @@ fn a_checkpoint_has_the_details_of_open_holds() {
             StoreProgress::default(),
         )
     };
-    let state_after = |reporter: &mut Reporter, events: &[Vec<u8>]| {
-        events.iter().for_each(|bytes| reporter.handle(&Event::read(bytes).unwrap()).unwrap());
-        let mut state = Vec::new();
-        reporter.save(&mut state);
-        state
-    };
     let (mut running, mut restored) = (new(), new());
     restored.restore(&mut Reader::new(&state_after(&mut running, &history.events[..saved_at]))).unwrap();
     let state = state_after(&mut restored, &history.events[saved_at..]);
@@ -199,4 +200,55 @@ fn money_with_18_decimals_is_reconciled_to_the_last_digit() {
     assert_eq!(answers[2], json!([]));
     assert_eq!(columns(&answers[3], &[0, 1]), [["wire-17", "1000000.000000000000000001"]]);
     assert_eq!(columns(&answers[4], &[0]), [["0.000000017566549"]]);
+}
+
+#[test]
+fn ids_of_any_length_and_script_are_in_the_tables_after_a_checkpoint_and_thousands_of_others() {
+    let Some(python) = python() else { return println!("{NO_DUCKDB}") };
+    let with_string = |string: &str| {
+        let mut attached = AttachmentBuffer::default();
+        attached.add_string(string.as_bytes());
+        (ClOrdId::key_of(string.as_bytes()).unwrap(), attached)
+    };
+    let place = |history: &mut ExchangeHistory, id: &str, (account, session, side)| {
+        let (cl_ord_id, attached) = with_string(id);
+        let new = with_terms(order(session, "-", side, 1, 1_000), |terms| terms.instrument = InstrumentId(5));
+        let new = NewOrder { cl_ord_id, account: AccountId(account), ..new };
+        history.execute_with(CommandKind::NewOrder as u8, new.as_bytes(), attached.get());
+    };
+    let mut history = ExchangeHistory::new();
+    activate(&mut history, 6);
+    let terms = InstrumentTerms::plain(InstrumentId(5), Symbol::new(b"LONG").unwrap(), 2, Price(1), Qty(1));
+    history.execute_with(
+        CommandKind::DefineInstrument as u8,
+        DefineInstrument { terms }.as_bytes(),
+        wire::Attachments::NONE,
+    );
+    place(&mut history, "Müller kauft", (1, ALICE, Side::Buy));
+    for number in 0..2_100 {
+        let (id, attached) = with_string(&format!("Überweisung {number}"));
+        send_as_operation(
+            &mut history,
+            Command::TransferMoney(&TransferMoney { id, ..transfer(ALICE, "-", "1", "3", 1) }),
+            &attached,
+        );
+    }
+    let saved_at = history.events.len();
+    place(&mut history, "Möller verkauft", (3, BOB, Side::Sell));
+    (0..3).for_each(|_| history.pause());
+    activate(&mut history, 6);
+    let directory = tempfile::tempdir().unwrap();
+    write(&history, directory.path());
+    let queries = [
+        "SELECT buyer_client_order, seller_client_order FROM 'reports/trades/*/*/*.parquet' WHERE symbol = 'LONG'",
+        "SELECT count(DISTINCT client_transfer) FROM 'reports/transfers/*/*.parquet' WHERE client_transfer LIKE 'Überweisung %'",
+    ];
+    let answers = ask(&python, directory.path(), &queries.map(str::to_owned));
+    assert_eq!(answers, [json!([["Müller kauft", "Möller verkauft"]]), json!([[2_100]])]);
+
+    let settings = Settings { cluster: 7, open_orders: 64, trades: 64, rows: 1 << 20 };
+    let [mut running, mut restored] = [(); 2].map(|()| Reporter::new(&settings, StoreProgress::default()));
+    restored.restore(&mut Reader::new(&state_after(&mut running, &history.events[..saved_at]))).unwrap();
+    let rest = &history.events[saved_at..saved_at + 3];
+    assert_eq!(state_after(&mut restored, rest), state_after(&mut running, rest));
 }

@@ -400,8 +400,12 @@ impl Action for ChangeSession {
             Some(_) => return Err(Problem::field("fixVersion", "fixVersion must be \"4.4\" or \"4.2\"")),
         };
         let password = if self.disabled == Some(true) { TokenHash::NONE } else { context.new_secret() };
-        let (participant, login) =
-            (context.participant(self.participant)?, SessionLogin { version, password });
+        let participant = context.participant(self.participant)?;
+        let login = SessionLogin {
+            version,
+            password,
+            account: context.state.default_account(participant).unwrap_or_default(),
+        };
         Ok(AdminCommand::of_extra(&SetSession { participant, comp_id, login, act: context.act }))
     }
 }

@@ -922,6 +922,26 @@ fn an_operators_command_is_announced_until_it_is_committed_and_accepted_once() {
 }
 
 #[test]
+fn instructions_that_are_answered_do_not_keep_new_ones_out_and_are_followed_once() {
+    let mut bench = Bench::running();
+    // Far more than are considered at a time, within the time for which they are kept. Each is repeated later.
+    for id in 1..=100 {
+        for id in [id, id / 2 + 1].into_iter().filter(|repeated| *repeated <= id) {
+            bench.instruct(id, OperatorRequest::Command(end_day()));
+        }
+        bench.leading.as_mut().unwrap().1.operator_commands = id - 1;
+        bench.pass(3);
+    }
+    bench.pass(30);
+    bench.instruct(100, OperatorRequest::Command(end_day()));
+    let announcements = bench.announcements();
+    assert!(
+        announcements.contains(&Message::InstructionAccepted { id: 100, number: Some(100) }),
+        "{announcements:?}"
+    );
+}
+
+#[test]
 fn a_promoted_or_drained_sequencer_changes_the_leader_only_if_another_one_is_present() {
     let mut bench = Bench::running();
     bench.grants();

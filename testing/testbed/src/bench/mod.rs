@@ -4,6 +4,7 @@ mod abuse;
 pub mod baseline;
 mod burst;
 mod commit;
+mod customers;
 mod failover;
 mod followers;
 mod gateway;
@@ -60,6 +61,8 @@ pub enum Bench {
     Snapshot(snapshot::SnapshotArgs),
     /// Orders over HTTP, FIX beside a flood of HTTP requests, and thousands of WebSockets.
     Web(web::WebArgs),
+    /// Customers that are created through the administration API, the memory of each, and many of them connected at once.
+    Customers(customers::CustomersArgs),
     /// New payments over HTTP, beside requests that the same server refuses at once; and again with ten times as many payments stored.
     Payments(payments::PaymentsArgs),
     /// Transfers between accounts of the ledger: many at once and one at a time over FIX, and over HTTP.
@@ -158,6 +161,7 @@ pub fn run(bench: &Bench) -> anyhow::Result<()> {
         Bench::Followers(runs) => followers::run(runs, &mut out, &shutdown),
         Bench::Hour(ref args) => hour::run(args, &mut out, &shutdown),
         Bench::Web(args) => web::run(args, &mut out, &shutdown),
+        Bench::Customers(args) => customers::run(args, &mut out, &shutdown),
         Bench::Payments(args) => payments::run(args, &mut out, &shutdown),
         Bench::Transfers(ref args) => transfers::run(args, &mut out, &shutdown),
         Bench::Gateway(args) => gateway::run(args, &mut out, &shutdown),

@@ -100,6 +100,7 @@ pub struct WebSocketListeners {
     poll: Poll,
     streams: Vec<TcpStream>,
     buffer: Vec<u8>,
+    has_error: bool,
 }
 
 impl WebSocketListeners {
@@ -108,10 +109,21 @@ impl WebSocketListeners {
     /// # Errors
     /// A connection is refused.
     pub fn connect(address: SocketAddrV4, count: usize, subscription: &str) -> anyhow::Result<Self> {
+        Self::connect_each(address, std::iter::repeat_n(subscription.to_owned(), count))
+    }
+
+    /// Connects a client for each subscription.
+    ///
+    /// # Errors
+    /// A connection is refused.
+    pub fn connect_each(
+        address: SocketAddrV4,
+        subscriptions: impl Iterator<Item = String>,
+    ) -> anyhow::Result<Self> {
         let poll = Poll::new()?;
-        let mut streams = Vec::with_capacity(count);
+        let mut streams = Vec::new();
         let mut buffer = vec![0; 64 << 10];
-        for index in 0..count {
+        for (index, subscription) in subscriptions.enumerate() {
             let from = Ipv4Addr::from(
                 u32::from(Ipv4Addr::new(127, 0, 1, 1)) + u32::try_from(index / MAX_PER_ADDRESS)?,
             );
@@ -138,7 +150,13 @@ impl WebSocketListeners {
             poll.registry().register(&mut SourceFd(&stream.as_raw_fd()), Token(index), Interest::READABLE)?;
             streams.push(stream);
         }
-        Ok(Self { poll, streams, buffer })
+        Ok(Self { poll, streams, buffer, has_error: false })
+    }
+
+    /// Whether a client has received an error.
+    #[must_use]
+    pub const fn has_error(&self) -> bool {
+        self.has_error
     }
 
     /// Waits until each client has received something, and calls `on_receive` with the time of each.
@@ -158,7 +176,11 @@ impl WebSocketListeners {
                 loop {
                     match self.streams[index].read(&mut self.buffer) {
                         Ok(0) => anyhow::bail!("listener {index} has lost its connection"),
-                        Ok(_) => has_data = true,
+                        Ok(read) => {
+                            has_data = true;
+                            self.has_error |=
+                                self.buffer[..read.min(64)].windows(7).any(|part| part == b"\"error\"");
+                        }
                         Err(error) if error.kind() == ErrorKind::WouldBlock => break,
                         Err(error) => return Err(error.into()),
                     }

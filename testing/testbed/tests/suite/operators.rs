@@ -22,15 +22,15 @@ fn text(bytes: &[u8]) -> String {
 }
 
 /// An operator with a key.
-struct Operator {
+pub(crate) struct Operator {
     name: &'static str,
-    key: PathBuf,
+    pub(crate) key: PathBuf,
     /// The operator's entry in the configuration.
-    entry: String,
+    pub(crate) entry: String,
 }
 
 impl Operator {
-    fn new(name: &'static str, may: &str, directory: &Path) -> Self {
+    pub(crate) fn new(name: &'static str, may: &str, directory: &Path) -> Self {
         let key = directory.join(format!("{name}.key"));
         let made = lockstep(&["operator", name, "--key", key.to_str().unwrap()]);
         assert!(made.status.success(), "{made:?}");

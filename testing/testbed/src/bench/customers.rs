@@ -1,0 +1,142 @@
+//! `lockstep bench customers`: creates customers through the administration API, and connects many of them at once.
+
+use super::machine::resident_bytes;
+use super::{median, micros, temporary_directory};
+use crate::clients::web::{HttpConnection, WebSocketListeners};
+use crate::wallet::NO_RATE_LIMITS;
+use anyhow::{Context, anyhow, ensure};
+use launcher::{LocalCluster, LocalPlan, Shape, binaries_beside_this_one};
+use node::{Clock, Configuration, Shutdown, process};
+use serde_json::{Value, json};
+use std::io::Write;
+use std::net::SocketAddrV4;
+use std::ops::Range;
+use wire::Nanos;
+
+/// The options of the benchmark.
+#[derive(Clone, Copy, Debug, clap::Args)]
+pub struct CustomersArgs {
+    /// Customers, each with an account and an API key.
+    #[arg(long, default_value_t = 100_000)]
+    customers: usize,
+    /// How many of them follow their orders over a WebSocket at once.
+    #[arg(long, default_value_t = 20_000)]
+    connected: usize,
+}
+
+/// Requests that are under way at once.
+const CONNECTIONS: usize = 16;
+/// The times of so many equal parts are shown.
+const PARTS: usize = 10;
+/// Descriptors that a process needs beside those of the WebSockets.
+const OWN_DESCRIPTORS: usize = 256;
+const PATIENCE: Nanos = Nanos(30 * Nanos::SECOND.0);
+
+pub(super) fn run(args: CustomersArgs, out: &mut dyn Write, shutdown: &Shutdown) -> anyhow::Result<()> {
+    let CustomersArgs { customers, connected } = args;
+    ensure!(
+        customers >= PARTS * CONNECTIONS && (1..=customers).contains(&connected),
+        "give at least 160 customers, and connect 1 to all of them"
+    );
+    let limit = usize::try_from(process::raise_file_limit((connected + OWN_DESCRIPTORS) as u64))?;
+    let room = connected.min(limit.saturating_sub(OWN_DESCRIPTORS)).max(1);
+    let directory = temporary_directory()?;
+    let more = format!("{NO_RATE_LIMITS}max_connections = {0}\nmax_per_address = {0}\n", room + CONNECTIONS);
+    let plan = LocalPlan { webs: 1, admin: true, more, ..LocalPlan::of(Shape::ThreeHosts) };
+    let configuration = Configuration::load(&plan.write(directory.path())?)?;
+    let web = configuration.node("web-1").context("a web node is planned")?;
+    let admin = configuration.extensions.admin[&web.id].to_string().parse()?;
+    let api = web.api.context("it has that address")?;
+    let mut cluster = LocalCluster::start(configuration, &binaries_beside_this_one()?)?;
+    cluster.wait_until_ready(shutdown)?;
+    cluster.wait_until_settled(PATIENCE, shutdown)?;
+    let clock = cluster.clock();
+    instruct(&mut HttpConnection::open(admin, Some("bench"))?, "trust", json!({}))?;
+
+    let memory = || {
+        cluster
+            .processes()
+            .into_iter()
+            .map(|(name, pid)| Ok((name, resident_bytes(pid)?)))
+            .collect::<anyhow::Result<Vec<_>>>()
+    };
+    let (before, mut tokens) = (memory()?, Vec::new());
+    writeln!(out, "{:>12}{:>12}{:>12}   over {CONNECTIONS} connections", "customers", "a second", "p50, us")?;
+    for part in 1..=PARTS {
+        ensure!(!shutdown.requested(), "stopped");
+        let began = clock.now();
+        let created = create_at_once(admin, clock, tokens.len()..customers * part / PARTS)?;
+        let (rate, p50) = (
+            created.len() as f64 * 1e9 / clock.now().since(began).0 as f64,
+            median(created.iter().map(|(_, took)| micros(took.0))),
+        );
+        tokens.extend(created.into_iter().map(|(token, _)| token));
+        writeln!(out, "{:>12}{rate:>12.0}{p50:>12.0}", tokens.len())?;
+    }
+    let after = memory()?;
+    for ((name, before), (_, after)) in before.iter().zip(&after) {
+        writeln!(
+            out,
+            "{name}: {} bytes of memory for each customer",
+            after.saturating_sub(*before) / customers as u64
+        )?;
+    }
+
+    if room < connected {
+        writeln!(out, "only {room} connect: raise the limit of open files, which is {limit}")?;
+    }
+    let began = clock.now();
+    let subscriptions = tokens
+        .iter()
+        .rev()
+        .take(room)
+        .map(|token| json!({ "subscribe": "orders", "token": token }).to_string());
+    let mut listeners = WebSocketListeners::connect_each(api, subscriptions)?;
+    listeners.wait_for_all(clock, &mut |_| {})?;
+    ensure!(!listeners.has_error(), "a customer's subscription was refused");
+    let web_node =
+        |all: &[(&str, u64)]| all.iter().find(|(name, _)| *name == "web-1").map_or(0, |(_, bytes)| *bytes);
+    let (each, took) =
+        (web_node(&memory()?).saturating_sub(web_node(&after)) / room as u64, clock.now().since(began));
+    writeln!(
+        out,
+        "{room} connected and have their orders after {:.1} s; {each} bytes each in the web node",
+        micros(took.0) / 1e6
+    )?;
+    drop(listeners);
+    cluster.stop().context("the cluster did not stop well")
+}
+
+fn instruct(connection: &mut HttpConnection, path: &str, mut body: Value) -> anyhow::Result<Value> {
+    body["reason"] = json!("a benchmark");
+    let answer = connection.request("POST", &format!("/admin/v1/{path}"), &body.to_string())?;
+    ensure!(answer.status == 200, "answered with {}: {}", answer.status, answer.body);
+    Ok(serde_json::from_str(&answer.body)?)
+}
+
+/// The token of each new customer, and how long its request took.
+fn create_at_once(
+    admin: SocketAddrV4,
+    clock: Clock,
+    numbers: Range<usize>,
+) -> anyhow::Result<Vec<(String, Nanos)>> {
+    let create = |first: usize| {
+        let mut connection = HttpConnection::open(admin, Some("bench"))?;
+        let one = |number: usize| {
+            let (began, account) = (clock.now(), format!("users:{number:08x}-e88f-4f4e-8d3b-2f1c0a9d6e55"));
+            let body = json!({ "account": account, "verification": "verified", "scopes": ["read", "trade"] });
+            let answer = instruct(&mut connection, "participants", body)?;
+            Ok((
+                answer["secret"].as_str().context("the answer has a token")?.to_owned(),
+                clock.now().since(began),
+            ))
+        };
+        numbers.clone().skip(first).step_by(CONNECTIONS).map(one).collect::<anyhow::Result<Vec<_>>>()
+    };
+    std::thread::scope(|scope| {
+        let threads: Vec<_> = (0..CONNECTIONS).map(|first| scope.spawn(move || create(first))).collect();
+        let all =
+            threads.into_iter().map(|thread| thread.join().map_err(|_| anyhow!("a client panicked"))?);
+        Ok(all.collect::<anyhow::Result<Vec<_>>>()?.concat())
+    })
+}

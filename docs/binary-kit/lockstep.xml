@@ -231,6 +231,10 @@
       <validValue name="AtTheOpen">6</validValue>
       <validValue name="AtTheClose">7</validValue>
     </enum>
+    <enum name="Trading" encodingType="uint8">
+      <validValue name="Allowed">1</validValue>
+      <validValue name="Stopped">2</validValue>
+    </enum>
   </types>
   <sbe:message name="Logon" id="1" blockLength="47" description="The first message of a client.">
     <field name="lastReport" id="1" type="uint64" description="The last report that the client has. Later ones are sent again. With 0 the gateway continues where it, or another one, has stopped."/>
@@ -326,23 +330,25 @@
     <data name="requestId" id="15" type="VarString" description="A new client order id, which the order has from then on."/>
     <data name="originalId" id="16" type="VarString" description="A client order id of the order. It may be empty if orderId is given."/>
   </sbe:message>
-  <sbe:message name="MassCancel" id="13" blockLength="15" description="Cancels open orders of the session.">
-    <field name="scope" id="1" type="MassScope" description="Session, Instrument or Account."/>
-    <field name="subject" id="2" type="uint32" description="The number of the instrument or the account; 0 for the session."/>
+  <sbe:message name="MassCancel" id="13" blockLength="24" description="Cancels open orders of the session, or of its participant.">
+    <field name="scope" id="1" type="MassScope" description="Session, Instrument or Account: the session's orders. Participant: those of all its sessions and keys."/>
+    <field name="subject" id="2" type="uint32" description="The number of the instrument or the account; otherwise 0."/>
     <field name="delayed" id="3" type="BooleanType" description="Cancel later, unless another such request comes first (a dead man's switch). Only for the session."/>
     <field name="delayMs" id="4" type="uint32" description="The delay in milliseconds, up to a day; 0 calls the cancel off."/>
     <field name="ownSwitch" id="5" type="BooleanType" description="With delayed: the switch is one of this session's own, beside that of the orders' owner."/>
-    <field name="onBehalfOf" id="6" type="uint32" description="The API key or session whose request it is; 0 for the own session."/>
-    <data name="requestId" id="7" type="VarString" description="Comes back in the answer."/>
+    <field name="orderId" id="6" type="uint64" description="With the scope Participant: only the order with this number. Otherwise 0."/>
+    <field name="trading" id="7" type="Trading" presence="optional" description="With the scope Participant: its own kill switch. Stopped also refuses new orders; Allowed ends that, and cancels nothing."/>
+    <field name="onBehalfOf" id="8" type="uint32" description="The API key or session whose request it is; 0 for the own session."/>
+    <data name="requestId" id="9" type="VarString" description="Comes back in the answer."/>
   </sbe:message>
   <sbe:message name="OrderStatusRequest" id="14" blockLength="4" description="Asks how an order stands.">
     <field name="onBehalfOf" id="1" type="uint32" description="The API key or session whose request it is; 0 for the own session."/>
     <data name="requestId" id="2" type="VarString" description="Comes back in the answer."/>
     <data name="originalId" id="3" type="VarString" description="A client order id of the order, or of a request for it."/>
   </sbe:message>
-  <sbe:message name="OpenOrdersRequest" id="15" blockLength="9" description="Asks for the session's open orders. If there is none, it is rejected with UnknownOrder.">
-    <field name="scope" id="1" type="MassScope" description="Session, Instrument or Account."/>
-    <field name="subject" id="2" type="uint32" description="The number of the instrument or the account; 0 for the session."/>
+  <sbe:message name="OpenOrdersRequest" id="15" blockLength="9" description="Asks for the open orders of the session, or of its participant. If there is none, it is rejected with UnknownOrder.">
+    <field name="scope" id="1" type="MassScope" description="Session, Instrument or Account: the session's orders. Participant: those of all its sessions and keys."/>
+    <field name="subject" id="2" type="uint32" description="The number of the instrument or the account; otherwise 0."/>
     <field name="onBehalfOf" id="3" type="uint32" description="The API key or session whose request it is; 0 for the own session."/>
     <data name="requestId" id="4" type="VarString" description="Comes back in the answers."/>
   </sbe:message>

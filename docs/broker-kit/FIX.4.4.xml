@@ -116,7 +116,10 @@
    <field name='Symbol' required='N'/>
    <field name='Side' required='N'/>
    <field name='Account' required='N'/>
+   <field name='OrderID' required='N'/>
    <field name='CancelAfter' required='N'/>
+   <field name='WholeParticipant' required='N'/>
+   <field name='KillSwitch' required='N'/>
   </message>
   <message name='OrderMassStatusRequest' msgtype='AF' msgcat='app'>
    <field name='MassStatusReqID' required='Y'/>
@@ -124,6 +127,7 @@
    <field name='Symbol' required='N'/>
    <field name='Side' required='N'/>
    <field name='Account' required='N'/>
+   <field name='WholeParticipant' required='N'/>
   </message>
   <message name='SecurityListRequest' msgtype='x' msgcat='app'>
    <field name='SecurityReqID' required='Y'/>
@@ -738,6 +742,8 @@
   <field number='5038' name='ProtectionWindow' type='INT'/>
   <field number='5039' name='ProtectionReset' type='BOOLEAN'/>
   <field number='5040' name='QuotePostOnly' type='BOOLEAN'/>
+  <field number='5041' name='WholeParticipant' type='BOOLEAN'/>
+  <field number='5042' name='KillSwitch' type='BOOLEAN'/>
   <field number='35002' name='CancelOnDisconnectType' type='INT'>
    <value enum='0' description='NEVER'/>
    <value enum='1' description='DISCONNECT'/>

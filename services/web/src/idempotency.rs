@@ -36,6 +36,11 @@ impl IdempotencyKey {
         Ok(Self::new(&RULES.read(value.as_bytes())?))
     }
 
+    /// Reads a field of a body.
+    pub(crate) fn of_field(name: &'static str, text: &str) -> Result<Self, Problem> {
+        Self::new(text).ok_or_else(|| Problem::of_id(name, text))
+    }
+
     /// The key with this text; `None` if it has invalid characters.
     pub(crate) fn new(text: &str) -> Option<Self> {
         ClOrdId::key_of(text.as_bytes()).ok().map(|key| {

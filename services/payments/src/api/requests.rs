@@ -118,7 +118,7 @@ pub(super) fn id(fields: &mut Fields, name: &str) -> Result<String, Problem> {
 /// The name of an account that receives or pays.
 pub(super) fn seller(name: &str, text: String) -> Result<String, Problem> {
     let account = account(name, text)?;
-    if account.trim().is_empty() {
+    if account.trim_matches(' ').is_empty() {
         return Err(Problem::field(name, "is empty"));
     }
     if is_own_account(&account) {
@@ -173,11 +173,11 @@ pub(super) fn currency(fields: &mut Fields) -> Result<Currency, Problem> {
 }
 
 fn account(name: &str, text: String) -> Result<String, Problem> {
-    let is_account = text.len() <= LONGEST_ACCOUNT && !text.contains(char::is_control);
+    let is_account = text.chars().count() <= LONGEST_ACCOUNT && !text.contains(char::is_control);
     if is_account {
         Ok(text)
     } else {
-        Err(Problem::field(name, "has up to 128 bytes, and no control characters"))
+        Err(Problem::field(name, "has up to 128 characters, and no control characters"))
     }
 }
 

@@ -46,7 +46,7 @@ pub(crate) struct NewOrder {
     #[schema(pattern = r"^[0-9]+(\.[0-9]+)?$")]
     display_quantity: Option<String>,
     /// The client's name for the order, and its Idempotency-Key if there is no such header.
-    #[schema(pattern = "^[!-~]{1,128}$")]
+    #[schema(pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")]
     client_order_id: Option<String>,
     /// The account that trades, by its name or number; the first one of `GET /v1/account` if it is left out.
     account: Option<String>,
@@ -97,8 +97,7 @@ pub(super) fn read_key(
 ) -> Result<Option<IdempotencyKey>, Problem> {
     const NAME: &str = "clientOrderId";
     let Some(text) = fields.text(NAME)? else { return Ok(header) };
-    let wrong = || Problem::field(NAME, "clientOrderId has 1 to 128 bytes, and no control characters");
-    let key = IdempotencyKey::new(&text).ok_or_else(wrong)?;
+    let key = IdempotencyKey::of_field(NAME, &text)?;
     match header {
         Some(header) if header != key => {
             let detail = "clientOrderId differs from the Idempotency-Key: give one of them";

@@ -103,7 +103,7 @@ pub(crate) struct ChangeOf {
     /// The client's name for the order.
     client_order_id: Option<String>,
     /// The name of this change: it is done once.
-    #[schema(pattern = "^[!-~]{1,128}$")]
+    #[schema(pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")]
     idempotency_key: Option<String>,
     /// The new limit.
     #[schema(pattern = r"^[0-9]+(\.[0-9]+)?$")]
@@ -126,7 +126,7 @@ pub(crate) struct CancelOf {
     /// The client's name for the order.
     client_order_id: Option<String>,
     /// The name of this cancel: it is done once.
-    #[schema(pattern = "^[!-~]{1,128}$")]
+    #[schema(pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")]
     idempotency_key: Option<String>,
 }
 
@@ -252,7 +252,7 @@ pub(super) async fn show(
 /// Gives an order by the client's name for it.
 #[utoipa::path(
     get, path = "/v1/order/byClientOrderId/{clientOrderId}", tag = "orders", operation_id = "getOrderByClientOrderId",
-    params(("clientOrderId" = String, Path, description = "the client's name for the order: an open one, or one of this trading day", pattern = "^[!-~]{1,128}$")),
+    params(("clientOrderId" = String, Path, description = "the client's name for the order: an open one, or one of this trading day", pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")),
     responses(
         (status = 200, description = "as it stands", body = Order),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
@@ -409,7 +409,7 @@ pub(super) async fn change(
 #[utoipa::path(
     put, path = "/v1/order/byClientOrderId/{clientOrderId}", tag = "orders", operation_id = "changeOrderByClientOrderId", request_body = entry::Change,
     params(
-        ("clientOrderId" = String, Path, description = "the client's name for the order", pattern = "^[!-~]{1,128}$"),
+        ("clientOrderId" = String, Path, description = "the client's name for the order", pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$"),
         ("Idempotency-Key" = Option<String>, Header, description = "the name of this change: it is done once", pattern = "^[!-~]{1,128}$"),
     ),
     responses(
@@ -473,7 +473,7 @@ pub(super) async fn cancel(
 #[utoipa::path(
     delete, path = "/v1/order/byClientOrderId/{clientOrderId}", tag = "orders", operation_id = "cancelOrderByClientOrderId",
     params(
-        ("clientOrderId" = String, Path, description = "the client's name for the order", pattern = "^[!-~]{1,128}$"),
+        ("clientOrderId" = String, Path, description = "the client's name for the order", pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$"),
         ("Idempotency-Key" = Option<String>, Header, description = "the name of this cancel: it is done once", pattern = "^[!-~]{1,128}$"),
     ),
     responses(

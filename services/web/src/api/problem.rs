@@ -7,6 +7,7 @@ use http_common::problem::ProblemDetails;
 use serde::Serialize;
 use utoipa::ToSchema;
 use wire::Nanos;
+use wire::strings::MAX_ID_LEN;
 
 /// The limits of the Retry-After time while a node is catching up.
 const RETRY_AFTER_RANGE: [Nanos; 2] = [Nanos::SECOND, Nanos(60 * Nanos::SECOND.0)];
@@ -189,6 +190,19 @@ pub(crate) struct Problem {
 }
 
 impl Problem {
+    /// This string cannot be an id or the name of an account.
+    pub(crate) fn of_id(field: &'static str, text: &str) -> Self {
+        let detail = format!("{field} has 1 to {MAX_ID_LEN} bytes, and no control characters");
+        // The description of the API can only count characters.
+        let is_as_described =
+            (1..=MAX_ID_LEN).contains(&text.chars().count()) && !text.contains(char::is_control);
+        if is_as_described {
+            Self::rule(field, Code::InvalidField, detail)
+        } else {
+            Self::field(field, detail)
+        }
+    }
+
     /// A problem with this status.
     pub(crate) fn new(status: StatusCode, code: Code, detail: impl Into<String>) -> Self {
         Self {

@@ -517,9 +517,7 @@ async fn carry_out(app: &App, trader: Trader, mut fields: Fields) -> Answered {
 /// The key of a change or cancel that has no headers.
 fn read_own_key(fields: &mut Fields) -> Result<Option<IdempotencyKey>, Problem> {
     let Some(text) = fields.text("idempotencyKey")? else { return Ok(None) };
-    let wrong =
-        || Problem::field("idempotencyKey", "idempotencyKey has 1 to 128 characters of ASCII and no blanks");
-    IdempotencyKey::new(&text).map(Some).ok_or_else(wrong)
+    IdempotencyKey::of_field("idempotencyKey", &text).map(Some)
 }
 
 async fn send_request(

@@ -81,7 +81,7 @@ fn values() -> Vec<(&'static str, Value)> {
     vec![
         ("Id", json!({"type": "string", "pattern": "^[A-Za-z0-9_.:-]+$", "minLength": 1, "maxLength": LONGEST_ID,
             "description": "An id that the caller chooses. Checkouts, orders and pay-outs have separate name spaces."})),
-        ("AccountName", json!({"type": "string", "pattern": "^[ -~]*[!-~][ -~]*$", "minLength": 1, "maxLength": LONGEST_ACCOUNT,
+        ("AccountName", json!({"type": "string", "pattern": "^[^\\x00-\\x1f\\x7f-\\x9f]*[^\\x00-\\x20\\x7f-\\x9f][^\\x00-\\x1f\\x7f-\\x9f]*$", "minLength": 1, "maxLength": LONGEST_ACCOUNT,
             "description": "The name of an account in the wallet."})),
         ("Currency", json!({"type": "string", "pattern": "^[A-Za-z]{3}$", "examples": ["EUR"],
             "description": "An ISO 4217 code. Responses use upper case."})),
@@ -115,7 +115,7 @@ fn requests() -> Vec<(&'static str, Value)> {
             ("return_url", blankable(named("Url")), "Where the buyer goes after the provider's page. Arriving there does not prove a payment."),
             ("cancel_url", blankable(named("Url")), "Where the back link of the provider's page leads."),
             ("buyer_email", blankable(named("Email")), "Prefilled on the provider's page."),
-            ("buyer_account", nullable(json!({"type": "string", "pattern": "^[ -~]*$", "maxLength": LONGEST_ACCOUNT})), "The shop's name for the buyer."),
+            ("buyer_account", nullable(json!({"type": "string", "pattern": "^[^\\x00-\\x1f\\x7f-\\x9f]*$", "maxLength": LONGEST_ACCOUNT})), "The shop's name for the buyer."),
             ("buyer_info", json!({}), STORED),
             ("seller_info", json!({}), STORED),
             ("credit_card_info", json!({}), "Any JSON, such as a token, but never a card number. It is stored with the checkout."),

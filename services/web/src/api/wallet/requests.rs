@@ -233,12 +233,12 @@ impl Unread {
 
 /// An id in an address or a field.
 pub(super) fn id(name: &'static str, text: &str) -> Result<ClOrdId, Problem> {
-    ClOrdId::key_of(text.as_bytes()).map_err(|error| Problem::field(name, format!("{name} {error}")))
+    ClOrdId::key_of(text.as_bytes()).map_err(|_| Problem::of_id(name, text))
 }
 
 /// The name of an account.
 pub(super) fn account(name: &'static str, text: &str) -> Result<AccountName, Problem> {
-    AccountName::key_of(text.as_bytes()).map_err(|error| Problem::field(name, format!("{name} {error}")))
+    AccountName::key_of(text.as_bytes()).map_err(|_| Problem::of_id(name, text))
 }
 
 /// The header Idempotency-Key as the id of a request.

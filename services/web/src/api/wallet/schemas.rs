@@ -11,11 +11,11 @@ use utoipa::{IntoResponses, ToSchema};
 #[derive(Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct NewAccount {
-    /// Its name: up to 20 characters, a UUID, or another usual id. Digits alone are no name.
-    #[schema(pattern = "^[ -~]{1,45}$", example = "alice")]
+    /// Its name: up to 128 bytes. Digits alone are no name.
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$", example = "alice")]
     account: String,
     /// The client's name for the request. It is executed once.
-    #[schema(pattern = "^[ -~]{1,45}$")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
     transaction_id: Option<String>,
     /// Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased. Rules 6.
     metadata: Option<BTreeMap<String, String>>,
@@ -26,10 +26,10 @@ pub(crate) struct NewAccount {
 #[serde(deny_unknown_fields)]
 pub(crate) struct BalanceTransfer {
     /// The account that pays. It belongs to the key's owner.
-    #[schema(pattern = "^[ -~]{1,45}$", example = "alice")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$", example = "alice")]
     from_account: String,
     /// The account that receives.
-    #[schema(pattern = "^[ -~]{1,45}$", example = "bob")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$", example = "bob")]
     to_account: String,
     /// The cluster that has it, if that is another one.
     #[schema(pattern = "^[ -~]{1,20}$", example = "frankfurt")]
@@ -40,8 +40,8 @@ pub(crate) struct BalanceTransfer {
     /// Which money.
     #[schema(example = "USD")]
     currency: String,
-    /// The client's name for the request: up to 20 characters, a UUID, or another usual id. It is executed once.
-    #[schema(pattern = "^[ -~]{1,45}$", example = "01589980-2664-11ec-9621-0242ac130002")]
+    /// The client's name for the request: up to 128 bytes. It is executed once.
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$", example = "01589980-2664-11ec-9621-0242ac130002")]
     transaction_id: String,
     /// Transfer what is available, if that is less. Not to another cluster.
     up_to_available: Option<bool>,
@@ -63,10 +63,10 @@ pub(crate) struct BalanceTransfer {
 #[serde(deny_unknown_fields)]
 pub(crate) struct NewHold {
     /// The account that pays. It belongs to the key's owner.
-    #[schema(pattern = "^[ -~]{1,45}$", example = "alice")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$", example = "alice")]
     from_account: String,
     /// The account that receives.
-    #[schema(pattern = "^[ -~]{1,45}$", example = "bob")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$", example = "bob")]
     to_account: String,
     /// How much, above zero.
     #[schema(pattern = r"^[0-9]{1,20}(\.[0-9]{1,18})?$", example = "12.50")]
@@ -75,7 +75,7 @@ pub(crate) struct NewHold {
     #[schema(example = "USD")]
     currency: String,
     /// The client's name for the request. It is executed once.
-    #[schema(pattern = "^[ -~]{1,45}$")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
     transaction_id: String,
     /// Withhold what is available, if that is less.
     up_to_available: Option<bool>,
@@ -106,7 +106,7 @@ pub(crate) struct LegsTransfer {
     #[schema(example = "USD")]
     currency: String,
     /// The client's name for the request. It is executed once.
-    #[schema(pattern = "^[ -~]{1,45}$")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
     transaction_id: String,
     /// A number for the client's own use.
     #[schema(maximum = 65535)]
@@ -126,7 +126,7 @@ pub(crate) struct LegsTransfer {
 #[serde(deny_unknown_fields)]
 pub(crate) struct Leg {
     /// The account. Those that pay belong to the key's owner.
-    #[schema(pattern = "^[ -~]{1,45}$")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
     account: String,
     /// What it receives; below zero: what it pays.
     #[schema(pattern = r"^-?[0-9]{1,20}(\.[0-9]{1,18})?$", example = "-12.50")]
@@ -141,7 +141,7 @@ pub(crate) struct PostHold {
     #[schema(pattern = r"^[0-9]{1,20}(\.[0-9]{1,18})?$")]
     amount: Option<String>,
     /// The client's name for the request. It is executed once.
-    #[schema(pattern = "^[ -~]{1,45}$")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
     transaction_id: Option<String>,
 }
 
@@ -150,7 +150,7 @@ pub(crate) struct PostHold {
 #[serde(deny_unknown_fields)]
 pub(crate) struct VoidHold {
     /// The client's name for the request. It is executed once.
-    #[schema(pattern = "^[ -~]{1,45}$")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
     transaction_id: Option<String>,
 }
 
@@ -159,10 +159,10 @@ pub(crate) struct VoidHold {
 #[serde(deny_unknown_fields)]
 pub(crate) struct PostOf {
     /// With `hold_id`: the client's name for this request. Without it: the id of the hold.
-    #[schema(pattern = "^[ -~]{1,45}$")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
     transaction_id: Option<String>,
     /// The id of the hold.
-    #[schema(pattern = "^[ -~]{1,45}$")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
     hold_id: Option<String>,
     /// The amount; all of it without this field. The rest is released.
     #[schema(pattern = r"^[0-9]{1,20}(\.[0-9]{1,18})?$")]
@@ -174,10 +174,10 @@ pub(crate) struct PostOf {
 #[serde(deny_unknown_fields)]
 pub(crate) struct VoidOf {
     /// With `hold_id`: the client's name for this request. Without it: the id of the hold.
-    #[schema(pattern = "^[ -~]{1,45}$")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
     transaction_id: Option<String>,
     /// The id of the hold.
-    #[schema(pattern = "^[ -~]{1,45}$")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
     hold_id: Option<String>,
 }
 
@@ -203,7 +203,7 @@ pub(crate) struct NewReversal {
 #[serde(deny_unknown_fields)]
 pub(crate) struct ReversalOf {
     /// The id of the original.
-    #[schema(pattern = "^[ -~]{1,45}$")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
     transaction_id: String,
     /// A number for the client's own use.
     #[schema(maximum = 65535)]
@@ -225,7 +225,7 @@ pub(crate) struct NewStatus {
     /// What it may do from now on. `closed` is final.
     status: StatusName,
     /// The client's name for the request. It is executed once.
-    #[schema(pattern = "^[ -~]{1,45}$")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
     transaction_id: Option<String>,
 }
 
@@ -234,12 +234,12 @@ pub(crate) struct NewStatus {
 #[serde(deny_unknown_fields)]
 pub(crate) struct StatusOf {
     /// The account. It belongs to the key's owner.
-    #[schema(pattern = "^[ -~]{1,45}$", example = "alice")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$", example = "alice")]
     account: String,
     /// What it may do from now on. `closed` is final.
     status: StatusName,
     /// The client's name for the request. It is executed once.
-    #[schema(pattern = "^[ -~]{1,45}$")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
     transaction_id: Option<String>,
 }
 
@@ -257,7 +257,7 @@ pub(crate) struct NewLimits {
     #[schema(pattern = r"^-?[0-9]{1,20}(\.[0-9]{1,18})?$", example = "10000")]
     max_balance: Option<String>,
     /// The client's name for the request. It is executed once.
-    #[schema(pattern = "^[ -~]{1,45}$")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
     transaction_id: Option<String>,
 }
 
@@ -266,7 +266,7 @@ pub(crate) struct NewLimits {
 #[serde(deny_unknown_fields)]
 pub(crate) struct LimitsOf {
     /// The account. It belongs to the key's owner.
-    #[schema(pattern = "^[ -~]{1,45}$", example = "alice")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$", example = "alice")]
     account: String,
     /// The currency whose limits are replaced.
     #[schema(example = "USD")]
@@ -278,7 +278,7 @@ pub(crate) struct LimitsOf {
     #[schema(pattern = r"^-?[0-9]{1,20}(\.[0-9]{1,18})?$", example = "10000")]
     max_balance: Option<String>,
     /// The client's name for the request. It is executed once.
-    #[schema(pattern = "^[ -~]{1,45}$")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
     transaction_id: Option<String>,
 }
 
@@ -289,7 +289,7 @@ pub(crate) struct NewMetadata {
     /// Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased.
     metadata: BTreeMap<String, String>,
     /// The client's name for the request. It is executed once.
-    #[schema(pattern = "^[ -~]{1,45}$")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
     transaction_id: Option<String>,
 }
 
@@ -298,12 +298,12 @@ pub(crate) struct NewMetadata {
 #[serde(deny_unknown_fields)]
 pub(crate) struct MetadataOf {
     /// The account. It belongs to the key's owner.
-    #[schema(pattern = "^[ -~]{1,45}$", example = "alice")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$", example = "alice")]
     account: String,
     /// Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased.
     metadata: BTreeMap<String, String>,
     /// The client's name for the request. It is executed once.
-    #[schema(pattern = "^[ -~]{1,45}$")]
+    #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
     transaction_id: Option<String>,
 }
 

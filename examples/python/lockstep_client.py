@@ -31,7 +31,7 @@ OrderFilter: TypeAlias = 'Literal["open", "closed", "all"]'
 OrderType: TypeAlias = 'Literal["market", "limit", "stop", "stopLimit"]'
 Phase: TypeAlias = 'Literal["closed", "preOpen", "openingAuction", "continuous", "closingAuction", "halted"]'
 PlacedOrPreview: TypeAlias = 'Order | Preview'
-PostingType: TypeAlias = 'Literal["deposit", "withdrawal", "transfer", "hold", "post", "void", "expire", "send"]'
+PostingType: TypeAlias = 'Literal["deposit", "withdrawal", "transfer", "hold", "post", "void", "expire", "send", "trade", "fee", "correction"]'
 PostingView: TypeAlias = 'dict[str, Any]'
 SelfTradePrevention: TypeAlias = 'Literal["allow", "cancelNewest", "cancelOldest", "cancelBoth", "decrement"]'
 Side: TypeAlias = 'Literal["buy", "sell"]'
@@ -51,7 +51,7 @@ class Account(TypedDict):
 
     # Its money.
     balances: list[Balance]
-    # Its number.
+    # Its name, or its number if it has none.
     id: str
     # Its shares.
     positions: list[Position]
@@ -127,7 +127,7 @@ class BalanceTransfer(TypedDict):
     to_account: str
     # The cluster that has it, if that is another one.
     to_cluster: NotRequired[str | None]
-    # The client's name for the request: up to 20 characters, a UUID, or another usual id. It is executed once.
+    # The client's name for the request: up to 128 bytes. It is executed once.
     transaction_id: str
     # Transfer what is available, if that is less. Not to another cluster.
     up_to_available: NotRequired[bool | None]
@@ -387,6 +387,16 @@ class Executions(TypedDict):
     next: NotRequired[str | None]
 
 
+class FeeTier(TypedDict):
+    """The fees of the participants in one tier, as shares of a trade's value."""
+
+    # Of an order that rested; below zero for a rebate, which is never more than the taker's fee in the same
+    # trade.
+    makerFee: str
+    # Of an order that was filled on entry or in an auction.
+    takerFee: str
+
+
 class Fill(TypedDict):
     """One side of a trade, as its owner sees it."""
 
@@ -411,6 +421,15 @@ class Fill(TypedDict):
     symbol: str
     # When.
     time: int
+
+
+class Funding(TypedDict):
+    """What a customer can do."""
+
+    # The account that receives deposits and pays withdrawals.
+    account: str
+    # The customer has given the provider its bank details.
+    canWithdraw: bool
 
 
 class Group(TypedDict):
@@ -438,8 +457,10 @@ class GroupOperation(TypedDict):
 class Holdings(TypedDict):
     """What the owner of a key has."""
 
-    # By account; orders are for the first one.
+    # Those that have a number or have traded. Orders that name no account are for the first one.
     accounts: list[Account]
+    # The owner's tier in the `feeTiers` of every instrument.
+    feeTier: int
 
 
 class Holds(TypedDict):
@@ -449,6 +470,37 @@ class Holds(TypedDict):
     holds: list[TransferView]
     # Where the next page begins (`before`); absent on the last one.
     next: NotRequired[str | None]
+
+
+class Key(TypedDict):
+    """An API key."""
+
+    # When it expires, if it does.
+    expireTime: NotRequired[int | None]
+    # Its number.
+    id: str
+    # It was revoked.
+    revoked: bool
+    # What it may do: read, trade, transfer, withdraw, manage, keys.
+    scopes: list[str]
+    # Only in the answer that creates it: what its owner sends. It is stored nowhere.
+    token: NotRequired[str | None]
+
+
+class Keys(TypedDict):
+    """The API keys of a participant."""
+
+    # The oldest first. Keys in a web node's file are not among them.
+    keys: list[Key]
+    # The `id` of the key that asks.
+    own: str
+
+
+class KillSwitch(TypedDict):
+    """A participant's own kill switch."""
+
+    # True cancels all its orders and refuses new ones. False allows them again.
+    on: bool
 
 
 class Leg(TypedDict):
@@ -578,8 +630,14 @@ class ListedTransfer(TypedDict):
 class Listing(TypedDict):
     """What can be traded."""
 
+    # The asset that a buyer receives; absent if it receives shares.
+    base: NotRequired[str | None]
     # The currency that it is paid in, if it is here.
     currency: NotRequired[str | None]
+    # It has no orders, and stays closed.
+    delisted: bool
+    # The fees by tier, from 0 on. Participants in a higher tier pay those of the last one.
+    feeTiers: list[FeeTier]
     # The highest price at which a new order can buy now, if there is such a limit.
     highestPrice: NotRequired[str | None]
     # The price of its last trade.
@@ -602,8 +660,10 @@ class Listing(TypedDict):
     takerFee: str
     # Whether it is there to try things out.
     test: bool
-    # Prices are multiples of this.
+    # Prices are multiples of this, in the first band of `ticks`.
     tick: str
+    # The tick table, by price.
+    ticks: list[TickBand]
 
 
 class Listings(TypedDict):
@@ -657,13 +717,26 @@ class Movements(TypedDict):
 class NewAccount(TypedDict):
     """A new account."""
 
-    # Its name: up to 20 characters, a UUID, or another usual id. Digits alone are no name.
+    # Its name: up to 128 bytes. Digits alone are no name.
     account: str
     # Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased.
     # Rules 6.
     metadata: NotRequired[dict[str, Any] | None]
     # The client's name for the request. It is executed once.
     transaction_id: NotRequired[str | None]
+
+
+class NewDeposit(TypedDict):
+    """A deposit by card."""
+
+    # How much.
+    amount: str
+    # Which money.
+    currency: str
+    # Your id of it, under which it counts once.
+    id: str
+    # Where the browser goes after the payment.
+    returnUrl: NotRequired[str | None]
 
 
 class NewHold(TypedDict):
@@ -693,6 +766,14 @@ class NewHold(TypedDict):
     value_date: NotRequired[Time | None]
 
 
+class NewKey(TypedDict):
+    """A new API key."""
+
+    expireTime: NotRequired[Time | None]
+    # What it may do: some of the scopes of the key that creates it.
+    scopes: list[str]
+
+
 class NewLimits(TypedDict):
     """New limits of a balance."""
 
@@ -716,9 +797,18 @@ class NewMetadata(TypedDict):
     transaction_id: NotRequired[str | None]
 
 
+class NewOnboarding(TypedDict):
+    """A request for the provider's form."""
+
+    # Where the browser goes afterwards.
+    returnUrl: str
+
+
 class NewOrder(TypedDict):
     """A new order. Its fields are read one by one, so that each refusal names its own; this is their description."""
 
+    # The account that trades, by its name or number; the first one of `GET /v1/account` if it is left out.
+    account: NotRequired[str | None]
     # For how much money, without the fee: the order gets the largest quantity in whole lots that this pays for.
     amount: NotRequired[str | None]
     # The client's name for the order, and its Idempotency-Key if there is no such header.
@@ -767,6 +857,24 @@ class NewStatus(TypedDict):
     transaction_id: NotRequired[str | None]
 
 
+class NewWithdrawal(TypedDict):
+    """A withdrawal to the customer's bank."""
+
+    # How much.
+    amount: str
+    # Which money.
+    currency: str
+    # Your id of it, under which it counts once.
+    id: str
+
+
+class Onboarding(TypedDict):
+    """The provider's form for bank details."""
+
+    # It works once, and for a few minutes.
+    url: str
+
+
 class OpenedAccount(TypedDict):
     """An account that was opened, now or before."""
 
@@ -795,6 +903,8 @@ class OpenedAccount(TypedDict):
 class Order(TypedDict):
     """An order as it stands."""
 
+    # The account that trades, by its name or number.
+    account: NotRequired[str | None]
     # What its fills cost on average.
     averagePrice: NotRequired[str | None]
     # The client's name for it: its Idempotency-Key or `clientOrderId`, as it was sent.
@@ -870,6 +980,23 @@ class PartnerPoll(TypedDict):
     relies_on: NotRequired[ClusterPosition | None]
 
 
+class Payment(TypedDict):
+    """A deposit or a withdrawal."""
+
+    # How much.
+    amount: str
+    # Which money.
+    currency: str
+    # Your id of it.
+    id: str
+    # Why it has failed, or is delayed.
+    reason: NotRequired[str | None]
+    # Of a deposit: open, paid, failed. Of a withdrawal: requested, pending, paid, refused, failed, returned.
+    status: str
+    # Where a deposit is paid.
+    url: NotRequired[str | None]
+
+
 class Position(TypedDict):
     """Shares of one instrument."""
 
@@ -930,7 +1057,7 @@ class Preview(TypedDict):
     filledQuantity: str
     # How much would remain: it rests or waits, or is cancelled if the order does not stay.
     remainingQuantity: str
-    # What the account needs at most: money for a purchase with its fee, shares for a sale.
+    # What the account needs at most: money for a purchase with its fee, shares or the base asset for a sale.
     required: str
     # The currency or symbol of `required`.
     requiredAsset: str
@@ -1031,6 +1158,15 @@ class StatusOf(TypedDict):
     status: StatusName
     # The client's name for the request. It is executed once.
     transaction_id: NotRequired[str | None]
+
+
+class TickBand(TypedDict):
+    """The tick of the prices from one on."""
+
+    # The lowest price of the band; 0 in the first one.
+    from: str
+    # Its prices are multiples of this.
+    tick: str
 
 
 class Ticker(TypedDict):
@@ -1223,6 +1359,42 @@ class Client:
         """Lists executions, of any day."""
         return self._call("GET", "/v1/execution", {"symbol": symbol, "orderId": order_id, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after})
 
+    def get_funding(self) -> Funding:
+        """Shows whether the key's owner can deposit and withdraw."""
+        return self._call("GET", "/v1/funding")
+
+    def create_deposit(self, body: NewDeposit) -> Payment:
+        """Begins a deposit by card. It needs the scope `transfer`."""
+        return self._call("POST", "/v1/funding/deposits", body=body)
+
+    def get_deposit(self, id: str) -> Payment:
+        """Shows a deposit."""
+        return self._call("GET", f"/v1/funding/deposits/{quote(id, safe='')}")
+
+    def create_onboarding(self, body: NewOnboarding) -> Onboarding:
+        """Opens the provider's form for the bank details. It needs the scope `withdraw`."""
+        return self._call("POST", "/v1/funding/onboarding", body=body)
+
+    def create_withdrawal(self, body: NewWithdrawal) -> Payment:
+        """Pays money out to the customer's bank. It needs the scope `withdraw`."""
+        return self._call("POST", "/v1/funding/withdrawals", body=body)
+
+    def get_withdrawal(self, id: str) -> Payment:
+        """Shows a withdrawal."""
+        return self._call("GET", f"/v1/funding/withdrawals/{quote(id, safe='')}")
+
+    def list_keys(self) -> Keys:
+        """Lists the API keys of the key's participant."""
+        return self._call("GET", "/v1/keys")
+
+    def create_key(self, body: NewKey) -> Key:
+        """Creates an API key. It needs the scope `keys`."""
+        return self._call("POST", "/v1/keys", body=body)
+
+    def revoke_key(self, id: str) -> Key:
+        """Revokes an API key for good. It needs the scope `keys`. The key's open orders stay."""
+        return self._call("DELETE", f"/v1/keys/{quote(id, safe='')}")
+
     def list_candles(self, symbol: str, resolution: Stretch, *, start_time: Time | None = None, end_time: Time | None = None, after: Time | None = None, limit: int | None = None) -> Candles:
         """Lists candles, of any day."""
         return self._call("GET", "/v1/marketdata/candles", {"symbol": symbol, "resolution": resolution, "startTime": start_time, "endTime": end_time, "after": after, "limit": limit})
@@ -1290,6 +1462,22 @@ class Client:
     def cancel_order(self, id: str, *, idempotency_key: str | None = None) -> Order:
         """Cancels an order."""
         return self._call("DELETE", f"/v1/order/{quote(id, safe='')}", key=idempotency_key)
+
+    def turn_kill_switch(self, body: KillSwitch) -> CancelledAll:
+        """Turns the participant's own kill switch on or off."""
+        return self._call("POST", "/v1/participant/killSwitch", body=body)
+
+    def list_participant_orders(self, *, symbol: str | None = None, limit: int | None = None, before: str | None = None) -> Orders:
+        """Lists the open orders of all keys and sessions of the key's participant."""
+        return self._call("GET", "/v1/participant/order", {"symbol": symbol, "limit": limit, "before": before})
+
+    def cancel_participant_orders(self) -> CancelledAll:
+        """Cancels the open orders of all keys and sessions of the key's participant."""
+        return self._call("DELETE", "/v1/participant/order")
+
+    def cancel_participant_order(self, id: str) -> CancelledAll:
+        """Cancels an order of any key or session of the key's participant."""
+        return self._call("DELETE", f"/v1/participant/order/{quote(id, safe='')}")
 
     def get_time(self) -> ServerTime:
         """Gives the server's time."""

@@ -395,7 +395,7 @@ impl Exchange {
         }
     }
 
-    /// Whether the account has the permission for this order.
+    /// Whether the account has the permission for this order. Without a holding or a base asset there is no position to close.
     #[inline(always)]
     pub(crate) fn check_permission(
         &self,
@@ -406,7 +406,11 @@ impl Exchange {
     ) -> Result<(), RejectReason> {
         // Where accounts are not checked, the caller has not looked for the holding.
         let known = holding.or_else(|| self.accounts.find_holding(number, market.id));
-        let closes = || checks::only_closes(&self.accounts.checked_holding(market, number, holding), request);
+        let has_position = holding.is_some() || market.has_base();
+        let closes = || {
+            has_position
+                && checks::only_closes(&self.accounts.checked_holding(market, number, holding), request)
+        };
         match self.accounts.permission(account, known) {
             Permission::Trade => Ok(()),
             Permission::CloseOnly if closes() => Ok(()),

@@ -51,11 +51,12 @@ impl Attachment for Receipt {
     const KIND: AttachmentKind = AttachmentKind::Receipt;
 }
 
-/// The owner that an account name of the form `participants:12:accounts:main` names, as digits. No name before rules 6 has this form.
+/// The owner that an account name of the form `participants:12:accounts:main` names, as digits. With two characters or more
+/// in its last part, it is longer than any such name before rules 6.
 #[must_use]
 pub fn owner_in_name(name: &str) -> Option<&str> {
     let (owner, own_name) = name.strip_prefix("participants:")?.split_once(":accounts:")?;
-    (!owner.is_empty() && !own_name.is_empty() && owner.bytes().all(|byte| byte.is_ascii_digit()))
+    (!owner.is_empty() && own_name.len() >= 2 && owner.bytes().all(|byte| byte.is_ascii_digit()))
         .then_some(owner)
 }
 
@@ -67,7 +68,7 @@ mod tests {
     #[test]
     fn no_released_name_has_an_owner_in_it() {
         for owner in ["1", "100000"] {
-            for len in 1..40 {
+            for len in 2..40 {
                 for letter in ["a", "7", "F"] {
                     let name = format!("participants:{owner}:accounts:{}", letter.repeat(len));
                     assert_eq!(owner_in_name(&name), Some(owner));

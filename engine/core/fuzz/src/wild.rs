@@ -10,6 +10,9 @@ use wire::{
     ParticipantId, ParticipantName, Price, Qty, ReportSeq, Rules, Seq, SessionId, Symbol, TradeId,
 };
 
+/// The number of an account that no run opens. The model does not let opened accounts trade.
+const UNOPENED: u32 = 1 << 21;
+
 /// Bytes, used from the front; zeros when they run out.
 pub struct Wild<'a>(pub &'a [u8]);
 
@@ -79,7 +82,7 @@ impl Wild<'_> {
     }
 
     fn account(&mut self) -> AccountId {
-        AccountId(self.of(&[1, 2, 3, 4, 5, 0, 6, u32::MAX, 1 << 20]))
+        AccountId(self.of(&[1, 2, 3, 4, 5, 0, 6, u32::MAX, UNOPENED]))
     }
 
     fn participant(&mut self) -> ParticipantId {

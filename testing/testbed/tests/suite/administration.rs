@@ -233,7 +233,7 @@ fn ids_and_names_of_other_systems_come_back_unchanged_from_another_web_node_afte
         )
         .status
     };
-    assert_eq!([open(&participant), open(&json!(1))], [201, 422]);
+    assert_eq!([open(&participant), open(&json!(1))], [201, 409]);
     assert_eq!(post(&here, "/v1/wallet/accounts", &json!({ "account": "x".repeat(129) })).status, 400);
 
     venue.wait_until("the other node has it all", || {

@@ -93,7 +93,12 @@ fn trade_at_both(cluster: &Cluster, [one, other]: &[HttpClient; 2]) {
 #[test]
 fn a_key_in_the_files_of_two_web_nodes_has_the_same_orders_at_both() {
     let cluster = start();
-    trade_at_both(&cluster, &clients(&cluster, &token_of(1)));
+    let desk = clients(&cluster, &token_of(1));
+    // A node has the past of a key from its first logon on, for which this request waits.
+    for client in &desk {
+        assert_eq!(client.request("DELETE", "/v1/order", None, "").status, 200);
+    }
+    trade_at_both(&cluster, &desk);
     cluster.stop();
 }
 

@@ -148,7 +148,7 @@ fn what_is_bought_in_one_pair_can_be_transferred_and_sold_in_another() {
     books.run(ALICE, &[split("move", BTC, &[("alice", -4 * COIN), ("shop", 4 * COIN)])]);
     assert_eq!(
         books.place(("alice", BTC_USD), "much", Side::Sell, 7, 10_000_000),
-        ["much refused: InsufficientShares"]
+        ["much refused: InsufficientFunds"]
     );
     books.place(("bob", BTC_USD), "b", Side::Buy, 4, 10_000_000);
     books.place(("shop", BTC_USD), "s", Side::Sell, 4, 10_000_000);

@@ -236,7 +236,7 @@ pub(super) fn resolved(executed: Result<LedgerReport, Problem>) -> Result<Ledger
 /// Makes sure that no request with this id is executed from now on, and shows what became of the one that was.
 #[utoipa::path(
     delete, path = "/v1/wallet/transfers/{transaction_id}", tag = "wallet", operation_id = "cancelTransfer",
-    params(("transaction_id" = String, Path, description = "the id of the request", pattern = "^[ -~]{1,20}$")),
+    params(("transaction_id" = String, Path, description = "the id of the request", pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")),
     responses(
         (status = 200, description = "the request. It is `refused` if it was not executed before", body = TransferView),
         (status = 400, description = "no possible id", body = Problem, content_type = "application/problem+json"),

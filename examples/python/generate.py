@@ -4,6 +4,7 @@
 """
 
 import json
+import keyword
 import re
 import sys
 import textwrap
@@ -82,12 +83,14 @@ def write_type(name, schema):
     if "properties" not in schema:
         return f"\n{name}: TypeAlias = {type_of(schema)!r}"
     required = schema.get("required", [])
+    kinds = {field: type_of(about) if field in required else f"NotRequired[{type_of(about)}]" for field, about in schema["properties"].items()}
+    if any(map(keyword.iskeyword, kinds)):
+        return f"\n\n\n{name} = TypedDict({name!r}, {kinds!r})"
     lines = [f"\n\n\nclass {name}(TypedDict):", f'    """{schema.get("description", name)}"""', ""]
     for field, about in schema["properties"].items():
         if "description" in about:
             lines.append(comment(about["description"], 4))
-        kind = type_of(about)
-        lines.append(f"    {field}: {kind if field in required else f'NotRequired[{kind}]'}")
+        lines.append(f"    {field}: {kinds[field]}")
     return "\n".join(lines)
 
 

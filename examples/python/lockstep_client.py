@@ -1160,13 +1160,7 @@ class StatusOf(TypedDict):
     transaction_id: NotRequired[str | None]
 
 
-class TickBand(TypedDict):
-    """The tick of the prices from one on."""
-
-    # The lowest price of the band; 0 in the first one.
-    from: str
-    # Its prices are multiples of this.
-    tick: str
+TickBand = TypedDict('TickBand', {'from': 'str', 'tick': 'str'})
 
 
 class Ticker(TypedDict):

@@ -85,7 +85,13 @@ pub(crate) fn new_token() -> String {
 
 /// The scopes with these names.
 pub(crate) fn scopes(names: &[String]) -> Result<Scopes, Problem> {
-    let wrong = || Problem::field("scopes", format!("scopes must be a list with some of {}", Scopes::ALL));
+    let wrong = || {
+        Problem::rule(
+            "scopes",
+            Code::InvalidField,
+            format!("scopes must be a list with some of {}", Scopes::ALL),
+        )
+    };
     let scope =
         |name: &String| Scopes::NAMED.into_iter().find(|(known, _)| known == name).map(|(_, scope)| scope);
     let all = names.iter().try_fold(Scopes(0), |all, name| Some(all.with(scope(name)?)));

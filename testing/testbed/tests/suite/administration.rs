@@ -21,8 +21,13 @@ const IDS: [&str; 5] = [
 
 struct Venue(Cluster);
 
+/// It repeats a request after 503, which says that nothing was done.
 fn post(client: &HttpClient, path: &str, body: &Value) -> Response {
-    client.request("POST", path, None, &body.to_string())
+    let mut answer = None;
+    wait_until(node::Clock::start(), path, || {
+        answer.insert(client.request("POST", path, None, &body.to_string())).status != 503
+    });
+    answer.unwrap()
 }
 
 fn instruct(operator: &HttpClient, path: &str, body: Value) -> Response {

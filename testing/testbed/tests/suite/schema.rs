@@ -7,7 +7,7 @@ use crate::support::web::HttpClient;
 use launcher::{LocalPlan, token_of};
 use std::process::Command;
 
-/// A valid request can still violate a rule of the exchange, or exceed a rate limit. A batch or bulk is answered though some of its
+/// A valid request can still violate a rule of the exchange, or exceed a limit of rate or size. A batch or bulk is answered though some of its
 /// requests are malformed. The schema cannot say which operations of a group need ids. A read waits for a position that the log has
 /// not reached, and then answers 503. A poll takes positions of 64 bits, where the schema has 63.
 const RULES: &str = r#"
@@ -15,7 +15,8 @@ const RULES: &str = r#"
 "query.min_seq" = "1"
 "query.seq" = "1"
 [checks]
-positive_data_acceptance.expected-statuses = ["2xx", "401", "403", "404", "409", "422", "429"]
+positive_data_acceptance.expected-statuses = ["2xx", "401", "403", "404", "409", "413", "422", "429"]
+negative_data_rejection.expected-statuses = ["400", "401", "403", "404", "405", "409", "413", "422", "429", "5xx"]
 [[operations]]
 include-name = "POST /v1/order/batch"
 checks.negative_data_rejection.enabled = false

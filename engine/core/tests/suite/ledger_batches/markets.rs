@@ -107,7 +107,7 @@ impl Books {
         price: i64,
     ) -> NewOrder {
         let order = with_terms(order(session_of(account), id, side, qty, price), |terms| {
-            terms.instrument = instrument
+            terms.instrument = instrument;
         });
         NewOrder { account: self.account(account), ..order }
     }
@@ -261,11 +261,12 @@ fn whatever_happens_each_asset_sums_to_zero_and_open_orders_are_covered() {
                     books.0.run(&SetPhase { instrument, phase, reserved: [0; 3], act: act() })
                 }
                 5 => books.0.run(&CancelOrder { instrument, ..cancel(session, &id, &earlier, side) }),
-                6 | 7 => books
-                    .0
-                    .run(&replace_with_terms(replace(session, &id, &earlier, side, qty, price), |terms| {
-                        terms.instrument = instrument
-                    })),
+                6 | 7 => books.0.run(&replace_with_terms(
+                    replace(session, &id, &earlier, side, qty, price),
+                    |terms| {
+                        terms.instrument = instrument;
+                    },
+                )),
                 8 => books.run(session, &[split(&id, BTC, &[(account, -COIN), ("shop", COIN)])]),
                 9 => books.run(session, &[hold(&id, account, "shop", 50_000)]),
                 10 => books.0.run(&with_terms(

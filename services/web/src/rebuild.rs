@@ -166,6 +166,7 @@ impl ExchangeState {
         let mut state =
             Self { traders, participants, serves_customers: self.serves_customers, ..Self::new(limits) }
                 .with_history(directory);
+        state.own_tokens = self.own_tokens.clone();
         // With the same seed the files of the index are the same, so earlier checkpoints stay valid.
         state.wallet.set_seed(self.wallet.transfers.seed());
         state.wallet.set_cluster(self.wallet.sent.cluster());

@@ -19,6 +19,7 @@ use std::sync::Arc;
 use wire::attachment::Amount;
 use wire::event::{EventData, EventHeader, Liquidity, OrderStatus, OrderView, TradeSide};
 use wire::terms::{EngineLimit, Side, Terms};
+use wire::keys::TokenHash;
 use wire::{
     AccountId, ClOrdId, CurrencyId, Event, InstrumentId, Money, Nanos, Notional, OrderId, Outbound,
     ParticipantId, Price, Qty, SessionId, Symbol, TradeId,
@@ -43,6 +44,8 @@ pub struct ExchangeState {
     /// The sessions of API keys and their participants. Only their past is kept.
     pub(crate) traders: BTreeSet<SessionId>,
     pub(crate) participants: BTreeSet<ParticipantId>,
+    /// The traders of this node's file by their tokens, with their configured participants.
+    pub(crate) own_tokens: BTreeMap<TokenHash, (SessionId, ParticipantId)>,
     /// Every key of the log is a trader, and any participant may get one.
     pub(crate) serves_customers: bool,
     pub(crate) keyring: Keyring,
@@ -137,6 +140,7 @@ impl ExchangeState {
             by_account: BTreeSet::new(),
             traders: BTreeSet::new(),
             participants: BTreeSet::new(),
+            own_tokens: BTreeMap::new(),
             serves_customers: false,
             keyring: Keyring::default(),
             directory: Directory::default(),
@@ -180,6 +184,7 @@ impl ExchangeState {
             wallet: self.wallet.clone(),
             traders: self.traders.clone(),
             participants: self.participants.clone(),
+            own_tokens: self.own_tokens.clone(),
             serves_customers: self.serves_customers,
             history: self.history.clone(),
             hashed_keys: Arc::clone(&self.hashed_keys),
@@ -437,7 +442,14 @@ impl ExchangeState {
 
     /// The traders in whose past the events of a session belong.
     pub(crate) fn traders_of(&self, session: SessionId) -> impl Iterator<Item = SessionId> {
-        self.sessions_of(session).filter(|session| self.traders.contains(session))
+        // Until this node's session has shown its token at a logon, only the file says that it has the same one.
+        let token = self.keyring.logon_token(session);
+        let waiting = token.and_then(|token| self.own_tokens.get(&token)).filter(|(own, configured)| {
+            let owner = self.ledger.participant_of(*own).unwrap_or(*configured);
+            self.keyring.logon_token(*own) != token && self.ledger.participant_of(session) == Some(owner)
+        });
+        let logged_on = self.sessions_of(session).filter(|session| self.traders.contains(session));
+        logged_on.chain(waiting.map(|(own, _)| *own))
     }
 
     /// An order of this session's key that is still kept.

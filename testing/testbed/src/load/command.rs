@@ -84,9 +84,10 @@ pub fn load(args: &LoadArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The sessions that no web node has logged on for an API key.
+/// The sessions that no web node logs on, for an API key or for itself.
 fn fix_clients(configuration: &Configuration) -> Vec<String> {
-    let keys = configuration.nodes.iter().flat_map(|node| ApiKey::of_node(node).into_values());
+    let of_node = |node| ApiKey::of_node(node).into_values().chain(ApiKey::own_of_node(node));
+    let keys = configuration.nodes.iter().flat_map(of_node);
     let of_keys: Vec<_> = keys.map(|key| key.comp_id).collect();
     let all = configuration.sessions.iter().map(|session| session.comp_id.clone());
     all.filter(|comp_id| !of_keys.contains(comp_id)).collect()

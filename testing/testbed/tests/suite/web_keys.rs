@@ -11,6 +11,19 @@ use serde_json::{Value, json};
 
 /// Two web nodes. Each has a session for the same token of participant 2, and a trusted one.
 fn start() -> Cluster {
+    start_with(|_| token_of(1))
+}
+
+fn write_keys(directory: &std::path::Path, web: usize, desk: &str) {
+    let own = token_of(10 + web);
+    let keys = format!(
+        "[desk]\ncomp_id = \"WEB{web}\"\ntoken = \"{desk}\"\n[node]\ncomp_id = \"NODE{web}\"\ntoken = \"{own}\"\ntrusted = true\n"
+    );
+    std::fs::write(directory.join(format!("web-{web}.keys")), keys).unwrap();
+}
+
+/// The same with a token for each node.
+fn start_with(desk: impl Fn(usize) -> String) -> Cluster {
     let own = |web| format!("[[session]]\nid = 1{web}\ncomp_id = \"NODE{web}\"\n");
     let more = format!("{}{}{}", own(1), own(2), testbed::wallet::NO_RATE_LIMITS);
     let directory = tempfile::tempdir().unwrap();
@@ -19,13 +32,7 @@ fn start() -> Cluster {
         .unwrap();
     let text = std::fs::read_to_string(&path).unwrap();
     std::fs::write(&path, text.replace("\"WEB2\"\nparticipant = 3", "\"WEB2\"\nparticipant = 2")).unwrap();
-    for web in 1..=2 {
-        let (desk, own) = (token_of(1), token_of(10 + web));
-        let keys = format!(
-            "[desk]\ncomp_id = \"WEB{web}\"\ntoken = \"{desk}\"\n[node]\ncomp_id = \"NODE{web}\"\ntoken = \"{own}\"\ntrusted = true\n"
-        );
-        std::fs::write(directory.path().join(format!("web-{web}.keys")), keys).unwrap();
-    }
+    (1..=2).for_each(|web| write_keys(directory.path(), web, &desk(web)));
     let mut cluster = LocalCluster::start(Configuration::load(&path).unwrap(), binaries()).unwrap();
     cluster.wait_until_ready(&Shutdown::default()).unwrap();
     Cluster { cluster, directory }
@@ -33,17 +40,17 @@ fn start() -> Cluster {
 
 /// The owner of a token at each web node, once they know it.
 fn clients(cluster: &Cluster, token: &str) -> [HttpClient; 2] {
-    [1, 2].map(|web| {
-        let address = cluster.cluster.configuration().node(&format!("web-{web}")).unwrap().api.unwrap();
-        let client = HttpClient { address, token: Some(token.to_owned()) };
-        let is_known = || {
-            client
-                .try_request("GET", "/v1/account", None, "")
-                .is_ok_and(|it| it.body["accounts"][0].is_object())
-        };
-        wait_until(cluster.cluster.clock(), "the web node knows the key", is_known);
-        client
-    })
+    [1, 2].map(|web| client(cluster, web, token))
+}
+
+fn client(cluster: &Cluster, web: usize, token: &str) -> HttpClient {
+    let address = cluster.cluster.configuration().node(&format!("web-{web}")).unwrap().api.unwrap();
+    let client = HttpClient { address, token: Some(token.to_owned()) };
+    let is_known = || {
+        client.try_request("GET", "/v1/account", None, "").is_ok_and(|it| it.body["accounts"][0].is_object())
+    };
+    wait_until(cluster.cluster.clock(), "the web node knows the key", is_known);
+    client
 }
 
 /// Creates a key of participant 3, and returns its number and its token.
@@ -93,12 +100,25 @@ fn trade_at_both(cluster: &Cluster, [one, other]: &[HttpClient; 2]) {
 #[test]
 fn a_key_in_the_files_of_two_web_nodes_has_the_same_orders_at_both() {
     let cluster = start();
-    let desk = clients(&cluster, &token_of(1));
-    // A node has the past of a key from its first logon on, for which this request waits.
-    for client in &desk {
-        assert_eq!(client.request("DELETE", "/v1/order", None, "").status, 200);
-    }
-    trade_at_both(&cluster, &desk);
+    trade_at_both(&cluster, &clients(&cluster, &token_of(1)));
+    cluster.stop();
+}
+
+#[test]
+fn a_web_node_that_gets_a_key_later_has_its_earlier_orders() {
+    let mut cluster = start_with(|web| token_of(web * web));
+    let (body, configuration) = (buy("10.00", "5").to_string(), cluster.cluster.configuration().clone());
+    let first = client(&cluster, 1, &token_of(1)).request("POST", "/v1/order", Some("early"), &body);
+    assert_eq!(first.status, 201, "{first:?}");
+
+    cluster.cluster.stop().unwrap();
+    write_keys(cluster.directory.path(), 2, &token_of(1));
+    cluster.cluster = LocalCluster::start(configuration, binaries()).unwrap();
+    cluster.cluster.wait_until_ready(&Shutdown::default()).unwrap();
+    let [_, later] = clients(&cluster, &token_of(1));
+    wait_for_orders(&cluster, &later, &[&first.body]);
+    let again = later.request("POST", "/v1/order", Some("early"), &body);
+    assert_eq!((again.status, &again.body["id"]), (200, &first.body["id"]), "{again:?}");
     cluster.stop();
 }
 

@@ -1,4 +1,4 @@
-//! Transfers between random accounts, beside a loop that adds to two random balances of an equally large array: `scripts/bench ledger`.
+//! Transfers between random accounts, one by one and in batches, beside a loop that adds to two random balances of an equally large array: `scripts/bench ledger`.
 //! `--accounts N`, `--transfers N` and `--remembered N` change the sizes. Times are CPU time of the thread, so that other processes hardly
 //! count.
 
@@ -14,10 +14,14 @@ use wire::command::{
     AmountRule, AssignSession, DefineCurrency, DefineParticipant, MoveMoney, OpenAccount, OperatorAction,
     ResetSeqNums, RulesVersion, SequenceNumberRequest, SessionLogon, Transfer, TransferMode, TransferMoney,
 };
+use wire::batch::{Action, BatchWriter, MAX_OPERATIONS_LEN, Operation, operation_len};
+use wire::command::Tick;
 use wire::extension::LedgerIdCheck;
+use wire::extra::LedgerBatch;
+use wire::{AttachmentBuffer, Attachments, ExtraCommand};
 use wire::{
     AccountId, AccountName, Chain, ClOrdId, Command, CommandExtension, CurrencyCode, CurrencyId, Epoch,
-    Incarnation, Money, Nanos, NodeId, ParticipantId, ParticipantName, Position, Rules, Seq, SessionId,
+    Incarnation, Money, Nanos, NodeId, ParticipantId, ParticipantName, Position, Seq, SessionId,
 };
 
 /// Transfers that are generated, then timed; engine and loop take turns. As many as frames wait in an engine's ring.
@@ -38,7 +42,7 @@ impl Ledger {
         let names = remembered.max(accounts / 8 + 1);
         let limits = Limits { names, resting_orders: 1024, ..Limits::default() };
         let exchange = Exchange::new(limits).expect("the bench's limits can be granted");
-        let mut ledger = Self { exchange, sink: EventSink::with_capacity(64), seq: 0 };
+        let mut ledger = Self { exchange, sink: EventSink::with_capacity(128), seq: 0 };
         let code = CurrencyCode::new(b"USD").expect("short and printable");
         let (participant, reserved) = (ParticipantId(1), [0; 4]);
         let name = ParticipantName::new(b"WALLET").expect("short and printable");
@@ -57,7 +61,7 @@ impl Ledger {
             numbers: SequenceNumberRequest::Unasked,
             cancel: Default::default(),
         }));
-        ledger.apply(&Command::RulesVersion(&RulesVersion { rules: Rules(3), reserved }));
+        ledger.apply(&Command::RulesVersion(&RulesVersion { rules: exchange::RULES, reserved }));
         for number in 0..accounts {
             let (name, request) = (account_name(number), id(u64::MAX - u64::from(number)));
             let command = OpenAccount { session: SESSION, client_seq: 2, name, request };
@@ -73,18 +77,48 @@ impl Ledger {
 
     #[inline]
     fn apply(&mut self, command: &Command<'_>) {
-        self.seq += 1;
-        let at = Position { epoch: Epoch(1), seq: Seq(self.seq), chain: Chain(self.seq) };
-        let timestamp = Nanos(self.seq);
-        self.sink.begin(at, timestamp);
-        let (source, incarnation) = (NodeId(1), Incarnation(1));
-        let input = Sequenced { at, timestamp, source, incarnation, command: *command };
+        let input = self.next_input(*command);
         // The gateway's index has seen all of the log.
         let checked = CommandExtension::LedgerId(LedgerIdCheck::unused_up_to(Seq(self.seq - 1)));
         self.exchange.apply_extended(&input, Some(checked), &mut self.sink);
     }
 
+    #[inline]
+    fn next_input<'a>(&mut self, command: Command<'a>) -> Sequenced<'a> {
+        self.seq += 1;
+        let at = Position { epoch: Epoch(1), seq: Seq(self.seq), chain: Chain(self.seq) };
+        let timestamp = Nanos(self.seq);
+        self.sink.begin(at, timestamp);
+        Sequenced { at, timestamp, source: NodeId(1), incarnation: Incarnation(1), command }
+    }
+
+    /// The attachments of the batches that a gateway makes of these transfers.
+    fn batches(&self, transfers: &[TransferMoney]) -> Vec<AttachmentBuffer> {
+        let batch = |(before, transfers): (u64, &[TransferMoney])| {
+            let (mut writer, mut attached) = (BatchWriter::default(), AttachmentBuffer::default());
+            for transfer in transfers {
+                let action = Action::of_command(&Command::TransferMoney(transfer)).expect("a transfer is an operation");
+                let check = LedgerIdCheck::unused_up_to(Seq(before));
+                writer.push(&Operation { check, ..Operation::new(action, Attachments::NONE) });
+            }
+            writer.attach_to(&mut attached);
+            attached
+        };
+        let full = MAX_OPERATIONS_LEN / operation_len(size_of::<wire::batch::Transfer>(), []);
+        (self.seq..).zip(transfers.chunks(full)).map(batch).collect()
+    }
+
+    #[inline(never)]
+    fn apply_batches(&mut self, batches: &[AttachmentBuffer]) {
+        let command = ExtraCommand::LedgerBatch(&LedgerBatch { session: SESSION, client_seq: 3, token: 0 });
+        for attached in batches {
+            let input = self.next_input(Command::Tick(&Tick {}));
+            self.exchange.apply_extra(&input, command, attached.get(), &mut self.sink);
+        }
+    }
+
     /// Executes the transfers, and announces each as an engine does with the frames that wait.
+    #[inline(never)]
     fn apply_all(&mut self, transfers: &[TransferMoney]) {
         for (at, transfer) in transfers.iter().enumerate() {
             if let Some(next) = transfers.get(at + LOOKAHEAD) {
@@ -151,10 +185,14 @@ fn main() {
         (resident_bytes() - before) / u64::from(accounts),
         ledger.exchange.limits().names.min(accounts),
     );
-    let mut balances = vec![1_i128 << 60; accounts as usize];
+    // With the pages of the ledger.
+    let mut balances = memory::with_huge_pages(Vec::with_capacity(accounts as usize));
+    balances.resize(accounts as usize, 1_i128 << 60);
     let (mut random, mut ids) = (SmallRng::seed_from_u64(1), 0);
-    println!("{:<10} {:>16} {:>12} {:>8}", "accounts", "M transfers/s", "M loops/s", "share");
-    for (name, is_zipf) in [("uniform", false), ("Zipf", true)] {
+    println!("{:<18} {:>16} {:>12} {:>8}", "accounts", "M transfers/s", "M loops/s", "share");
+    for (name, is_zipf, is_batched) in
+        [("uniform", false, false), ("Zipf", true, false), ("uniform, batches", false, true), ("Zipf, batches", true, true)]
+    {
         let (mut executing, mut looping) = (Duration::ZERO, Duration::ZERO);
         for _ in 0..transfers.div_ceil(BATCH) {
             let pairs: Vec<(u32, u32)> = (0..BATCH)
@@ -185,8 +223,11 @@ fn main() {
                     }
                 })
                 .collect();
-            let start = cpu_time();
-            ledger.apply_all(black_box(&commands));
+            let (batches, start) = (is_batched.then(|| ledger.batches(&commands)), cpu_time());
+            match &batches {
+                Some(batches) => ledger.apply_batches(black_box(batches)),
+                None => ledger.apply_all(black_box(&commands)),
+            }
             executing += cpu_time() - start;
             let start = cpu_time();
             for (debit, credit) in black_box(&pairs) {
@@ -197,7 +238,7 @@ fn main() {
         }
         let count = (transfers.div_ceil(BATCH) * BATCH) as f64 / 1e6;
         let [rate, baseline] = [executing, looping].map(|took| count / took.as_secs_f64());
-        println!("{name:<10} {rate:>16.2} {baseline:>12.2} {:>7.0}%", 100.0 * rate / baseline);
+        println!("{name:<18} {rate:>16.2} {baseline:>12.2} {:>7.0}%", 100.0 * rate / baseline);
     }
     let last = account_name(accounts - 1);
     let account = ledger.exchange.account(&last).expect("it was opened");

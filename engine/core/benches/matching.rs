@@ -1,129 +1,25 @@
-//! Throughput and the latency of single commands, by kind of flow, with checks and without: `scripts/bench matching`.
+//! Throughput and the latency of single commands, by kind of flow, with checks and without: `scripts/bench matching`. With `--instructions`
+//! it counts instructions instead.
 
-#![allow(clippy::disallowed_methods, clippy::print_stdout)]
+#![allow(clippy::disallowed_methods, clippy::print_stdout, clippy::print_stderr)]
 
+#[path = "flow/current.rs"]
+mod current;
 mod flow;
+#[path = "flow/instructions.rs"]
+mod instructions;
 #[path = "flow/lobster.rs"]
 mod lobster;
+#[path = "flow/scenarios.rs"]
+mod scenarios;
+#[path = "flow/thread.rs"]
+mod thread;
 
-use exchange::Limits;
-use flow::{BenchExchange, Flow, FlowCommand, REALISTIC};
 use hdrhistogram::Histogram;
-use std::time::Instant;
+use scenarios::{FLOWS, RING, Scenario, THREAD};
+use std::time::{Duration, Instant};
 use wire::command::{Checks, MassCancel, MassCancelFor, MassScope, NewOrder, OperatorAction};
 use wire::{AccountId, ClOrdId, Command, InstrumentId, SessionId};
-
-/// Open orders in one busy instrument.
-const OPEN: usize = 20_000;
-
-/// A measured flow: what is executed before, and what is measured.
-struct Scenario {
-    name: &'static str,
-    instruments: u32,
-    before: Vec<FlowCommand>,
-    measured: Vec<FlowCommand>,
-}
-
-/// The flows, in the order of the table.
-const FLOWS: [&str; 9] = [
-    "realistic mix",
-    "add",
-    "cancel",
-    "replace",
-    "IOC sweeps of 10",
-    "deep book (1,000,000)",
-    "10,000 instruments, Zipf",
-    "old ids forgotten",
-    "LOBSTER day",
-];
-
-/// Ids that the engine remembers in the flow with forgotten ones.
-const REMEMBERED: u32 = 1 << 20;
-
-/// The flow with this name, of about so many commands. `None` if the recording of a day is missing.
-fn scenario(name: &'static str, commands: usize) -> Option<Scenario> {
-    let take = |n: usize, next: &mut dyn FnMut() -> FlowCommand| (0..n).map(|_| next()).collect::<Vec<_>>();
-    let seed = FLOWS.iter().position(|flow| *flow == name).expect("one of them") as u64 + 1;
-    let instruments = if name == FLOWS[6] { 10_000 } else { 1 };
-    let mut flow = Flow::new(seed, instruments);
-    let (before, measured) = match seed {
-        1 => {
-            let before = take(20_000, &mut || flow.mixed(&REALISTIC, OPEN));
-            (before, take(commands, &mut || flow.mixed(&REALISTIC, OPEN)))
-        }
-        2 => (Vec::new(), take(commands.min(1_000_000), &mut || flow.resting())),
-        3 => {
-            let before = take(commands.min(1_000_000), &mut || flow.resting());
-            let cancels = (0..before.len()).filter_map(|_| flow.cancelling()).collect();
-            (before, cancels)
-        }
-        4 => {
-            let before = take(100_000, &mut || flow.resting());
-            (before, (0..commands).filter_map(|_| flow.replacing()).collect())
-        }
-        5 => {
-            let mut sweeps = Vec::new();
-            while sweeps.len() < commands {
-                for _ in 0..10 {
-                    sweeps.push(flow.resting_within(10));
-                }
-                sweeps.push(flow.taking(10, 50));
-            }
-            (Vec::new(), sweeps)
-        }
-        6 => {
-            let before = take(1_000_000, &mut || flow.resting_within(5_000));
-            (before, take(commands, &mut || flow.mixed(&REALISTIC, 1_000_000)))
-        }
-        7 => {
-            let before = take(700_000, &mut || flow.mixed(&REALISTIC, 200_000));
-            (before, take(commands, &mut || flow.mixed(&REALISTIC, 200_000)))
-        }
-        8 => {
-            let before = take(REMEMBERED as usize * 3 / 2, &mut || flow.mixed(&REALISTIC, OPEN));
-            (before, take(commands, &mut || flow.mixed(&REALISTIC, OPEN)))
-        }
-        _ => {
-            let Some((measured, skipped)) = lobster::day() else {
-                println!("{name}: skipped, the recording does not lie beside the repository (shared/data)");
-                return None;
-            };
-            println!("{name}: {} commands; {skipped} messages of it say nothing to ask for", measured.len());
-            (Vec::new(), measured)
-        }
-    };
-    Some(Scenario { name, instruments, before, measured })
-}
-
-fn forgets(scenario: &Scenario) -> bool {
-    scenario.name == FLOWS[7]
-}
-
-fn limits(scenario: &Scenario) -> Limits {
-    let commands = u32::try_from(scenario.before.len() + scenario.measured.len()).expect("some millions");
-    Limits {
-        instruments: scenario.instruments.max(16),
-        sessions: 1 << 10,
-        resting_orders: if forgets(scenario) { REMEMBERED / 8 } else { commands },
-        names: if forgets(scenario) { REMEMBERED } else { commands * 2 },
-        accounts: 128,
-        holdings: scenario.instruments * flow::CLIENTS + 1,
-        participants: 128,
-        currencies: 4,
-        trades: commands.min(1 << 20),
-        levels: 1 << 17,
-        events_reserved: 1 << 16,
-    }
-}
-
-fn prepared(scenario: &Scenario, checks: Checks) -> BenchExchange {
-    let mut venue = BenchExchange::new(scenario.instruments, checks, limits(scenario));
-    venue.exchange.prefault();
-    for command in &scenario.before {
-        venue.apply(command.command());
-    }
-    venue
-}
 
 /// The median time between two readings of the clock.
 fn clock_ns() -> u64 {
@@ -138,7 +34,7 @@ fn clock_ns() -> u64 {
 
 /// How long mass cancels take that find no order: an operator's, and those of clients with many open orders and with one.
 fn tell_mass_cancels(scenario: &Scenario) {
-    let mut venue = prepared(scenario, Checks::Funds);
+    let mut venue = scenario.exchange(Checks::Funds).expect("every release has this flow");
     let [many, one] = [1, 2].map(SessionId);
     let cancel = |session, scope| MassCancel {
         session,
@@ -157,17 +53,14 @@ fn tell_mass_cancels(scenario: &Scenario) {
     let cl_ord_id = ClOrdId::new(b"THE ONLY ONE").expect("short and printable");
     venue.apply(Command::NewOrder(&NewOrder { cl_ord_id, ..last.expect("everybody has ordered") }));
     let open = venue.exchange.resting_orders();
-    let operators = MassCancelFor {
-        scope: MassScope::Account,
-        reserved: [0; 3],
-        subject: 127,
-        act: OperatorAction::default(),
-    };
+    let operators = |scope| MassCancelFor { scope, reserved: [0; 3], subject: 127, act: OperatorAction::default() };
+    let [by_account, by_participant] = [MassScope::Account, MassScope::Participant].map(operators);
     let of_many = cancel(many, MassScope::Account);
     let of_one = cancel(one, MassScope::Account);
     println!("Mass cancels that find nothing among {open} open orders:");
     for (whose, command) in [
-        ("an operator's", Command::MassCancelFor(&operators)),
+        ("an operator's by account", Command::MassCancelFor(&by_account)),
+        ("an operator's by participant", Command::MassCancelFor(&by_participant)),
         ("one of a client with a 64th of them", Command::MassCancel(&of_many)),
         ("one of a client with a single one", Command::MassCancel(&of_one)),
     ] {
@@ -183,74 +76,90 @@ fn tell_mass_cancels(scenario: &Scenario) {
     }
 }
 
-/// The goal for the realistic mix with checks, in millions of commands a second.
+/// Millions of commands a second; `None` if the flow does not exist with these checks.
+fn rate(scenario: &Scenario, checks: Checks) -> Option<f64> {
+    let took = if scenario.name == THREAD {
+        let mut thread = scenario.thread(checks);
+        let execute = |commands| {
+            thread.fill_ring(commands);
+            timed(|| thread.drain_ring())
+        };
+        scenario.measured.chunks(RING).map(execute).sum()
+    } else {
+        let mut venue = scenario.exchange(checks)?;
+        timed(|| venue.apply_all(&scenario.measured))
+    };
+    Some(scenario.measured.len() as f64 / took.as_secs_f64() / 1e6)
+}
+
+fn timed(work: impl FnOnce()) -> Duration {
+    let start = Instant::now();
+    work();
+    start.elapsed()
+}
+
+/// The times of commands that come alone, and the mean number of open orders.
+fn latencies(scenario: &Scenario, checks: Checks) -> (Histogram<u64>, usize) {
+    let mut histogram = Histogram::<u64>::new_with_bounds(1, 10_000_000_000, 3).expect("up to ten seconds");
+    let mut open = 0;
+    let mut record = |took: Duration, orders: usize| {
+        histogram.saturating_record(u64::try_from(took.as_nanos()).unwrap_or(u64::MAX));
+        open += orders;
+    };
+    if scenario.name == THREAD {
+        let mut thread = scenario.thread(checks);
+        for command in scenario.measured.chunks(1) {
+            thread.fill_ring(command);
+            record(timed(|| thread.drain_ring()), thread.replica.machine().resting_orders());
+        }
+    } else if let Some(mut venue) = scenario.exchange(checks) {
+        for command in &scenario.measured {
+            record(timed(|| venue.apply(command.command())), venue.exchange.resting_orders());
+        }
+    }
+    (histogram, open / scenario.measured.len())
+}
+
+/// The goal for the matching thread with checks, in millions of commands a second.
 const RATE_GOAL: f64 = 10.0;
 /// The goal for its 99.9th percentile, in nanoseconds.
 const LATENCY_GOAL: u64 = 1_000;
 
 fn main() {
     let arguments: Vec<String> = std::env::args().collect();
-    let number = |flag: &str, or: usize| {
-        let at = arguments.iter().position(|argument| argument == flag);
-        at.and_then(|at| arguments.get(at + 1)).and_then(|text| text.parse().ok()).unwrap_or(or)
-    };
+    let has = |flag: &str| arguments.iter().any(|argument| argument == flag);
+    let value = |flag: &str| arguments.iter().skip_while(|argument| *argument != flag).nth(1).map(String::as_str);
+    if let Some(name) = value("--counted") {
+        return instructions::execute(name);
+    }
+    if has("--instructions") {
+        return instructions::print_table(value("--only"), value("--keep"));
+    }
+    let number = |flag: &str, or: usize| value(flag).and_then(|text| text.parse().ok()).unwrap_or(or).max(1);
     let (commands, runs) = (number("--commands", 2_000_000), number("--runs", 3));
-    let only =
-        arguments.iter().position(|argument| argument == "--only").and_then(|at| arguments.get(at + 1));
-    let only_checks = arguments.iter().any(|argument| argument == "--checks");
     println!("Looking at the clock costs {} ns of every latency below.", clock_ns());
     println!(
-        "{:<26} {:>7} {:>9} {:>8} {:>8} {:>8} {:>9}",
-        "flow", "checks", "M cmd/s", "p50 ns", "p99 ns", "p99.9 ns", "max us"
+        "{:<26} {:>11} {:>7} {:>9} {:>8} {:>8} {:>8} {:>9}",
+        "flow", "open orders", "checks", "M cmd/s", "p50 ns", "p99 ns", "p99.9 ns", "max us"
     );
-    for name in FLOWS {
-        if only.is_some_and(|only| !name.contains(only.as_str())) {
-            continue;
-        }
-        let Some(scenario) = scenario(name, commands) else { continue };
-        for (word, checks) in [("off", Checks::None), ("on", Checks::Funds)] {
-            if only_checks && checks == Checks::None {
+    for name in FLOWS.into_iter().filter(|name| value("--only").is_none_or(|only| name.contains(only))) {
+        let Some(scenario) = Scenario::named(name, commands) else { continue };
+        for (word, checks) in [("off", Checks::None), ("on", Checks::Funds)].into_iter().skip(has("--checks").into()) {
+            let Some(mut rates) = (0..runs).map(|_| rate(&scenario, checks)).collect::<Option<Vec<_>>>() else {
                 continue;
-            }
-            let mut rates: Vec<f64> = (0..runs)
-                .map(|_| {
-                    let mut venue = prepared(&scenario, checks);
-                    let start = Instant::now();
-                    venue.apply_all(&scenario.measured);
-                    scenario.measured.len() as f64 / start.elapsed().as_secs_f64() / 1e6
-                })
-                .collect();
+            };
             rates.sort_by(f64::total_cmp);
-            let mut venue = prepared(&scenario, checks);
-            let mut histogram =
-                Histogram::<u64>::new_with_bounds(1, 10_000_000_000, 3).expect("up to ten seconds");
-            for command in &scenario.measured {
-                let start = Instant::now();
-                venue.apply(command.command());
-                let took = start.elapsed().as_nanos();
-                histogram.saturating_record(u64::try_from(took).unwrap_or(u64::MAX));
-            }
-            println!(
-                "{:<26} {:>7} {:>9.2} {:>8} {:>8} {:>8} {:>9.1}",
-                scenario.name,
-                word,
-                rates[rates.len() / 2],
-                histogram.value_at_quantile(0.5),
-                histogram.value_at_quantile(0.99),
-                histogram.value_at_quantile(0.999),
-                histogram.max() as f64 / 1e3,
-            );
-            if scenario.name.starts_with("deep book") && checks == Checks::Funds {
+            let (rate, (histogram, open)) = (rates[rates.len() / 2], latencies(&scenario, checks));
+            let [p50, p99, tail] = [0.5, 0.99, 0.999].map(|quantile| histogram.value_at_quantile(quantile));
+            let max = histogram.max() as f64 / 1e3;
+            println!("{name:<26} {open:>11} {word:>7} {rate:>9.2} {p50:>8} {p99:>8} {tail:>8} {max:>9.1}");
+            if name.starts_with("deep book") && checks == Checks::Funds {
                 tell_mass_cancels(&scenario);
             }
-            if scenario.name == "realistic mix" && checks == Checks::Funds {
-                let (rate, tail) = (rates[rates.len() / 2], histogram.value_at_quantile(0.999));
+            if name == THREAD && checks == Checks::Funds {
                 let word = |reached| if reached { "reached" } else { "missed" };
                 println!("GOAL {RATE_GOAL} M cmd/s with checks: {} ({rate:.2})", word(rate >= RATE_GOAL));
-                println!(
-                    "GOAL p99.9 under {LATENCY_GOAL} ns with checks: {} ({tail})",
-                    word(tail < LATENCY_GOAL)
-                );
+                println!("GOAL p99.9 under {LATENCY_GOAL} ns with checks: {} ({tail})", word(tail < LATENCY_GOAL));
             }
         }
     }

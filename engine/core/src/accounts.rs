@@ -140,6 +140,8 @@ const _: () = assert!(size_of::<HoldingRow>() == 64);
 /// The account's general limits apply to a holding.
 const ACCOUNT_LIMITS: u32 = u32::MAX;
 
+const RECENT_HOLDINGS: usize = 1 << 11;
+
 /// The registries, indexed by number; holdings in the order of their first use.
 #[derive(Clone, Debug)]
 pub(crate) struct Accounts {
@@ -156,6 +158,8 @@ pub(crate) struct Accounts {
     /// The limits of holdings that have their own.
     own_limits: ReservedVec<RiskLimits>,
     index: HashIndex,
+    /// Holdings that orders have used or will use, by some bits of their hashes. Not part of the state.
+    recent: Box<[HoldingId; RECENT_HOLDINGS]>,
     holdings: usize,
     /// By instrument: shares deposited less shares withdrawn.
     pub(crate) shares: Vec<i128>,
@@ -175,6 +179,7 @@ impl Accounts {
             rows: ReservedVec::new(holdings, MAX_HOLDINGS as usize),
             own_limits: ReservedVec::new(holdings, MAX_HOLDINGS as usize),
             index: HashIndex::new(holdings),
+            recent: Box::new([HoldingId::NONE; RECENT_HOLDINGS]),
             holdings,
             shares: vec![0; limits.instruments as usize],
         }
@@ -372,20 +377,22 @@ impl Accounts {
         })
     }
 
-    /// Like [`Accounts::find_holding`], and faster if it is this one.
+    /// Like [`Accounts::find_holding`], and faster if it was [used recently](Accounts::set_recent).
     #[inline(always)]
-    pub(crate) fn find_probable_holding(
-        &self,
-        probable: HoldingId,
-        account: AccountId,
-        instrument: InstrumentId,
-    ) -> Option<HoldingId> {
-        match self.rows.get(probable.0 as usize) {
-            Some(row) if row.account == account && row.instrument == instrument => Some(probable),
+    pub(crate) fn find_recent_holding(&self, account: AccountId, instrument: InstrumentId) -> Option<HoldingId> {
+        let recent = self.recent[recent_place(account, instrument)];
+        match self.rows.get(recent.0 as usize) {
+            Some(row) if row.account == account && row.instrument == instrument => Some(recent),
             _ => self.find_holding(account, instrument),
         }
     }
 
+    #[inline(always)]
+    pub(crate) fn set_recent(&mut self, account: AccountId, instrument: InstrumentId, holding: HoldingId) {
+        self.recent[recent_place(account, instrument)] = holding;
+    }
+
+    #[inline(never)]
     pub(crate) fn find_holding(&self, account: AccountId, instrument: InstrumentId) -> Option<HoldingId> {
         let same = |at: u32| {
             let row = &self.rows[at as usize];
@@ -492,14 +499,10 @@ impl Accounts {
 
     /// Prefetches the holding that an account probably has in an instrument. Its index entry should be there.
     #[inline]
-    pub(crate) fn prefetch_probable_holding(
-        &self,
-        account: AccountId,
-        instrument: InstrumentId,
-    ) -> HoldingId {
-        let found = self.index.find(hash(account, instrument), |_| true).map_or(HoldingId::NONE, HoldingId);
+    pub(crate) fn prefetch_probable_holding(&mut self, account: AccountId, instrument: InstrumentId) {
+        let found = HoldingId(self.index.guess(hash(account, instrument)));
         self.prefetch_holding(found);
-        found
+        self.set_recent(account, instrument, found);
     }
 
     #[inline]
@@ -617,4 +620,9 @@ pub(crate) fn hash(account: AccountId, instrument: InstrumentId) -> u64 {
     let both = u64::from(account.0) << 32 | u64::from(instrument.0);
     let spread = both.wrapping_mul(0x9E37_79B9_7F4A_7C15);
     spread ^ (spread >> 32)
+}
+
+#[inline(always)]
+fn recent_place(account: AccountId, instrument: InstrumentId) -> usize {
+    (hash(account, instrument) >> (u64::BITS - RECENT_HOLDINGS.ilog2())) as usize
 }

@@ -44,15 +44,21 @@ impl<T: Copy> BlockQueue<T> {
     }
 
     /// Appends an element.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn push_back(&mut self, element: T) {
+        self.push_with(|| element);
+    }
+
+    /// Appends an element that is made in its place.
+    #[inline(always)]
+    pub(crate) fn push_with(&mut self, element: impl FnOnce() -> T) {
         if self.last.len() == BLOCK_LEN {
             self.begin_block();
         }
-        self.last.push(element);
-        self.len += 1;
+        memory::push_with(&mut self.last, element);
+        self.len = self.len.wrapping_add(1);
         // The processor's own prefetcher stops at each page.
-        prefetch(&self.last, self.last.len() + 1);
+        prefetch(&self.last, self.last.len().wrapping_add(1));
     }
 
     #[cold]
@@ -64,7 +70,7 @@ impl<T: Copy> BlockQueue<T> {
     /// Removes the first element.
     #[inline]
     pub(crate) fn pop_front(&mut self) -> Option<T> {
-        let first = *self.get(0)?;
+        let first = *self.full.front().unwrap_or(&self.last).get(self.removed)?;
         self.removed += 1;
         self.len -= 1;
         if self.removed == BLOCK_LEN {
@@ -100,6 +106,13 @@ impl<T: Copy> BlockQueue<T> {
         let is_last = at / BLOCK_LEN == self.full.len();
         let block = if is_last { &mut self.last } else { self.full.get_mut(at / BLOCK_LEN)? };
         block.get_mut(at % BLOCK_LEN)
+    }
+
+    /// The first elements: so many, or fewer at the end of a block.
+    #[inline]
+    pub(crate) fn front(&self, most: usize) -> &[T] {
+        let rest = &self.full.front().unwrap_or(&self.last)[self.removed..];
+        &rest[..most.min(rest.len())]
     }
 
     pub(crate) fn last(&self) -> Option<&T> {

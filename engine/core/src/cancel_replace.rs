@@ -45,6 +45,7 @@ struct Replacement {
 
 impl Exchange {
     /// Cancels the order, or rejects the request. `refused`: the gateway has found the request invalid.
+    #[inline(never)]
     pub(crate) fn cancel_order(
         &mut self,
         command: &CancelOrder,
@@ -53,9 +54,7 @@ impl Exchange {
     ) {
         let (session, request) = (command.session, command.cl_ord_id);
         let key = self.cl_ord_ids.key(session, request);
-        if !self.is_announced(context.seq) {
-            self.cl_ord_ids.prefetch(key.hash());
-        }
+        self.cl_ord_ids.prefetch(key.hash());
         let target = self.find_target(session, command.client_seq, command.orig_cl_ord_id, context);
         let found = match refused {
             Some(refused) => Err(refused.reason),
@@ -106,9 +105,7 @@ impl Exchange {
         let (session, request, orig_cl_ord_id) = (command.session, command.cl_ord_id, command.orig_cl_ord_id);
         let instrument = { command.terms }.instrument;
         let key = self.cl_ord_ids.key(session, request);
-        if !self.is_announced(context.seq) {
-            self.cl_ord_ids.prefetch(key.hash());
-        }
+        self.cl_ord_ids.prefetch(key.hash());
         let target = self.find_target(session, command.client_seq, orig_cl_ord_id, context);
         let found = match refused {
             Some(refused) => Err(refused.reason),
@@ -222,11 +219,9 @@ impl Exchange {
     ) -> Target {
         let is_owner = self.sessions.accept_message(session, context.sender, client_seq);
         let target = if self.rules.former_ids_find_the_order() {
-            let (probable, _) = self.probably_named(context.seq);
-            let used = if self.cl_ord_ids.is_at(probable, session, &orig) {
-                self.use_of(probable)
-            } else {
-                self.look_up(&self.cl_ord_ids.key(session, orig), context.original_id())
+            let used = match self.cl_ord_ids.find_probable(self.probably_named(context.seq), session, &orig) {
+                Some(id) => self.use_of(id),
+                None => self.look_up(&self.cl_ord_ids.key(session, orig), context.original_id()),
             };
             match used {
                 ClOrdIdUse::Order(order) => self.target(order),

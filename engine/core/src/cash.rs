@@ -45,11 +45,23 @@ impl CashTable {
     }
 
     /// The place in the table, if it has one.
-    #[inline]
-    fn position(&self, account: AccountId, currency: CurrencyId) -> Option<usize> {
+    #[inline(always)]
+    pub(crate) fn position(&self, account: AccountId, currency: CurrencyId) -> Option<usize> {
         let currency = usize::from(currency.0);
-        let at = account.0 as usize * self.currencies + currency;
+        // Both limits have fewer than 32 bits.
+        let at = (account.0 as usize).wrapping_mul(self.currencies).wrapping_add(currency);
         (currency < self.currencies && at < self.balances.len()).then_some(at)
+    }
+
+    /// The balance at a [place](CashTable::position).
+    #[inline(always)]
+    pub(crate) fn at(&self, position: usize) -> &Cash {
+        &self.balances[position]
+    }
+
+    #[inline(always)]
+    pub(crate) fn at_mut(&mut self, position: usize) -> &mut Cash {
+        &mut self.balances[position]
     }
 
     #[cold]
@@ -86,7 +98,7 @@ impl CashTable {
 impl Index<(AccountId, CurrencyId)> for CashTable {
     type Output = Cash;
 
-    #[inline]
+    #[inline(always)]
     fn index(&self, (account, currency): (AccountId, CurrencyId)) -> &Cash {
         match self.position(account, currency) {
             Some(at) => &self.balances[at],
@@ -98,7 +110,7 @@ impl Index<(AccountId, CurrencyId)> for CashTable {
 }
 
 impl IndexMut<(AccountId, CurrencyId)> for CashTable {
-    #[inline]
+    #[inline(always)]
     fn index_mut(&mut self, (account, currency): (AccountId, CurrencyId)) -> &mut Cash {
         match self.position(account, currency) {
             Some(at) => &mut self.balances[at],

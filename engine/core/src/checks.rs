@@ -3,6 +3,7 @@
 
 use crate::accounts::Holding;
 use crate::instruments::Instrument;
+use std::hint::select_unpredictable;
 use wire::command::{OrderType, Phase, PostOnly, RiskLimits, Side, Terms, TimeInForce};
 use wire::event::RejectReason;
 use wire::terms::{MAX_PRICE, MAX_QTY};
@@ -98,12 +99,12 @@ pub(crate) fn check_numbers(instrument: &Instrument, terms: &Terms, now: Nanos) 
             return Err(RejectReason::StopPriceRefused);
         }
     }
-    for (part, refused) in
-        [(terms.display, RejectReason::DisplayRefused), (terms.min_qty, RejectReason::MinimumRefused)]
-    {
-        if part != Qty(0) && (!is_lots(part) || part > qty) {
-            return Err(refused);
-        }
+    let is_part = |part: Qty| part == Qty(0) || is_lots(part) && part <= qty;
+    if !is_part(terms.display) {
+        return Err(RejectReason::DisplayRefused);
+    }
+    if !is_part(terms.min_qty) {
+        return Err(RejectReason::MinimumRefused);
     }
     if terms.time_in_force == GoodTillDate && { terms.expire } <= now {
         return Err(RejectReason::ExpiryRefused);
@@ -131,16 +132,19 @@ pub(crate) fn check_bands(instrument: &Instrument, terms: &Terms) -> Result<(), 
         Limit => instrument.reference,
         StopLimit => terms.stop_price,
     };
-    let (price, bands) = (terms.price, instrument.terms.bands);
+    check_bands_of(instrument, terms.side, terms.price, base)
+}
+
+/// The same for a price above zero, with the collar around `base`.
+#[inline(always)]
+pub(crate) fn check_bands_of(instrument: &Instrument, side: Side, price: Price, base: Price) -> Result<(), RejectReason> {
+    let bands = &instrument.terms.bands;
     let (low, high, collar) = (bands.low, bands.high, bands.collar);
-    if (low != Price(0) && price < low) || (high != Price(0) && price > high) {
+    if price < low || (high != Price(0) && price > high) {
         return Err(RejectReason::OutsideBands);
     }
-    let beyond = match terms.side {
-        Side::Buy => price.0 > base.0 + collar.0,
-        Side::Sell => price.0 < base.0 - collar.0,
-    };
-    if collar != Price(0) && base != Price(0) && beyond {
+    let beyond = || select_unpredictable(side == Side::Buy, price.0 - base.0, base.0 - price.0);
+    if collar != Price(0) && base != Price(0) && beyond() > collar.0 {
         return Err(RejectReason::OutsideCollar);
     }
     Ok(())

@@ -8,7 +8,7 @@
 //! Under rules 3 the oldest ClOrdIDs are forgotten when the room is used up ([`crate::forgetting`]).
 
 use crate::block_queue::BlockQueue;
-use crate::index::HashIndex;
+use crate::index::{HashIndex, Vacancy};
 use crate::limits::MAX_NAMES;
 use book::Slot;
 use memory::{ReservedVec, prefetch};
@@ -91,14 +91,15 @@ impl UsedClOrdId {
 
 /// The place of a remembered ClOrdID.
 #[derive(Clone, Copy, Debug)]
-#[repr(C, packed(4))]
 struct Aged {
     /// The command that used the ClOrdID.
     used_at: Seq,
     id: ClOrdIdRef,
+    /// The bits of its hash that choose the bucket.
+    hash: u32,
 }
 
-const _: () = assert!(size_of::<Aged>() == 12);
+const _: () = assert!(size_of::<Aged>() == 16);
 
 /// What is known of the ClOrdIDs that were forgotten in the trading day.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -158,7 +159,7 @@ fn hash(seed: u64, session: SessionId, cl_ord_id: &ClOrdId) -> u64 {
     let hash = fold(fold(stem[0] ^ seed, stem[1] ^ ODD) ^ stem[2], seed ^ ODD.rotate_left(32));
     // The low bits choose the bucket, and the highest ones tell its ClOrdIDs apart. At most eight last characters share a bucket, in every
     // alphabet. The digits from 0 to 4 are in one, and those from 5 to 9 in the next.
-    hash.wrapping_add((last + 3) >> 3) ^ last << 57
+    hash.wrapping_add(last.wrapping_add(3) >> 3) ^ last << 57
 }
 
 /// An odd number with well mixed bits.
@@ -272,7 +273,7 @@ impl ClOrdIdIndex {
         let used = self.used.len();
         self.used.resize(self.limit, UsedClOrdId::none());
         self.used.truncate(used);
-        self.ages.prefault(Aged { used_at: Seq(0), id: ClOrdIdRef::NONE });
+        self.ages.prefault(Aged { used_at: Seq(0), id: ClOrdIdRef::NONE, hash: 0 });
     }
 
     /// How many more ClOrdIDs there is room for.
@@ -294,9 +295,28 @@ impl ClOrdIdIndex {
         self.index.find(key.hash, same).map(ClOrdIdRef)
     }
 
+    /// The same, and faster if it is at this place.
+    #[inline(always)]
+    pub(crate) fn find_probable(&self, probable: ClOrdIdRef, session: SessionId, cl_ord_id: &ClOrdId) -> Option<ClOrdIdRef> {
+        if self.is_at(probable, session, cl_ord_id) { Some(probable) } else { self.find_by_hash(session, cl_ord_id) }
+    }
+
+    #[inline(never)]
+    fn find_by_hash(&self, session: SessionId, cl_ord_id: &ClOrdId) -> Option<ClOrdIdRef> {
+        self.find(&self.key(session, *cl_ord_id))
+    }
+
+    /// Where a ClOrdID goes that is not remembered; `None` if it is, or if there is no room.
+    #[inline(always)]
+    pub(crate) fn vacancy(&self, session: SessionId, cl_ord_id: &ClOrdId) -> Option<Vacancy> {
+        let hash = hash(self.seed, session, cl_ord_id);
+        let search = || self.find_by_hash(session, cl_ord_id).is_none().then(|| Vacancy::anywhere(hash));
+        if self.len() < self.limit { self.index.vacancy(hash).or_else(search) } else { None }
+    }
+
     /// Whether this place has this ClOrdID of the session. The reference may be outdated.
-    #[inline]
-    pub(crate) fn is_at(&self, id: ClOrdIdRef, session: SessionId, cl_ord_id: &ClOrdId) -> bool {
+    #[inline(always)]
+    fn is_at(&self, id: ClOrdIdRef, session: SessionId, cl_ord_id: &ClOrdId) -> bool {
         self.used.get(id.0 as usize).is_some_and(|used| {
             used.order != OrderId(0) && used.session == session && used.cl_ord_id == *cl_ord_id
         })
@@ -313,10 +333,9 @@ impl ClOrdIdIndex {
     /// Prefetches the ClOrdID that probably has this hash, and returns its reference. Its index entry should be there.
     #[inline]
     pub(crate) fn prefetch_probable(&self, hash: u64) -> ClOrdIdRef {
-        self.index.find(hash, |_| true).map_or(ClOrdIdRef::NONE, |at| {
-            prefetch(&self.used, at as usize);
-            ClOrdIdRef(at)
-        })
+        let at = self.index.guess(hash);
+        prefetch(&self.used, at as usize);
+        ClOrdIdRef(at)
     }
 
     /// The order that a ClOrdID names, if it is open. The reference may be outdated.
@@ -439,20 +458,34 @@ impl ClOrdIdIndex {
         used_at: Seq,
     ) -> ClOrdIdRef {
         assert!(self.len() < self.limit, "the caller has checked that there is room for a ClOrdID");
-        let ClOrdIdKey { session, cl_ord_id, .. } = *key;
-        let used = UsedClOrdId { order, state, session, cl_ord_id, cum: Qty(0), notional: Notional(0) };
+        self.insert_at(Vacancy::anywhere(key.hash), (key.session, &key.cl_ord_id), order, state, used_at)
+    }
+
+    /// The same where a [vacancy](ClOrdIdIndex::vacancy) was found.
+    #[inline(always)]
+    pub(crate) fn insert_at(
+        &mut self,
+        vacancy: Vacancy,
+        (session, cl_ord_id): (SessionId, &ClOrdId),
+        order: OrderId,
+        state: ClOrdIdState,
+        used_at: Seq,
+    ) -> ClOrdIdRef {
+        let used = || UsedClOrdId { order, state, session, cl_ord_id: *cl_ord_id, cum: Qty(0), notional: Notional(0) };
         let id = if let Some(id) = self.free.pop() {
-            self.used[id.0 as usize] = used;
+            let place = &mut self.used[id.0 as usize];
+            *place = used();
             id
         } else {
             let at = self.used.len();
-            self.used.push(used);
+            self.used.push_with(used);
             // The processor's own prefetcher stops at each page.
-            prefetch(&self.used, at + 1 + PREFETCHED_USES);
-            ClOrdIdRef(u32::try_from(at).expect("the limit is a u32"))
+            prefetch(&self.used, at.wrapping_add(PREFETCHED_USES));
+            // The limit is a u32.
+            ClOrdIdRef(at as u32)
         };
-        self.ages.push_back(Aged { used_at, id });
-        self.index.insert(key.hash, id.0);
+        self.ages.push_back(Aged { used_at, id, hash: vacancy.hash as u32 });
+        self.index.insert_at(vacancy, id.0);
         id
     }
 
@@ -461,40 +494,35 @@ impl ClOrdIdIndex {
     /// Whether so few places are free that ClOrdIDs must be forgotten.
     #[inline]
     pub(crate) fn is_short(&self) -> bool {
-        self.remaining() < self.reserve && self.len() > 0
+        self.limit.wrapping_sub(self.len()) < self.reserve && self.len() > 0
     }
 
     /// Looks at the oldest ClOrdIDs, at most [`MOST_FORGOTTEN`]. The present one of an open order becomes the youngest, any other is
     /// forgotten. `lost` is told each open order that has lost an earlier ClOrdID by that.
     #[inline(never)]
     pub(crate) fn forget_oldest(&mut self, count: usize, mut lost: impl FnMut(Slot)) {
-        let mut hashes = [0; MOST_FORGOTTEN];
-        let hashes = &mut hashes[..count.min(self.len())];
-        // All that is needed is loaded at the same time.
-        for (old, aged) in hashes.iter_mut().zip(self.ages.iter()) {
-            let used = self.get(aged.id);
-            *old = hash(self.seed, used.session, &used.cl_ord_id);
-            self.index.prefetch(*old);
-            if let ClOrdIdState::Redirect(next) = used.state {
-                prefetch(&self.used, next.0 as usize);
-            }
-        }
-        for old in hashes {
-            if let Some(slot) = self.pass_oldest(*old) {
+        for _ in 0..count {
+            let Some(aged) = self.ages.pop_front() else { break };
+            if let Some(slot) = self.pass(aged) {
                 lost(slot);
             }
         }
-        for behind in 0..MOST_FORGOTTEN {
-            if let Some(next) = self.ages.get(behind) {
-                prefetch(&self.used, next.id.0 as usize);
+        // The next call finds all that it needs, and the one after it what leads there.
+        let upcoming = self.ages.front(2 * MOST_FORGOTTEN);
+        let (next, later) = upcoming.split_at(upcoming.len() / 2);
+        for aged in next {
+            self.index.prefetch(aged.hash.into());
+            if let ClOrdIdState::Redirect(present) = self.get(aged.id).state {
+                prefetch(&self.used, present.0 as usize);
             }
         }
+        later.iter().for_each(|aged| prefetch(&self.used, aged.id.0 as usize));
     }
 
     /// See [`ClOrdIdIndex::forget_oldest`]. Returns the open order that has lost an earlier ClOrdID.
-    fn pass_oldest(&mut self, old: u64) -> Option<Slot> {
-        let aged = self.ages.pop_front()?;
-        let Aged { used_at, id } = aged;
+    #[inline(always)]
+    fn pass(&mut self, aged: Aged) -> Option<Slot> {
+        let Aged { used_at, id, hash } = aged;
         let earlier = match self.get(id).state {
             ClOrdIdState::Open(_) => {
                 self.ages.push_back(aged);
@@ -503,7 +531,7 @@ impl ClOrdIdIndex {
             ClOrdIdState::Closed(_) => None,
             ClOrdIdState::Redirect(_) => self.resolve(id).and_then(|present| self.open_slot(present)),
         };
-        self.index.remove(old, id.0);
+        self.index.remove(hash.into(), id.0);
         let used = &mut self.used[id.0 as usize];
         (used.order, used.state) = (OrderId(0), ClOrdIdState::Redirect(ClOrdIdRef::NONE));
         self.forgotten = Forgotten { up_to: self.forgotten.up_to.max(used_at), any: true };
@@ -513,7 +541,7 @@ impl ClOrdIdIndex {
 
     /// When the remembered ClOrdIDs were used, the oldest first. What was used before the last forgotten one counts as used with it.
     pub(crate) fn uses(&self) -> impl Iterator<Item = Seq> + Clone {
-        self.ages.iter().map(|aged| { aged.used_at }.max(self.forgotten.up_to))
+        self.ages.iter().map(|aged| aged.used_at.max(self.forgotten.up_to))
     }
 
     /// Takes from a snapshot when a ClOrdID was used.

@@ -161,11 +161,18 @@ fn covers_lost_connections(rule: CancelOnDisconnect) -> bool {
     matches!(rule.when, CancelWhen::Disconnected | CancelWhen::Gone)
 }
 
+impl Disconnects {
+    #[inline(always)]
+    pub(crate) fn is_any_due(&self, now: Nanos) -> bool {
+        self.next.is_some_and(|next| next <= now)
+    }
+}
+
 impl Exchange {
     /// Cancels the orders of all sessions for which a cancel is due, in the order of their numbers.
     #[inline]
     pub(crate) fn cancel_disconnected(&mut self, context: &mut CommandContext<'_>) {
-        if self.disconnects.next.is_some_and(|next| next <= context.timestamp) {
+        if self.disconnects.is_any_due(context.timestamp) {
             self.cancel_due(context);
         }
     }

@@ -1,5 +1,8 @@
 //! Drop copies: which sessions receive copies of the execution reports of others.
 
+use hashbrown::{HashMap, HashSet};
+use rustc_hash::FxBuildHasher;
+use std::ops::Range;
 use wire::command::MassScope;
 use wire::event::RejectReason;
 use wire::terms::MOST_DROP_COPIES;
@@ -32,17 +35,22 @@ const INITIAL_CAPACITY: usize = 1_024;
 pub(crate) struct DropCopies {
     /// The source, and a session that receives copies; sorted.
     subscriptions: Vec<(DropCopySource, SessionId)>,
-    /// The sessions that receive any copies; sorted.
-    recipients: Vec<SessionId>,
+    /// Where each source is in that list.
+    ranges: HashMap<DropCopySource, Range<usize>, FxBuildHasher>,
+    /// The sessions that receive any copies.
+    recipients: HashSet<SessionId, FxBuildHasher>,
     /// Reused for the recipients of one report.
     buffer: Vec<SessionId>,
 }
 
 impl DropCopies {
     pub(crate) fn new() -> Self {
-        let (subscriptions, recipients) =
-            (Vec::with_capacity(INITIAL_CAPACITY), Vec::with_capacity(INITIAL_CAPACITY));
-        Self { subscriptions, recipients, buffer: Vec::with_capacity(3 * MOST_DROP_COPIES) }
+        Self {
+            subscriptions: Vec::with_capacity(INITIAL_CAPACITY),
+            ranges: HashMap::with_capacity_and_hasher(INITIAL_CAPACITY, FxBuildHasher),
+            recipients: HashSet::with_capacity_and_hasher(INITIAL_CAPACITY, FxBuildHasher),
+            buffer: Vec::with_capacity(3 * MOST_DROP_COPIES),
+        }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -51,7 +59,7 @@ impl DropCopies {
 
     /// Whether the session receives any copies.
     pub(crate) fn has_any(&self, recipient: SessionId) -> bool {
-        self.recipients.binary_search(&recipient).is_ok()
+        self.recipients.contains(&recipient)
     }
 
     /// Sources and recipients, sorted.
@@ -65,7 +73,7 @@ impl DropCopies {
             Err(_) if self.subscriptions_to(of).len() >= MOST_DROP_COPIES => Err(RejectReason::OutOfRange),
             Err(at) => {
                 self.subscriptions.insert(at, (of, to));
-                self.update_recipients();
+                self.update_maps();
                 Ok(())
             }
         }
@@ -74,21 +82,22 @@ impl DropCopies {
     pub(crate) fn unsubscribe(&mut self, of: DropCopySource, to: SessionId) -> Result<(), RejectReason> {
         let at = self.subscriptions.binary_search(&(of, to)).map_err(|_| RejectReason::OutOfRange)?;
         self.subscriptions.remove(at);
-        self.update_recipients();
+        self.update_maps();
         Ok(())
     }
 
-    fn update_recipients(&mut self) {
+    fn update_maps(&mut self) {
         self.recipients.clear();
         self.recipients.extend(self.subscriptions.iter().map(|(_, recipient)| *recipient));
-        self.recipients.sort_unstable();
-        self.recipients.dedup();
+        self.ranges.clear();
+        for (at, (source, _)) in self.subscriptions.iter().enumerate() {
+            self.ranges.entry(*source).or_insert(at..at).end = at + 1;
+        }
     }
 
+    #[inline]
     fn subscriptions_to(&self, of: DropCopySource) -> &[(DropCopySource, SessionId)] {
-        let begin = self.subscriptions.partition_point(|(source, _)| *source < of);
-        let end = begin + self.subscriptions[begin..].partition_point(|(source, _)| *source == of);
-        &self.subscriptions[begin..end]
+        self.ranges.get(&of).map_or(&[], |range| &self.subscriptions[range.clone()])
     }
 
     /// The recipients of a report that belongs to all these sources, sorted and without duplicates. The caller returns the buffer with

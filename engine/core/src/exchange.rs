@@ -31,7 +31,7 @@ use wire::event::{
     AdministrationRefused, EpochStarted, GatewayOpened, RejectReason, RulesActivated, SessionClosed,
     SessionOpened,
 };
-use wire::extension::{ChangeIdCheck, IdCheck};
+use wire::extension::{ChangeIdCheck, IdCheck, LedgerIdCheck};
 use wire::keys::Agent;
 use wire::{
     AttachmentBuffer, Attachments, Chain, ClOrdId, Command, CommandExtension, CommandKind, Epoch, EventBody,
@@ -73,6 +73,8 @@ pub struct Exchange {
     pub(crate) has_moving_entries: bool,
     /// Not part of the state.
     pub(crate) lookahead: Lookahead,
+    /// A test has turned off [`crate::plain`]. Not part of the state.
+    pub(crate) is_general_only: bool,
     #[cfg(lockstep_planted)]
     pub(crate) misreading: crate::misreading::Misreading,
 }
@@ -90,6 +92,13 @@ pub(crate) struct Scratch {
     pub(crate) attached: AttachmentBuffer,
 }
 
+/// The work that precedes every command.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Upkeep {
+    Due,
+    Done,
+}
+
 /// What the functions that execute a command share.
 pub(crate) struct CommandContext<'e> {
     /// The sequence number of the command, which is also the number of a new order.
@@ -98,8 +107,8 @@ pub(crate) struct CommandContext<'e> {
     pub(crate) timestamp: Nanos,
     /// The gateway instance that sent the command.
     pub(crate) sender: Owner,
-    /// What the gateway has found about the ClOrdIDs of the request, under rules 3.
-    pub(crate) ids: Option<ChangeIdCheck>,
+    /// What the gateway has found about the ClOrdIDs of the request, under rules 3; zeros if it has not looked.
+    pub(crate) ids: ChangeIdCheck,
     pub(crate) events: &'e mut EventSink,
     /// The lowest and the highest price traded since stop orders were last checked.
     pub(crate) traded_range: Option<(Price, Price)>,
@@ -111,12 +120,12 @@ pub(crate) struct CommandContext<'e> {
 }
 
 impl<'e> CommandContext<'e> {
-    fn new(input: &Sequenced<'_>, events: &'e mut EventSink) -> Self {
+    pub(crate) fn new(input: &Sequenced<'_>, events: &'e mut EventSink) -> Self {
         Self {
             seq: input.at.seq,
             timestamp: input.timestamp,
-            sender: Owner { gateway: input.source, incarnation: input.incarnation },
-            ids: None,
+            sender: input.sender(),
+            ids: ChangeIdCheck::default(),
             events,
             traded_range: None,
             corridor: None,
@@ -131,13 +140,13 @@ impl<'e> CommandContext<'e> {
     }
 
     /// What the gateway has found about the request's own ClOrdID.
-    pub(crate) fn own_id(&self) -> Option<IdCheck> {
-        self.ids.map(|ids| ids.own)
+    pub(crate) fn own_id(&self) -> IdCheck {
+        self.ids.own
     }
 
     /// What the gateway has found about the ClOrdID of the order to change.
-    pub(crate) fn original_id(&self) -> Option<IdCheck> {
-        self.ids.map(|ids| IdCheck { known: ids.original, ..ids.own })
+    pub(crate) fn original_id(&self) -> IdCheck {
+        IdCheck { known: self.ids.original, ..self.ids.own }
     }
 }
 
@@ -174,6 +183,7 @@ impl Exchange {
             },
             has_moving_entries: false,
             lookahead: Lookahead::default(),
+            is_general_only: false,
             #[cfg(lockstep_planted)]
             misreading: crate::misreading::Misreading::default(),
         })
@@ -187,6 +197,7 @@ impl Exchange {
     }
 
     /// Answers a request with an event that is about no open order. What is attached to the request comes back.
+    #[inline(never)]
     pub(crate) fn report<B: EventBody>(
         &mut self,
         context: &mut CommandContext<'_>,
@@ -250,15 +261,11 @@ impl Exchange {
 
     /// Like [`Exchange::rest_order`], but leaves the state of its ClOrdID to the caller.
     pub(crate) fn insert_order(&mut self, order: &Order, market: &MatchingTerms) -> Slot {
-        let terms = &order.view.terms;
-        let (id, leaves, display_qty) = (order.id(), order.leaves(), order.display_qty());
-        let participant = order.participant;
-        let slot = self.orders.insert(order.clone(), leaves, display_qty, participant.0);
+        let (id, at, (ladder, key)) = (order.id(), order.terms().expire, self.place(order, market));
+        let slot = self.orders.insert(order.clone(), order.leaves(), order.display_qty(), order.participant.0);
         self.orders.prefetch_vacant();
         self.session_orders.insert(slot, &mut self.orders);
-        let (ladder, key) = self.place(order, market);
         self.orders.join(slot, ladder, key);
-        let at = terms.expire;
         if at != Nanos(0) {
             let expiry = Expiry { at, order: id, slot };
             let orders = &mut self.orders;
@@ -327,6 +334,16 @@ impl Exchange {
         }
     }
 
+    /// Whether entries of an index have to move, or [`Exchange::end_due`] has work.
+    #[inline(always)]
+    fn is_any_due(&self, now: Nanos) -> bool {
+        self.has_moving_entries
+            || self.expiries.next().is_some_and(|next| next.at <= now)
+            || self.ledger.holds.due(now).is_some()
+            || self.disconnects.is_any_due(now)
+            || self.next_call_end <= now
+    }
+
     /// Ends what is over by the time of the command: orders, holds, the grace period of disconnected clients, and calls.
     #[inline]
     fn end_due(&mut self, context: &mut CommandContext<'_>) {
@@ -343,18 +360,44 @@ impl Exchange {
         }
     }
 
+    /// The general path.
+    #[inline(never)]
+    fn execute(&mut self, input: &Sequenced<'_>, extension: Option<CommandExtension<'_>>, attachments: Attachments<'_>, events: &mut EventSink, upkeep: Upkeep) {
+        let extension = extension.filter(|_| self.rules.commands_have_extensions());
+        let ids = extension.and_then(|extension| extension.ids()).filter(|_| self.rules.forgets_old_ids());
+        let context = &mut CommandContext { ids: ids.unwrap_or_default(), ..CommandContext::new(input, events) };
+        if upkeep == Upkeep::Due {
+            if self.has_moving_entries {
+                self.move_index_entries();
+            }
+            self.end_due(context);
+            self.forget_cl_ord_ids();
+        }
+        if self.rules.has_attachments() {
+            context.attachments = attachments;
+        }
+        let (refused, ledger_id) = match extension {
+            Some(CommandExtension::Refused(text)) => (Some(text), None),
+            Some(CommandExtension::LedgerId(check)) => (None, Some(check)),
+            _ => (None, None),
+        };
+        let agent = context.attachments.value();
+        let is_answered = agent.is_some_and(|Agent(agent)| !self.begin_acting(agent, &input.command, context))
+            || extension.is_some_and(|extension| extension.is_possible_resend())
+                && self.answer_possible_resend(&input.command, context);
+        match input.command {
+            _ if is_answered => {}
+            Command::NewOrder(command) => self.new_order(command, context),
+            Command::CancelOrder(command) => self.cancel_order(command, refused, context),
+            Command::ReplaceOrder(command) => self.replace_order(command, refused, context),
+            _ => self.execute_other(input, ledger_id, context),
+        }
+        self.sessions.act_for(None);
+    }
+
     /// Executes a command that is not about one order. Those are most, and have their own code close together.
     #[inline(never)]
-    fn execute_other(
-        &mut self,
-        input: &Sequenced<'_>,
-        extension: Option<CommandExtension<'_>>,
-        context: &mut CommandContext<'_>,
-    ) {
-        let ledger_id = match extension {
-            Some(CommandExtension::LedgerId(check)) => Some(check),
-            _ => None,
-        };
+    fn execute_other(&mut self, input: &Sequenced<'_>, ledger_id: Option<LedgerIdCheck>, context: &mut CommandContext<'_>) {
         let kind = input.command.kind();
         match input.command {
             _ if kind.since() > self.rules.max(Rules(1)) => {
@@ -472,6 +515,7 @@ impl StateMachine for Exchange {
         self.apply_extended(input, None, events);
     }
 
+    #[inline]
     fn apply_extended(
         &mut self,
         input: &Sequenced<'_>,
@@ -481,6 +525,7 @@ impl StateMachine for Exchange {
         self.apply_attached(input, extension, Attachments::NONE, events);
     }
 
+    #[inline(always)]
     fn apply_attached(
         &mut self,
         input: &Sequenced<'_>,
@@ -488,41 +533,20 @@ impl StateMachine for Exchange {
         attachments: Attachments<'_>,
         events: &mut EventSink,
     ) {
-        self.look_ahead(input.at.seq);
-        let extension = if self.rules.commands_have_extensions() { extension } else { None };
-        let (mut ids, mut refused, mut is_possible_resend) = (None, None, false);
-        match extension {
-            Some(CommandExtension::Checked { ids: found, possible_resend }) => {
-                is_possible_resend = possible_resend;
-                if self.rules.forgets_old_ids() {
-                    ids = Some(found);
+        let own_id = match extension {
+            Some(CommandExtension::Checked { ids, possible_resend: false }) => Some(ids.own),
+            None => Some(IdCheck::default()),
+            Some(_) => None,
+        };
+        match own_id {
+            Some(own_id) if attachments.is_empty() && self.uses_plain_path() && !self.is_any_due(input.timestamp) => {
+                self.forget_cl_ord_ids();
+                if !self.execute_plainly(input, own_id, events) {
+                    self.execute(input, extension, attachments, events, Upkeep::Done);
                 }
             }
-            Some(CommandExtension::PossibleResend) => is_possible_resend = true,
-            Some(CommandExtension::Refused(text)) => refused = Some(text),
-            Some(CommandExtension::LedgerId(_)) | None => {}
+            _ => self.execute(input, extension, attachments, events, Upkeep::Due),
         }
-        let context = &mut CommandContext { ids, ..CommandContext::new(input, events) };
-        if self.has_moving_entries {
-            self.move_index_entries();
-        }
-        self.end_due(context);
-        self.forget_cl_ord_ids();
-        if self.rules.has_attachments() {
-            context.attachments = attachments;
-        }
-        let agent = context.attachments.value();
-        let is_answered = agent
-            .is_some_and(|Agent(agent)| !self.begin_acting(agent, &input.command, context))
-            || is_possible_resend && self.answer_possible_resend(&input.command, context);
-        match input.command {
-            _ if is_answered => {}
-            Command::NewOrder(command) => self.new_order(command, context),
-            Command::CancelOrder(command) => self.cancel_order(command, refused, context),
-            Command::ReplaceOrder(command) => self.replace_order(command, refused, context),
-            _ => self.execute_other(input, extension, context),
-        }
-        self.sessions.act_for(None);
         crate::audit::after_command(self, input);
     }
 
@@ -582,6 +606,7 @@ impl StateMachine for Exchange {
         }
     }
 
+    #[inline(always)]
     fn announce(&mut self, seq: Seq, command: &Command<'_>) {
         self.announce_command(seq, command);
     }

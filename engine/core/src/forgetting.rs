@@ -6,9 +6,10 @@
 
 use crate::cl_ord_ids::{ClOrdIdKey, ClOrdIdRef, ClOrdIdState, Forgotten, MOST_FORGOTTEN};
 use crate::exchange::Exchange;
+use crate::index::Vacancy;
 use book::Slot;
 use wire::extension::IdCheck;
-use wire::{OrderId, Seq};
+use wire::{ClOrdId, OrderId, Seq, SessionId};
 
 /// How many places for ClOrdIDs are kept free. While the oldest ones are all of open orders, nothing is forgotten and each command uses
 /// one: this lasts at the most until every open order was looked at.
@@ -52,19 +53,30 @@ impl Exchange {
     }
 
     /// Whether the session has not used this ClOrdID: the short way to [`Exchange::look_up`], for nearly all requests.
-    #[inline]
-    pub(crate) fn is_unused_id(&self, key: &ClOrdIdKey, check: Option<IdCheck>) -> bool {
-        let IdCheck { checked, known } = check.unwrap_or_default();
+    #[inline(always)]
+    pub(crate) fn is_unused_id(&self, key: &ClOrdIdKey, check: IdCheck) -> bool {
+        self.is_none_forgotten(check) && self.cl_ord_ids.find(key).is_none()
+    }
+
+    /// The same, and where the ClOrdID goes.
+    #[inline(always)]
+    pub(crate) fn vacancy_for(&self, session: SessionId, cl_ord_id: &ClOrdId, check: IdCheck) -> Option<Vacancy> {
+        if self.is_none_forgotten(check) { self.cl_ord_ids.vacancy(session, cl_ord_id) } else { None }
+    }
+
+    /// Whether the ClOrdID of this check is certainly not among the forgotten ones.
+    #[inline(always)]
+    fn is_none_forgotten(&self, IdCheck { checked, known }: IdCheck) -> bool {
         let Forgotten { up_to, any } = self.cl_ord_ids.forgotten;
-        known == OrderId(0) && (!any || checked >= up_to) && self.cl_ord_ids.find(key).is_none()
+        known == OrderId(0) && (!any || checked >= up_to)
     }
 
     /// What the session has used this ClOrdID for. `check` is what its gateway has found in its index.
-    pub(crate) fn look_up(&mut self, key: &ClOrdIdKey, check: Option<IdCheck>) -> ClOrdIdUse {
+    pub(crate) fn look_up(&mut self, key: &ClOrdIdKey, check: IdCheck) -> ClOrdIdUse {
         if let Some(id) = self.cl_ord_ids.find(key) {
             return self.use_of(id);
         }
-        let IdCheck { checked, known } = check.unwrap_or_default();
+        let IdCheck { checked, known } = check;
         // An open order keeps all its ClOrdIDs, also from earlier days.
         if known != OrderId(0)
             && let Some(slot) = self.session_orders.find_by_number(known, &self.orders)

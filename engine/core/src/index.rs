@@ -1,6 +1,6 @@
 //! A hash table with numbers as values: nearly every look-up touches one cache line, and nothing is allocated until its limit is raised.
 
-use memory::{LINE_WORDS, matching_words, prefetch, with_huge_pages};
+use memory::{LINE_WORDS, Line, ReservedVec, matching_words, prefetch};
 
 /// How many entries one command moves to a larger table.
 const MOST_MOVED: usize = 4;
@@ -18,6 +18,20 @@ pub(crate) struct HashIndex {
     former: Vec<FormerTable>,
 }
 
+/// Where an entry with this hash goes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Vacancy {
+    pub(crate) hash: u64,
+    /// In its first bucket; beyond the bucket if a place is yet to be found.
+    place: u32,
+}
+
+impl Vacancy {
+    pub(crate) fn anywhere(hash: u64) -> Self {
+        Self { hash, place: u32::MAX }
+    }
+}
+
 /// A table whose entries are moving. The buckets before `next` are empty.
 #[derive(Clone, Debug)]
 struct FormerTable {
@@ -28,7 +42,7 @@ struct FormerTable {
 impl HashIndex {
     /// Room for `limit` entries, whose numbers are below `limit`.
     pub(crate) fn new(limit: usize) -> Self {
-        Self { table: Table::new(limit), former: Vec::new() }
+        Self { table: Table::new(limit, true), former: Vec::new() }
     }
 
     /// Raises the limit. The entries move with [`HashIndex::move_entries`] if they need a larger table.
@@ -38,7 +52,7 @@ impl HashIndex {
             return;
         }
         // It has ordinary pages: clearing a huge one takes longer than a command should.
-        let former = std::mem::replace(&mut self.table, Table::allocated(limit, |words| vec![0; words]));
+        let former = std::mem::replace(&mut self.table, Table::new(limit, false));
         if former.used > 0 {
             self.former.push(FormerTable { table: former, next: 0 });
         }
@@ -78,13 +92,19 @@ impl HashIndex {
     #[inline(always)]
     pub(crate) fn prefetch(&self, hash: u64) {
         self.table.prefetch(hash);
-        for former in &self.former {
-            former.table.prefetch(hash);
-        }
+    }
+
+    /// The number that probably has this hash, by one look; else any number.
+    #[inline(always)]
+    pub(crate) fn guess(&self, hash: u64) -> u32 {
+        let table = &self.table;
+        let bucket = table.bucket(table.first_bucket(hash));
+        let found = places(bucket, !table.number_mask, table.hash_bits(hash)) | 1 << PASSED;
+        (bucket[found.trailing_zeros() as usize % BUCKET_LEN] & table.number_mask).wrapping_sub(1)
     }
 
     /// The number with this hash that `same` confirms.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn find(&self, hash: u64, same: impl Fn(u32) -> bool) -> Option<u32> {
         let found = self.table.find(hash, &same);
         if found.is_some() || self.former.is_empty() { found } else { self.find_former(hash, same) }
@@ -95,13 +115,41 @@ impl HashIndex {
         self.former.iter().find_map(|former| former.table.find(hash, &same))
     }
 
+    /// A free place for this hash, if one look shows that no entry has it.
+    #[inline(always)]
+    pub(crate) fn vacancy(&self, hash: u64) -> Option<Vacancy> {
+        let table = &self.table;
+        let bucket = table.bucket(table.first_bucket(hash));
+        let (same, free) = (places(bucket, !table.number_mask, table.hash_bits(hash)), places(bucket, u32::MAX, 0));
+        let is_vacant = same | bucket[PASSED] == 0 && free != 0 && self.former.is_empty();
+        is_vacant.then_some(Vacancy { hash, place: free.trailing_zeros() })
+    }
+
+    /// Adds a number where a vacancy was found. Nothing was added since, and there is room.
+    #[inline(always)]
+    pub(crate) fn insert_at(&mut self, Vacancy { hash, place }: Vacancy, number: u32) {
+        let table = &mut self.table;
+        let entry = table.hash_bits(hash) | number.wrapping_add(1);
+        let Some(word) = table.bucket_mut(table.first_bucket(hash)).get_mut(place as usize) else {
+            return self.insert_anywhere(hash, number);
+        };
+        *word = entry;
+        table.used = table.used.wrapping_add(1);
+    }
+
+    #[inline(never)]
+    fn insert_anywhere(&mut self, hash: u64, number: u32) {
+        self.insert(hash, number);
+    }
+
     /// Adds a number that [`HashIndex::find`] did not find.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn insert(&mut self, hash: u64, number: u32) {
         self.table.insert(hash, number);
     }
 
-    /// Removes a number that was inserted with this hash.
+    /// Removes a number that was inserted with this hash. Its low 32 bits are enough.
+    #[inline]
     pub(crate) fn remove(&mut self, hash: u64, number: u32) {
         let is_removed = self.table.remove(hash, number)
             || self.former.iter_mut().any(|former| former.table.remove(hash, number));
@@ -110,7 +158,7 @@ impl HashIndex {
 
     /// Touches all memory, so that no look-up waits for a page fault.
     pub(crate) fn prefault(&mut self) {
-        for page in self.table.words.chunks_mut(1024) {
+        for page in self.table.lines.chunks_mut(64) {
             let first = std::hint::black_box(page[0]);
             page[0] = first;
         }
@@ -118,11 +166,11 @@ impl HashIndex {
 
     /// Removes all entries.
     pub(crate) fn clear(&mut self) {
-        if self.table.buckets > MOST_CLEARED {
+        if self.table.lines.len() > MOST_CLEARED {
             // New pages are zero, and most of these may never have been used.
-            self.table = Table::allocated(self.table.limit, |words| vec![0; words]);
+            self.table = Table::new(self.table.limit, false);
         } else {
-            self.table.words.fill(0);
+            self.table.lines.fill(Line::default());
             self.table.used = 0;
         }
         self.former.clear();
@@ -150,11 +198,8 @@ fn places(bucket: &[u32; BUCKET_LEN], mask: u32, wanted: u32) -> u32 {
 #[derive(Clone, Debug)]
 struct Table {
     /// An entry is the high bits of its hash, and its number plus one. 0 is a free place.
-    words: Vec<u32>,
-    /// The first word of the first bucket. A clone may lie across cache lines, which only takes time.
-    first: usize,
-    /// A power of two.
-    buckets: usize,
+    /// Their number is a power of two.
+    lines: ReservedVec<Line>,
     /// The bits of an entry that belong to the number.
     number_mask: u32,
     used: usize,
@@ -162,52 +207,46 @@ struct Table {
 }
 
 impl Table {
-    fn new(limit: usize) -> Self {
-        Self::allocated(limit, |words| with_huge_pages(vec![0; words]))
-    }
-
     /// How many bits the numbers below `limit` need, and the number of buckets for so many.
     fn size(limit: usize) -> (u32, usize) {
         (usize::BITS - limit.leading_zeros(), (limit.max(1) * 2).next_power_of_two().div_ceil(BUCKET_LEN))
     }
 
-    fn allocated(limit: usize, allocate: impl FnOnce(usize) -> Vec<u32>) -> Self {
+    fn new(limit: usize, has_huge_pages: bool) -> Self {
         let (number_bits, buckets) = Self::size(limit);
         assert!(number_bits < u32::BITS, "the limits are at most 2^28");
-        let words = allocate((buckets + 1) * BUCKET_LEN);
-        let first = words.as_ptr().align_offset(BUCKET_LEN * size_of::<u32>()).min(BUCKET_LEN);
-        Self { words, first, buckets, number_mask: (1 << number_bits) - 1, used: 0, limit }
+        Self { lines: ReservedVec::zeroed(buckets, has_huge_pages), number_mask: (1 << number_bits) - 1, used: 0, limit }
     }
 
     #[inline]
     fn bucket(&self, at: usize) -> &[u32; BUCKET_LEN] {
-        &self.words[self.first..].as_chunks().0[at]
+        &self.lines[at].0
     }
 
     #[inline]
     fn bucket_mut(&mut self, at: usize) -> &mut [u32; BUCKET_LEN] {
-        &mut self.words[self.first..].as_chunks_mut().0[at]
+        &mut self.lines[at].0
     }
 
     /// The numbers in a bucket; none if there is no such bucket.
     fn numbers(&self, at: usize) -> impl Iterator<Item = u32> {
-        let bucket = if at < self.buckets { &self.bucket(at)[..PASSED] } else { &[] };
+        let bucket = if at < self.lines.len() { &self.bucket(at)[..PASSED] } else { &[] };
         bucket.iter().filter_map(|place| (place & self.number_mask).checked_sub(1))
     }
 
     #[inline]
     fn prefetch(&self, hash: u64) {
-        prefetch(&self.words, self.first + self.first_bucket(hash) * BUCKET_LEN);
+        prefetch(&self.lines, self.first_bucket(hash));
     }
 
     #[inline]
     fn first_bucket(&self, hash: u64) -> usize {
-        hash as usize & (self.buckets - 1)
+        hash as usize & self.lines.len().wrapping_sub(1)
     }
 
     #[inline]
     fn next_bucket(&self, at: usize) -> usize {
-        (at + 1) & (self.buckets - 1)
+        at.wrapping_add(1) & self.lines.len().wrapping_sub(1)
     }
 
     /// The entry of a number without the number.
@@ -216,7 +255,7 @@ impl Table {
         (hash >> 32) as u32 & !self.number_mask
     }
 
-    #[inline]
+    #[inline(always)]
     fn find(&self, hash: u64, same: impl Fn(u32) -> bool) -> Option<u32> {
         let (first, bits) = (self.first_bucket(hash), self.hash_bits(hash));
         let mut at = first;
@@ -241,7 +280,7 @@ impl Table {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn insert(&mut self, hash: u64, number: u32) {
         assert!(
             self.used < self.limit && (number as usize) < self.limit,
@@ -250,7 +289,6 @@ impl Table {
         let entry = self.hash_bits(hash) | (number + 1);
         let mut at = self.first_bucket(hash);
         loop {
-            let next = self.next_bucket(at);
             let bucket = self.bucket_mut(at);
             let free = places(bucket, u32::MAX, 0);
             if free != 0 {
@@ -258,18 +296,18 @@ impl Table {
                 break;
             }
             bucket[PASSED] += 1;
-            at = next;
+            at = self.next_bucket(at);
         }
         self.used += 1;
     }
 
     /// False if the number is not in the table.
+    #[inline(always)]
     fn remove(&mut self, hash: u64, number: u32) -> bool {
         let first = self.first_bucket(hash);
-        let entry = self.hash_bits(hash) | (number + 1);
         let mut at = first;
         loop {
-            let found = places(self.bucket(at), u32::MAX, entry);
+            let found = places(self.bucket(at), self.number_mask, number + 1);
             if found != 0 {
                 self.bucket_mut(at)[found.trailing_zeros() as usize % BUCKET_LEN] = 0;
                 break;
@@ -281,7 +319,7 @@ impl Table {
             at = next;
         }
         while at != first {
-            at = at.wrapping_sub(1) & (self.buckets - 1);
+            at = at.wrapping_sub(1) & (self.lines.len() - 1);
             self.bucket_mut(at)[PASSED] -= 1;
         }
         self.used -= 1;

@@ -104,7 +104,7 @@ impl Tick {
 impl MatchingTerms {
     /// The ladder of one side of the book.
     pub(crate) fn book(&self, side: Side) -> LadderId {
-        LadderId(self.ladders + side as u32 - 1)
+        LadderId(self.ladders.wrapping_add(side as u32 - 1))
     }
 
     /// The ladder of stop orders of this side.
@@ -140,7 +140,16 @@ impl MatchingTerms {
     /// A quantity in the unit of the base asset.
     #[inline]
     pub(crate) fn base_amount(&self, qty: Qty) -> i128 {
-        i128::from(qty.0) * i128::from(10_u64.pow(self.base_digits.into()))
+        const POWERS: [u64; 20] = {
+            let (mut powers, mut digits) = ([1; 20], 1);
+            while digits < powers.len() {
+                powers[digits] = powers[digits - 1] * 10;
+                digits += 1;
+            }
+            powers
+        };
+        let amount = u128::from(qty.0) * u128::from(POWERS[usize::from(self.base_digits)]);
+        i128::try_from(amount).expect("quantities have at most 40 bits")
     }
 
     /// The currencies that its fills move, if it is funded.
@@ -200,6 +209,12 @@ impl Instruments {
 
     pub(crate) fn get(&self, id: InstrumentId) -> Option<&Instrument> {
         self.slots.get(id.0 as usize)?.as_ref()
+    }
+
+    /// The same for one that there was room for at first.
+    #[inline(always)]
+    pub(crate) fn near(&self, id: InstrumentId) -> Option<&Instrument> {
+        self.slots.near(id.0)?.as_ref()
     }
 
     /// Prefetches an instrument; see [`crate::lookahead`].

@@ -1,215 +1,211 @@
 //! Prefetching. While the exchange executes one command, it loads the memory that the next ones will need.
 //!
 //! A cancel finds its order in dependent loads: the index, the ClOrdID, the order, its neighbours. Each can take as long as executing a
-//! command. So an announced command takes one of these steps at a time, while those before it are executed.
+//! command. So announced cancels wait in a queue, and each new one lets those before it take a step. Commands that need no such steps pay
+//! nothing for them.
 //!
 //! All this reads the state and changes nothing in it. What it finds may be outdated when the command is executed, so that looks whether it
 //! is still there.
 
 use crate::accounts::HoldingId;
-use crate::cl_ord_ids::{ClOrdIdKey, ClOrdIdRef};
+use crate::cl_ord_ids::ClOrdIdRef;
 use crate::exchange::Exchange;
 use book::Slot;
 use wire::command::{
-    CancelOrder, NewOrder, OpenAccount, ReplaceOrder, ResolveHold, ResolveSent, SendMoney, Side, Terms,
-    TransferLegs, TransferMoney,
+    OpenAccount, ResolveHold, ResolveSent, SendMoney, Side, Terms, TransferLegs, TransferMoney,
 };
-use wire::{AccountId, Command, InstrumentId, Price, Seq, SessionId};
+use wire::{AccountId, ClOrdId, Command, InstrumentId, Price, Seq, SessionId};
 
 /// How many commands ahead a driver announces them.
-pub const LOOKAHEAD: usize = 8;
+pub const LOOKAHEAD: usize = 24;
 
-/// How many commands before its turn a command takes each step.
-const INDEX_STEP: u64 = 6;
-const CL_ORD_ID_STEP: u64 = 4;
-const ORDER_STEP: u64 = 2;
+/// The commands to announce before the one at `at` is executed, if all of these are executed in their order.
+#[inline]
+#[must_use]
+pub fn to_announce<T>(commands: &[T], at: usize) -> &[T] {
+    if at == 0 {
+        commands.get(1..commands.len().min(LOOKAHEAD + 1)).unwrap_or_default()
+    } else {
+        commands.get(at + LOOKAHEAD).map_or(&[], std::slice::from_ref)
+    }
+}
 
 /// While fewer ClOrdIDs are in use, what orders need is mostly in the caches, and looking for it takes longer than it saves.
 const CACHED_CL_ORD_IDS: usize = 1 << 17;
+/// The same for holdings and for instruments.
+const CACHED_HOLDINGS: usize = 2_048;
+const CACHED_INSTRUMENTS: usize = 256;
 
-/// Announced commands that are remembered: a power of two.
-const REMEMBERED: usize = 16;
-const _: () =
-    assert!(REMEMBERED.is_power_of_two() && REMEMBERED > LOOKAHEAD && LOOKAHEAD as u64 > INDEX_STEP);
+/// Announced commands that are remembered by their numbers: a power of two.
+pub(crate) const REMEMBERED: usize = 32;
+const _: () = assert!(REMEMBERED.is_power_of_two() && REMEMBERED > LOOKAHEAD);
 
-/// An announced command.
+/// How many commands of its kind are announced between two steps of a command.
+const STEP: usize = 2;
+const QUEUE_LEN: usize = 8;
+const _: () = assert!(3 * STEP < QUEUE_LEN);
+
+/// The last announced commands of one kind.
+#[derive(Clone, Debug)]
+struct Queue<T> {
+    items: [T; QUEUE_LEN],
+    newest: usize,
+}
+
+impl<T> Queue<T> {
+    /// The place of a new one, which still has the oldest.
+    #[inline(always)]
+    fn advance(&mut self) -> &mut T {
+        self.newest = self.newest.wrapping_add(1);
+        self.due_for(0)
+    }
+
+    /// The one that takes this step now.
+    #[inline(always)]
+    fn due_for(&mut self, step: usize) -> &mut T {
+        &mut self.items[self.newest.wrapping_sub(step * STEP) % QUEUE_LEN]
+    }
+}
+
+/// An announced cancel or replace.
 #[derive(Clone, Copy, Debug)]
-struct Upcoming {
+struct Change {
     seq: u64,
-    /// The hash of the ClOrdID whose order it changes or cancels.
-    orig_hash: Option<u64>,
-    /// That ClOrdID and its order, as far as they are found.
+    /// The hash of the ClOrdID that it names; that ClOrdID and its order, as far as they are found.
+    hash: u64,
     cl_ord_id: ClOrdIdRef,
     slot: Slot,
-    /// The holding of the account that orders.
-    holding: HoldingId,
-    /// Whether it brings an order into the book. The next fields are those of this order.
-    enters: bool,
-    side: Side,
+}
+
+/// An announced order, new or replaced.
+#[derive(Clone, Copy, Debug)]
+struct Entry {
     instrument: InstrumentId,
-    account: AccountId,
+    side: Side,
     price: Price,
+    /// 0 in a replace.
+    account: AccountId,
 }
 
-impl Upcoming {
-    const NONE: Self = Self {
-        seq: 0,
-        orig_hash: None,
-        cl_ord_id: ClOrdIdRef::NONE,
-        slot: Slot::NONE,
-        holding: HoldingId::NONE,
-        enters: false,
-        side: Side::Buy,
-        instrument: InstrumentId::ALL,
-        account: AccountId(0),
-        price: Price(0),
-    };
-}
-
-/// The last announced commands, by number.
+/// What is known of the announced commands.
 #[derive(Clone, Debug)]
 pub(crate) struct Lookahead {
-    upcoming: [Upcoming; REMEMBERED],
-    /// The number of the last one.
-    announced: u64,
+    changes: Queue<Change>,
+    entries: Queue<Entry>,
+    /// The ClOrdID that a command probably names, by its number.
+    named: [ClOrdIdRef; REMEMBERED],
 }
 
 impl Default for Lookahead {
     fn default() -> Self {
-        Self { upcoming: [Upcoming::NONE; REMEMBERED], announced: 0 }
-    }
-}
-
-impl Lookahead {
-    #[inline]
-    fn get(&mut self, seq: u64) -> Option<&mut Upcoming> {
-        Some(&mut self.upcoming[seq as usize % REMEMBERED]).filter(|upcoming| upcoming.seq == seq)
+        let change = Change { seq: 0, hash: 0, cl_ord_id: ClOrdIdRef::NONE, slot: Slot::NONE };
+        let entry = Entry { instrument: InstrumentId::ALL, side: Side::Buy, price: Price(0), account: AccountId(0) };
+        Self {
+            changes: Queue { items: [change; QUEUE_LEN], newest: 0 },
+            entries: Queue { items: [entry; QUEUE_LEN], newest: 0 },
+            named: [ClOrdIdRef::NONE; REMEMBERED],
+        }
     }
 }
 
 impl Exchange {
-    /// Whether the command with this number was announced, so that its memory is loaded.
-    #[inline]
-    pub(crate) fn is_announced(&self, Seq(seq): Seq) -> bool {
-        self.lookahead.upcoming[seq as usize % REMEMBERED].seq == seq
-    }
-
-    /// The ClOrdID that an announced command probably names, and the holding of its account.
-    #[inline]
-    pub(crate) fn probably_named(&self, Seq(seq): Seq) -> (ClOrdIdRef, HoldingId) {
-        let upcoming = &self.lookahead.upcoming[seq as usize % REMEMBERED];
-        if upcoming.seq == seq {
-            (upcoming.cl_ord_id, upcoming.holding)
-        } else {
-            (ClOrdIdRef::NONE, HoldingId::NONE)
-        }
+    /// The ClOrdID that this command probably names if it was announced; else any.
+    #[inline(always)]
+    pub(crate) fn probably_named(&self, Seq(seq): Seq) -> ClOrdIdRef {
+        self.lookahead.named[seq as usize % REMEMBERED]
     }
 
     /// See [`crate::StateMachine::announce`].
+    #[inline(always)]
     pub(crate) fn announce_command(&mut self, Seq(seq): Seq, command: &Command<'_>) {
-        if let Command::OpenAccount(&OpenAccount { session, .. })
-        | Command::TransferMoney(&TransferMoney { session, .. })
-        | Command::ResolveHold(&ResolveHold { session, .. })
-        | Command::SendMoney(&SendMoney { session, .. })
-        | Command::ResolveSent(&ResolveSent { session, .. })
-        | Command::TransferLegs(&TransferLegs { session, .. }) = *command
-        {
-            self.lookahead.announced = seq;
-            return self.ledger.announce(seq, command, self.sessions.participant(session));
-        }
-        if self.cl_ord_ids.len() < CACHED_CL_ORD_IDS {
-            return;
-        }
-        let upcoming = &mut self.lookahead.upcoming[seq as usize % REMEMBERED];
-        *upcoming = Upcoming { seq, ..Upcoming::NONE };
-        self.lookahead.announced = seq;
-        let prefetch = |session: SessionId, key: ClOrdIdKey, instrument: InstrumentId| {
-            self.cl_ord_ids.prefetch(key.hash());
-            self.sessions.prefetch(session);
-            self.instruments.prefetch(instrument);
-        };
+        let is_cached = self.cl_ord_ids.len() < CACHED_CL_ORD_IDS;
         match *command {
-            Command::NewOrder(&NewOrder { session, cl_ord_id, terms, account, .. }) => {
-                let Terms { instrument, side, price, .. } = terms;
-                prefetch(session, self.cl_ord_ids.key(session, cl_ord_id), instrument);
-                self.accounts.prefetch_index(account, instrument);
-                *upcoming = Upcoming { enters: true, side, instrument, account, price, ..*upcoming };
+            Command::NewOrder(order) if !is_cached => {
+                self.cl_ord_ids.prefetch(self.cl_ord_ids.key(order.session, order.cl_ord_id).hash());
+                if self.is_wide() {
+                    self.announce_entry(order.session, &order.terms, order.account);
+                }
             }
-            Command::CancelOrder(&CancelOrder { session, cl_ord_id, orig_cl_ord_id, instrument, .. }) => {
-                let orig_hash = self.cl_ord_ids.key(session, orig_cl_ord_id).hash();
-                self.cl_ord_ids.prefetch(orig_hash);
-                prefetch(session, self.cl_ord_ids.key(session, cl_ord_id), instrument);
-                upcoming.orig_hash = Some(orig_hash);
+            Command::CancelOrder(cancel) if !is_cached => {
+                self.announce_change(seq, cancel.session, &cancel.cl_ord_id, &cancel.orig_cl_ord_id);
             }
-            Command::ReplaceOrder(&ReplaceOrder { session, cl_ord_id, orig_cl_ord_id, terms, .. }) => {
-                let Terms { instrument, side, price, .. } = terms;
-                let orig_hash = self.cl_ord_ids.key(session, orig_cl_ord_id).hash();
-                self.cl_ord_ids.prefetch(orig_hash);
-                prefetch(session, self.cl_ord_ids.key(session, cl_ord_id), instrument);
-                let orig_hash = Some(orig_hash);
-                *upcoming = Upcoming { orig_hash, enters: true, side, instrument, price, ..*upcoming };
+            Command::ReplaceOrder(replace) if !is_cached => {
+                self.announce_change(seq, replace.session, &replace.cl_ord_id, &replace.orig_cl_ord_id);
+                if self.is_wide() {
+                    self.announce_entry(replace.session, &replace.terms, AccountId(0));
+                }
+            }
+            Command::OpenAccount(&OpenAccount { session, .. })
+            | Command::TransferMoney(&TransferMoney { session, .. })
+            | Command::ResolveHold(&ResolveHold { session, .. })
+            | Command::SendMoney(&SendMoney { session, .. })
+            | Command::ResolveSent(&ResolveSent { session, .. })
+            | Command::TransferLegs(&TransferLegs { session, .. }) => {
+                self.ledger.announce(&self.accounts.opened, seq, command, self.sessions.participant(session));
             }
             _ => {}
         }
     }
 
-    /// Takes the steps of the next commands that are due before the command `now` is executed.
-    #[inline]
-    pub(crate) fn look_ahead(&mut self, Seq(now): Seq) {
-        if self.lookahead.announced > now {
-            self.read_index(now + INDEX_STEP);
-            self.ledger.look_ahead(&self.accounts.opened, now);
-            self.read_cl_ord_id(now + CL_ORD_ID_STEP);
-            self.read_order(now + ORDER_STEP);
-        }
+    /// Whether there are too many holdings or instruments for the caches.
+    #[inline(always)]
+    fn is_wide(&self) -> bool {
+        self.accounts.holdings_len() > CACHED_HOLDINGS || self.instruments.used() > CACHED_INSTRUMENTS
     }
 
-    /// Finds the probable ClOrdID of the order to change, and the ladders and the holding of the order to enter.
-    #[inline]
-    fn read_index(&mut self, seq: u64) {
-        let Some(upcoming) = self.lookahead.get(seq) else { return };
-        if let Some(hash) = upcoming.orig_hash {
-            upcoming.cl_ord_id = self.cl_ord_ids.prefetch_probable(hash);
-        }
-        if upcoming.enters
-            && let Some(instrument) = self.instruments.get(upcoming.instrument)
-        {
-            let market = &instrument.market;
-            self.orders.prefetch_ladder(market.book(upcoming.side));
-            self.orders.prefetch_ladder(market.book(upcoming.side.opposite()));
-            if upcoming.account != AccountId(0) {
-                upcoming.holding =
-                    self.accounts.prefetch_probable_holding(upcoming.account, upcoming.instrument);
-                self.accounts.prefetch_cash(upcoming.account, market.currency);
+    /// The steps: the index; the ClOrdID; the order; what changes when it leaves the book.
+    #[inline(never)]
+    fn announce_change(&mut self, seq: u64, session: SessionId, own: &ClOrdId, named: &ClOrdId) {
+        let Self { cl_ord_ids: ids, orders, lookahead, .. } = self;
+        let hash = ids.key(session, *named).hash();
+        ids.prefetch(hash);
+        ids.prefetch(ids.key(session, *own).hash());
+        let change = lookahead.changes.advance();
+        (change.seq, change.hash) = (seq, hash);
+
+        let change = lookahead.changes.due_for(1);
+        change.cl_ord_id = ids.prefetch_probable(change.hash);
+        lookahead.named[change.seq as usize % REMEMBERED] = change.cl_ord_id;
+
+        let change = lookahead.changes.due_for(2);
+        change.slot = ids.open_slot(change.cl_ord_id).unwrap_or(Slot::NONE);
+        orders.prefetch(change.slot);
+
+        let slot = lookahead.changes.due_for(3).slot;
+        let orders = &self.orders;
+        let Some(order) = orders.get(slot) else { return };
+        orders.prefetch_neighbours(slot);
+        order.session_links.prefetch_neighbours(orders);
+        if self.is_wide() {
+            self.instruments.prefetch(order.instrument());
+            if order.holding != HoldingId::NONE {
+                self.accounts.prefetch_holding(order.holding);
             }
         }
     }
 
-    /// Finds the order to change, and the page of the level to enter.
-    #[inline]
-    fn read_cl_ord_id(&mut self, seq: u64) {
-        let Some(upcoming) = self.lookahead.get(seq) else { return };
-        if let Some(slot) = self.cl_ord_ids.open_slot(upcoming.cl_ord_id) {
-            upcoming.slot = slot;
-            self.orders.prefetch(slot);
-        }
-        if upcoming.enters
-            && let Some(instrument) = self.instruments.get(upcoming.instrument)
-        {
-            let market = &instrument.market;
-            self.orders.prefetch_page(market.book(upcoming.side), market.key(upcoming.price));
-        }
-    }
+    /// The steps: the instrument and the index of holdings; ladders, holding and money; the page of the level.
+    #[inline(never)]
+    fn announce_entry(&mut self, session: SessionId, terms: &Terms, account: AccountId) {
+        let Terms { instrument, side, price, .. } = *terms;
+        self.sessions.prefetch(session);
+        self.instruments.prefetch(instrument);
+        self.accounts.prefetch_index(account, instrument);
+        *self.lookahead.entries.advance() = Entry { instrument, side, price, account };
 
-    /// Finds what changes with an order that leaves the book: its level, its neighbours there and in its session's list, its holding.
-    #[inline]
-    fn read_order(&mut self, seq: u64) {
-        let Some(&mut Upcoming { slot, .. }) = self.lookahead.get(seq) else { return };
-        let Some(order) = self.orders.get(slot) else { return };
-        self.orders.prefetch_neighbours(slot);
-        order.session_links.prefetch_neighbours(&self.orders);
-        if order.holding != HoldingId::NONE {
-            self.accounts.prefetch_holding(order.holding);
+        let Entry { instrument, account, .. } = *self.lookahead.entries.due_for(1);
+        if let Some(found) = self.instruments.get(instrument) {
+            self.orders.prefetch_ladder(found.market.book(Side::Buy));
+            self.orders.prefetch_ladder(found.market.book(Side::Sell));
+            if account != AccountId(0) {
+                self.accounts.prefetch_probable_holding(account, instrument);
+                self.accounts.prefetch_cash(account, found.market.currency);
+            }
+        }
+
+        let Entry { instrument, side, price, .. } = *self.lookahead.entries.due_for(2);
+        if let Some(found) = self.instruments.get(instrument) {
+            self.orders.prefetch_page(found.market.book(side), found.market.key(price));
         }
     }
 }

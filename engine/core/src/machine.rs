@@ -43,6 +43,13 @@ impl<'a> Sequenced<'a> {
     }
 }
 
+impl Sequenced<'_> {
+    #[inline(always)]
+    pub(crate) fn sender(&self) -> crate::Owner {
+        crate::Owner { gateway: self.source, incarnation: self.incarnation }
+    }
+}
+
 /// A version of the rulebook that is newer than this build.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("rules {asked} are asked for, but this build knows them up to {known} only")]

@@ -1,10 +1,11 @@
 //! Commands and times that affect many orders: mass cancels, expiry, and the end of a trading phase.
 
 use crate::exchange::{CommandContext, Exchange};
+use crate::instruments::MatchingTerms;
 use crate::orders::{LadderKind, Order};
 use book::Slot;
 use wire::attachment::{CancelAfter, OwnSwitch};
-use wire::command::{MassCancel, MassScope, TimeInForce};
+use wire::command::{Checks, MassCancel, MassScope, TimeInForce};
 use wire::event::{CancelReason, MassCancelRejected, MassCancelled, RejectReason};
 use wire::{AccountId, ClOrdId, InstrumentId, Nanos, SessionId};
 
@@ -16,6 +17,8 @@ pub(crate) enum OrderScope<'a> {
     Session(SessionId),
     /// Each is named once.
     Sessions(&'a [SessionId]),
+    /// The same, and the instruments without checks: there an order of any session may name any account.
+    SessionsOrUnchecked(&'a [SessionId]),
 }
 
 /// The orders of its own that a client's mass request selects.
@@ -58,23 +61,26 @@ impl Exchange {
             }
         };
         let select_slot = |slot| select(slot, self.orders.order(slot));
+        let of_session = |session: &SessionId| self.session_orders.of(*session, &self.orders);
+        let of_market = |market: &MatchingTerms| {
+            let levels = market.ladders().flat_map(|ladder| self.orders.levels(ladder));
+            levels.flat_map(|level| self.orders.queue(level))
+        };
         match scope {
             OrderScope::All => self.orders.slots().for_each(|(slot, order)| select(slot, order)),
-            OrderScope::Session(session) => {
-                self.session_orders.of(session, &self.orders).for_each(select_slot);
-            }
-            OrderScope::Sessions(sessions) => {
-                let slots =
-                    sessions.iter().flat_map(|session| self.session_orders.of(*session, &self.orders));
-                slots.for_each(select_slot);
+            OrderScope::Session(session) => of_session(&session).for_each(select_slot),
+            OrderScope::Sessions(sessions) => sessions.iter().flat_map(of_session).for_each(select_slot),
+            OrderScope::SessionsOrUnchecked(sessions) => {
+                let markets = self.instruments.numbers().filter_map(|id| Some(&self.instruments.get(id)?.market));
+                let unchecked = markets.filter(|market| market.checks == Checks::None).flat_map(of_market);
+                sessions.iter().flat_map(of_session).chain(unchecked).for_each(select_slot);
             }
             OrderScope::Instrument(id) => {
-                let market = self.instruments.existing(id).market;
-                let levels = market.ladders().flat_map(|ladder| self.orders.levels(ladder));
-                levels.flat_map(|level| self.orders.queue(level)).for_each(select_slot);
+                self.instruments.get(id).into_iter().flat_map(|found| of_market(&found.market)).for_each(select_slot);
             }
         }
         selected.sort_unstable();
+        selected.dedup();
         let count = u32::try_from(selected.len()).expect("the limit of open orders is a u32");
         for (_, slot) in &selected {
             act(self, *slot, count);

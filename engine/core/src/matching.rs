@@ -132,6 +132,7 @@ impl Exchange {
     }
 
     /// Matches while the order has open quantity and accepts the best price of the other side.
+    #[inline(never)]
     fn sweep(
         &mut self,
         taker: &mut Order,
@@ -211,6 +212,7 @@ impl Exchange {
     }
 
     /// Matches the best level by an algorithm that shares the incoming quantity among its orders. They are filled in the order of time.
+    #[inline(never)]
     fn match_level(
         &mut self,
         taker: &mut Order,
@@ -273,18 +275,38 @@ impl Exchange {
     }
 
     /// Shows the next part of an iceberg order, behind all others of its price.
+    #[inline(never)]
     fn replenish(&mut self, slot: Slot) {
         let display_qty = self.orders.order(slot).display_qty();
         self.orders.replenish(slot, display_qty);
     }
 
     /// One match, reported to the maker, then to the taker. False if the maker is filled completely.
+    #[inline(always)]
     fn execute_match(
         &mut self,
         taker: &mut Order,
         slot: Slot,
         price: Price,
         qty: Qty,
+        market: &MatchingTerms,
+        context: &mut CommandContext<'_>,
+    ) -> bool {
+        let (low, high) = context.traded_range.unwrap_or((price, price));
+        context.traded_range = Some((low.min(price), high.max(price)));
+        let stays = match taker.side() {
+            Side::Buy => self.match_plainly::<true>(taker, slot, (price, qty), market, context.events),
+            Side::Sell => self.match_plainly::<false>(taker, slot, (price, qty), market, context.events),
+        };
+        stays.unwrap_or_else(|| self.match_generally(taker, slot, (price, qty), market, context))
+    }
+
+    #[inline(never)]
+    fn match_generally(
+        &mut self,
+        taker: &mut Order,
+        slot: Slot,
+        (price, qty): (Price, Qty),
         market: &MatchingTerms,
         context: &mut CommandContext<'_>,
     ) -> bool {
@@ -315,8 +337,6 @@ impl Exchange {
             Side::Sell => (maker, taken),
         };
         self.record_trade(&matched, market, buyer, seller);
-        let (low, high) = context.traded_range.unwrap_or((price, price));
-        context.traded_range = Some((low.min(price), high.max(price)));
         stays
     }
 
@@ -383,7 +403,14 @@ impl Exchange {
         buyer: TradeParty,
         seller: TradeParty,
     ) {
-        let Match { trade, price, qty } = *matched;
+        let Match { price, qty, .. } = *matched;
+        self.settle_oldest_trade();
+        self.trades.record(|trade| Trade { trade, instrument: market.id, busted: false, price, qty, buyer, seller });
+    }
+
+    /// The trade that the next one replaces can no longer be busted.
+    #[inline(always)]
+    pub(crate) fn settle_oldest_trade(&mut self) {
         if let Some(oldest) = self.trades.next_to_drop().filter(|_| self.rules.busts_restore_prices()) {
             self.echoes.release(oldest.buyer.echo);
             self.echoes.release(oldest.seller.echo);
@@ -392,10 +419,10 @@ impl Exchange {
                 self.instruments.existing(oldest.instrument).prices.settled = settled;
             }
         }
-        self.trades.record(Trade { trade, instrument: market.id, busted: false, price, qty, buyer, seller });
     }
 
     /// Applies the incoming order's self-trade prevention to a resting order of the same participant.
+    #[inline(never)]
     fn prevent_self_trade(
         &mut self,
         taker: &mut Order,
@@ -455,6 +482,7 @@ impl Exchange {
     }
 
     /// Applies self-trade prevention to all orders of the same participant on the best level, in the order of time.
+    #[inline(never)]
     fn prevent_self_trades_at_best_level(
         &mut self,
         taker: &mut Order,

@@ -75,6 +75,7 @@ impl Order {
 
 impl Exchange {
     /// Accepts a new order, and matches it or puts it on a ladder; or rejects it.
+    #[inline(never)]
     pub(crate) fn new_order(&mut self, command: &NewOrder, context: &mut CommandContext<'_>) {
         #[cfg(lockstep_planted)]
         let command = &self.misreading.read(command);
@@ -85,25 +86,13 @@ impl Exchange {
             completed = self.complete_order(command, context);
             (completed.as_ref().unwrap_or(command), completed.err())
         };
-        let session = command.session;
-        let key = self.cl_ord_ids.key(session, command.cl_ord_id);
-        if !self.is_announced(context.seq) {
-            // The checks need these one after the other; together they are there sooner.
-            self.cl_ord_ids.prefetch(key.hash());
-            self.instruments.prefetch(command.terms.instrument);
-            self.accounts.prefetch_index(command.account, command.terms.instrument);
-        }
         let terms = checks::normalize(&command.terms);
-        let view = new_view(OrderId(context.seq.0), terms, command.cl_ord_id, command.account);
+        let key = self.cl_ord_ids.key(command.session, command.cl_ord_id);
         let admission = match self.check_new_order(command, &terms, &key, refusal, context) {
             Ok(admission) => admission,
-            Err(Refusal { reason, original }) => {
-                let (order, status, leaves) = (OrderId(0), OrderStatus::Rejected, Qty(0));
-                let order = OrderView { order, terms: command.terms, status, leaves, ..view };
-                let body = Rejected { order, original, reason, reserved: [0; 7] };
-                return self.report_rejection(&key, body, context);
-            }
+            Err(Refusal { reason, original }) => return self.report_rejection(command, reason, original, context),
         };
+        let view = new_view(OrderId(context.seq.0), terms, command.cl_ord_id, command.account);
         let echo = self.echoes.insert(context.attachments);
         let mut order = self.open_order(&key, view, echo, &admission, context.seq);
         self.report_change(context, order.addressee(), order.subject(), &Accepted { order: order.view });
@@ -148,6 +137,7 @@ impl Exchange {
                 let made = self.accounts.find_or_create_holding(view.account, market.id);
                 order.holding = made.expect("the checks have found room for a holding");
             }
+            self.accounts.set_recent(view.account, market.id, order.holding);
             self.accounts.open_order(market, order.exposure(), order.leaves(), money);
         }
         order
@@ -174,8 +164,18 @@ impl Exchange {
     /// From rules 2 on, the rejection of a duplicate carries the state of the earlier order, so that the client does not take that one for
     /// rejected.
     #[cold]
-    fn report_rejection(&mut self, key: &ClOrdIdKey, body: Rejected, context: &mut CommandContext<'_>) {
-        let session = key.session();
+    fn report_rejection(
+        &mut self,
+        command: &NewOrder,
+        reason: RejectReason,
+        original: OrderId,
+        context: &mut CommandContext<'_>,
+    ) {
+        let NewOrder { session, terms, cl_ord_id, account, .. } = *command;
+        let view = new_view(OrderId(0), terms, cl_ord_id, account);
+        let order = OrderView { status: OrderStatus::Rejected, leaves: Qty(0), ..view };
+        let body = Rejected { order, original, reason, reserved: [0; 7] };
+        let key = &self.cl_ord_ids.key(session, cl_ord_id);
         let used = if self.rules.duplicates_show_the_order() {
             self.look_up(key, context.own_id())
         } else {
@@ -193,6 +193,7 @@ impl Exchange {
     }
 
     /// The checks of a new order.
+    #[inline(always)]
     fn check_new_order(
         &mut self,
         command: &NewOrder,
@@ -209,7 +210,7 @@ impl Exchange {
             return Err(RejectReason::DropCopyOnly.into());
         }
         if !self.is_unused_id(key, context.own_id()) {
-            self.refuse_used(key, context)?;
+            self.refuse_used(command, context)?;
         }
         refusal.map_or(Ok(()), Err)?;
         Ok(self.check_terms(session, command.account, terms, context)?)
@@ -246,7 +247,7 @@ impl Exchange {
         if rests && self.rules.shares_order_capacity() {
             self.check_share(session, participant)?;
         }
-        let found = self.check_room(&market, number, rests, context.seq)?;
+        let found = self.check_room(&market, number, rests)?;
         let opened;
         let account = if number < FIRST_ACCOUNT {
             self.accounts.account(number)
@@ -303,7 +304,8 @@ impl Exchange {
 
     /// Refuses an order whose ClOrdID is in use, or may be.
     #[cold]
-    fn refuse_used(&mut self, key: &ClOrdIdKey, context: &CommandContext<'_>) -> Result<(), Refusal> {
+    fn refuse_used(&mut self, order: &NewOrder, context: &CommandContext<'_>) -> Result<(), Refusal> {
+        let key = &self.cl_ord_ids.key(order.session, order.cl_ord_id);
         let original = match self.look_up(key, context.own_id()) {
             ClOrdIdUse::Unused => return Ok(()),
             ClOrdIdUse::Unchecked => return Err(RejectReason::IdUnchecked.into()),
@@ -320,7 +322,6 @@ impl Exchange {
         market: &MatchingTerms,
         account: AccountId,
         rests: bool,
-        now: Seq,
     ) -> Result<Option<HoldingId>, RejectReason> {
         // Each open order keeps one ClOrdID free for its cancel, unless the oldest are forgotten.
         let cl_ord_ids =
@@ -331,8 +332,7 @@ impl Exchange {
         if !Accounts::require_account(market.checks) {
             return Ok(None);
         }
-        let (_, probable) = self.probably_named(now);
-        let holding = self.accounts.find_probable_holding(probable, account, market.id);
+        let holding = self.accounts.find_recent_holding(account, market.id);
         if holding.is_none() && !self.accounts.has_room_for_holding() {
             return Err(RejectReason::BookFull);
         }
@@ -405,7 +405,7 @@ impl Exchange {
         request: &RiskRequest,
     ) -> Result<(), RejectReason> {
         // Where accounts are not checked, the caller has not looked for the holding.
-        let known = holding.or_else(|| self.accounts.find_holding(number, market.id));
+        let known = if Accounts::require_account(market.checks) { holding } else { self.accounts.find_holding(number, market.id) };
         let has_position = holding.is_some() || market.has_base();
         let closes = || {
             has_position
@@ -558,6 +558,7 @@ fn close_order(
 }
 
 /// Stops and orders for the closing auction wait on ladders of their own.
+#[inline(always)]
 fn initial_ladder(phase: Phase, terms: &Terms) -> LadderKind {
     if checks::is_stop(terms) {
         LadderKind::Stop

@@ -241,7 +241,7 @@ impl SessionOrders {
         self.sessions.get(session.0 as usize).or_else(|| self.keys.get(crate::keys::place(session)))
     }
 
-    #[inline]
+    #[inline(always)]
     fn list_mut(&mut self, session: SessionId) -> &mut SessionList {
         if session.is_key() {
             &mut self.keys[crate::keys::place(session)]
@@ -257,16 +257,14 @@ impl SessionOrders {
         self.by_number.is_moving()
     }
 
+    #[inline(always)]
     pub(crate) fn insert(&mut self, slot: Slot, orders: &mut OrderStore<Order>) {
         let order = orders.order_mut(slot);
         if let Some(count) = self.participants.get_mut(order.participant.0 as usize) {
             *count += 1;
         }
-        if order.lost_cl_ord_id {
-            self.by_number.insert(number_hash(order.id()), slot_number(slot));
-        }
-        if order.id().is_quote() {
-            self.set_quote(order, Some(slot));
+        if order.lost_cl_ord_id || order.id().is_quote() {
+            self.add_to_maps(order, slot);
         }
         let list = self.list_mut(order.session);
         order.session_links = SessionLinks { later: Slot::NONE, earlier: list.latest };
@@ -277,17 +275,15 @@ impl SessionOrders {
     }
 
     /// Must be called before the order leaves the order store.
+    #[inline(always)]
     pub(crate) fn remove(&mut self, slot: Slot, orders: &mut OrderStore<Order>) {
         let order = orders.order(slot);
         let (session, SessionLinks { later, earlier }) = (order.session, order.session_links);
         if let Some(count) = self.participants.get_mut(order.participant.0 as usize) {
             *count -= 1;
         }
-        if order.lost_cl_ord_id {
-            self.by_number.remove(number_hash(order.id()), slot_number(slot));
-        }
-        if order.id().is_quote() {
-            self.set_quote(order, None);
+        if order.lost_cl_ord_id || order.id().is_quote() {
+            self.remove_from_maps(order, slot);
         }
         let list = self.list_mut(session);
         list.orders -= 1;
@@ -301,11 +297,23 @@ impl SessionOrders {
     }
 
     #[inline(never)]
-    fn set_quote(&mut self, order: &Order, slot: Option<Slot>) {
-        match slot {
-            Some(slot) => self.quotes.insert(order.quote_key(), slot),
-            None => self.quotes.remove(&order.quote_key()),
-        };
+    fn add_to_maps(&mut self, order: &Order, slot: Slot) {
+        if order.lost_cl_ord_id {
+            self.by_number.insert(number_hash(order.id()), slot_number(slot));
+        }
+        if order.id().is_quote() {
+            self.quotes.insert(order.quote_key(), slot);
+        }
+    }
+
+    #[inline(never)]
+    fn remove_from_maps(&mut self, order: &Order, slot: Slot) {
+        if order.lost_cl_ord_id {
+            self.by_number.remove(number_hash(order.id()), slot_number(slot));
+        }
+        if order.id().is_quote() {
+            self.quotes.remove(&order.quote_key());
+        }
     }
 
     pub(crate) fn quote(&self, key: QuoteKey) -> Option<Slot> {

@@ -37,6 +37,15 @@ impl Exchange {
             .collect()
     }
 
+    /// The same, if they have all its orders. Before rules 4 nothing records that a session has moved, and orders without a participant
+    /// stay so when their session gets one.
+    pub(crate) fn owners_of_orders(&self, participant: ParticipantId) -> Option<Vec<SessionId>> {
+        let owners = self.owners_within(participant);
+        let slots = owners.iter().flat_map(|owner| self.session_orders.of(*owner, &self.orders));
+        let found = slots.filter(|slot| self.orders.order(*slot).participant == participant).count();
+        (found == self.session_orders.count_of_participant(participant) as usize).then_some(owners)
+    }
+
     /// Cancels all orders of the sender's participant or a named one, or turns its kill switch. The request is checked.
     pub(crate) fn cancel_for_participant(
         &mut self,

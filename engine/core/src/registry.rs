@@ -49,6 +49,17 @@ impl<T: Clone> Registry<T> {
         }
     }
 
+    /// An entry that there was room for at first.
+    #[inline(always)]
+    pub(crate) fn near(&self, at: u32) -> Option<&T> {
+        self.first.get(at as usize)
+    }
+
+    #[inline(always)]
+    pub(crate) fn near_mut(&mut self, at: u32) -> Option<&mut T> {
+        self.first.get_mut(at as usize)
+    }
+
     #[cold]
     fn get_further(&self, at: usize) -> &T {
         let at = at - self.first.len();
@@ -56,7 +67,7 @@ impl<T: Clone> Registry<T> {
     }
 
     /// `None` if there are not so many entries.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn get_mut(&mut self, at: usize) -> Option<&mut T> {
         if at < self.first.len() {
             return self.first.get_mut(at);
@@ -97,14 +108,14 @@ impl<T: Clone> Registry<T> {
 impl<T: Clone> Index<usize> for Registry<T> {
     type Output = T;
 
-    #[inline]
+    #[inline(always)]
     fn index(&self, at: usize) -> &T {
         self.get(at).expect("the number is below the limit")
     }
 }
 
 impl<T: Clone> IndexMut<usize> for Registry<T> {
-    #[inline]
+    #[inline(always)]
     fn index_mut(&mut self, at: usize) -> &mut T {
         self.get_mut(at).expect("the number is below the limit")
     }

@@ -3,9 +3,9 @@
 use crate::exchange::Exchange;
 use crate::machine::{Sequenced, StateMachine, UnknownRules};
 use crate::sink::EventSink;
-use cluster::{StreamState, StreamUpdate};
+use cluster::StreamState;
 use twox_hash::XxHash3_64;
-use wire::{AnyCommand, Command, CommandKind, Digest, Frame, FrameError, Outbound, Position, event};
+use wire::{AnyCommand, Command, Digest, Frame, FrameError, Outbound, Position, event};
 
 /// A mark is set at every multiple of this sequence number, and wherever a snapshot is taken.
 pub const MARK_EVERY: u64 = 1024;
@@ -74,6 +74,29 @@ pub enum Divergence {
     },
 }
 
+/// A frame with its command, so that it is decoded once to be announced and executed.
+#[derive(Clone, Copy, Debug)]
+pub struct DecodedFrame<'a> {
+    frame: Frame<'a>,
+    /// `None` for a command of rules 6 or later, and for one that cannot be read.
+    command: Option<Command<'a>>,
+}
+
+impl<'a> DecodedFrame<'a> {
+    /// Decodes a frame. If that fails, its execution says why.
+    #[inline]
+    #[must_use]
+    pub fn new(frame: Frame<'a>) -> Self {
+        Self { frame, command: frame.command().ok() }
+    }
+
+    /// The frame.
+    #[must_use]
+    pub fn frame(&self) -> &Frame<'a> {
+        &self.frame
+    }
+}
+
 /// The core of an engine. Hot and standby engines run the same code: only their driver decides whether the events are published.
 #[derive(Clone, Debug)]
 pub struct Replica<S> {
@@ -117,8 +140,14 @@ impl<S: StateMachine> Replica<S> {
     /// calls this once for each, in their order and up to [`LOOKAHEAD`](crate::LOOKAHEAD) frames before it executes them. It changes
     /// nothing in the outcome, also if the frame is never executed.
     pub fn announce(&mut self, frame: &Frame<'_>) {
-        if let Ok(command) = frame.command() {
-            self.machine.announce(frame.position().seq, &command);
+        self.announce_decoded(&DecodedFrame::new(*frame));
+    }
+
+    /// See [`Replica::announce`].
+    #[inline]
+    pub fn announce_decoded(&mut self, decoded: &DecodedFrame<'_>) {
+        if let Some(command) = &decoded.command {
+            self.machine.announce(decoded.frame.position().seq, command);
         }
     }
 
@@ -127,23 +156,7 @@ impl<S: StateMachine> Replica<S> {
     /// # Panics
     /// If the state machine panics. The replica is inconsistent then, and must not be used again.
     pub fn apply(&mut self, frame: &Frame<'_>) -> Result<(), Divergence> {
-        let input = self.take(frame, frame.follows(self.position))?;
-        self.execute(frame, &input)
-    }
-
-    fn execute(&mut self, frame: &Frame<'_>, input: &Sequenced<'_>) -> Result<(), Divergence> {
-        let at = frame.position();
-        self.machine.knows(input).map_err(|reason| Divergence::UnknownRules { at, reason })?;
-        self.events.begin(at, input.timestamp);
-        if frame.header().kind != input.command.kind() as u8
-            && let Ok(AnyCommand::Extra(command)) = frame.any_command()
-        {
-            self.machine.apply_extra(input, command, frame.attachments(), &mut self.events);
-        } else {
-            self.machine.apply_attached(input, frame.extension(), frame.attachments(), &mut self.events);
-        }
-        self.record_applied(frame, input.command.kind());
-        Ok(())
+        self.apply_decoded(None, &DecodedFrame::new(*frame))
     }
 
     /// Like [`Replica::apply`], for a frame of which the caller has checked that it follows `before` ([`Frame::follows`]): the chain is
@@ -152,13 +165,34 @@ impl<S: StateMachine> Replica<S> {
     /// # Panics
     /// As [`Replica::apply`].
     pub fn apply_behind(&mut self, before: Position, frame: &Frame<'_>) -> Result<(), Divergence> {
-        let input = self.take(frame, self.position == before)?;
-        self.execute(frame, &input)
+        self.apply_decoded(Some(before), &DecodedFrame::new(*frame))
+    }
+
+    /// [`Replica::apply_behind`] with a position, else [`Replica::apply`].
+    ///
+    /// # Panics
+    /// As [`Replica::apply`].
+    #[inline]
+    pub fn apply_decoded(&mut self, before: Option<Position>, decoded: &DecodedFrame<'_>) -> Result<(), Divergence> {
+        let (frame, at) = (&decoded.frame, decoded.frame.position());
+        let follows = before.map_or_else(|| frame.follows(self.position), |before| self.position == before);
+        let input = self.take(decoded, follows)?;
+        self.machine.knows(&input).map_err(|reason| Divergence::UnknownRules { at, reason })?;
+        self.events.begin(at, input.timestamp);
+        if decoded.command.is_none()
+            && let Ok(AnyCommand::Extra(command)) = frame.any_command()
+        {
+            self.machine.apply_extra(&input, command, frame.attachments(), &mut self.events);
+        } else {
+            self.machine.apply_attached(&input, frame.extension(), frame.attachments(), &mut self.events);
+        }
+        self.record_applied(frame);
+        Ok(())
     }
 
     /// Skips the command of the next frame (see [`StateMachine::skip`]); else like [`Replica::apply`].
     pub fn skip(&mut self, frame: &Frame<'_>) -> Result<(), Divergence> {
-        let input = self.take(frame, frame.follows(self.position))?;
+        let input = self.take(&DecodedFrame::new(*frame), frame.follows(self.position))?;
         self.events.begin(frame.position(), input.timestamp);
         match frame.any_command() {
             Ok(AnyCommand::Extra(command)) => {
@@ -166,27 +200,36 @@ impl<S: StateMachine> Replica<S> {
             }
             _ => self.machine.skip_attached(&input, frame.attachments(), &mut self.events),
         }
-        self.record_applied(frame, input.command.kind());
+        self.record_applied(frame);
         Ok(())
     }
 
-    fn take<'a>(&mut self, frame: &Frame<'a>, follows: bool) -> Result<Sequenced<'a>, Divergence> {
+    /// A command of rules 6 or later has a `Tick` in its place; see [`StateMachine::apply_extra`].
+    #[inline(always)]
+    fn take<'a>(&mut self, decoded: &DecodedFrame<'a>, follows: bool) -> Result<Sequenced<'a>, Divergence> {
         self.events.clear();
-        let at = frame.position();
+        let (frame, at) = (&decoded.frame, decoded.frame.position());
         if !follows {
             return Err(Divergence::DoesNotFollow { last: self.position, frame: at });
         }
-        Sequenced::of(frame)
-            .or_else(|_| in_place_of_extra(frame))
-            .map_err(|reason| Divergence::Unreadable { at, reason })
+        let command = match decoded.command {
+            Some(command) => command,
+            None => {
+                frame.any_command().map_err(|reason| Divergence::Unreadable { at, reason })?;
+                Command::Tick(&wire::command::Tick {})
+            }
+        };
+        let wire::FrameHeader { timestamp, source, incarnation, .. } = *frame.header();
+        Ok(Sequenced { at, timestamp, source, incarnation, command })
     }
 
-    fn record_applied(&mut self, frame: &Frame<'_>, kind: CommandKind) {
+    #[inline(always)]
+    fn record_applied(&mut self, frame: &Frame<'_>) {
         let at = frame.position();
         self.position = at;
         self.digest = fold(self.digest, at, &self.events);
-        self.stream_state.apply(StreamUpdate::from_frame(frame));
-        if at.seq.0.is_multiple_of(MARK_EVERY) || kind.takes_snapshot() {
+        self.stream_state.apply_frame(frame);
+        if at.seq.0.is_multiple_of(MARK_EVERY) || self.stream_state.last_snapshot().seq == at.seq {
             self.set_mark();
         }
     }
@@ -238,6 +281,29 @@ impl<S: StateMachine> Replica<S> {
         self.events.iter_mut()
     }
 
+    /// Completes the events of the last frame with their flags, publisher and checksum, and passes each on.
+    #[inline]
+    pub fn finish_events(&mut self, publisher: event::PublishingEngine, mut to: impl FnMut(&[u8])) {
+        if let Some(bytes) = self.events.only_mut() {
+            if event::last_report(std::iter::once(&*bytes)).is_some() {
+                event::mark_last_report(bytes);
+            }
+            event::set_publisher(bytes, publisher);
+            return to(bytes);
+        }
+        let (last_report, count) = (event::last_report(self.events.iter()), self.events.len());
+        for (index, bytes) in self.events.iter_mut().enumerate() {
+            if index + 1 < count {
+                event::mark_continued(bytes);
+            }
+            if last_report == Some(index) {
+                event::mark_last_report(bytes);
+            }
+            event::set_publisher(bytes, publisher);
+            to(bytes);
+        }
+    }
+
     /// The last [`MARKS_KEPT`] marks, oldest first.
     pub fn marks(&self) -> impl Iterator<Item = Mark> {
         let kept = self.marks_set.min(MARKS_KEPT);
@@ -262,20 +328,6 @@ impl Replica<Exchange> {
     pub fn misread_orders(&mut self, misreading: crate::misreading::Misreading) {
         self.machine.misread_orders(misreading);
     }
-}
-
-/// The input for a frame with a command of rules 6 or later; see [`StateMachine::apply_extra`].
-#[cold]
-fn in_place_of_extra<'a>(frame: &Frame<'a>) -> Result<Sequenced<'a>, FrameError> {
-    frame.any_command()?;
-    let wire::FrameHeader { timestamp, source, incarnation, .. } = *frame.header();
-    Ok(Sequenced {
-        at: frame.position(),
-        timestamp,
-        source,
-        incarnation,
-        command: Command::Tick(&wire::command::Tick {}),
-    })
 }
 
 /// XXH3-64 over the position, then over each event's content, each seeded with the hash before.

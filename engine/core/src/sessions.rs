@@ -9,7 +9,7 @@ use wire::command::{MOST_UNMARKED, ResetSeqNums, SequenceNumberRequest, SessionL
 use wire::customers::SessionLogin;
 use wire::event::{CopyOf, RejectReason, SessionNumbers};
 use wire::{
-    AccountId, Attachments, CompId, EventBody, EventData, EventKind, Incarnation, Nanos, NodeId,
+    AccountId, Attachments, CompId, Event, EventBody, EventKind, Incarnation, Nanos, NodeId,
     ParticipantId, ReportSeq, Rules, Seq, SessionId,
 };
 
@@ -385,6 +385,7 @@ impl Sessions {
 
     /// Whether this gateway instance owns the session; its message number is noted then. Otherwise the request is rejected, and
     /// must not be accepted later.
+    #[inline(always)]
     pub(crate) fn accept_message(&mut self, session: SessionId, from: Owner, client_seq: u32) -> bool {
         if self.agent_of(session).is_some() {
             return true;
@@ -403,6 +404,7 @@ impl Sessions {
     }
 
     /// Sends an event to a session under its next report number.
+    #[inline(never)]
     pub(crate) fn report<B: EventBody>(&mut self, events: &mut EventSink, session: SessionId, body: &B) {
         self.report_with(events, session, body, Attachments::NONE);
     }
@@ -432,14 +434,63 @@ impl Sessions {
             }
             None => ReportSeq(0),
         };
-        match agent {
-            None => events.emit(session, report, body),
-            Some(agent) => events.copy(session, report, body, CopyOf::new(0, agent)),
+        events.emit(session, report, body);
+        if let Some(agent) = agent {
+            events.mark_last_for(agent);
         }
         events.attach(attached);
         if !self.copies.is_empty() {
-            self.send_drop_copies(events, session, body, attached);
+            self.send_drop_copies(events, session);
         }
+    }
+
+    // For the short path; see [`crate::plain`].
+
+    /// A session that this gateway instance owns. Number 0 has no owner.
+    #[inline(always)]
+    pub(crate) fn owned(&self, session: SessionId, by: Owner) -> Option<&Session> {
+        self.sessions.near(session.0).filter(|entry| entry.owner == Some(by))
+    }
+
+    /// Whether the owner of an order is a session that there was room for at first.
+    #[inline(always)]
+    pub(crate) fn is_near(&self, session: SessionId) -> bool {
+        self.sessions.near(session.0).is_some()
+    }
+
+    #[inline(always)]
+    pub(crate) fn acts_for_none(&self) -> bool {
+        self.acting.is_none()
+    }
+
+    /// Notes the message of an [owned](Sessions::owned) session, and reports its outcome.
+    #[inline(always)]
+    pub(crate) fn answer<B: EventBody>(
+        &mut self,
+        events: &mut EventSink,
+        (session, client_seq): (SessionId, u32),
+        body: impl FnOnce() -> B,
+    ) {
+        let entry = self.sessions.near_mut(session.0).expect("the caller has found the session");
+        entry.next_client_seq = entry.next_client_seq.max(client_seq.saturating_add(1));
+        self.report_plainly(events, session, body);
+    }
+
+    /// Sends an event about an order to a session, with no agent and no attachments. The body is made in its place.
+    #[inline(always)]
+    pub(crate) fn report_plainly<B: EventBody>(&mut self, events: &mut EventSink, session: SessionId, body: impl FnOnce() -> B) {
+        events.emit_with(session, self.next_report(session), body);
+        if !self.copies.is_empty() {
+            self.send_drop_copies(events, session);
+        }
+    }
+
+    /// Numbers the next report of a [near](Sessions::is_near) session.
+    #[inline(always)]
+    pub(crate) fn next_report(&mut self, session: SessionId) -> ReportSeq {
+        let entry = self.sessions.near_mut(session.0).expect("the caller has found the session");
+        entry.last_report = entry.last_report.next();
+        entry.last_report
     }
 
     /// The session's last report, which was one of the ledger, is not sent after all.
@@ -450,14 +501,10 @@ impl Sessions {
     }
 
     /// Sends drop copies of the last event to all subscribers, in the order of their numbers.
-    fn send_drop_copies<B: EventBody>(
-        &mut self,
-        events: &mut EventSink,
-        session: SessionId,
-        body: &B,
-        attached: Attachments<'_>,
-    ) {
-        let data = EventData::read(B::KIND as u8, body.as_bytes());
+    #[inline(never)]
+    fn send_drop_copies(&mut self, events: &mut EventSink, session: SessionId) {
+        let Some(original) = events.last() else { return };
+        let data = Event::read_verified(events.bytes(original)).and_then(|event| event.data());
         let Some(account) = data.ok().and_then(|data| data.execution()) else { return };
         let participant = self.participant(session);
         let account = (account != AccountId(0)).then_some(DropCopySource::Account(account));
@@ -471,8 +518,7 @@ impl Sessions {
                 continue;
             };
             entry.last_report = entry.last_report.next();
-            events.copy(*recipient, entry.last_report, body, CopyOf::new(back, session));
-            events.attach(attached);
+            events.copy(original, *recipient, entry.last_report, CopyOf::new(back, session));
         }
         self.copies.return_buffer(recipients);
     }

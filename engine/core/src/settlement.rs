@@ -35,29 +35,41 @@ impl Exposure {
 /// Price times quantity in the currency's unit.
 #[inline(always)]
 pub(crate) fn notional_value(market: &MatchingTerms, price: Price, qty: Qty) -> i128 {
-    let notional = u128::from(price.0.unsigned_abs()) * u128::from(qty.0);
-    let value = match u64::try_from(notional) {
-        // The product of two u64 needs one multiplication, and no check.
-        Ok(notional) => u128::from(notional) * u128::from(market.scale),
-        Err(_) => notional * u128::from(market.scale),
-    };
+    small_value(market, price, qty).map_or_else(|| large_value(market.scale, price, qty), i128::from)
+}
+
+/// The value, if it fits into 64 bits, as most do. Then each step with it is one instruction.
+#[inline(always)]
+pub(crate) fn small_value(market: &MatchingTerms, price: Price, qty: Qty) -> Option<i64> {
+    // Prices are not below zero, quantities have 40 bits, and the scale is at most 10¹².
+    price.0.checked_mul(qty.0.cast_signed())?.checked_mul(market.scale.cast_signed())
+}
+
+#[cold]
+fn large_value(scale: u64, price: Price, qty: Qty) -> i128 {
+    let value = u128::from(price.0.unsigned_abs()) * u128::from(qty.0) * u128::from(scale);
     i128::try_from(value).expect("asserted with the limits: the value of an order is an i128")
 }
 
+pub(crate) const MILLION: i64 = 1_000_000;
+
 /// `rate` millionths of a value, rounded towards zero: so a rebate is never more than a fee at the same rate.
+#[inline(always)]
 pub(crate) fn fee(value: i128, rate: i32) -> i128 {
-    const MILLION: u64 = 1_000_000;
-    if rate == 0 {
-        return 0;
-    }
-    match (u64::try_from(value), u64::try_from(rate)) {
-        // Whole millions first, so that the product stays within 64 bits and needs no long division.
-        (Ok(value), Ok(rate)) => i128::from(value / MILLION * rate + value % MILLION * rate / MILLION),
-        _ => {
-            let (million, rate) = (i128::from(MILLION), i128::from(rate));
-            value / million * rate + value % million * rate / million
-        }
-    }
+    let small = i64::try_from(value).ok().and_then(|value| small_fee(value, rate));
+    small.map_or_else(|| large_fee(value, rate), i128::from)
+}
+
+#[inline(always)]
+pub(crate) fn small_fee(value: i64, rate: i32) -> Option<i64> {
+    Some(value.checked_mul(rate.into())? / MILLION)
+}
+
+#[cold]
+fn large_fee(value: i128, rate: i32) -> i128 {
+    // Whole millions first, so that no product overflows.
+    let (million, rate) = (i128::from(MILLION), i128::from(rate));
+    value / million * rate + value % million * rate / million
 }
 
 /// The money to withhold for an open buy of this quantity: its value at the worst price, and the highest fee.
@@ -66,8 +78,15 @@ pub(crate) fn required_funds(market: &MatchingTerms, fees: Fees, limit: Price, q
     if qty == Qty(0) {
         return 0;
     }
-    let value = notional_value(market, limit, qty);
-    value + fee(value, fees.highest())
+    let small = small_value(market, limit, qty)
+        .and_then(|value| Some(i128::from(value) + i128::from(small_fee(value, fees.highest())?)));
+    small.unwrap_or_else(|| large_funds(market.scale, fees, limit, qty))
+}
+
+#[cold]
+fn large_funds(scale: u64, fees: Fees, limit: Price, qty: Qty) -> i128 {
+    let value = large_value(scale, limit, qty);
+    value + large_fee(value, fees.highest())
 }
 
 impl Accounts {
@@ -117,8 +136,7 @@ impl Accounts {
         }
         let account = row.account;
         if account >= FIRST_ACCOUNT {
-            // Its balances have their places from now on, so that there is room when it is filled.
-            market.currencies().for_each(|currency| _ = self.cash_mut(account, currency));
+            self.place_balances(account, market.currencies());
         }
         if money != 0 {
             self.withhold(
@@ -127,6 +145,12 @@ impl Accounts {
                 money,
             );
         }
+    }
+
+    /// Its balances have their places from now on, so that there is room when it is filled.
+    #[inline(never)]
+    fn place_balances(&mut self, account: AccountId, currencies: impl Iterator<Item = CurrencyId>) {
+        currencies.for_each(|currency| _ = self.cash_mut(account, currency));
     }
 
     /// Withholds more, or below zero less.
@@ -138,6 +162,7 @@ impl Accounts {
     }
 
     /// `qty` is the quantity that was open.
+    #[inline(always)]
     pub(crate) fn close_order(&mut self, market: &MatchingTerms, order: Exposure, qty: Qty) {
         if order.holding == HoldingId::NONE {
             return;
@@ -147,6 +172,7 @@ impl Accounts {
     }
 
     /// The open quantity of an order changes without a fill.
+    #[inline(always)]
     pub(crate) fn change_open_qty(&mut self, market: &MatchingTerms, order: Exposure, from: Qty, to: Qty) {
         if order.holding == HoldingId::NONE || from == to {
             return;
@@ -206,11 +232,7 @@ impl Accounts {
         let value = notional_value(market, price, qty);
         let fee = fee(value, rate);
         if market.has_base() {
-            let (base, amount) = (self.cash_mut(account, market.base), market.base_amount(qty));
-            match order.side {
-                Side::Buy => base.available.0 += amount,
-                Side::Sell => base.withheld.0 -= amount,
-            }
+            self.deliver_base(market, (account, order.side), qty);
         }
         let cash = self.cash_mut(account, market.currency);
         match order.side {
@@ -226,6 +248,16 @@ impl Accounts {
         }
         self.collect_fee(market, fee);
         Money(fee)
+    }
+
+    /// Moves the base asset of one side of a fill.
+    #[inline(never)]
+    pub(crate) fn deliver_base(&mut self, market: &MatchingTerms, (account, side): (AccountId, Side), qty: Qty) {
+        let (base, amount) = (self.cash_mut(account, market.base), market.base_amount(qty));
+        match side {
+            Side::Buy => base.available.0 += amount,
+            Side::Sell => base.withheld.0 -= amount,
+        }
     }
 
     /// Reverses one side of a trade (`undo`) or settles it again, for a bust or a correction. The state of its order does not matter. Returns
@@ -262,7 +294,8 @@ impl Accounts {
         Money(fee)
     }
 
-    fn collect_fee(&mut self, market: &MatchingTerms, fee: i128) {
+    #[inline(always)]
+    pub(crate) fn collect_fee(&mut self, market: &MatchingTerms, fee: i128) {
         let currency = self.currencies[usize::from(market.currency.0)].as_mut();
         currency.expect("a funded instrument's currency exists").collected.0 += fee;
     }

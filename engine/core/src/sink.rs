@@ -33,6 +33,13 @@ pub(crate) struct Savepoint {
     used: usize,
 }
 
+/// The place of an event of the present command.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Written {
+    at: usize,
+    length: usize,
+}
+
 impl EventSink {
     /// An empty sink with room for this many events of one command. It grows if a command causes more, which is rare.
     #[must_use]
@@ -55,6 +62,7 @@ impl EventSink {
     }
 
     /// Clears the events of the last command. The following ones are caused by `cause` and have this timestamp.
+    #[inline]
     pub fn begin(&mut self, cause: Position, timestamp: Nanos) {
         self.clear();
         self.cause = cause;
@@ -83,22 +91,31 @@ impl EventSink {
     }
 
     /// Adds an event for `session` with its report number.
+    #[inline]
     pub fn emit<B: EventBody>(&mut self, session: SessionId, report: ReportSeq, body: &B) {
-        let at = self.used;
-        if at == self.buffers.len() {
+        let (to, metadata) = self.add::<B>(session, report);
+        event::write(to, metadata, body);
+    }
+
+    /// The same for a body that is made in its place.
+    #[inline(always)]
+    pub(crate) fn emit_with<B: EventBody>(&mut self, session: SessionId, report: ReportSeq, body: impl FnOnce() -> B) {
+        let (to, metadata) = self.add::<B>(session, report);
+        event::write_header::<B>(to, metadata);
+        to[event::EVENT_HEADER_LEN..][..size_of::<B>()].copy_from_slice(body().as_bytes());
+    }
+
+    /// The buffer and the header of the next event.
+    #[inline(always)]
+    fn add<B: EventBody>(&mut self, session: SessionId, report: ReportSeq) -> (&mut [u8; MAX_FRAME_LEN], EventMetadata) {
+        self.lengths.push(const { (event::EVENT_HEADER_LEN + size_of::<B>()) as u16 });
+        if self.used >= self.buffers.len() {
             self.grow();
         }
-        let metadata = EventMetadata {
-            outbound: self.next,
-            cause: self.cause,
-            timestamp: self.timestamp,
-            session,
-            report,
-        };
-        let length = event::write(&mut self.buffers[at].0, metadata, body);
-        self.lengths.push(u16::try_from(length).expect("an event is at most MAX_FRAME_LEN bytes"));
-        self.used += 1;
-        self.next = self.next.next();
+        let metadata = EventMetadata { outbound: self.next, cause: self.cause, timestamp: self.timestamp, session, report };
+        let buffer = &mut self.buffers[self.used];
+        (self.used, self.next) = (self.used + 1, Outbound(self.next.0.wrapping_add(1)));
+        (&mut buffer.0, metadata)
     }
 
     /// Adds attachments to the last event, which has none yet.
@@ -107,6 +124,13 @@ impl EventSink {
         if !attachments.is_empty() {
             self.append(attachments);
         }
+    }
+
+    /// The same for an event of this kind that fits into its buffer with them.
+    #[inline(always)]
+    pub(crate) fn attach_short<B: EventBody>(&mut self, attachments: Attachments<'_>) {
+        let length = attachments.append_to(&mut self.buffers[self.used - 1].0, event::EVENT_HEADER_LEN + size_of::<B>());
+        *self.lengths.last_mut().expect("there is an event") = length as u16; // at most a buffer
     }
 
     #[inline(never)]
@@ -135,19 +159,37 @@ impl EventSink {
         self.append(all.get());
     }
 
-    /// Adds a copy of an earlier event for another session, or an event that an agent gets. `of` says which event or agent it is.
-    pub(crate) fn copy<B: EventBody>(
-        &mut self,
-        session: SessionId,
-        report: ReportSeq,
-        body: &B,
-        of: event::CopyOf,
-    ) {
-        self.emit(session, report, body);
-        event::mark_copy(&mut self.buffers[self.used - 1].0, of);
+    /// The last event, which has no attachments yet, goes to an agent.
+    pub(crate) fn mark_last_for(&mut self, agent: SessionId) {
+        event::mark_copy(&mut self.buffers[self.used - 1].0, event::CopyOf::new(0, agent));
+    }
+
+    /// Where the last event lies.
+    pub(crate) fn last(&self) -> Option<Written> {
+        let length = usize::from(*self.lengths.last()?);
+        Some(Written { at: self.used - length.div_ceil(MAX_FRAME_LEN), length })
+    }
+
+    pub(crate) fn bytes(&self, Written { at, length }: Written) -> &[u8] {
+        &self.buffers[at..].as_bytes()[..length]
+    }
+
+    /// Adds a copy of an earlier event for another session. `of` says which event it is.
+    pub(crate) fn copy(&mut self, original: Written, session: SessionId, report: ReportSeq, of: event::CopyOf) {
+        let (at, count) = (self.used, original.length.div_ceil(MAX_FRAME_LEN));
+        self.used += count;
+        while self.used > self.buffers.len() {
+            self.grow();
+        }
+        self.buffers.copy_within(original.at..original.at + count, at);
+        let (header, _) = event::EventHeader::mut_from_prefix(&mut self.buffers[at].0).expect("a buffer holds a header");
+        (header.outbound, header.session, header.report, header.copy) = (self.next, session, report, of);
+        self.lengths.push(header.length);
+        self.next = self.next.next();
     }
 
     /// Adds an event that is addressed to no session.
+    #[inline(never)]
     pub fn announce<B: EventBody>(&mut self, body: &B) {
         self.emit(SessionId(0), ReportSeq(0), body);
     }
@@ -171,6 +213,7 @@ impl EventSink {
     }
 
     /// The encoded events, in order.
+    #[inline]
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &[u8]> {
         let mut rest = self.buffers.as_bytes();
         self.lengths.iter().map(move |length| {
@@ -178,6 +221,13 @@ impl EventSink {
             rest = after;
             &buffers[..usize::from(*length)]
         })
+    }
+
+    /// The event, if the command caused exactly one.
+    #[inline]
+    pub(crate) fn only_mut(&mut self) -> Option<&mut [u8]> {
+        let [length] = self.lengths[..] else { return None };
+        self.buffers.as_mut_bytes().get_mut(..length.into())
     }
 
     /// The encoded events, in order, to put the sender in.
@@ -195,7 +245,7 @@ impl EventSink {
     fn grow(&mut self) {
         let room = self.buffers.len() * 2;
         self.buffers.resize(room, EventBuffer([0; MAX_FRAME_LEN]));
-        self.lengths.reserve_exact(room - self.lengths.len());
+        self.lengths.reserve_exact(room.saturating_sub(self.lengths.len()));
     }
 }
 

@@ -10,6 +10,7 @@ use wire::command::{
     CancelFor, EndDay, MassCancelFor, MassScope, OperatorAction, Phase, SetTrading, SetVerification, Trading,
     Verification,
 };
+use wire::extension::IdCheck;
 use wire::event::{
     CancelReason, DayEnded, MassCancelledFor, RejectReason, TradingChanged, TradingDayBegan,
     VerificationChanged,
@@ -27,7 +28,7 @@ impl Exchange {
             if !self.rules.former_ids_find_the_order() && self.cl_ord_ids.find(&key).is_some_and(is_former) {
                 ClOrdIdUse::Unused
             } else {
-                self.look_up(&key, None)
+                self.look_up(&key, IdCheck::default())
             };
         let slot = match used {
             ClOrdIdUse::Order(KnownOrder::Open(slot)) => slot,
@@ -45,13 +46,23 @@ impl Exchange {
     /// Cancels many orders, of any session.
     pub(crate) fn mass_cancel_for(&mut self, command: &MassCancelFor, context: &mut CommandContext<'_>) {
         let MassCancelFor { scope, subject, act, .. } = *command;
+        let owners;
         let orders = match scope {
             MassScope::Instrument if self.instruments.get(InstrumentId(subject)).is_none() => {
                 return announce_mass_cancel(scope, subject, 0, act, context);
             }
             MassScope::Instrument => OrderScope::Instrument(InstrumentId(subject)),
             MassScope::Session => OrderScope::Session(SessionId(subject)),
-            _ => OrderScope::All,
+            MassScope::Participant => {
+                owners = self.owners_of_orders(ParticipantId(subject));
+                owners.as_deref().map_or(OrderScope::All, OrderScope::Sessions)
+            }
+            MassScope::Account => {
+                let participant = self.accounts.terms(wire::AccountId(subject)).map(|terms| terms.participant);
+                owners = participant.map_or(Some(Vec::new()), |participant| self.owners_of_orders(participant));
+                owners.as_deref().map_or(OrderScope::All, OrderScope::SessionsOrUnchecked)
+            }
+            MassScope::Everything => OrderScope::All,
         };
         let count = self.cancel_all(orders, context, |order| {
             let selected = match scope {
@@ -91,7 +102,8 @@ impl Exchange {
     }
 
     fn cancel_orders_of(&mut self, participant: ParticipantId, context: &mut CommandContext<'_>) {
-        self.cancel_all(OrderScope::All, context, |order| {
+        let owners = self.owners_of_orders(participant);
+        self.cancel_all(owners.as_deref().map_or(OrderScope::All, OrderScope::Sessions), context, |order| {
             (order.participant == participant).then_some(CancelReason::ParticipantStopped)
         });
     }

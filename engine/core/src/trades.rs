@@ -125,10 +125,12 @@ impl Trades {
         TradeId(self.last.0 + 1)
     }
 
-    pub(crate) fn record(&mut self, trade: Trade) {
-        assert!(trade.trade == self.next(), "trades are numbered without gaps");
-        self.last = trade.trade;
-        self.keep(trade);
+    /// Keeps the [next](Trades::next) trade, which is made in its place.
+    #[inline(always)]
+    pub(crate) fn record(&mut self, trade: impl FnOnce(TradeId) -> Trade) {
+        let number = self.next();
+        self.last = number;
+        self.keep(|| trade(number));
     }
 
     /// The trade that the next one replaces.
@@ -141,11 +143,12 @@ impl Trades {
         (0..self.kept.len()).rev().filter_map(|index| self.kept.get(index))
     }
 
-    fn keep(&mut self, trade: Trade) {
+    #[inline(always)]
+    fn keep(&mut self, trade: impl FnOnce() -> Trade) {
         if self.kept.len() >= self.limit {
             self.kept.pop_front();
         }
-        self.kept.push_back(trade);
+        self.kept.push_with(trade);
     }
 
     /// How many trades are kept.
@@ -165,7 +168,7 @@ impl Trades {
         if !of_today || !follows || self.last.0 - trade.trade.0 >= self.limit as u64 {
             return None;
         }
-        self.keep(trade);
+        self.keep(|| trade);
         Some(())
     }
 

@@ -10,10 +10,11 @@ use anyhow::Context;
 use bus::{Publication, StreamKind, Transport};
 use cluster::EngineMode;
 use cluster::status::{Detail, PositionDigest};
-use engine_state::{catch_panic, finish_events};
-use exchange::{EventSink, Exchange, LOOKAHEAD, LimitUsage, Limits, LimitsError, MARK_EVERY, Replica};
+use engine_state::catch_panic;
+use exchange::{DecodedFrame, EventSink, Exchange, LimitUsage, Limits, LimitsError, MARK_EVERY, Replica, to_announce};
 use node::status::StatusReport;
 use node::{Duty, Idle, SessionNames, StatusPublisher, StreamPosition};
+use smallvec::SmallVec;
 use std::os::fd::RawFd;
 use std::sync::Arc;
 use wire::event::PublishingEngine;
@@ -245,36 +246,34 @@ impl<T: Transport> MatcherAgent<T> {
     }
 
     fn execute_frames(&mut self, waiting: &mut Waiting) -> anyhow::Result<usize> {
-        for done in 0..MAX_FRAMES_PER_CYCLE {
-            let announce = |bytes: &[u8]| {
-                // A frame that cannot be read is an error when its turn comes.
-                if let Ok(frame) = Frame::read_verified(bytes) {
-                    self.replica.announce(&frame);
-                }
-            };
-            let Some((bytes, reception)) = waiting.pop(LOOKAHEAD as u64, announce) else { return Ok(done) };
+        let mut frames = SmallVec::<[_; MAX_FRAMES_PER_CYCLE]>::new();
+        for (bytes, reception) in waiting.take(MAX_FRAMES_PER_CYCLE) {
+            let frame = Frame::read_verified(bytes)
+                .with_context(|| format!("a frame after {} cannot be read", self.replica.position()))?;
+            frames.push((DecodedFrame::new(frame), reception));
+        }
+        for (at, (frame, reception)) in frames.iter().enumerate() {
+            to_announce(&frames, at).iter().for_each(|(next, _)| self.replica.announce_decoded(next));
             if reception.generation != self.generation {
                 // Either the frame belongs to a void history, or new instructions came with it.
                 self.follow_instructions()?;
             }
             if reception.generation == self.generation {
-                self.apply(bytes, reception)?;
+                self.apply(frame, reception)?;
             }
         }
-        Ok(MAX_FRAMES_PER_CYCLE)
+        Ok(frames.len())
     }
 
-    fn apply(&mut self, bytes: &[u8], reception: &Reception) -> anyhow::Result<()> {
-        let frame = Frame::read_verified(bytes)
-            .with_context(|| format!("the frame after {} cannot be read", self.replica.position()))?;
+    fn apply(&mut self, decoded: &DecodedFrame<'_>, reception: &Reception) -> anyhow::Result<()> {
+        let frame = decoded.frame();
         let first_event = self.replica.outbound();
         let replica = &mut self.replica;
-        let applied = catch_panic(|| match (reception.disposition, reception.follows) {
-            (Disposition::Execute, Some(before)) => replica.apply_behind(before, &frame),
-            (Disposition::Execute, None) => replica.apply(&frame),
-            (Disposition::Skip, _) => replica.skip(&frame),
+        let applied = catch_panic(|| match reception.disposition {
+            Disposition::Execute => replica.apply_decoded(reception.follows, decoded),
+            Disposition::Skip => replica.skip(frame),
         });
-        applied.map_err(|words| poison::record_panic(&mut *self.poison_store, &frame, words))??;
+        applied.map_err(|words| poison::record_panic(&mut *self.poison_store, frame, words))??;
         self.shared.record_digest(self.replica.position().seq, self.replica.digest());
         if frame.header().kind == CommandKind::EpochStart as u8 {
             // From here on events are published and repaired in the session of this epoch, whose history includes the
@@ -286,7 +285,7 @@ impl<T: Transport> MatcherAgent<T> {
             self.shared.record_snapshot_digest(self.replica.position().seq, self.replica.digest());
             self.take_snapshot();
         }
-        finish_events(&mut self.replica, self.publisher, |bytes| _ = self.events.publish(bytes));
+        self.replica.finish_events(self.publisher, |bytes| _ = self.events.publish(bytes));
         Ok(())
     }
 

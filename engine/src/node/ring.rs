@@ -75,9 +75,8 @@ pub(crate) struct RingConsumer {
 #[derive(Debug, Default)]
 pub(crate) struct Waiting {
     batches: VecDeque<Batch>,
-    /// The next frame to take, and the next one to announce.
+    /// The next frame to take.
     next: Cursor,
-    ahead: Cursor,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -171,18 +170,11 @@ impl Cursor {
 }
 
 impl Waiting {
-    /// Takes the next frame, and shows each of the `ahead` frames behind it once.
-    pub(crate) fn pop(&mut self, ahead: u64, mut show: impl FnMut(&[u8])) -> Option<(&[u8], &Reception)> {
-        let next = self.next.advance(&self.batches)?;
-        if self.ahead.count < self.next.count {
-            self.ahead = self.next;
-        }
-        while self.ahead.count < self.next.count + ahead
-            && let Some((frame, _)) = self.ahead.advance(&self.batches)
-        {
-            show(frame);
-        }
-        Some(next)
+    /// Takes the next frames, up to so many.
+    pub(crate) fn take(&mut self, most: usize) -> impl Iterator<Item = (&[u8], &Reception)> {
+        let Self { batches, next } = self;
+        let batches = &*batches;
+        std::iter::from_fn(move || next.advance(batches)).take(most)
     }
 }
 
@@ -198,7 +190,6 @@ impl RingConsumer {
     /// Makes room where frames were taken.
     pub(crate) fn give_back(&mut self, mut waiting: Waiting) {
         let done = std::mem::take(&mut waiting.next.batch);
-        waiting.ahead.batch -= done;
         for mut batch in waiting.batches.drain(..done) {
             batch.bytes.clear();
             batch.frames.clear();

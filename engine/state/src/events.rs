@@ -8,29 +8,8 @@ use exchange::{EventSink, Exchange, Replica};
 use node::Configuration;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
-use wire::event::{self, PublishingEngine};
+use wire::event::PublishingEngine;
 use wire::{Outbound, Seq};
-
-/// Completes the events of the last frame with their flags, publisher and checksum, and passes each on.
-#[inline]
-pub fn finish_events(
-    replica: &mut Replica<Exchange>,
-    publisher: PublishingEngine,
-    mut to: impl FnMut(&[u8]),
-) {
-    let last_report = event::last_report(replica.events());
-    let count = replica.events().len();
-    for (index, bytes) in replica.events_mut().enumerate() {
-        if index + 1 < count {
-            event::mark_continued(bytes);
-        }
-        if last_report == Some(index) {
-            event::mark_last_report(bytes);
-        }
-        event::set_publisher(bytes, publisher);
-        to(bytes);
-    }
-}
 
 /// Computes events from a logger's files.
 #[derive(Debug)]
@@ -90,7 +69,7 @@ impl EventReplay {
             let publisher = PublishingEngine { epoch: replica.position().epoch, ..Default::default() };
             let mut number = replica.outbound().0 - replica.events().len() as u64;
             let mut result = Ok(true);
-            finish_events(replica, publisher, |bytes| {
+            replica.finish_events(publisher, |bytes| {
                 if number == next.0 && matches!(result, Ok(true)) {
                     (result, *next) = (each(bytes), next.next());
                 }

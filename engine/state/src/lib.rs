@@ -11,7 +11,7 @@ mod point_in_time;
 pub mod read_ahead;
 pub mod snapshot_file;
 
-pub use events::{EventReplay, finish_events};
+pub use events::EventReplay;
 pub use limits::limits_of;
 pub use panics::catch_panic;
 pub use point_in_time::{Moment, PointInTimeError, PointInTimeReplay};

@@ -56,7 +56,7 @@ impl Ladder {
     /// Whether the tree covers this rank. The ladder must not be empty.
     #[inline]
     fn covers(&self, rank: u64) -> bool {
-        (rank ^ self.best_rank) >> (DIGIT_BITS * (self.height + 1)) == 0
+        (rank ^ self.best_rank).wrapping_shr(DIGIT_BITS.wrapping_mul(self.height)) >> DIGIT_BITS == 0
     }
 }
 
@@ -91,7 +91,7 @@ impl Page {
 /// The digit of a rank that indexes a page of this height.
 #[inline]
 pub(crate) fn digit(rank: u64, height: u32) -> usize {
-    ((rank >> (DIGIT_BITS * height)) & 63) as usize
+    (rank.wrapping_shr(DIGIT_BITS.wrapping_mul(height)) & 63) as usize
 }
 
 /// The pages of all ladders.
@@ -157,7 +157,7 @@ impl Pages {
     }
 
     /// Looks up a rank on a ladder.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn find(&self, ladder: &Ladder, rank: u64) -> Lookup {
         if ladder.best == NONE || !ladder.covers(rank) {
             return Lookup::Outside;

@@ -11,6 +11,9 @@ pub(crate) const OFF: u32 = NONE;
 /// The `level` of a vacant slot.
 pub(crate) const VACANT: u32 = NONE - 1;
 
+/// How many slots ahead the memory of those that were never used is loaded.
+const PREFETCHED_SLOTS: usize = 4;
+
 /// The part of an order that sweeps and cancels touch.
 #[derive(Clone, Copy, Debug)]
 #[repr(align(32))]
@@ -118,15 +121,33 @@ impl<T> OrderStore<T> {
     }
 
     /// Inserts an order that is on no ladder yet, with `0 < shown <= leaves`. Panics if the store is full.
-    #[inline]
+    #[inline(always)]
     pub fn insert(&mut self, order: T, leaves: Qty, shown: Qty, tag: u32) -> Slot {
+        self.insert_with(|| order, leaves, shown, tag)
+    }
+
+    /// The slot that the next inserted order takes.
+    #[must_use]
+    #[inline]
+    pub fn next_slot(&self) -> Slot {
+        // The room for orders is a u32.
+        if self.vacant == Slot::NONE { Slot(self.orders.len() as u32) } else { self.vacant }
+    }
+
+    /// Like [`OrderStore::insert`], for a record that is made in its place.
+    #[inline(always)]
+    pub fn insert_with(&mut self, order: impl FnOnce() -> T, leaves: Qty, shown: Qty, tag: u32) -> Slot {
         assert!(!self.is_full(), "no room for another order");
         assert!(Qty(0) < shown && shown <= leaves, "an order shows some of what it has open");
-        let mut slot = self.vacant;
-        if slot == Slot::NONE {
-            slot = self.push(order);
+        let slot = self.next_slot();
+        if self.vacant == Slot::NONE {
+            self.hot.push(HotOrder::VACANT);
+            self.orders.push_with(order);
+            // The processor's own prefetcher stops at each page.
+            prefetch(&self.orders, slot.index().wrapping_add(PREFETCHED_SLOTS));
         } else {
-            self.orders[slot.index()] = order;
+            let record = &mut self.orders[slot.index()];
+            *record = order();
         }
         self.living += 1;
         let hot = &mut self.hot[slot.index()];
@@ -137,15 +158,6 @@ impl<T> OrderStore<T> {
         hot.shown = shown.0;
         hot.level = OFF;
         hot.tag = tag;
-        slot
-    }
-
-    /// Appends a slot that was never used.
-    #[cold]
-    fn push(&mut self, order: T) -> Slot {
-        let slot = Slot(u32::try_from(self.orders.len()).expect("bounded by the room for orders"));
-        self.hot.push(HotOrder::VACANT);
-        self.orders.push(order);
         slot
     }
 
@@ -161,7 +173,7 @@ impl<T> OrderStore<T> {
 
     /// Frees the slot of an order that is on no ladder. The next order reuses it; until then it keeps its old
     /// content.
-    #[inline]
+    #[inline(always)]
     pub fn vacate(&mut self, slot: Slot) {
         let hot = &mut self.hot[slot.index()];
         assert!(hot.level == OFF, "freed once, and on no ladder");
@@ -228,7 +240,7 @@ impl<T> OrderStore<T> {
     }
 
     /// Appends an order to the level of this key.
-    #[inline]
+    #[inline(always)]
     pub fn join(&mut self, slot: Slot, ladder: LadderId, key: i64) {
         assert!((-KEY_LIMIT..KEY_LIMIT).contains(&key), "a key within the limits");
         let order = &mut self.hot[slot.index()];
@@ -267,7 +279,7 @@ impl<T> OrderStore<T> {
     }
 
     /// Removes an order from its ladder but not from the store. Panics if it is on no ladder.
-    #[inline]
+    #[inline(always)]
     pub fn leave(&mut self, slot: Slot) {
         let order = &mut self.hot[slot.index()];
         let HotOrder { leaves, shown, level: at, next, prev, .. } = *order;
@@ -322,6 +334,14 @@ impl<T> OrderStore<T> {
         assert!(by.0 < leaves, "less than it has open");
         let leaves = leaves - by.0;
         self.set(slot, leaves, shown.min(leaves));
+    }
+
+    /// Sets the open quantity of an order that is on no ladder, and shows all of it.
+    #[inline]
+    pub fn resize(&mut self, slot: Slot, leaves: Qty) {
+        let order = &mut self.hot[slot.index()];
+        assert!(order.level == OFF, "an order that is on no ladder");
+        (order.leaves, order.shown) = (leaves.0, leaves.0);
     }
 
     /// Sets the displayed quantity, at most the open one. The order keeps its priority.
@@ -381,6 +401,14 @@ impl<T> OrderStore<T> {
     pub fn best_key(&self, ladder: LadderId) -> Option<i64> {
         let ladder = &self.ladders[ladder.0 as usize];
         (ladder.best != NONE).then(|| ladder.key(ladder.best_rank))
+    }
+
+    /// Whether a ladder has a level with this key or a better one. Reads only the ladder's own record.
+    #[must_use]
+    #[inline]
+    pub fn reaches(&self, ladder: LadderId, key: i64) -> bool {
+        let ladder = &self.ladders[ladder.0 as usize];
+        ladder.best != NONE && ladder.best_rank <= ladder.rank(key)
     }
 
     /// The levels of a ladder, best first.

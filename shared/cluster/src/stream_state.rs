@@ -128,6 +128,23 @@ impl Default for Founding {
 }
 
 impl StreamState {
+    /// Applies the next frame.
+    #[inline]
+    pub fn apply_frame(&mut self, frame: &Frame<'_>) {
+        let header = frame.header();
+        let (is, last) = (|kind: CommandKind| header.kind == kind as u8, { header.source_seq }.0);
+        // Nearly all frames are these, and change nothing but the progress of their gateway.
+        if (is(CommandKind::NewOrder) || is(CommandKind::CancelOrder) || is(CommandKind::ReplaceOrder))
+            && last > 0
+            && let Some(progress) = self.gateways.get_mut(&{ header.source })
+        {
+            *progress = GatewayProgress { incarnation: header.incarnation, last };
+            (self.timestamp, self.founding) = (header.timestamp, Founding::Complete);
+        } else {
+            self.apply(StreamUpdate::from_frame(frame));
+        }
+    }
+
     /// Applies the changes of the next frame.
     pub fn apply(&mut self, update: StreamUpdate) {
         if let Change::ResetTime(.., seq) = update.change

@@ -56,6 +56,21 @@ pub fn with_huge_pages<T>(buffer: Vec<T>) -> Vec<T> {
     buffer
 }
 
+/// Appends an element that is made in its place. [`Vec::push`] makes it first, keeps it on the stack while the vector may grow, and copies it.
+#[inline(always)]
+pub fn push_with<T>(vector: &mut Vec<T>, element: impl FnOnce() -> T) {
+    let len = vector.len();
+    if len == vector.capacity() {
+        std::hint::cold_path();
+        vector.reserve(1);
+    }
+    // SAFETY: there is room for another element, which is initialized before it counts.
+    unsafe {
+        vector.as_mut_ptr().add(len).write(element());
+        vector.set_len(len.wrapping_add(1));
+    }
+}
+
 /// Starts to load the cache lines of `elements[at]`, and does not wait for them. `at` may be any number: what lies
 /// outside of the slice is not accessed.
 #[inline(always)]
@@ -87,6 +102,11 @@ fn prefetch_line(address: *const u8) {
 /// Words of a cache line.
 pub const LINE_WORDS: usize = CACHE_LINE_LEN / size_of::<u32>();
 
+/// A cache line of words.
+#[derive(Clone, Copy, Debug, Default)]
+#[repr(C, align(64))]
+pub struct Line(pub [u32; LINE_WORDS]);
+
 /// A bit for each word of a cache line whose bits under `mask` are `wanted`.
 #[inline(always)]
 #[must_use]
@@ -113,9 +133,36 @@ pub fn matching_words(line: &[u32; LINE_WORDS], mask: u32, wanted: u32) -> u32 {
     line.iter().rev().fold(0, |found, word| found << 1 | u32::from(word & mask == wanted))
 }
 
+/// A bit for each of ten tags that is `wanted`.
+#[inline(always)]
+#[must_use]
+pub fn matching_tags(tags: &[u16; 10], wanted: u16) -> u32 {
+    #[cfg(target_arch = "x86_64")]
+    {
+        use std::arch::x86_64::{_mm_cmpeq_epi16, _mm_loadu_si128, _mm_movemask_epi8, _mm_packs_epi16, _mm_set1_epi16};
+        // SAFETY: every processor of this architecture has these instructions. The loads read tags 0 to 7 and 2 to 9, and need no alignment.
+        let found = unsafe {
+            let eight =
+                |first| _mm_cmpeq_epi16(_mm_loadu_si128(tags.as_ptr().add(first).cast()), _mm_set1_epi16(wanted.cast_signed()));
+            _mm_movemask_epi8(_mm_packs_epi16(eight(0), eight(2))).cast_unsigned()
+        };
+        found & 0xFF | found >> 6 & 0x300
+    }
+    #[cfg(not(target_arch = "x86_64"))]
+    tags.iter().rev().fold(0, |found, tag| found << 1 | u32::from(*tag == wanted))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_of_ten_tags_has_its_own_bit() {
+        for bits in 0..1 << 10 {
+            let tags = std::array::from_fn(|at| if bits >> at & 1 == 1 { 0x8001 } else { 1 });
+            assert_eq!(matching_tags(&tags, 0x8001), bits);
+        }
+    }
 
     #[test]
     fn matching_words_are_found_in_every_place() {

@@ -164,14 +164,21 @@ impl<T> ReservedVec<T> {
     }
 
     /// Appends an element.
-    #[inline]
+    #[inline(always)]
     pub fn push(&mut self, element: T) {
-        if self.len == self.capacity {
+        self.push_with(|| element);
+    }
+
+    /// Appends an element that is made in its place.
+    #[inline(always)]
+    pub fn push_with(&mut self, element: impl FnOnce() -> T) {
+        let len = self.len;
+        if len == self.capacity {
             self.grow();
         }
         // SAFETY: there is room for another element behind the last one.
-        unsafe { self.first.add(self.len).write(element) };
-        self.len += 1;
+        unsafe { self.first.add(len).write(element()) };
+        self.len = len.wrapping_add(1);
     }
 
     /// Removes the last element.
@@ -206,6 +213,18 @@ impl<T> ReservedVec<T> {
         while self.len < len {
             self.push(element.clone());
         }
+    }
+}
+
+impl ReservedVec<crate::Line> {
+    /// So many lines of zeros. The kernel provides the pages when they are first used.
+    #[must_use]
+    pub fn zeroed(len: usize, has_huge_pages: bool) -> Self {
+        let mut made = Self::new(if has_huge_pages { len } else { 0 }, len);
+        made.reserve(len);
+        // Anonymous memory that was never written is zero, and that is a valid line.
+        made.len = len;
+        made
     }
 }
 

@@ -23,6 +23,7 @@ macro_rules! bodies {
 
             /// The kind with this byte.
             #[must_use]
+            #[inline]
             pub const fn of(byte: u8) -> Option<Self> {
                 match byte {
                     $($kind => Some(Self::$name),)*

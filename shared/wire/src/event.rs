@@ -263,7 +263,16 @@ pub struct EventMetadata {
 }
 
 /// Writes an event into `to` and returns its length. [`set_publisher`] adds the publishing engine before it is sent.
+#[inline(always)]
 pub fn write<B: EventBody>(to: &mut [u8; MAX_FRAME_LEN], metadata: EventMetadata, body: &B) -> usize {
+    let length = write_header::<B>(to, metadata);
+    to[EVENT_HEADER_LEN..length].copy_from_slice(body.as_bytes());
+    length
+}
+
+/// The same without the body, which the caller writes.
+#[inline(always)]
+pub fn write_header<B: EventBody>(to: &mut [u8; MAX_FRAME_LEN], metadata: EventMetadata) -> usize {
     const { assert!(EVENT_HEADER_LEN + size_of::<B>() <= MAX_FRAME_LEN) };
     let length = EVENT_HEADER_LEN + size_of::<B>();
     let header = EventHeader {
@@ -285,7 +294,6 @@ pub fn write<B: EventBody>(to: &mut [u8; MAX_FRAME_LEN], metadata: EventMetadata
         copy: CopyOf::default(),
     };
     to[..EVENT_HEADER_LEN].copy_from_slice(header.as_bytes());
-    to[EVENT_HEADER_LEN..length].copy_from_slice(body.as_bytes());
     length
 }
 
@@ -347,6 +355,7 @@ pub struct PublishingEngine {
 ///
 /// # Panics
 /// If `bytes` is shorter than a header.
+#[inline]
 pub fn set_publisher(bytes: &mut [u8], engine: PublishingEngine) {
     let (header, _) = EventHeader::mut_from_prefix(bytes).expect("a written event is at least a header long");
     header.spoken_in = engine.epoch;

@@ -17,7 +17,7 @@
 //! | the refusal of a request to the ledger, since rules 5 | the account that stands for the cluster where the account is now |
 
 use crate::command::{
-    CancelOrder, CommandKind, NewOrder, OpenAccount, ReplaceOrder, ResolveHold, ResolveSent, SendMoney,
+    CancelOrder, Command, CommandKind, NewOrder, OpenAccount, ReplaceOrder, ResolveHold, ResolveSent, SendMoney,
     StatusRequest, TransferLegs, TransferMoney,
 };
 use crate::event::{
@@ -339,6 +339,21 @@ fn split(kind: u8, bytes: &[u8]) -> Option<(&[u8], &[u8])> {
 #[inline]
 fn is_id_check(kind: u8, extension: &[u8]) -> bool {
     extension.len() == usize::from(ID_CHECK_LENS[usize::from(kind)])
+}
+
+/// An order or a cancel with the result of a look-up, as most commands are: the short way to [`Command::read`].
+#[inline(always)]
+pub(crate) fn usual_request(kind: u8, bytes: &[u8]) -> Option<Command<'_>> {
+    fn body<B: TryFromBytes + KnownLayout + Immutable, E>(bytes: &[u8]) -> Option<&B> {
+        B::try_ref_from_bytes(bytes.get(..size_of::<B>())?).ok().filter(|_| bytes.len() == size_of::<B>() + size_of::<E>())
+    }
+    if kind == CommandKind::NewOrder as u8 {
+        body::<_, IdCheck>(bytes).map(Command::NewOrder)
+    } else if kind == CommandKind::CancelOrder as u8 {
+        body::<_, ChangeIdCheck>(bytes).map(Command::CancelOrder)
+    } else {
+        None
+    }
 }
 
 /// The body without a valid extension. With an invalid one all bytes are returned, and these are no valid

@@ -112,7 +112,7 @@ impl<'a> Frame<'a> {
     }
 
     /// The bytes of body and extension, and the attachments. Malformed attachments count as a part of the body, which is invalid then.
-    #[inline]
+    #[inline(always)]
     #[must_use]
     pub fn parts(&self) -> (&'a [u8], Attachments<'a>) {
         let bytes = &self.bytes[FRAME_HEADER_LEN..];
@@ -120,7 +120,7 @@ impl<'a> Frame<'a> {
     }
 
     /// The attachments.
-    #[inline]
+    #[inline(always)]
     #[must_use]
     pub fn attachments(&self) -> Attachments<'a> {
         self.parts().1
@@ -139,8 +139,10 @@ impl<'a> Frame<'a> {
     }
 
     /// The command, read in place.
+    #[inline]
     pub fn command(&self) -> Result<Command<'a>, FrameError> {
-        Command::read(self.header.kind, self.parts().0)
+        let (kind, body) = (self.header.kind, self.parts().0);
+        crate::extension::usual_request(kind, body).map_or_else(|| Command::read(kind, body), Ok)
     }
 
     /// The command, also if it is of rules 6 or later.
@@ -156,6 +158,7 @@ impl<'a> Frame<'a> {
 
     /// The extension, if there is one.
     #[must_use]
+    #[inline]
     pub fn extension(&self) -> Option<CommandExtension<'a>> {
         CommandExtension::read(self.header.kind, self.parts().0)
     }

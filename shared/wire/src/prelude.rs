@@ -1,6 +1,7 @@
 //! The first 16 bytes of every message: checksum, length, kind, version, number.
 
 use crate::{Attachments, FrameError, MAX_FRAME_LEN, MAX_MESSAGE_LEN};
+use std::sync::LazyLock;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 /// The version of a message without attachments.
@@ -80,17 +81,28 @@ pub fn is_damaged(bytes: &[u8]) -> bool {
 }
 
 /// Splits what follows the header of a message into the body with its extension, and the attachments; `None` if these are malformed.
-#[inline]
+#[inline(always)]
 pub(crate) fn split(version: u8, bytes: &[u8]) -> Option<(&[u8], Attachments<'_>)> {
-    if version == VERSION { Some((bytes, Attachments::NONE)) } else { Attachments::split(bytes) }
+    if version == VERSION { Some((bytes, Attachments::NONE)) } else { split_attached(bytes) }
+}
+
+#[inline(never)]
+fn split_attached(bytes: &[u8]) -> Option<(&[u8], Attachments<'_>)> {
+    Attachments::split(bytes)
 }
 
 /// Computes the checksum of a message that is at least as long as a prelude.
+#[inline]
 pub(crate) fn checksum(bytes: &[u8]) -> u32 {
-    crc32fast::hash(&bytes[4..])
+    // A new hasher asks for six features of the processor, which is a fifth of the work for one message.
+    static HASHER: LazyLock<crc32fast::Hasher> = LazyLock::new(crc32fast::Hasher::new);
+    let mut hasher = HASHER.clone();
+    hasher.update(&bytes[4..]);
+    hasher.finalize()
 }
 
 /// Writes the checksum into a message whose other bytes are final.
+#[inline]
 pub(crate) fn seal(bytes: &mut [u8]) {
     let crc = checksum(bytes);
     bytes[..4].copy_from_slice(&crc.to_le_bytes());

@@ -79,18 +79,26 @@ impl BenchExchange {
     /// Announces the commands behind `at`, before that one is executed.
     #[inline]
     pub fn announce(&mut self, commands: &[FlowCommand], at: usize) {
-        let next = if at == 0 { 1..=LOOKAHEAD } else { at + LOOKAHEAD..=at + LOOKAHEAD };
-        for next in next {
-            if let Some(command) = commands.get(next) {
-                let seq = Seq(self.seq + 1 + (next - at) as u64);
-                self.exchange.announce(seq, &command.command());
+        if at == 0 {
+            for (ahead, command) in (0..).zip(commands).take(LOOKAHEAD).skip(1) {
+                self.exchange.announce(Seq(self.seq + 1 + ahead), &command.command());
             }
+        }
+        if let Some(command) = commands.get(at + LOOKAHEAD) {
+            self.exchange.announce(Seq(self.seq + (1 + LOOKAHEAD as u64)), &command.command());
         }
     }
 
     /// Executes one command as the next of the log.
     #[inline]
     pub fn apply(&mut self, command: Command<'_>) {
+        let (input, extension) = self.next_input(command);
+        self.exchange.apply_extended(&input, Some(extension), &mut self.sink);
+    }
+
+    /// Gives a command the next position.
+    #[inline]
+    pub fn next_input<'a>(&mut self, command: Command<'a>) -> (Sequenced<'a>, CommandExtension<'a>) {
         self.seq += 1;
         let at = Position { epoch: Epoch(1), seq: Seq(self.seq), chain: Chain(self.seq) };
         let timestamp = Nanos(self.seq);
@@ -100,8 +108,7 @@ impl BenchExchange {
         let own = IdCheck { checked: Seq(self.seq - 1), known: OrderId(0) };
         let ids = ChangeIdCheck { own, original: OrderId(0) };
         let extension = CommandExtension::Checked { ids, possible_resend: false };
-        let input = Sequenced { at, timestamp, source, incarnation, command };
-        self.exchange.apply_extended(&input, Some(extension), &mut self.sink);
+        (Sequenced { at, timestamp, source, incarnation, command }, extension)
     }
 }
 
@@ -139,23 +146,12 @@ pub fn set_up(instruments: u32, checks: Checks, to: &mut impl CommandReceiver) {
         let (direction, amount) = (Transfer::Deposit, Money(1 << 80));
         to.receive(&MoveMoney { account, currency: usd, direction, reserved: 0, amount, act });
         if checks != Checks::None {
-            let limits = wire::command::RiskLimits {
-                order_qty: Qty(1 << 39),
-                order_value: Money(1 << 100),
-                position: Qty(1 << 59),
-                day_volume: Qty(1 << 59),
-                open_orders: 1 << 30,
-                reserved: [0; 4],
-            };
-            to.receive(&SetLimits { account, instrument: InstrumentId::ALL, limits, act });
+            to.receive(&SetLimits { account, instrument: InstrumentId::ALL, limits: limits(), act });
         }
     }
     for number in 0..instruments {
         let instrument = InstrumentId(number);
-        let symbol = Symbol::new(format!("S{number}").as_bytes()).expect("short and printable");
-        let plain = InstrumentTerms::plain(instrument, symbol, 2, Price(5), Qty(1));
-        let terms = InstrumentTerms { currency: usd, checks, maker_fee: 20, taker_fee: 50, ..plain };
-        to.receive(&DefineInstrument { terms });
+        to.receive(&DefineInstrument { terms: instrument_terms(number, checks) });
         if checks == Checks::Funds {
             for number in 1..=CLIENTS {
                 let (account, direction, qty) = (AccountId(number), Transfer::Deposit, Qty(1 << 40));
@@ -164,6 +160,25 @@ pub fn set_up(instruments: u32, checks: Checks, to: &mut impl CommandReceiver) {
             }
         }
     }
+}
+
+/// Risk limits that are all checked, and never reached.
+pub fn limits() -> wire::command::RiskLimits {
+    wire::command::RiskLimits {
+        order_qty: Qty(1 << 39),
+        order_value: Money(1 << 100),
+        position: Qty(1 << 59),
+        day_volume: Qty(1 << 59),
+        open_orders: 1 << 30,
+        reserved: [0; 4],
+    }
+}
+
+/// An instrument with the fees of `lockstep init`.
+pub fn instrument_terms(number: u32, checks: Checks) -> InstrumentTerms {
+    let symbol = Symbol::new(format!("S{number}").as_bytes()).expect("short and printable");
+    let plain = InstrumentTerms::plain(InstrumentId(number), symbol, 2, Price(5), Qty(1));
+    InstrumentTerms { currency: CurrencyId(1), checks, maker_fee: 20, taker_fee: 50, ..plain }
 }
 
 /// The mix of a flow.

@@ -226,12 +226,17 @@ impl LedgerAccounts {
     }
 
     /// An account's money in a currency; `None` if it never had any.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn cash(&self, account: AccountId, currency: CurrencyId) -> Option<Cash> {
         let found = self.get(account)?;
         if found.terms.currency() == currency {
             return Some(found.cash);
         }
+        self.further_cash(account, currency)
+    }
+
+    #[inline(never)]
+    fn further_cash(&self, account: AccountId, currency: CurrencyId) -> Option<Cash> {
         self.balances(account).find(|(of, _)| *of == currency).map(|(_, cash)| cash)
     }
 
@@ -247,7 +252,7 @@ impl LedgerAccounts {
     }
 
     /// The balance of an existing account, which is made if the account never had money in the currency.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn cash_mut(&mut self, account: AccountId, currency: CurrencyId) -> &mut Cash {
         let at = position(account).expect("the caller has found the account");
         let found = &mut self.accounts[at];
@@ -261,6 +266,7 @@ impl LedgerAccounts {
         &mut self.further[at as usize].cash
     }
 
+    #[inline(never)]
     fn find_or_add_further(&mut self, account: usize, currency: CurrencyId) -> u32 {
         let (mut last, mut at) = (NONE, self.accounts[account].further);
         while at != NONE {
@@ -315,6 +321,12 @@ impl LedgerAccounts {
     #[inline]
     pub(super) fn prefetch(&self, at: u32) {
         self.accounts.prefetch(at as usize);
+    }
+
+    /// The account at this position and its terms, if it has this name.
+    #[inline(always)]
+    pub(super) fn with_terms(&self, at: u32, name: &AccountName) -> Option<(AccountId, AccountTerms)> {
+        self.accounts.get(at as usize).filter(|found| found.name == *name).map(|found| (number(at), found.terms.terms()))
     }
 
     /// The account at this position, if it has this name.

@@ -61,7 +61,7 @@ impl Bucket {
     /// The slots with this tag, one bit for each. Without branches, which a processor could not predict.
     #[inline]
     fn matches(&self, tag: u16) -> u32 {
-        (0..SLOTS).fold(0, |found, at| found | u32::from(self.tags[at] == tag) << at)
+        memory::matching_tags(&self.tags, tag)
     }
 }
 
@@ -207,6 +207,7 @@ impl GrowingIndex {
     }
 
     /// Adds a bucket. It gets its part of the entries of the bucket that is split for it.
+    #[inline(never)]
     fn grow(&mut self, is_gone: impl Fn(u32) -> bool, hash_of: impl Fn(u32) -> u64) {
         let added = self.homes.len();
         self.homes.push(Bucket::EMPTY);

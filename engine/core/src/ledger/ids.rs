@@ -94,6 +94,7 @@ impl RequestIds {
         if behind < self.len() { self.ids.get(behind) } else { None }
     }
 
+    #[inline(always)]
     pub(super) fn find(&self, hash: u64, participant: ParticipantId, id: &ClOrdId) -> Option<&UsedId> {
         let same = |entry: u32| {
             self.get(entry).is_some_and(|used| used.participant == participant && used.id == *id)
@@ -102,6 +103,7 @@ impl RequestIds {
     }
 
     /// Adds an id that [`RequestIds::find`] did not find, and forgets the oldest one if there are as many as the limit.
+    #[inline(always)]
     pub(super) fn insert(&mut self, hash: u64, used: UsedId, hash_of: impl Fn(&UsedId) -> u64) {
         if self.is_full()
             && let Some(UsedId { first, .. }) = self.ids.pop_front()

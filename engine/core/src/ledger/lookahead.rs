@@ -7,17 +7,15 @@
 use super::Ledger;
 use super::accounts::{LedgerAccounts, NO_ACCOUNT};
 use super::balances::account_number;
-use crate::lookahead::LOOKAHEAD;
-use wire::batch::{Action, Operation};
+use crate::lookahead::{LOOKAHEAD, REMEMBERED};
+use super::plain::Found;
+use smallvec::SmallVec;
+use wire::batch::{Action, MAX_OPERATIONS, Operation, Transfer};
 use wire::command::MAX_LEGS;
 use wire::{AccountId, AccountName, ClOrdId, Command, ParticipantId, Seq};
 
-/// Announced requests that are remembered, as in [`crate::lookahead`].
-const REMEMBERED: usize = 16;
-
 /// How many requests take a step together. A request takes two steps between its announcement and its turn.
-const GROUP: u64 = LOOKAHEAD as u64 / 2;
-const _: () = assert!(REMEMBERED > LOOKAHEAD);
+const GROUP: u64 = LOOKAHEAD as u64 / 3;
 
 /// An announced request.
 #[derive(Clone, Copy, Debug)]
@@ -57,7 +55,8 @@ impl Default for Lookahead {
 
 impl Ledger {
     /// Notes a request whose turn comes soon. `participant`: that of its session.
-    pub(crate) fn announce(&mut self, seq: u64, command: &Command<'_>, participant: ParticipantId) {
+    #[inline(never)]
+    pub(crate) fn announce(&mut self, accounts: &LedgerAccounts, seq: u64, command: &Command<'_>, participant: ParticipantId) {
         let seed = self.seed;
         let upcoming = &mut self.lookahead.upcoming[seq as usize % REMEMBERED];
         upcoming.count = 0;
@@ -94,16 +93,12 @@ impl Ledger {
         upcoming.seq = seq;
         upcoming.id_hash = super::hash_id(seed, participant, &id);
         self.lookahead.announced = seq;
-    }
-
-    /// Lets the announced requests take their next steps, at every fourth command.
-    #[inline]
-    pub(crate) fn look_ahead(&mut self, accounts: &LedgerAccounts, now: u64) {
-        if now.is_multiple_of(GROUP) {
+        if seq.wrapping_sub(self.lookahead.indexed) >= GROUP {
             self.prefetch_group(accounts);
         }
     }
 
+    /// Lets the announced requests take their next steps.
     fn prefetch_group(&mut self, accounts: &LedgerAccounts) {
         let Self { lookahead, ids, .. } = self;
         let Lookahead { upcoming, announced, indexed, found, .. } = lookahead;
@@ -140,20 +135,39 @@ impl Ledger {
         accounts: &LedgerAccounts,
         participant: ParticipantId,
         operations: &[Operation<'_>],
+        found: &mut SmallVec<[Found; MAX_OPERATIONS]>,
     ) {
-        let names = |operation: &Operation<'_>| match operation.action {
-            Action::Transfer(transfer) => {
-                Some([&transfer.debit, &transfer.credit].map(|name| self.hash_name(name)))
-            }
-            _ => None,
+        let mut names = SmallVec::<[[u64; 2]; MAX_OPERATIONS]>::new();
+        let hash = |operation: &Operation<'_>| {
+            let (id_hash, hashes) = match operation.action {
+                Action::Transfer(transfer) => (
+                    self.hash_id(participant, &transfer.id),
+                    [self.hash_name(&transfer.debit), self.hash_name(&transfer.credit)],
+                ),
+                _ => (self.hash_id(participant, &operation.id()), [0; 2]),
+            };
+            self.ids.prefetch(id_hash);
+            hashes.into_iter().for_each(|hash| accounts.prefetch_index(hash));
+            names.push(hashes);
+            Found { id_hash, accounts: [NO_ACCOUNT; 2] }
         };
-        for operation in operations {
-            self.ids.prefetch(self.hash_id(participant, &operation.id()));
-            names(operation).into_iter().flatten().for_each(|hash| accounts.prefetch_index(hash));
+        found.extend(operations.iter().map(hash));
+        for (found, &[debit, credit]) in found.iter_mut().zip(&names) {
+            found.accounts = [accounts.find_probable(debit), accounts.find_probable(credit)];
+            found.accounts.into_iter().for_each(|at| accounts.prefetch(at));
         }
-        for hash in operations.iter().filter_map(names).flatten() {
-            accounts.prefetch(accounts.find_probable(hash));
-        }
+    }
+
+    /// The same for a transfer that is a command of its own.
+    #[inline]
+    pub(super) fn find_transfer(&self, accounts: &LedgerAccounts, participant: ParticipantId, transfer: &Transfer) -> Found {
+        let upcoming = &self.lookahead.upcoming[self.lookahead.now as usize % REMEMBERED];
+        let position = |nth: usize, name| match upcoming.accounts[nth] {
+            at if accounts.confirm(at, name).is_some() => at,
+            _ => accounts.find_probable(self.hash_name(name)),
+        };
+        let accounts = [position(0, &transfer.debit), position(1, &transfer.credit)];
+        Found { id_hash: self.hash_id(participant, &transfer.id), accounts }
     }
 
     /// The next accounts are those of this request.

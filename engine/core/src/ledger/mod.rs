@@ -33,6 +33,7 @@ mod lookahead;
 mod moved_accounts;
 mod operators;
 mod own_keys;
+mod plain;
 mod requests;
 mod sent_money;
 mod settings;
@@ -121,8 +122,19 @@ impl Ledger {
 
     /// Remembers what an id was used for.
     pub(crate) fn use_id(&mut self, used: UsedId) {
-        let (hash, seed) = (self.hash_id(used.participant, &used.id), self.seed);
+        self.use_hashed_id(self.hash_id(used.participant, &used.id), used);
+    }
+
+    #[inline(always)]
+    fn use_hashed_id(&mut self, hash: u64, used: UsedId) {
+        let seed = self.seed;
         self.ids.insert(hash, used, |used| self::hash_id(seed, used.participant, &used.id));
+    }
+
+    /// Whether [`Ledger::find_id`] finds nothing.
+    #[inline(always)]
+    fn is_unused_id(&self, hash: u64, participant: ParticipantId, id: &ClOrdId) -> bool {
+        self.ids.find(hash, participant, id).is_none() && self.holds.find(hash, participant, id).is_none()
     }
 
     /// Adds an open hold.

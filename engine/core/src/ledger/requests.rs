@@ -39,7 +39,7 @@ impl Exchange {
     ) {
         let action = Action::of_command(command).expect("the caller passes commands that are operations");
         let operation = Operation::new(action, Attachments::NONE);
-        self.execute_alone((session, client_seq), operation, operation.fingerprint(), check, context);
+        self.execute_alone((session, client_seq), operation, || operation.fingerprint(), check, context);
     }
 
     /// The same for the command with legs.
@@ -59,7 +59,7 @@ impl Exchange {
         attached.add_bytes(AttachmentKind::Legs, legs.get(..count.into()).unwrap_or_default().as_bytes());
         let body = Legs { id, currency, code: 0, reference: [0; 16] };
         let operation = Operation::new(Action::Legs(&body), attached.get());
-        self.execute_alone((session, client_seq), operation, command.fingerprint(), check, context);
+        self.execute_alone((session, client_seq), operation, || command.fingerprint(), check, context);
         self.ledger.scratch.legs = attached;
     }
 
@@ -67,13 +67,22 @@ impl Exchange {
         &mut self,
         (session, client_seq): (SessionId, u32),
         operation: Operation<'_>,
-        fingerprint: u64,
+        fingerprint: impl FnOnce() -> u64,
         check: Option<LedgerIdCheck>,
         context: &mut CommandContext<'_>,
     ) {
         let (sender, refused) = self.admit_sender(session, client_seq, 0, context);
         let operation = Operation { check: check.unwrap_or(operation.check), ..operation };
-        let request = Request::new(sender, operation, fingerprint, 1, context.events.outbound());
+        if let Action::Transfer(transfer) = operation.action
+            && refused.is_none()
+            && self.may_transfer_plainly(sender, context)
+        {
+            let found = self.ledger.find_transfer(&self.accounts.opened, sender.participant, transfer);
+            if self.transfer_plainly(&sender, (&operation, 1), &found, context).is_some() {
+                return;
+            }
+        }
+        let request = Request::new(sender, operation, fingerprint(), 1, context.events.outbound());
         self.execute_chain(&Some(request).into_iter(), refused.map(Refusal::from), context);
         self.drop_unused_strings();
     }
@@ -92,9 +101,17 @@ impl Exchange {
         let refused = if is_quarantined { Some(RejectReason::Quarantined) } else { refused };
         // Each is read once: the checks of a chain go through it several times.
         let operations: SmallVec<[Operation<'_>; MAX_OPERATIONS]> = operations.iter().collect();
-        self.ledger.prefetch_batch(&self.accounts.opened, sender.participant, &operations);
+        let mut found = SmallVec::new();
+        self.ledger.prefetch_batch(&self.accounts.opened, sender.participant, &operations, &mut found);
+        let may_be_plain = refused.is_none() && self.may_transfer_plainly(sender, context);
         let mut before = 0;
         for chain in operations.split_inclusive(|operation| !operation.is_linked) {
+            if may_be_plain
+                && self.transfer_plainly(&sender, (&chain[0], before + 1), &found[usize::from(before)], context).is_some()
+            {
+                before += 1;
+                continue;
+            }
             let (sender, refused) = if chain.iter().any(|operation| operation.acts_for().is_some()) {
                 self.admit_key((sender, refused), chain, context.timestamp)
             } else {
@@ -260,7 +277,7 @@ impl Exchange {
     /// Whether ids that the engine does not know are unused, and the participant may act.
     fn admit_chain<'a>(&self, chain: &impl Chain<'a>, context: &CommandContext<'_>) -> Result<(), Fault> {
         for request in chain.clone() {
-            self.check_forgotten_id(&request, context).map_err(|refusal| (request.number, refusal))?;
+            self.check_forgotten_id(request.sender.session, request.operation.check, context).map_err(|refusal| (request.number, refusal))?;
         }
         // A participant that is stopped may still end what was promised before, and replace its keys.
         let acts = |request: &Request<'_>| match request.operation.action {
@@ -273,13 +290,14 @@ impl Exchange {
     }
 
     /// If the engine has forgotten ids, the gateway must have looked for this one among them.
-    fn check_forgotten_id(&self, request: &Request<'_>, context: &CommandContext<'_>) -> Result<(), Refusal> {
-        let (forgotten, check) = (self.ledger.ids.forgotten, request.operation.check);
+    #[inline(always)]
+    pub(super) fn check_forgotten_id(&self, session: SessionId, check: LedgerIdCheck, context: &CommandContext<'_>) -> Result<(), Refusal> {
+        let forgotten = self.ledger.ids.forgotten;
         if forgotten == Seq(0) {
             return Ok(());
         }
         // Before the session was moved, the gateway looked for the id among those of another participant.
-        let moved = self.sessions.moved.get(&request.sender.session).copied();
+        let moved = self.sessions.moved.get(&session).copied();
         let complete_to = moved.map_or(forgotten, |moved| moved.by.max(forgotten));
         let was_just_moved =
             moved.is_some_and(|moved| context.timestamp < moved.at.saturating_add(MOVE_SETTLES_AFTER));

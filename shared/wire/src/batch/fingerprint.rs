@@ -20,6 +20,15 @@ impl TransferLegs {
     }
 }
 
+impl super::Transfer {
+    /// The [fingerprint](Operation::fingerprint) of this transfer without attachments.
+    #[inline]
+    #[must_use]
+    pub fn fingerprint(&self) -> u64 {
+        XxHash3_64::oneshot_with_seed(ActionKind::Transfer as u64, self.as_bytes())
+    }
+}
+
 impl Operation<'_> {
     /// The hash of its fields. It is that of the command which asks for the same, if there is one.
     #[must_use]

@@ -1,0 +1,105 @@
+//! Cancels and replaces on the short path; see [`crate::cancel_replace`] for the rules.
+
+use super::{Withheld, funds, is_plain, require, stays};
+use crate::checks::RiskRequest;
+use crate::cl_ord_ids::ClOrdIdState;
+use crate::echoes::EchoId;
+use crate::exchange::Exchange;
+use crate::orders::LadderKind;
+use crate::machine::Sequenced;
+use crate::sink::EventSink;
+use wire::extension::IdCheck;
+use crate::settlement::small_value;
+use book::Slot;
+use wire::command::{CancelOrder, ReplaceOrder, Side};
+use wire::event::{CancelReason, Cancelled, OrderStatus, OrderView, Replaced};
+use wire::{ClOrdId, InstrumentId, Qty, Seq, SessionId};
+
+impl Exchange {
+    /// The open order that has this ClOrdID now, if it is as the request describes it, and its reports have no attachments.
+    #[inline(always)]
+    fn named_order(&self, now: Seq, session: SessionId, name: &ClOrdId, described: (InstrumentId, Side)) -> Option<Slot> {
+        let slot = self.cl_ord_ids.open_slot(self.cl_ord_ids.find_probable(self.probably_named(now), session, name)?)?;
+        let order = self.orders.get(slot)?;
+        require!((order.instrument(), order.side()) == described && order.echo == EchoId::NONE);
+        Some(slot)
+    }
+
+    #[inline(never)]
+    pub(super) fn cancel_plainly(&mut self, command: &CancelOrder, input: &Sequenced<'_>, check: IdCheck, events: &mut EventSink) -> Option<()> {
+        let CancelOrder { session, instrument, side, .. } = *command;
+        self.sessions.owned(session, input.sender())?;
+        let vacancy = self.vacancy_for(session, &command.cl_ord_id, check)?;
+        let slot = self.named_order(input.at.seq, session, &command.orig_cl_ord_id, (instrument, side))?;
+        let order = self.orders.order(slot);
+        let (market, leaves) = (&self.instruments.near(instrument)?.market, order.leaves());
+        require!(market.is_funded());
+        let funds = funds(market, order.fees, order.funded_at, leaves)?;
+        let withheld = self.accounts.withheld(market, (order.view.account, side), funds, leaves)?;
+
+        let released = Withheld { amount: withheld.amount.wrapping_neg(), ..withheld };
+        self.accounts.change_open(order.holding, side, (leaves.0.cast_signed().wrapping_neg(), -1), released);
+        self.sessions.answer(events, (session, command.client_seq), || Cancelled {
+            order: OrderView { status: OrderStatus::Cancelled, leaves: Qty(0), ..order.view },
+            request: command.cl_ord_id,
+            reason: CancelReason::Requested,
+            reserved: [0; 3],
+        });
+        self.cl_ord_ids.close(order.cl_ord_id_ref, OrderStatus::Cancelled, &order.view);
+        let state = ClOrdIdState::Redirect(order.cl_ord_id_ref);
+        self.cl_ord_ids.insert_at(vacancy, (session, &command.cl_ord_id), order.id(), state, input.at.seq);
+        self.cancel_expiry(slot);
+        self.session_orders.remove(slot, &mut self.orders);
+        self.orders.leave(slot);
+        self.orders.vacate(slot);
+        Some(())
+    }
+
+    /// A replace that does not trade.
+    #[inline(never)]
+    pub(super) fn replace_plainly(&mut self, command: &ReplaceOrder, input: &Sequenced<'_>, check: IdCheck, events: &mut EventSink) -> Option<()> {
+        let ReplaceOrder { session, ref terms, .. } = *command;
+        let (side, price, qty) = (terms.side, terms.price, terms.qty);
+        require!(self.accounts.may_trade(self.sessions.owned(session, input.sender())?.participant));
+        let vacancy = self.vacancy_for(session, &command.cl_ord_id, check)?;
+        let slot = self.named_order(input.at.seq, session, &command.orig_cl_ord_id, (terms.instrument, side))?;
+        let order = self.orders.order(slot);
+        let own = order.terms();
+        require!(is_plain(terms) && stays(terms) && is_plain(own) && stays(own));
+        require!(order.ladder == LadderKind::Book && !order.id().is_quote() && qty > { order.view.cum });
+        let (instrument, level) = self.allowed_terms(terms)?;
+        let market = &instrument.market;
+        require!(!self.orders.reaches(market.book(side.opposite()), level));
+
+        let (account, before, leaves) = (order.view.account, order.leaves(), Qty(qty.0 - { order.view.cum }.0));
+        let withheld = |price, qty| self.accounts.withheld(market, (account, side), funds(market, order.fees, price, qty)?, qty);
+        let (held, needed) = (withheld(order.funded_at, before)?, withheld(price, leaves)?);
+        let more = Withheld { amount: needed.amount - held.amount, ..needed };
+        let request = RiskRequest { side, qty, value: small_value(market, price, qty)?.into(), open: leaves, before: Some(before) };
+        self.accounts.allows(market, (account, order.holding), request, more)?;
+        let (ladder, keeps_priority) = (market.book(side), price == { own.price } && qty < { own.qty });
+
+        let order = self.orders.order_mut(slot);
+        self.accounts.change_open(order.holding, side, (leaves.0.wrapping_sub(before.0).cast_signed(), 0), more);
+        self.sessions.answer(events, (session, command.client_seq), || Replaced {
+            order: OrderView { terms: command.terms, leaves, cl_ord_id: command.cl_ord_id, ..order.view },
+            orig_cl_ord_id: command.orig_cl_ord_id,
+            reserved: [0; 4],
+        });
+        let state = ClOrdIdState::Open(slot);
+        let used = self.cl_ord_ids.insert_at(vacancy, (session, &command.cl_ord_id), order.id(), state, input.at.seq);
+        self.cl_ord_ids.set_state(order.cl_ord_id_ref, ClOrdIdState::Redirect(used));
+        (order.view.terms, order.view.leaves, order.view.cl_ord_id) = (command.terms, leaves, command.cl_ord_id);
+        (order.limit, order.funded_at, order.cl_ord_id_ref) = (price, price, used);
+        if keeps_priority {
+            self.orders.reduce(slot, Qty(before.0 - leaves.0));
+        } else {
+            self.session_orders.remove(slot, &mut self.orders);
+            self.session_orders.insert(slot, &mut self.orders);
+            self.orders.leave(slot);
+            self.orders.resize(slot, leaves);
+            self.orders.join(slot, ladder, level);
+        }
+        Some(())
+    }
+}

@@ -1,0 +1,153 @@
+//! One match on the short path; see [`crate::matching`] and [`crate::settlement`] for the rules.
+
+use super::{funds, require};
+use crate::accounts::Accounts;
+use crate::echoes::EchoId;
+use crate::exchange::Exchange;
+use crate::instruments::MatchingTerms;
+use crate::orders::Order;
+use crate::sessions::Sessions;
+use crate::settlement::{small_fee, small_value};
+use crate::sink::EventSink;
+use crate::trades::{Trade, TradeParty};
+use book::Slot;
+use wire::event::{Filled, Liquidity, OrderStatus};
+use wire::extension::LastReport;
+use wire::{Money, OrderId, Outbound, Price, Qty, TradeId};
+
+/// What both sides of a match have in common.
+#[derive(Clone, Copy)]
+struct Common {
+    trade: TradeId,
+    price: Price,
+    qty: Qty,
+    value: i64,
+    /// What the buyer's order withholds no longer.
+    released: i64,
+}
+
+/// What it is for one side.
+#[derive(Clone, Copy)]
+struct Own {
+    contra: OrderId,
+    liquidity: Liquidity,
+    rate: i32,
+    fee: i64,
+    /// The place of its money.
+    balance: usize,
+}
+
+impl Exchange {
+    /// Returns whether the maker stays. `BUYS`: whether the taker does.
+    #[inline(never)]
+    pub(crate) fn match_plainly<const BUYS: bool>(
+        &mut self,
+        taker: &mut Order,
+        slot: Slot,
+        (price, qty): (Price, Qty),
+        market: &MatchingTerms,
+        events: &mut EventSink,
+    ) -> Option<bool> {
+        require!(self.uses_plain_path() && market.is_funded() && self.sessions.acts_for_none());
+        let maker = self.orders.order(slot);
+        let value = small_value(market, price, qty)?;
+        let own = |order: &Order, contra: &Order, liquidity, rate| {
+            require!(order.echo == EchoId::NONE && !order.id().is_quote() && self.sessions.is_near(order.session));
+            let balance = self.accounts.cash.position(order.view.account, market.currency)?;
+            Some(Own { contra: contra.id(), liquidity, rate, fee: small_fee(value, rate)?, balance })
+        };
+        let made = own(maker, taker, Liquidity::Maker, maker.fees.maker_against(taker.fees))?;
+        let taken = own(taker, maker, Liquidity::Taker, taker.fees.taker)?;
+        let (buyer, fee) = if BUYS { (&*taker, taken.fee) } else { (maker, made.fee) };
+        let withheld = |qty| funds(market, buyer.fees, buyer.funded_at, qty);
+        let released = withheld(buyer.leaves())? - withheld(Qty(buyer.leaves().0 - qty.0))?;
+        // A market buy that pays as it trades withholds nothing.
+        require!(released >= value.checked_add(fee)?);
+
+        let common = Common { trade: self.trades.next(), price, qty, value, released };
+        self.settle_oldest_trade();
+        let Self { accounts, sessions, orders, trades, .. } = self;
+        let maker = orders.order_mut(slot);
+        let made_by = fill(maker, (common, made, !BUYS), market, accounts, sessions, events);
+        let taken_by = fill(taker, (common, taken, BUYS), market, accounts, sessions, events);
+        accounts.collect_fee(market, i128::from(made.fee) + i128::from(taken.fee));
+        let sides = [(&*maker, made.rate, made.fee, made_by), (&*taker, taken.rate, taken.fee, taken_by)];
+        let party = |is_taker: bool| {
+            let (order, rate, fee, execution) = sides[usize::from(is_taker)];
+            TradeParty {
+                order: order.id(),
+                session: order.session,
+                account: order.view.account,
+                holding: order.holding,
+                cl_ord_id: order.view.cl_ord_id,
+                echo: EchoId::NONE,
+                rate,
+                fee: Money(fee.into()),
+                execution,
+                told_by: LastReport::Fill,
+            }
+        };
+        trades.record(|trade| Trade {
+            trade,
+            instrument: market.id,
+            busted: false,
+            price,
+            qty,
+            buyer: party(BUYS),
+            seller: party(!BUYS),
+        });
+        if maker.leaves() > Qty(0) {
+            orders.fill(slot, qty);
+            return Some(true);
+        }
+        self.cl_ord_ids.close(maker.cl_ord_id_ref, OrderStatus::Filled, &maker.view);
+        self.cancel_expiry(slot);
+        self.session_orders.remove(slot, &mut self.orders);
+        self.orders.leave(slot);
+        self.orders.vacate(slot);
+        Some(false)
+    }
+}
+
+/// Fills one order, settles it and reports it. Returns the number of the report.
+#[inline(always)]
+fn fill(
+    order: &mut Order,
+    (Common { trade, price, qty, value, released }, own, is_buy): (Common, Own, bool),
+    market: &MatchingTerms,
+    accounts: &mut Accounts,
+    sessions: &mut Sessions,
+    events: &mut EventSink,
+) -> Outbound {
+    order.fill(price, qty);
+    let cash = accounts.cash.at_mut(own.balance);
+    let holding = &mut accounts.rows[order.holding.number() as usize].holding;
+    let shares = if market.has_base() { 0 } else { i128::from(qty.0) };
+    if is_buy {
+        cash.withheld.0 -= i128::from(released);
+        cash.available.0 += i128::from(released.wrapping_sub(value)) - i128::from(own.fee);
+        holding.open_buys.0 -= qty.0;
+        holding.position += shares;
+    } else {
+        cash.available.0 += i128::from(value) - i128::from(own.fee);
+        holding.open_sells.0 -= qty.0;
+        holding.position -= shares;
+    }
+    holding.day_volume += qty.0;
+    holding.open_orders -= u32::from(order.leaves() == Qty(0));
+    if market.has_base() {
+        accounts.deliver_base(market, (order.view.account, order.side()), qty);
+    }
+    let execution = events.outbound();
+    sessions.report_plainly(events, order.session, || Filled {
+        order: order.view,
+        last_price: price,
+        last_qty: qty,
+        trade,
+        contra: own.contra,
+        fee: Money(own.fee.into()),
+        liquidity: own.liquidity,
+        reserved: [0; 7],
+    });
+    execution
+}

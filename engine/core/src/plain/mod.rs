@@ -1,0 +1,174 @@
+//! A short path for what most commands are: limit orders of the configuration's accounts in funded instruments, without attachments; their
+//! cancels, replaces and fills. It takes half the instructions of the general path, which passes its findings between many layers.
+//!
+//! It decides nothing. Each function only reads until it knows that the general path would accept the request, and otherwise returns
+//! `None` with nothing changed. Events and state are the same on both paths, and the tests run the naive model against each.
+
+mod changes;
+mod fill;
+mod new_order;
+
+use crate::accounts::{Account, Accounts, Cash, Holding, HoldingId};
+use crate::checks::{self, RiskRequest};
+use crate::exchange::Exchange;
+use crate::machine::Sequenced;
+use crate::sink::EventSink;
+use wire::extension::IdCheck;
+use crate::instruments::{Instrument, MatchingTerms};
+use crate::settlement::{MILLION, small_value};
+use std::hint::select_unpredictable as select;
+use wire::command::{
+    AccountStatus, OrderType, Permission, Phase, Side, Terms, TimeInForce, Trading, Verification,
+};
+use wire::market::Fees;
+use wire::terms::{MAX_PRICE, MAX_QTY};
+use wire::{AccountId, Command, ParticipantId, Price, Qty};
+
+/// Leaves the command to the general path unless this holds.
+macro_rules! require {
+    ($condition:expr) => {
+        if !$condition {
+            std::hint::cold_path();
+            return None;
+        }
+    };
+}
+pub(crate) use require;
+
+impl Exchange {
+    /// Executes a command that has no attachments, and that the gateway has neither refused nor marked as resent. False if it has not.
+    #[inline(always)]
+    pub(crate) fn execute_plainly(&mut self, input: &Sequenced<'_>, check: IdCheck, events: &mut EventSink) -> bool {
+        let done = match input.command {
+            Command::NewOrder(order) => self.enter_plainly(order, input, check, events),
+            Command::CancelOrder(cancel) => self.cancel_plainly(cancel, input, check, events),
+            Command::ReplaceOrder(replace) => self.replace_plainly(replace, input, check, events),
+            _ => None,
+        };
+        done.is_some()
+    }
+
+    /// From rules 3 on these commands have the same rules. Faults are planted in the general path.
+    #[inline(always)]
+    pub(crate) fn uses_plain_path(&self) -> bool {
+        self.rules.forgets_old_ids() && !self.is_general_only && !cfg!(lockstep_planted)
+    }
+
+    /// Executes every command on the general path, so that a test can compare the two.
+    #[doc(hidden)]
+    pub fn use_general_path_only(&mut self) {
+        self.is_general_only = true;
+    }
+
+    /// The instrument and the price in ticks, if the instrument trades, is funded, and allows these [plain](is_plain) terms.
+    #[inline(always)]
+    fn allowed_terms(&self, terms: &Terms) -> Option<(&Instrument, i64)> {
+        let instrument = self.instruments.near(terms.instrument)?;
+        let (market, price, qty) = (&instrument.market, terms.price, terms.qty);
+        require!(market.phase == Phase::Continuous && market.is_funded());
+        require!((Qty(1)..=MAX_QTY).contains(&qty) && (market.lot == 1 || qty.0.is_multiple_of(market.lot)));
+        require!((Price(1)..=MAX_PRICE).contains(&price));
+        let key = market.key(price);
+        require!(market.price(key) == price);
+        require!(!market.has_tick_table || self.check_tick_table(terms, None).is_ok());
+        require!(checks::check_bands_of(instrument, terms.side, price, instrument.reference).is_ok());
+        Some((instrument, key))
+    }
+}
+
+/// Whether these are the normalized terms of a limit order that shows all of its quantity, and has no minimum and no expiry.
+#[inline(always)]
+fn is_plain(terms: &Terms) -> bool {
+    let unused = { terms.stop_price }.0.cast_unsigned() | { terms.display }.0 | { terms.min_qty }.0 | { terms.expire }.0;
+    unused == 0 && terms.order_type == OrderType::Limit && terms.reserved == [0; 3]
+}
+
+#[inline(always)]
+fn stays(terms: &Terms) -> bool {
+    matches!(terms.time_in_force, TimeInForce::Day | TimeInForce::GoodTillCancel)
+}
+
+/// The value of a buy with its highest fee, if that fits into 64 bits.
+#[inline(always)]
+fn funds(market: &MatchingTerms, fees: Fees, price: Price, qty: Qty) -> Option<i64> {
+    let value = small_value(market, price, qty)?;
+    // Neither is below zero, and a division without a sign is shorter.
+    let fee = value.checked_mul(fees.highest().into())?.cast_unsigned() / MILLION.cast_unsigned();
+    value.checked_add(fee.cast_signed())
+}
+
+/// What an open order withholds: so much of this balance.
+#[derive(Clone, Copy)]
+struct Withheld {
+    balance: usize,
+    amount: i128,
+}
+
+impl Accounts {
+    /// A sell of shares withholds nothing of the quote currency. The side chooses without a branch, which the processor could not predict.
+    #[inline(always)]
+    fn withheld(&self, market: &MatchingTerms, (account, side): (AccountId, Side), funds: i64, qty: Qty) -> Option<Withheld> {
+        let (currency, amount) = if market.has_base() && side == Side::Sell {
+            (market.base, market.base_amount(qty))
+        } else {
+            (market.currency, select(side == Side::Buy, funds, 0).into())
+        };
+        Some(Withheld { balance: self.cash.position(account, currency)?, amount })
+    }
+
+    #[inline(always)]
+    fn may_trade(&self, participant: ParticipantId) -> bool {
+        matches!(self.participants.near(participant.0), Some(Some(found))
+            if found.trading != Trading::Stopped && found.verification == Verification::Verified && !found.has_stopped_itself)
+    }
+
+    /// The account, if its permission, limits, money and shares allow the request. `more`: what it would withhold beyond the present.
+    #[inline(always)]
+    fn allows(
+        &self,
+        market: &MatchingTerms,
+        (number, holding): (AccountId, HoldingId),
+        request: RiskRequest,
+        more: Withheld,
+    ) -> Option<&Account> {
+        let account = self.accounts.near(number.0)?.as_ref()?;
+        let row = self.rows.get(holding.number() as usize)?;
+        require!(account.status == AccountStatus::Open);
+        require!(row.permission.unwrap_or(account.permission) == Permission::Trade);
+        require!(more.amount <= self.cash.at(more.balance).available.0);
+        let limits = self.own_limits(row).unwrap_or(&account.limits);
+        let Holding { mut position, open_buys, open_sells, day_volume, open_orders } = row.holding;
+        if market.has_base() && { limits.position } != Qty(0) {
+            position = self.checked_holding(market, number, Some(holding)).position;
+        }
+        // Sums of a few numbers of 60 bits do not overflow.
+        let position = i64::try_from(position).ok()?;
+        require!((position.unsigned_abs() | open_buys.0 | open_sells.0 | day_volume) >> 60 == 0);
+        let added = request.open.0.wrapping_sub(request.before.unwrap_or_default().0);
+        let is_buy = request.side == Side::Buy;
+        let (long, short) = (position.wrapping_add_unsigned(open_buys.0), open_sells.0.cast_signed().wrapping_sub(position));
+        let reached = select(is_buy, long, short).wrapping_add(added.cast_signed());
+        require!(market.has_base() || select(is_buy, 0, reached) <= 0);
+        let volume = day_volume.wrapping_add(open_buys.0).wrapping_add(open_sells.0).wrapping_add(added);
+        // A limit of 0 is none: less one, it is the largest number.
+        let is_within = |value: u64, limit: Qty| value.wrapping_sub(1) <= limit.0.wrapping_sub(1);
+        require!(is_within(request.qty.0, limits.order_qty) && is_within(volume, limits.day_volume));
+        require!(is_within(reached.max(1).cast_unsigned(), limits.position));
+        require!({ limits.order_value }.0 == 0 || request.value <= { limits.order_value }.0);
+        require!(request.before.is_some() || open_orders <= { limits.open_orders }.wrapping_sub(1));
+        Some(account)
+    }
+
+    /// The open quantity and the number of open orders of a holding change by so much, and so does what is withheld.
+    #[inline(always)]
+    fn change_open(&mut self, holding: HoldingId, side: Side, (qty, orders): (i64, i32), more: Withheld) -> &mut Holding {
+        let Cash { available, withheld } = self.cash.at_mut(more.balance);
+        available.0 -= more.amount;
+        withheld.0 += more.amount;
+        let holding = &mut self.rows[holding.number() as usize].holding;
+        let open = select(side == Side::Buy, &mut holding.open_buys, &mut holding.open_sells);
+        open.0 = open.0.wrapping_add_signed(qty);
+        holding.open_orders = holding.open_orders.wrapping_add_signed(orders);
+        holding
+    }
+}

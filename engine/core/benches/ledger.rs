@@ -10,19 +10,19 @@ use rand::{Rng, SeedableRng};
 use rustix::time::{ClockId, clock_gettime};
 use std::hint::black_box;
 use std::time::Duration;
+use wire::batch::{Action, BatchWriter, MAX_OPERATIONS_LEN, Operation, operation_len};
+use wire::command::Tick;
 use wire::command::{
     AmountRule, AssignSession, DefineCurrency, DefineParticipant, MoveMoney, OpenAccount, OperatorAction,
     ResetSeqNums, RulesVersion, SequenceNumberRequest, SessionLogon, Transfer, TransferMode, TransferMoney,
 };
-use wire::batch::{Action, BatchWriter, MAX_OPERATIONS_LEN, Operation, operation_len};
-use wire::command::Tick;
 use wire::extension::LedgerIdCheck;
 use wire::extra::LedgerBatch;
-use wire::{AttachmentBuffer, Attachments, ExtraCommand};
 use wire::{
     AccountId, AccountName, Chain, ClOrdId, Command, CommandExtension, CurrencyCode, CurrencyId, Epoch,
     Incarnation, Money, Nanos, NodeId, ParticipantId, ParticipantName, Position, Seq, SessionId,
 };
+use wire::{AttachmentBuffer, Attachments, ExtraCommand};
 
 /// Transfers that are generated, then timed; engine and loop take turns. As many as frames wait in an engine's ring.
 const BATCH: usize = 8_192;
@@ -97,7 +97,8 @@ impl Ledger {
         let batch = |(before, transfers): (u64, &[TransferMoney])| {
             let (mut writer, mut attached) = (BatchWriter::default(), AttachmentBuffer::default());
             for transfer in transfers {
-                let action = Action::of_command(&Command::TransferMoney(transfer)).expect("a transfer is an operation");
+                let action = Action::of_command(&Command::TransferMoney(transfer))
+                    .expect("a transfer is an operation");
                 let check = LedgerIdCheck::unused_up_to(Seq(before));
                 writer.push(&Operation { check, ..Operation::new(action, Attachments::NONE) });
             }
@@ -190,9 +191,12 @@ fn main() {
     balances.resize(accounts as usize, 1_i128 << 60);
     let (mut random, mut ids) = (SmallRng::seed_from_u64(1), 0);
     println!("{:<18} {:>16} {:>12} {:>8}", "accounts", "M transfers/s", "M loops/s", "share");
-    for (name, is_zipf, is_batched) in
-        [("uniform", false, false), ("Zipf", true, false), ("uniform, batches", false, true), ("Zipf, batches", true, true)]
-    {
+    for (name, is_zipf, is_batched) in [
+        ("uniform", false, false),
+        ("Zipf", true, false),
+        ("uniform, batches", false, true),
+        ("Zipf, batches", true, true),
+    ] {
         let (mut executing, mut looping) = (Duration::ZERO, Duration::ZERO);
         for _ in 0..transfers.div_ceil(BATCH) {
             let pairs: Vec<(u32, u32)> = (0..BATCH)

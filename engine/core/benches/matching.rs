@@ -53,7 +53,8 @@ fn tell_mass_cancels(scenario: &Scenario) {
     let cl_ord_id = ClOrdId::new(b"THE ONLY ONE").expect("short and printable");
     venue.apply(Command::NewOrder(&NewOrder { cl_ord_id, ..last.expect("everybody has ordered") }));
     let open = venue.exchange.resting_orders();
-    let operators = |scope| MassCancelFor { scope, reserved: [0; 3], subject: 127, act: OperatorAction::default() };
+    let operators =
+        |scope| MassCancelFor { scope, reserved: [0; 3], subject: 127, act: OperatorAction::default() };
     let [by_account, by_participant] = [MassScope::Account, MassScope::Participant].map(operators);
     let of_many = cancel(many, MassScope::Account);
     let of_one = cancel(one, MassScope::Account);
@@ -128,7 +129,8 @@ const LATENCY_GOAL: u64 = 1_000;
 fn main() {
     let arguments: Vec<String> = std::env::args().collect();
     let has = |flag: &str| arguments.iter().any(|argument| argument == flag);
-    let value = |flag: &str| arguments.iter().skip_while(|argument| *argument != flag).nth(1).map(String::as_str);
+    let value =
+        |flag: &str| arguments.iter().skip_while(|argument| *argument != flag).nth(1).map(String::as_str);
     if let Some(name) = value("--counted") {
         return instructions::execute(name);
     }
@@ -144,8 +146,11 @@ fn main() {
     );
     for name in FLOWS.into_iter().filter(|name| value("--only").is_none_or(|only| name.contains(only))) {
         let Some(scenario) = Scenario::named(name, commands) else { continue };
-        for (word, checks) in [("off", Checks::None), ("on", Checks::Funds)].into_iter().skip(has("--checks").into()) {
-            let Some(mut rates) = (0..runs).map(|_| rate(&scenario, checks)).collect::<Option<Vec<_>>>() else {
+        for (word, checks) in
+            [("off", Checks::None), ("on", Checks::Funds)].into_iter().skip(has("--checks").into())
+        {
+            let Some(mut rates) = (0..runs).map(|_| rate(&scenario, checks)).collect::<Option<Vec<_>>>()
+            else {
                 continue;
             };
             rates.sort_by(f64::total_cmp);
@@ -159,7 +164,10 @@ fn main() {
             if name == THREAD && checks == Checks::Funds {
                 let word = |reached| if reached { "reached" } else { "missed" };
                 println!("GOAL {RATE_GOAL} M cmd/s with checks: {} ({rate:.2})", word(rate >= RATE_GOAL));
-                println!("GOAL p99.9 under {LATENCY_GOAL} ns with checks: {} ({tail})", word(tail < LATENCY_GOAL));
+                println!(
+                    "GOAL p99.9 under {LATENCY_GOAL} ns with checks: {} ({tail})",
+                    word(tail < LATENCY_GOAL)
+                );
             }
         }
     }

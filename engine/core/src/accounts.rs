@@ -379,7 +379,11 @@ impl Accounts {
 
     /// Like [`Accounts::find_holding`], and faster if it was [used recently](Accounts::set_recent).
     #[inline(always)]
-    pub(crate) fn find_recent_holding(&self, account: AccountId, instrument: InstrumentId) -> Option<HoldingId> {
+    pub(crate) fn find_recent_holding(
+        &self,
+        account: AccountId,
+        instrument: InstrumentId,
+    ) -> Option<HoldingId> {
         let recent = self.recent[recent_place(account, instrument)];
         match self.rows.get(recent.0 as usize) {
             Some(row) if row.account == account && row.instrument == instrument => Some(recent),

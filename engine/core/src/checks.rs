@@ -137,7 +137,12 @@ pub(crate) fn check_bands(instrument: &Instrument, terms: &Terms) -> Result<(), 
 
 /// The same for a price above zero, with the collar around `base`.
 #[inline(always)]
-pub(crate) fn check_bands_of(instrument: &Instrument, side: Side, price: Price, base: Price) -> Result<(), RejectReason> {
+pub(crate) fn check_bands_of(
+    instrument: &Instrument,
+    side: Side,
+    price: Price,
+    base: Price,
+) -> Result<(), RejectReason> {
     let bands = &instrument.terms.bands;
     let (low, high, collar) = (bands.low, bands.high, bands.collar);
     if price < low || (high != Price(0) && price > high) {

@@ -297,8 +297,17 @@ impl ClOrdIdIndex {
 
     /// The same, and faster if it is at this place.
     #[inline(always)]
-    pub(crate) fn find_probable(&self, probable: ClOrdIdRef, session: SessionId, cl_ord_id: &ClOrdId) -> Option<ClOrdIdRef> {
-        if self.is_at(probable, session, cl_ord_id) { Some(probable) } else { self.find_by_hash(session, cl_ord_id) }
+    pub(crate) fn find_probable(
+        &self,
+        probable: ClOrdIdRef,
+        session: SessionId,
+        cl_ord_id: &ClOrdId,
+    ) -> Option<ClOrdIdRef> {
+        if self.is_at(probable, session, cl_ord_id) {
+            Some(probable)
+        } else {
+            self.find_by_hash(session, cl_ord_id)
+        }
     }
 
     #[inline(never)]
@@ -471,7 +480,14 @@ impl ClOrdIdIndex {
         state: ClOrdIdState,
         used_at: Seq,
     ) -> ClOrdIdRef {
-        let used = || UsedClOrdId { order, state, session, cl_ord_id: *cl_ord_id, cum: Qty(0), notional: Notional(0) };
+        let used = || UsedClOrdId {
+            order,
+            state,
+            session,
+            cl_ord_id: *cl_ord_id,
+            cum: Qty(0),
+            notional: Notional(0),
+        };
         let id = if let Some(id) = self.free.pop() {
             let place = &mut self.used[id.0 as usize];
             *place = used();

@@ -262,7 +262,8 @@ impl Exchange {
     /// Like [`Exchange::rest_order`], but leaves the state of its ClOrdID to the caller.
     pub(crate) fn insert_order(&mut self, order: &Order, market: &MatchingTerms) -> Slot {
         let (id, at, (ladder, key)) = (order.id(), order.terms().expire, self.place(order, market));
-        let slot = self.orders.insert(order.clone(), order.leaves(), order.display_qty(), order.participant.0);
+        let slot =
+            self.orders.insert(order.clone(), order.leaves(), order.display_qty(), order.participant.0);
         self.orders.prefetch_vacant();
         self.session_orders.insert(slot, &mut self.orders);
         self.orders.join(slot, ladder, key);
@@ -276,10 +277,16 @@ impl Exchange {
 
     /// Takes an open order off its ladder and out of the order store.
     pub(crate) fn remove_order(&mut self, slot: Slot) -> Order {
-        self.orders.leave(slot);
+        self.discard_order(slot);
+        self.orders.order(slot).clone()
+    }
+
+    /// The same without a copy of it.
+    #[inline(always)]
+    pub(crate) fn discard_order(&mut self, slot: Slot) {
         self.cancel_expiry(slot);
         self.session_orders.remove(slot, &mut self.orders);
-        self.orders.free(slot)
+        self.orders.remove(slot);
     }
 
     /// Must be called before an order is removed.
@@ -362,10 +369,18 @@ impl Exchange {
 
     /// The general path.
     #[inline(never)]
-    fn execute(&mut self, input: &Sequenced<'_>, extension: Option<CommandExtension<'_>>, attachments: Attachments<'_>, events: &mut EventSink, upkeep: Upkeep) {
+    fn execute(
+        &mut self,
+        input: &Sequenced<'_>,
+        extension: Option<CommandExtension<'_>>,
+        attachments: Attachments<'_>,
+        events: &mut EventSink,
+        upkeep: Upkeep,
+    ) {
         let extension = extension.filter(|_| self.rules.commands_have_extensions());
         let ids = extension.and_then(|extension| extension.ids()).filter(|_| self.rules.forgets_old_ids());
-        let context = &mut CommandContext { ids: ids.unwrap_or_default(), ..CommandContext::new(input, events) };
+        let context =
+            &mut CommandContext { ids: ids.unwrap_or_default(), ..CommandContext::new(input, events) };
         if upkeep == Upkeep::Due {
             if self.has_moving_entries {
                 self.move_index_entries();
@@ -382,7 +397,8 @@ impl Exchange {
             _ => (None, None),
         };
         let agent = context.attachments.value();
-        let is_answered = agent.is_some_and(|Agent(agent)| !self.begin_acting(agent, &input.command, context))
+        let is_answered = agent
+            .is_some_and(|Agent(agent)| !self.begin_acting(agent, &input.command, context))
             || extension.is_some_and(|extension| extension.is_possible_resend())
                 && self.answer_possible_resend(&input.command, context);
         match input.command {
@@ -397,7 +413,12 @@ impl Exchange {
 
     /// Executes a command that is not about one order. Those are most, and have their own code close together.
     #[inline(never)]
-    fn execute_other(&mut self, input: &Sequenced<'_>, ledger_id: Option<LedgerIdCheck>, context: &mut CommandContext<'_>) {
+    fn execute_other(
+        &mut self,
+        input: &Sequenced<'_>,
+        ledger_id: Option<LedgerIdCheck>,
+        context: &mut CommandContext<'_>,
+    ) {
         let kind = input.command.kind();
         match input.command {
             _ if kind.since() > self.rules.max(Rules(1)) => {
@@ -539,7 +560,9 @@ impl StateMachine for Exchange {
             Some(_) => None,
         };
         match own_id {
-            Some(own_id) if attachments.is_empty() && self.uses_plain_path() && !self.is_any_due(input.timestamp) => {
+            Some(own_id)
+                if attachments.is_empty() && self.uses_plain_path() && !self.is_any_due(input.timestamp) =>
+            {
                 self.forget_cl_ord_ids();
                 if !self.execute_plainly(input, own_id, events) {
                     self.execute(input, extension, attachments, events, Upkeep::Done);

@@ -60,7 +60,12 @@ impl Exchange {
 
     /// The same, and where the ClOrdID goes.
     #[inline(always)]
-    pub(crate) fn vacancy_for(&self, session: SessionId, cl_ord_id: &ClOrdId, check: IdCheck) -> Option<Vacancy> {
+    pub(crate) fn vacancy_for(
+        &self,
+        session: SessionId,
+        cl_ord_id: &ClOrdId,
+        check: IdCheck,
+    ) -> Option<Vacancy> {
         if self.is_none_forgotten(check) { self.cl_ord_ids.vacancy(session, cl_ord_id) } else { None }
     }
 

@@ -94,12 +94,20 @@ impl HashIndex {
         self.table.prefetch(hash);
     }
 
-    /// The number that probably has this hash, by one look; else any number.
+    #[cold]
+    fn guess_beyond(&self, hash: u64) -> u32 {
+        self.table.find(hash, |_| true).unwrap_or(u32::MAX)
+    }
+
+    /// The number that probably has this hash; else one that there is not.
     #[inline(always)]
     pub(crate) fn guess(&self, hash: u64) -> u32 {
         let table = &self.table;
         let bucket = table.bucket(table.first_bucket(hash));
-        let found = places(bucket, !table.number_mask, table.hash_bits(hash)) | 1 << PASSED;
+        let found = places(bucket, !table.number_mask, table.hash_bits(hash));
+        if found == 0 {
+            return self.guess_beyond(hash);
+        }
         (bucket[found.trailing_zeros() as usize % BUCKET_LEN] & table.number_mask).wrapping_sub(1)
     }
 
@@ -120,7 +128,8 @@ impl HashIndex {
     pub(crate) fn vacancy(&self, hash: u64) -> Option<Vacancy> {
         let table = &self.table;
         let bucket = table.bucket(table.first_bucket(hash));
-        let (same, free) = (places(bucket, !table.number_mask, table.hash_bits(hash)), places(bucket, u32::MAX, 0));
+        let (same, free) =
+            (places(bucket, !table.number_mask, table.hash_bits(hash)), places(bucket, u32::MAX, 0));
         let is_vacant = same | bucket[PASSED] == 0 && free != 0 && self.former.is_empty();
         is_vacant.then_some(Vacancy { hash, place: free.trailing_zeros() })
     }
@@ -193,7 +202,7 @@ fn places(bucket: &[u32; BUCKET_LEN], mask: u32, wanted: u32) -> u32 {
     matching_words(bucket, mask, wanted) & !(1 << PASSED)
 }
 
-/// Buckets that are at most half full, so that few entries lie in another one than their first. An entry has the bits of the hash for
+/// Buckets that are at most a third full, so that few entries lie in another one than their first, though they come in groups. An entry has the bits of the hash for
 /// which its number leaves room, so that the caller seldom compares in vain.
 #[derive(Clone, Debug)]
 struct Table {
@@ -209,13 +218,18 @@ struct Table {
 impl Table {
     /// How many bits the numbers below `limit` need, and the number of buckets for so many.
     fn size(limit: usize) -> (u32, usize) {
-        (usize::BITS - limit.leading_zeros(), (limit.max(1) * 2).next_power_of_two().div_ceil(BUCKET_LEN))
+        (usize::BITS - limit.leading_zeros(), (limit.max(1) * 3).next_power_of_two().div_ceil(BUCKET_LEN))
     }
 
     fn new(limit: usize, has_huge_pages: bool) -> Self {
         let (number_bits, buckets) = Self::size(limit);
         assert!(number_bits < u32::BITS, "the limits are at most 2^28");
-        Self { lines: ReservedVec::zeroed(buckets, has_huge_pages), number_mask: (1 << number_bits) - 1, used: 0, limit }
+        Self {
+            lines: ReservedVec::zeroed(buckets, has_huge_pages),
+            number_mask: (1 << number_bits) - 1,
+            used: 0,
+            limit,
+        }
     }
 
     #[inline]
@@ -376,7 +390,7 @@ mod tests {
                 index.remove(*hash, *number);
                 prop_assert_eq!(index.find(*hash, |other| other == *number), None);
             }
-            prop_assert!(index.table.words.iter().all(|word| *word == 0));
+            prop_assert!(index.table.lines.iter().all(|line| line.0 == [0; BUCKET_LEN]));
         }
 
         /// The same while the limit is raised again and again, and the entries move.

@@ -91,6 +91,9 @@ struct Entry {
 #[derive(Clone, Debug)]
 pub(crate) struct Lookahead {
     changes: Queue<Change>,
+    /// The number of the last announced change, and how often the queue must advance until that has taken all steps.
+    last_change: u64,
+    unfinished: usize,
     entries: Queue<Entry>,
     /// The ClOrdID that a command probably names, by its number.
     named: [ClOrdIdRef; REMEMBERED],
@@ -99,9 +102,12 @@ pub(crate) struct Lookahead {
 impl Default for Lookahead {
     fn default() -> Self {
         let change = Change { seq: 0, hash: 0, cl_ord_id: ClOrdIdRef::NONE, slot: Slot::NONE };
-        let entry = Entry { instrument: InstrumentId::ALL, side: Side::Buy, price: Price(0), account: AccountId(0) };
+        let entry =
+            Entry { instrument: InstrumentId::ALL, side: Side::Buy, price: Price(0), account: AccountId(0) };
         Self {
             changes: Queue { items: [change; QUEUE_LEN], newest: 0 },
+            last_change: 0,
+            unfinished: 0,
             entries: Queue { items: [entry; QUEUE_LEN], newest: 0 },
             named: [ClOrdIdRef::NONE; REMEMBERED],
         }
@@ -153,13 +159,37 @@ impl Exchange {
         self.accounts.holdings_len() > CACHED_HOLDINGS || self.instruments.used() > CACHED_INSTRUMENTS
     }
 
-    /// The steps: the index; the ClOrdID; the order; what changes when it leaves the book.
     #[inline(never)]
     fn announce_change(&mut self, seq: u64, session: SessionId, own: &ClOrdId, named: &ClOrdId) {
-        let Self { cl_ord_ids: ids, orders, lookahead, .. } = self;
+        let ids = &self.cl_ord_ids;
         let hash = ids.key(session, *named).hash();
         ids.prefetch(hash);
         ids.prefetch(ids.key(session, *own).hash());
+        (self.lookahead.last_change, self.lookahead.unfinished) = (seq, 3 * STEP);
+        self.advance_changes(seq, hash);
+    }
+
+    /// Called before a change is executed. When no more are announced, the last ones take their steps from here.
+    #[inline(always)]
+    pub(crate) fn finish_changes(&mut self, Seq(now): Seq) {
+        if self.lookahead.last_change.wrapping_sub(now) < LOOKAHEAD as u64 / 2
+            && self.lookahead.unfinished > 0
+        {
+            self.repeat_last_change();
+        }
+    }
+
+    #[inline(never)]
+    fn repeat_last_change(&mut self) {
+        self.lookahead.unfinished -= 1;
+        let Change { seq, hash, .. } = *self.lookahead.changes.due_for(0);
+        self.advance_changes(seq, hash);
+    }
+
+    /// The steps after the index: the ClOrdID; the order; what changes when it leaves the book.
+    #[inline(always)]
+    fn advance_changes(&mut self, seq: u64, hash: u64) {
+        let Self { cl_ord_ids: ids, orders, lookahead, .. } = self;
         let change = lookahead.changes.advance();
         (change.seq, change.hash) = (seq, hash);
 

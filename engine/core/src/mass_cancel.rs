@@ -71,12 +71,17 @@ impl Exchange {
             OrderScope::Session(session) => of_session(&session).for_each(select_slot),
             OrderScope::Sessions(sessions) => sessions.iter().flat_map(of_session).for_each(select_slot),
             OrderScope::SessionsOrUnchecked(sessions) => {
-                let markets = self.instruments.numbers().filter_map(|id| Some(&self.instruments.get(id)?.market));
+                let markets =
+                    self.instruments.numbers().filter_map(|id| Some(&self.instruments.get(id)?.market));
                 let unchecked = markets.filter(|market| market.checks == Checks::None).flat_map(of_market);
                 sessions.iter().flat_map(of_session).chain(unchecked).for_each(select_slot);
             }
             OrderScope::Instrument(id) => {
-                self.instruments.get(id).into_iter().flat_map(|found| of_market(&found.market)).for_each(select_slot);
+                self.instruments
+                    .get(id)
+                    .into_iter()
+                    .flat_map(|found| of_market(&found.market))
+                    .for_each(select_slot);
             }
         }
         selected.sort_unstable();

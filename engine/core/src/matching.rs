@@ -5,7 +5,7 @@ use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::MatchingTerms;
 use crate::market_orders::{Taker, cost};
 use crate::new_order::Arrival;
-use crate::orders::{LadderKind, Order};
+use crate::orders::{LadderKind, Order, accepts};
 use crate::prices::DatedPrice;
 use crate::trades::{Trade, TradeParty};
 use book::Slot;
@@ -69,7 +69,11 @@ impl Exchange {
             best.is_some_and(|price| order.accepts(price))
         };
         let can_trade = crosses(self, order);
-        let end = if can_trade { self.sweep(order, market, context) } else { SweepEnd::Done };
+        let end = match order.side() {
+            _ if !can_trade => SweepEnd::Done,
+            Side::Buy => self.sweep::<true>(order, market, context),
+            Side::Sell => self.sweep::<false>(order, market, context),
+        };
         let reason = if end == SweepEnd::SelfTrade {
             CancelReason::SelfTrade
         } else if end == SweepEnd::Corridor {
@@ -131,16 +135,17 @@ impl Exchange {
         self.orders.tag(slot) == order.participant.0
     }
 
-    /// Matches while the order has open quantity and accepts the best price of the other side.
+    /// Matches while the order has open quantity and accepts the best price of the other side. `BUYS`: whether it is a buy.
     #[inline(never)]
-    fn sweep(
+    fn sweep<const BUYS: bool>(
         &mut self,
         taker: &mut Order,
         market: &MatchingTerms,
         context: &mut CommandContext<'_>,
     ) -> SweepEnd {
-        let other = market.book(taker.side().opposite());
-        let (low, high) = self.corridor(market, taker.side(), context);
+        let side = if BUYS { Side::Buy } else { Side::Sell };
+        let (other, is_plain) = (market.book(side.opposite()), self.may_match_plainly(taker, market));
+        let (low, high) = self.corridor(market, side, context);
         context.corridor = Some((low, high));
         let pays_as_it_trades = Self::pays_as_it_trades(taker, market);
         let prevents_self_trades = prevents_self_trades(taker);
@@ -149,7 +154,7 @@ impl Exchange {
         while taker.leaves() > Qty(0) {
             let Some(level) = self.orders.best(other) else { break };
             let price = market.price(level.key());
-            if !taker.accepts(price) {
+            if !accepts(side, taker.limit, price) {
                 break;
             }
             if price < low || price > high {
@@ -174,9 +179,14 @@ impl Exchange {
                     continue;
                 }
                 let qty = self.orders.shown(slot).min(wanted);
-                if self.execute_match(taker, slot, price, qty, market, context)
-                    && self.orders.shown(slot) == Qty(0)
-                {
+                let plainly = if is_plain {
+                    self.match_plainly::<BUYS>(taker, slot, (price, qty), market, context.events)
+                } else {
+                    None
+                };
+                let stays =
+                    plainly.unwrap_or_else(|| self.execute_match(taker, slot, price, qty, market, context));
+                if stays && self.orders.shown(slot) == Qty(0) {
                     self.replenish(slot);
                 }
             } else {
@@ -197,6 +207,10 @@ impl Exchange {
             traded = Some((traded.map_or(price, |(first, _)| first), price));
         }
         if let Some((first, price)) = traded {
+            // Prices only get worse during a sweep.
+            let (least, most) = if BUYS { (first, price) } else { (price, first) };
+            let (low, high) = context.traded_range.unwrap_or((least, most));
+            context.traded_range = Some((low.min(least), high.max(most)));
             let instrument = self.instruments.existing(market.id);
             if market.has_corridor && instrument.prices.static_reference == Price(0) {
                 instrument.prices.static_reference = first;
@@ -282,31 +296,13 @@ impl Exchange {
     }
 
     /// One match, reported to the maker, then to the taker. False if the maker is filled completely.
-    #[inline(always)]
+    #[inline(never)]
     fn execute_match(
         &mut self,
         taker: &mut Order,
         slot: Slot,
         price: Price,
         qty: Qty,
-        market: &MatchingTerms,
-        context: &mut CommandContext<'_>,
-    ) -> bool {
-        let (low, high) = context.traded_range.unwrap_or((price, price));
-        context.traded_range = Some((low.min(price), high.max(price)));
-        let stays = match taker.side() {
-            Side::Buy => self.match_plainly::<true>(taker, slot, (price, qty), market, context.events),
-            Side::Sell => self.match_plainly::<false>(taker, slot, (price, qty), market, context.events),
-        };
-        stays.unwrap_or_else(|| self.match_generally(taker, slot, (price, qty), market, context))
-    }
-
-    #[inline(never)]
-    fn match_generally(
-        &mut self,
-        taker: &mut Order,
-        slot: Slot,
-        (price, qty): (Price, Qty),
         market: &MatchingTerms,
         context: &mut CommandContext<'_>,
     ) -> bool {
@@ -405,7 +401,15 @@ impl Exchange {
     ) {
         let Match { price, qty, .. } = *matched;
         self.settle_oldest_trade();
-        self.trades.record(|trade| Trade { trade, instrument: market.id, busted: false, price, qty, buyer, seller });
+        self.trades.record(|trade| Trade {
+            trade,
+            instrument: market.id,
+            busted: false,
+            price,
+            qty,
+            buyer,
+            seller,
+        });
     }
 
     /// The trade that the next one replaces can no longer be busted.

@@ -90,7 +90,9 @@ impl Exchange {
         let key = self.cl_ord_ids.key(command.session, command.cl_ord_id);
         let admission = match self.check_new_order(command, &terms, &key, refusal, context) {
             Ok(admission) => admission,
-            Err(Refusal { reason, original }) => return self.report_rejection(command, reason, original, context),
+            Err(Refusal { reason, original }) => {
+                return self.report_rejection(command, reason, original, context);
+            }
         };
         let view = new_view(OrderId(context.seq.0), terms, command.cl_ord_id, command.account);
         let echo = self.echoes.insert(context.attachments);
@@ -405,7 +407,11 @@ impl Exchange {
         request: &RiskRequest,
     ) -> Result<(), RejectReason> {
         // Where accounts are not checked, the caller has not looked for the holding.
-        let known = if Accounts::require_account(market.checks) { holding } else { self.accounts.find_holding(number, market.id) };
+        let known = if Accounts::require_account(market.checks) {
+            holding
+        } else {
+            self.accounts.find_holding(number, market.id)
+        };
         let has_position = holding.is_some() || market.has_base();
         let closes = || {
             has_position

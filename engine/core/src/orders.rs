@@ -151,6 +151,7 @@ impl Order {
         accepts(self.side(), self.limit, price)
     }
 
+    #[inline(always)]
     pub(crate) fn fill(&mut self, price: Price, qty: Qty) {
         assert!(qty <= self.leaves() && price.0 > 0, "a fill is never above the open quantity");
         let (cum, leaves) = (self.view.cum.0 + qty.0, self.view.leaves.0 - qty.0);

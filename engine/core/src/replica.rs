@@ -173,7 +173,11 @@ impl<S: StateMachine> Replica<S> {
     /// # Panics
     /// As [`Replica::apply`].
     #[inline]
-    pub fn apply_decoded(&mut self, before: Option<Position>, decoded: &DecodedFrame<'_>) -> Result<(), Divergence> {
+    pub fn apply_decoded(
+        &mut self,
+        before: Option<Position>,
+        decoded: &DecodedFrame<'_>,
+    ) -> Result<(), Divergence> {
         let (frame, at) = (&decoded.frame, decoded.frame.position());
         let follows = before.map_or_else(|| frame.follows(self.position), |before| self.position == before);
         let input = self.take(decoded, follows)?;
@@ -321,6 +325,12 @@ impl Replica<Exchange> {
     /// See [`Exchange::prefault`].
     pub fn prefault(&mut self) {
         self.machine.prefault();
+    }
+
+    /// Executes every command on the general path, so that a test can compare the short one with it.
+    #[doc(hidden)]
+    pub fn use_general_path_only(&mut self) {
+        self.machine.is_general_only = true;
     }
 
     /// See [`Exchange::misread_orders`].

@@ -9,8 +9,8 @@ use wire::command::{MOST_UNMARKED, ResetSeqNums, SequenceNumberRequest, SessionL
 use wire::customers::SessionLogin;
 use wire::event::{CopyOf, RejectReason, SessionNumbers};
 use wire::{
-    AccountId, Attachments, CompId, Event, EventBody, EventKind, Incarnation, Nanos, NodeId,
-    ParticipantId, ReportSeq, Rules, Seq, SessionId,
+    AccountId, Attachments, CompId, Event, EventBody, EventKind, Incarnation, Nanos, NodeId, ParticipantId,
+    ReportSeq, Rules, Seq, SessionId,
 };
 
 /// The gateway instance through which a session is logged on.
@@ -439,9 +439,7 @@ impl Sessions {
             events.mark_last_for(agent);
         }
         events.attach(attached);
-        if !self.copies.is_empty() {
-            self.send_drop_copies(events, session);
-        }
+        self.copy_last(events, session);
     }
 
     // For the short path; see [`crate::plain`].
@@ -463,23 +461,17 @@ impl Sessions {
         self.acting.is_none()
     }
 
-    /// Notes the message of an [owned](Sessions::owned) session, and reports its outcome.
+    /// Notes the message of an [owned](Sessions::owned) session, and numbers the report that answers it.
     #[inline(always)]
-    pub(crate) fn answer<B: EventBody>(
-        &mut self,
-        events: &mut EventSink,
-        (session, client_seq): (SessionId, u32),
-        body: impl FnOnce() -> B,
-    ) {
+    pub(crate) fn answer(&mut self, session: SessionId, client_seq: u32) -> ReportSeq {
         let entry = self.sessions.near_mut(session.0).expect("the caller has found the session");
         entry.next_client_seq = entry.next_client_seq.max(client_seq.saturating_add(1));
-        self.report_plainly(events, session, body);
+        self.next_report(session)
     }
 
-    /// Sends an event about an order to a session, with no agent and no attachments. The body is made in its place.
+    /// Sends drop copies of the last event, which is one of this session, to all subscribers.
     #[inline(always)]
-    pub(crate) fn report_plainly<B: EventBody>(&mut self, events: &mut EventSink, session: SessionId, body: impl FnOnce() -> B) {
-        events.emit_with(session, self.next_report(session), body);
+    pub(crate) fn copy_last(&mut self, events: &mut EventSink, session: SessionId) {
         if !self.copies.is_empty() {
             self.send_drop_copies(events, session);
         }
@@ -500,7 +492,7 @@ impl Sessions {
         }
     }
 
-    /// Sends drop copies of the last event to all subscribers, in the order of their numbers.
+    /// In the order of the recipients' numbers.
     #[inline(never)]
     fn send_drop_copies(&mut self, events: &mut EventSink, session: SessionId) {
         let Some(original) = events.last() else { return };

@@ -252,7 +252,12 @@ impl Accounts {
 
     /// Moves the base asset of one side of a fill.
     #[inline(never)]
-    pub(crate) fn deliver_base(&mut self, market: &MatchingTerms, (account, side): (AccountId, Side), qty: Qty) {
+    pub(crate) fn deliver_base(
+        &mut self,
+        market: &MatchingTerms,
+        (account, side): (AccountId, Side),
+        qty: Qty,
+    ) {
         let (base, amount) = (self.cash_mut(account, market.base), market.base_amount(qty));
         match side {
             Side::Buy => base.available.0 += amount,

@@ -1,7 +1,7 @@
 //! The events of one command: encoded, numbered, and held until they are published.
 
 use wire::attachment::Attachment;
-use wire::event::EventMetadata;
+use wire::event::{EventMetadata, OrderView};
 use wire::{
     AttachmentBuffer, Attachments, Event, EventBody, MAX_FRAME_LEN, Nanos, Outbound, Position, ReportSeq,
     SessionId, event,
@@ -13,6 +13,14 @@ use zerocopy::{FromBytes, Immutable, IntoBytes};
 #[repr(C, align(64))]
 struct EventBuffer([u8; MAX_FRAME_LEN]);
 
+impl EventBuffer {
+    /// The length of the event that begins here.
+    #[inline(always)]
+    fn event_len(&self) -> usize {
+        event::EventHeader::ref_from_prefix(&self.0).map_or(0, |(header, _)| header.length.into())
+    }
+}
+
 /// The events of one command, encoded but not yet sealed with their sender. The sink counts the outbound number, which goes on
 /// from command to command. The number within a session belongs to the session table.
 #[derive(Clone, Debug)]
@@ -20,7 +28,9 @@ pub struct EventSink {
     /// Never shrinks: the first `used` buffers hold events, the rest is spare.
     buffers: Vec<EventBuffer>,
     used: usize,
-    lengths: Vec<u16>,
+    /// The number of events, and the first buffer of the last one.
+    count: usize,
+    last: usize,
     next: Outbound,
     cause: Position,
     timestamp: Nanos,
@@ -29,16 +39,13 @@ pub struct EventSink {
 /// How far a command's events were at one moment.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Savepoint {
-    events: usize,
     used: usize,
+    last: usize,
 }
 
 /// The place of an event of the present command.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Written {
-    at: usize,
-    length: usize,
-}
+pub(crate) struct Written(usize);
 
 impl EventSink {
     /// An empty sink with room for this many events of one command. It grows if a command causes more, which is rare.
@@ -48,7 +55,8 @@ impl EventSink {
         Self {
             buffers: vec![EventBuffer([0; MAX_FRAME_LEN]); events],
             used: 0,
-            lengths: Vec::with_capacity(events),
+            count: 0,
+            last: 0,
             next: Outbound(1),
             cause: Position::GENESIS,
             timestamp: Nanos(0),
@@ -71,121 +79,146 @@ impl EventSink {
 
     /// Clears the events; the outbound number stays.
     pub(crate) fn clear(&mut self) {
-        self.lengths.clear();
-        self.used = 0;
+        (self.used, self.count) = (0, 0);
     }
 
     pub(crate) fn savepoint(&self) -> Savepoint {
-        Savepoint { events: self.len(), used: self.used }
+        Savepoint { used: self.used, last: self.last }
     }
 
     /// Removes the events since the savepoint, and calls `removed` with the session of each.
     pub(crate) fn roll_back(&mut self, to: Savepoint, mut removed: impl FnMut(SessionId)) {
         let mut at = to.used;
-        for length in self.lengths.drain(to.events..) {
+        while at < self.used {
             removed(event::addressee(&self.buffers[at].0).0);
-            at += usize::from(length).div_ceil(MAX_FRAME_LEN);
-            self.next.0 -= 1;
+            at += self.buffers[at].event_len().div_ceil(MAX_FRAME_LEN);
+            (self.count, self.next.0) = (self.count - 1, self.next.0 - 1);
         }
-        self.used = to.used;
+        (self.used, self.last) = (to.used, to.last);
     }
 
     /// Adds an event for `session` with its report number.
     #[inline]
     pub fn emit<B: EventBody>(&mut self, session: SessionId, report: ReportSeq, body: &B) {
-        let (to, metadata) = self.add::<B>(session, report);
+        let (to, metadata) = self.add(session, report);
         event::write(to, metadata, body);
     }
 
     /// The same for a body that is made in its place.
     #[inline(always)]
-    pub(crate) fn emit_with<B: EventBody>(&mut self, session: SessionId, report: ReportSeq, body: impl FnOnce() -> B) {
-        let (to, metadata) = self.add::<B>(session, report);
+    pub(crate) fn emit_with<B: EventBody>(
+        &mut self,
+        session: SessionId,
+        report: ReportSeq,
+        body: impl FnOnce() -> B,
+    ) {
+        let (to, metadata) = self.add(session, report);
         event::write_header::<B>(to, metadata);
         to[event::EVENT_HEADER_LEN..][..size_of::<B>()].copy_from_slice(body().as_bytes());
     }
 
+    /// The same for a body that begins with this view, which is copied straight from the order's record.
+    #[inline(always)]
+    pub(crate) fn emit_about<B: EventBody>(
+        &mut self,
+        (session, report): (SessionId, ReportSeq),
+        view: &OrderView,
+        body: impl FnOnce(OrderView) -> B,
+    ) {
+        let (to, metadata) = self.add(session, report);
+        let length = event::write_header::<B>(to, metadata);
+        let (own, rest) = to[event::EVENT_HEADER_LEN..length].split_at_mut(size_of::<OrderView>());
+        own.copy_from_slice(view.as_bytes());
+        rest.copy_from_slice(&body(*view).as_bytes()[size_of::<OrderView>()..]);
+    }
+
     /// The buffer and the header of the next event.
     #[inline(always)]
-    fn add<B: EventBody>(&mut self, session: SessionId, report: ReportSeq) -> (&mut [u8; MAX_FRAME_LEN], EventMetadata) {
-        self.lengths.push(const { (event::EVENT_HEADER_LEN + size_of::<B>()) as u16 });
-        if self.used >= self.buffers.len() {
+    fn add(&mut self, session: SessionId, report: ReportSeq) -> (&mut [u8; MAX_FRAME_LEN], EventMetadata) {
+        let at = self.used;
+        if at >= self.buffers.len() {
             self.grow();
         }
-        let metadata = EventMetadata { outbound: self.next, cause: self.cause, timestamp: self.timestamp, session, report };
-        let buffer = &mut self.buffers[self.used];
-        (self.used, self.next) = (self.used + 1, Outbound(self.next.0.wrapping_add(1)));
-        (&mut buffer.0, metadata)
+        let metadata = EventMetadata {
+            outbound: self.next,
+            cause: self.cause,
+            timestamp: self.timestamp,
+            session,
+            report,
+        };
+        // Neither events in memory nor those of all time come near 2⁶⁴.
+        (self.last, self.used) = (at, at.wrapping_add(1));
+        (self.count, self.next) = (self.count.wrapping_add(1), Outbound(self.next.0.wrapping_add(1)));
+        (&mut self.buffers[at].0, metadata)
     }
 
     /// Adds attachments to the last event, which has none yet.
     #[inline]
     pub(crate) fn attach(&mut self, attachments: Attachments<'_>) {
         if !attachments.is_empty() {
-            self.append(attachments);
+            self.append(self.buffers[self.last].event_len(), attachments);
         }
     }
 
     /// The same for an event of this kind that fits into its buffer with them.
     #[inline(always)]
     pub(crate) fn attach_short<B: EventBody>(&mut self, attachments: Attachments<'_>) {
-        let length = attachments.append_to(&mut self.buffers[self.used - 1].0, event::EVENT_HEADER_LEN + size_of::<B>());
-        *self.lengths.last_mut().expect("there is an event") = length as u16; // at most a buffer
+        attachments.append_to(&mut self.buffers[self.last].0, event::EVENT_HEADER_LEN + size_of::<B>());
     }
 
+    /// Writes attachments after so many bytes of the last event.
     #[inline(never)]
-    fn append(&mut self, attachments: Attachments<'_>) {
-        let (at, last) = (self.used - 1, self.lengths.len() - 1);
-        let length = usize::from(self.lengths[last]);
-        self.used = at + (length + attachments.added_len()).div_ceil(MAX_FRAME_LEN);
+    fn append(&mut self, length: usize, attachments: Attachments<'_>) {
+        self.end_last_at(length + attachments.added_len());
+        attachments.append_to(self.buffers[self.last..].as_mut_bytes(), length);
+    }
+
+    /// Gives the last event the buffers for so many bytes.
+    fn end_last_at(&mut self, length: usize) {
+        self.used = self.last + length.div_ceil(MAX_FRAME_LEN);
         while self.used > self.buffers.len() {
             self.grow();
         }
-        let length = attachments.append_to(self.buffers[at..].as_mut_bytes(), length);
-        self.lengths[last] = u16::try_from(length).expect("an event is at most MAX_MESSAGE_LEN bytes");
     }
 
     /// Adds an attachment to the last event, if there is one. It may have others.
     pub(crate) fn add_to_last(&mut self, value: &impl Attachment) {
-        let Some(event) = self.iter().last().and_then(|bytes| Event::read_verified(bytes).ok()) else {
+        let Some(event) = self.last().and_then(|last| Event::read_verified(self.bytes(last)).ok()) else {
             return;
         };
-        let (mut all, added) = (AttachmentBuffer::default(), event.attachments().added_len());
+        let mut all = AttachmentBuffer::default();
         all.set(event.attachments());
         all.add(value);
-        let last = self.lengths.len() - 1;
-        self.used -= usize::from(self.lengths[last]).div_ceil(MAX_FRAME_LEN) - 1;
-        self.lengths[last] -= added as u16;
-        self.append(all.get());
+        self.append(event.bytes().len() - event.attachments().added_len(), all.get());
     }
 
-    /// The last event, which has no attachments yet, goes to an agent.
+    /// The last event goes to an agent.
     pub(crate) fn mark_last_for(&mut self, agent: SessionId) {
-        event::mark_copy(&mut self.buffers[self.used - 1].0, event::CopyOf::new(0, agent));
+        event::mark_copy(&mut self.buffers[self.last].0, event::CopyOf::new(0, agent));
     }
 
-    /// Where the last event lies.
     pub(crate) fn last(&self) -> Option<Written> {
-        let length = usize::from(*self.lengths.last()?);
-        Some(Written { at: self.used - length.div_ceil(MAX_FRAME_LEN), length })
+        (self.count > 0).then_some(Written(self.last))
     }
 
-    pub(crate) fn bytes(&self, Written { at, length }: Written) -> &[u8] {
-        &self.buffers[at..].as_bytes()[..length]
+    pub(crate) fn bytes(&self, Written(at): Written) -> &[u8] {
+        &self.buffers[at..].as_bytes()[..self.buffers[at].event_len()]
     }
 
     /// Adds a copy of an earlier event for another session. `of` says which event it is.
-    pub(crate) fn copy(&mut self, original: Written, session: SessionId, report: ReportSeq, of: event::CopyOf) {
-        let (at, count) = (self.used, original.length.div_ceil(MAX_FRAME_LEN));
-        self.used += count;
-        while self.used > self.buffers.len() {
-            self.grow();
-        }
-        self.buffers.copy_within(original.at..original.at + count, at);
-        let (header, _) = event::EventHeader::mut_from_prefix(&mut self.buffers[at].0).expect("a buffer holds a header");
-        (header.outbound, header.session, header.report, header.copy) = (self.next, session, report, of);
-        self.lengths.push(header.length);
-        self.next = self.next.next();
+    pub(crate) fn copy(
+        &mut self,
+        Written(original): Written,
+        session: SessionId,
+        report: ReportSeq,
+        of: event::CopyOf,
+    ) {
+        let outbound = self.add(session, report).1.outbound;
+        self.end_last_at(self.buffers[original].event_len());
+        self.buffers.copy_within(original..original + self.used - self.last, self.last);
+        let (header, _) = event::EventHeader::mut_from_prefix(&mut self.buffers[self.last].0)
+            .expect("a buffer holds a header");
+        (header.outbound, header.session, header.report, header.copy) = (outbound, session, report, of);
     }
 
     /// Adds an event that is addressed to no session.
@@ -197,13 +230,13 @@ impl EventSink {
     /// Number of events that the command caused.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.lengths.len()
+        self.count
     }
 
     /// True if the command caused none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.lengths.is_empty()
+        self.count == 0
     }
 
     /// The outbound number of the next event.
@@ -215,29 +248,29 @@ impl EventSink {
     /// The encoded events, in order.
     #[inline]
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &[u8]> {
-        let mut rest = self.buffers.as_bytes();
-        self.lengths.iter().map(move |length| {
-            let (buffers, after) = rest.split_at(usize::from(*length).next_multiple_of(MAX_FRAME_LEN));
-            rest = after;
-            &buffers[..usize::from(*length)]
+        let mut rest = &self.buffers[..];
+        (0..self.count).map(move |_| {
+            let (event, length) = (rest, rest[0].event_len());
+            rest = &rest[length.div_ceil(MAX_FRAME_LEN)..];
+            &event.as_bytes()[..length]
         })
     }
 
     /// The event, if the command caused exactly one.
     #[inline]
     pub(crate) fn only_mut(&mut self) -> Option<&mut [u8]> {
-        let [length] = self.lengths[..] else { return None };
-        self.buffers.as_mut_bytes().get_mut(..length.into())
+        let length = self.buffers.first().filter(|_| self.count == 1)?.event_len();
+        self.buffers.as_mut_bytes().get_mut(..length)
     }
 
     /// The encoded events, in order, to put the sender in.
     pub fn iter_mut(&mut self) -> impl ExactSizeIterator<Item = &mut [u8]> {
-        let mut rest = self.buffers.as_mut_bytes();
-        self.lengths.iter().map(move |length| {
-            let room = usize::from(*length).next_multiple_of(MAX_FRAME_LEN);
-            let (buffers, after) = std::mem::take(&mut rest).split_at_mut(room);
+        let mut rest = &mut self.buffers[..];
+        (0..self.count).map(move |_| {
+            let length = rest[0].event_len();
+            let (event, after) = std::mem::take(&mut rest).split_at_mut(length.div_ceil(MAX_FRAME_LEN));
             rest = after;
-            &mut buffers[..usize::from(*length)]
+            &mut event.as_mut_bytes()[..length]
         })
     }
 
@@ -245,7 +278,6 @@ impl EventSink {
     fn grow(&mut self) {
         let room = self.buffers.len() * 2;
         self.buffers.resize(room, EventBuffer([0; MAX_FRAME_LEN]));
-        self.lengths.reserve_exact(room.saturating_sub(self.lengths.len()));
     }
 }
 

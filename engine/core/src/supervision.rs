@@ -10,11 +10,11 @@ use wire::command::{
     CancelFor, EndDay, MassCancelFor, MassScope, OperatorAction, Phase, SetTrading, SetVerification, Trading,
     Verification,
 };
-use wire::extension::IdCheck;
 use wire::event::{
     CancelReason, DayEnded, MassCancelledFor, RejectReason, TradingChanged, TradingDayBegan,
     VerificationChanged,
 };
+use wire::extension::IdCheck;
 use wire::{ClOrdId, CommandKind, InstrumentId, ParticipantId, SessionId};
 
 impl Exchange {
@@ -58,8 +58,10 @@ impl Exchange {
                 owners.as_deref().map_or(OrderScope::All, OrderScope::Sessions)
             }
             MassScope::Account => {
-                let participant = self.accounts.terms(wire::AccountId(subject)).map(|terms| terms.participant);
-                owners = participant.map_or(Some(Vec::new()), |participant| self.owners_of_orders(participant));
+                let participant =
+                    self.accounts.terms(wire::AccountId(subject)).map(|terms| terms.participant);
+                owners =
+                    participant.map_or(Some(Vec::new()), |participant| self.owners_of_orders(participant));
                 owners.as_deref().map_or(OrderScope::All, OrderScope::SessionsOrUnchecked)
             }
             MassScope::Everything => OrderScope::All,

@@ -147,6 +147,7 @@ impl Trades {
     fn keep(&mut self, trade: impl FnOnce() -> Trade) {
         if self.kept.len() >= self.limit {
             self.kept.pop_front();
+            memory::prefetch(self.kept.front(1), 1);
         }
         self.kept.push_with(trade);
     }

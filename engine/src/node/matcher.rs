@@ -11,7 +11,9 @@ use bus::{Publication, StreamKind, Transport};
 use cluster::EngineMode;
 use cluster::status::{Detail, PositionDigest};
 use engine_state::catch_panic;
-use exchange::{DecodedFrame, EventSink, Exchange, LimitUsage, Limits, LimitsError, MARK_EVERY, Replica, to_announce};
+use exchange::{
+    DecodedFrame, EventSink, Exchange, LimitUsage, Limits, LimitsError, MARK_EVERY, Replica, to_announce,
+};
 use node::status::StatusReport;
 use node::{Duty, Idle, SessionNames, StatusPublisher, StreamPosition};
 use smallvec::SmallVec;

@@ -8,7 +8,7 @@ use engine::{
 use node::process::Clock;
 use std::path::Path;
 use std::time::Duration;
-use test_exchange::support::{ACME, ALICE, BOB, LIMITS, Log, TestVenue, cancel, define, logon, order};
+use test_exchange::support::{ACME, ALICE, BOB, LIMITS, TestVenue, cancel, define, logon, order};
 use wire::Nanos;
 use wire::command::{Side, Tick};
 
@@ -194,8 +194,7 @@ fn the_pause_of_a_million_resting_orders() {
     let mut writer = ForkSnapshotWriter::new(store.clone(), CLUSTER);
     let mut exchange = Exchange::new(limits).expect("granted");
     exchange.prefault();
-    let mut venue =
-        TestVenue { replica: Replica::new(exchange, EventSink::with_capacity(64)), log: Log::new() };
+    let mut venue = TestVenue::of(Replica::new(exchange, EventSink::with_capacity(64)));
     venue.send(&define(ACME, b"ACME"));
     venue.send(&logon(ALICE));
     venue.send(&logon(BOB));

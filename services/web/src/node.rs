@@ -196,7 +196,8 @@ fn initial_state(started: &Started, keys: &ApiKeys, hashed_keys: Arc<HashedKeys>
     });
     let mut state = ExchangeState::new(&limits(&started.description)).with_traders(traders);
     state.hashed_keys = hashed_keys;
-    state.own_tokens = keys.all().map(|key| (key.hash(), (key.session.id, key.session.participant))).collect();
+    state.own_tokens =
+        keys.all().map(|key| (key.hash(), (key.session.id, key.session.participant))).collect();
     state.serves_customers = keys.trusted.is_some();
     state.wallet.set_seed(started.token());
     state.wallet.set_cluster(&started.description.name);

@@ -18,8 +18,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use wire::attachment::Amount;
 use wire::event::{EventData, EventHeader, Liquidity, OrderStatus, OrderView, TradeSide};
-use wire::terms::{EngineLimit, Side, Terms};
 use wire::keys::TokenHash;
+use wire::terms::{EngineLimit, Side, Terms};
 use wire::{
     AccountId, ClOrdId, CurrencyId, Event, InstrumentId, Money, Nanos, Notional, OrderId, Outbound,
     ParticipantId, Price, Qty, SessionId, Symbol, TradeId,

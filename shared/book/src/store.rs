@@ -282,8 +282,14 @@ impl<T> OrderStore<T> {
     #[inline(always)]
     pub fn leave(&mut self, slot: Slot) {
         let order = &mut self.hot[slot.index()];
-        let HotOrder { leaves, shown, level: at, next, prev, .. } = *order;
+        let before = *order;
         order.level = OFF;
+        self.unlink(before);
+    }
+
+    /// Takes an order out of its level.
+    #[inline(always)]
+    fn unlink(&mut self, HotOrder { leaves, shown, level: at, next, prev, .. }: HotOrder) {
         let level = self.levels.get_mut(at);
         level.orders -= 1;
         if level.orders == 0 {
@@ -305,6 +311,16 @@ impl<T> OrderStore<T> {
         } else {
             self.hot[next.index()].prev = prev;
         }
+    }
+
+    /// [`OrderStore::leave`], then [`OrderStore::vacate`].
+    #[inline(always)]
+    pub fn remove(&mut self, slot: Slot) {
+        let order = &mut self.hot[slot.index()];
+        let before = *order;
+        (order.level, order.next) = (VACANT, std::mem::replace(&mut self.vacant, slot));
+        self.living -= 1;
+        self.unlink(before);
     }
 
     /// Reduces the open quantity by `qty`, the displayed part first, and returns what remains. An order that

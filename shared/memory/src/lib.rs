@@ -139,11 +139,17 @@ pub fn matching_words(line: &[u32; LINE_WORDS], mask: u32, wanted: u32) -> u32 {
 pub fn matching_tags(tags: &[u16; 10], wanted: u16) -> u32 {
     #[cfg(target_arch = "x86_64")]
     {
-        use std::arch::x86_64::{_mm_cmpeq_epi16, _mm_loadu_si128, _mm_movemask_epi8, _mm_packs_epi16, _mm_set1_epi16};
+        use std::arch::x86_64::{
+            _mm_cmpeq_epi16, _mm_loadu_si128, _mm_movemask_epi8, _mm_packs_epi16, _mm_set1_epi16,
+        };
         // SAFETY: every processor of this architecture has these instructions. The loads read tags 0 to 7 and 2 to 9, and need no alignment.
         let found = unsafe {
-            let eight =
-                |first| _mm_cmpeq_epi16(_mm_loadu_si128(tags.as_ptr().add(first).cast()), _mm_set1_epi16(wanted.cast_signed()));
+            let eight = |first| {
+                _mm_cmpeq_epi16(
+                    _mm_loadu_si128(tags.as_ptr().add(first).cast()),
+                    _mm_set1_epi16(wanted.cast_signed()),
+                )
+            };
             _mm_movemask_epi8(_mm_packs_epi16(eight(0), eight(2))).cast_unsigned()
         };
         found & 0xFF | found >> 6 & 0x300

@@ -17,8 +17,8 @@
 //! | the refusal of a request to the ledger, since rules 5 | the account that stands for the cluster where the account is now |
 
 use crate::command::{
-    CancelOrder, Command, CommandKind, NewOrder, OpenAccount, ReplaceOrder, ResolveHold, ResolveSent, SendMoney,
-    StatusRequest, TransferLegs, TransferMoney,
+    CancelOrder, Command, CommandKind, NewOrder, OpenAccount, ReplaceOrder, ResolveHold, ResolveSent,
+    SendMoney, StatusRequest, TransferLegs, TransferMoney,
 };
 use crate::event::{
     CancelRejected, DoneReported, EventBody, EventKind, OrderStatus, RejectReason, Rejected, StatusRejected,
@@ -345,7 +345,9 @@ fn is_id_check(kind: u8, extension: &[u8]) -> bool {
 #[inline(always)]
 pub(crate) fn usual_request(kind: u8, bytes: &[u8]) -> Option<Command<'_>> {
     fn body<B: TryFromBytes + KnownLayout + Immutable, E>(bytes: &[u8]) -> Option<&B> {
-        B::try_ref_from_bytes(bytes.get(..size_of::<B>())?).ok().filter(|_| bytes.len() == size_of::<B>() + size_of::<E>())
+        B::try_ref_from_bytes(bytes.get(..size_of::<B>())?)
+            .ok()
+            .filter(|_| bytes.len() == size_of::<B>() + size_of::<E>())
     }
     if kind == CommandKind::NewOrder as u8 {
         body::<_, IdCheck>(bytes).map(Command::NewOrder)

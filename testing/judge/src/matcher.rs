@@ -9,9 +9,9 @@ use wire::Qty;
 const BIDS: LadderId = LadderId(0);
 const ASKS: LadderId = LadderId(1);
 
-/// The capacity allocated in advance. The number of orders is limited; the table of ids grows if necessary.
+/// The capacity allocated in advance. The number of orders is limited; the index grows if necessary.
 const CAPACITY: Room = Room { orders: 1 << 20, levels: 1 << 14, pages: 1 << 12 };
-const ID_TABLE_LEN: usize = 1 << 21;
+const FIRST_CHAINS: usize = 1 << 12;
 
 /// Receives reports.
 pub(crate) trait ReportSink {
@@ -19,19 +19,27 @@ pub(crate) trait ReportSink {
     fn send(&mut self, report: Report);
 }
 
-/// The book of one instrument, with an index of client order ids.
+/// An open order. Its tag in the store is its side.
+#[derive(Clone, Copy)]
+struct Open {
+    id: u64,
+    /// The next order of its chain in the index.
+    next: Slot,
+}
+
+/// The book of one instrument, with an index of its open orders.
 pub(crate) struct Matcher {
-    /// The record of each order is its client order id, and its tag is its side.
-    store: OrderStore<u64>,
-    /// The slot of each order by client order id.
-    slots: Vec<Slot>,
+    store: OrderStore<Open>,
+    /// The newest order of each chain, by a hash of the client order id. There are at least twice as many chains as orders, and few more,
+    /// so that they stay in the caches.
+    chains: Vec<Slot>,
 }
 
 impl Matcher {
     pub(crate) fn new() -> Self {
         let mut store = OrderStore::new(CAPACITY);
         assert_eq!((store.open(Direction::Falling), store.open(Direction::Rising)), (BIDS, ASKS));
-        Self { store, slots: vec![Slot::NONE; ID_TABLE_LEN] }
+        Self { store, chains: vec![Slot::NONE; FIRST_CHAINS] }
     }
 
     #[inline(always)]
@@ -40,23 +48,36 @@ impl Matcher {
     }
 
     #[inline(always)]
-    fn slot(&self, order: u64) -> Slot {
-        usize::try_from(order).ok().and_then(|at| self.slots.get(at)).copied().unwrap_or(Slot::NONE)
+    fn chain_of(&self, id: u64) -> usize {
+        (id.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 32) as usize & self.chains.len().wrapping_sub(1)
     }
 
+    /// Takes an order out of the index; [`Slot::NONE`] if it is not open.
     #[inline(always)]
-    fn set_slot(&mut self, order: u64, slot: Slot) {
-        let at = usize::try_from(order).expect("a 64-bit machine");
-        match self.slots.get_mut(at) {
-            Some(entry) => *entry = slot,
-            None => self.grow(at, slot),
+    fn unindex(&mut self, id: u64) -> Slot {
+        let chain = self.chain_of(id);
+        let (mut before, mut slot) = (Slot::NONE, self.chains[chain]);
+        while let Some(&open) = self.store.get(slot) {
+            if open.id == id {
+                match before {
+                    Slot::NONE => self.chains[chain] = open.next,
+                    before => self.store.order_mut(before).next = open.next,
+                }
+                break;
+            }
+            (before, slot) = (slot, open.next);
         }
+        slot
     }
 
     #[cold]
-    fn grow(&mut self, at: usize, slot: Slot) {
-        self.slots.resize((at + 1).next_power_of_two(), Slot::NONE);
-        self.slots[at] = slot;
+    fn grow(&mut self) {
+        self.chains = vec![Slot::NONE; self.chains.len() * 4];
+        let open: Vec<_> = self.store.slots().map(|(slot, open)| (slot, open.id)).collect();
+        for (slot, id) in open {
+            let chain = self.chain_of(id);
+            self.store.order_mut(slot).next = std::mem::replace(&mut self.chains[chain], slot);
+        }
     }
 
     #[inline(always)]
@@ -77,24 +98,24 @@ impl Matcher {
     #[inline(always)]
     pub(crate) fn cancel(&mut self, cancel: &Cancel, sink: &mut impl ReportSink) {
         let Cancel { order, sequence } = *cancel;
-        let slot = self.slot(order);
+        let slot = self.unindex(order);
         if slot == Slot::NONE {
             return sink.send(Report::of(ReportKind::CancelReject, sequence, order, 0, 0, 0));
         }
         let side = (self.store.tag(slot) & 1) as u8;
         let price = self.store.key(slot);
-        self.remove(order, slot);
+        self.store.remove(slot);
         sink.send(Report::of(ReportKind::CancelAck, sequence, order, side, price, 0));
     }
 
     #[inline(always)]
     pub(crate) fn modify(&mut self, modify: &Modify, sink: &mut impl ReportSink) {
         let Modify { order, sequence, price, quantity, side, .. } = *modify;
-        let slot = self.slot(order);
+        let slot = self.unindex(order);
         if slot == Slot::NONE {
             return sink.send(Report::of(ReportKind::ModifyReject, sequence, order, 0, 0, 0));
         }
-        self.remove(order, slot);
+        self.store.remove(slot);
         sink.send(Report::of(ReportKind::ModifyAck, sequence, order, side, price, quantity));
         let left = self.match_order(order, sequence, price, quantity, side, sink);
         if left > 0 {
@@ -121,12 +142,12 @@ impl Matcher {
                 break;
             }
             let maker = self.store.best(against).expect("it has a best key").first();
-            let id = *self.store.order(maker);
+            let id = self.store.order(maker).id;
             let open = self.store.leaves(maker);
             let qty = open.min(Qty(u64::from(left)));
             if self.store.fill(maker, qty) == Qty(0) {
-                self.set_slot(id, Slot::NONE);
-                self.store.free(maker);
+                self.unindex(id);
+                self.store.vacate(maker);
             }
             let traded = u32::try_from(qty.0).expect("no more than the 32 bits left");
             left -= traded;
@@ -138,16 +159,14 @@ impl Matcher {
     #[inline(always)]
     fn rest(&mut self, order: u64, price: i64, left: u32, side: u8) {
         let left = Qty(u64::from(left));
-        let slot = self.store.insert(order, left, left, u32::from(side));
+        if self.store.len() >= self.chains.len() / 2 {
+            self.grow();
+        }
+        let chain = self.chain_of(order);
+        let slot =
+            self.store.insert(Open { id: order, next: self.chains[chain] }, left, left, u32::from(side));
         self.store.join(slot, Self::ladder(side), price);
-        self.set_slot(order, slot);
-    }
-
-    #[inline(always)]
-    fn remove(&mut self, order: u64, slot: Slot) {
-        self.store.leave(slot);
-        self.store.free(slot);
-        self.set_slot(order, Slot::NONE);
+        self.chains[chain] = slot;
     }
 
     pub(crate) fn best_bid(&self) -> Option<i64> {
@@ -242,11 +261,18 @@ mod tests {
     }
 
     #[test]
-    fn a_client_id_beyond_the_table_makes_it_grow() {
+    fn every_open_order_is_found_once_however_the_index_has_grown() {
         let (mut matcher, mut reports) = (Matcher::new(), Vec::new());
-        let far = ID_TABLE_LEN as u64 + 5;
-        matcher.new_order(&new(far, BUY, 10, 100, 0), &mut reports);
-        matcher.cancel(&Cancel { order: far, sequence: 2 }, &mut reports);
-        assert_eq!(reports[1], (ReportKind::CancelAck, far, 100, 0));
+        let ids = || (1..=5 * FIRST_CHAINS as u64).map(|number| number.wrapping_mul(number << 20 | 1));
+        ids().for_each(|id| matcher.new_order(&new(id, BUY, 10, 100, 0), &mut reports));
+        matcher.new_order(&new(0, SELL, 1_000, 100, 1), &mut reports);
+        for round in 0..2 {
+            reports.clear();
+            ids().rev().for_each(|order| matcher.cancel(&Cancel { order, sequence: 2 }, &mut reports));
+            let cancelled =
+                reports.iter().filter(|report| report.0 == ReportKind::CancelAck).map(|report| report.1);
+            let open: Vec<_> = ids().skip(100).filter(|_| round == 0).collect();
+            assert!(cancelled.rev().eq(open), "the first hundred are filled");
+        }
     }
 }

@@ -5,13 +5,14 @@ use exchange::{DecodedFrame, Exchange, Replica, to_announce};
 use smallvec::SmallVec;
 use wire::auction::{Corridor, PriceControls};
 use wire::command::{
-    Bands, Checks, DefineCurrency, DefineInstrument, DropCopy, MassScope, MoveMoney, OperatorAction, SetBands,
-    SetDropCopy, SetLimits, Transfer,
+    Bands, Checks, DefineCurrency, DefineInstrument, DropCopy, MassScope, MoveMoney, OperatorAction,
+    SetBands, SetDropCopy, SetLimits, Transfer,
 };
 use wire::event::PublishingEngine;
 use wire::market::BaseAsset;
 use wire::{
-    AccountId, AttachmentBuffer, Command, CurrencyCode, CurrencyId, Frame, InstrumentId, Money, Price, SessionId,
+    AccountId, AttachmentBuffer, Command, CurrencyCode, CurrencyId, Frame, InstrumentId, Money, Price,
+    SessionId,
 };
 
 /// One cycle of the matching thread (`engine/src/node/matcher.rs`), whose receiving thread has checked the frames.
@@ -22,7 +23,8 @@ pub(crate) fn execute_cycle<'a>(
     mut publish: impl FnMut(&[u8]),
 ) {
     let mut decoded = SmallVec::<[_; 128]>::new();
-    decoded.extend(frames.map(|bytes| DecodedFrame::new(Frame::read_verified(bytes).expect("it was stamped"))));
+    decoded
+        .extend(frames.map(|bytes| DecodedFrame::new(Frame::read_verified(bytes).expect("it was stamped"))));
     for (at, frame) in decoded.iter().enumerate() {
         to_announce(&decoded, at).iter().for_each(|next| replica.announce_decoded(next));
         replica.apply_decoded(Some(replica.position()), frame).expect("it follows");
@@ -38,12 +40,19 @@ pub(crate) fn set_up_all_features(venue: &mut BenchExchange) -> bool {
     venue.receive(&DefineCurrency { currency: base, decimals: 8, reserved: [0; 5], code });
     let mut attached = |command, attachments: AttachmentBuffer| {
         let (input, _) = venue.next_input(command);
-        exchange::StateMachine::apply_attached(&mut venue.exchange, &input, None, attachments.get(), &mut venue.sink);
+        exchange::StateMachine::apply_attached(
+            &mut venue.exchange,
+            &input,
+            None,
+            attachments.get(),
+            &mut venue.sink,
+        );
     };
     let definition = DefineInstrument { terms: instrument_terms(0, Checks::Funds) };
     attached(Command::DefineInstrument(&definition), AttachmentBuffer::of(&BaseAsset(base)));
     let (static_corridor, dynamic_corridor) = (Corridor(1_000), Corridor(500));
-    let controls = PriceControls { static_corridor, dynamic_corridor, interruption_ms: 1, ..Default::default() };
+    let controls =
+        PriceControls { static_corridor, dynamic_corridor, interruption_ms: 1, ..Default::default() };
     let bands = Bands { reference: Price(MIDDLE), ..Bands::default() };
     let bands = SetBands { instrument, reserved: [0; 4], bands, act };
     attached(Command::SetBands(&bands), AttachmentBuffer::of(&controls));

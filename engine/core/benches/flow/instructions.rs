@@ -10,6 +10,8 @@ use wire::command::Checks;
 /// So many ids are in use before, that the exchange loads the memory of the next commands in advance.
 const BEFORE: usize = 140_000;
 const COUNTED: usize = 20_000;
+/// Orders that fill about ten others each.
+const SWEEPS: usize = COUNTED / 10;
 
 /// What is counted, and its goal.
 const COUNTS: [(&str, Option<u64>); 8] = [
@@ -35,9 +37,13 @@ pub(crate) fn execute(name: &str) {
     let (mut flow, mut limits) = (Flow::new(1, 1), Limits::default());
     let (before, measured): (_, Vec<FlowCommand>) = match name {
         "new order" => (take(BEFORE, || flow.resting()), take(COUNTED, || flow.resting())),
-        "cancel" => (take(BEFORE, || flow.resting()), (0..COUNTED).filter_map(|_| flow.cancelling()).collect()),
-        "replace" => (take(BEFORE, || flow.resting()), (0..COUNTED).filter_map(|_| flow.replacing()).collect()),
-        "fill" => (take(BEFORE, || flow.resting_within(10)), take(COUNTED / 10, || flow.taking(10, 50))),
+        "cancel" => {
+            (take(BEFORE, || flow.resting()), (0..COUNTED).filter_map(|_| flow.cancelling()).collect())
+        }
+        "replace" => {
+            (take(BEFORE, || flow.resting()), (0..COUNTED).filter_map(|_| flow.replacing()).collect())
+        }
+        "fill" => (take(BEFORE, || flow.resting_within(10)), take(SWEEPS, || flow.taking(10, 50))),
         "thread that forgets ids" => {
             // As the default engine does after two million ids.
             (limits.names, limits.resting_orders) = (1 << 18, 1 << 15);
@@ -55,7 +61,7 @@ pub(crate) fn execute(name: &str) {
         let first = venue.sink.outbound().0;
         counted_work(&mut || venue.apply_all(&scenario.measured));
         if name == "fill" {
-            // One event accepts an order, and two report each fill. The orders' own instructions count with their ten fills.
+            // One event accepts an order, and two report each fill.
             divisor = (venue.sink.outbound().0 - first - divisor) / 2;
         }
     } else {
@@ -73,22 +79,34 @@ pub(crate) fn print_table(only: Option<&str>, keep: Option<&str>) {
         let file = directory.join(name.replace(' ', "-"));
         let mut valgrind = Command::new("valgrind");
         valgrind.args(["--tool=callgrind", "--quiet", "--toggle-collect=*counted_work*"]);
-        valgrind.arg(format!("--callgrind-out-file={}", file.display())).arg(&program).args(["--counted", name]);
+        valgrind
+            .arg(format!("--callgrind-out-file={}", file.display()))
+            .arg(&program)
+            .args(["--counted", name]);
         let child = valgrind.stdout(Stdio::piped()).spawn().unwrap_or_else(|error| {
             eprintln!("--instructions needs valgrind, which does not start: {error}");
             exit(2)
         });
         (name, goal, file, child)
     };
-    let chosen = COUNTS.into_iter().filter(|(name, _)| only.is_none_or(|only| name.contains(only)));
+    let chosen = COUNTS
+        .into_iter()
+        .filter(|(name, _)| only.is_none_or(|only| name.contains(only) || *name == "new order"));
     let running: Vec<_> = chosen.map(start).collect();
     println!("{:<26} {:>12} {:>6}", "", "instructions", "goal");
+    let mut new_order = 0;
     for (name, goal, file, child) in running {
         let output = child.wait_with_output().expect("it was started");
-        let divisor: u64 = String::from_utf8_lossy(&output.stdout).trim().parse().expect("the flow has ended");
+        let divisor: u64 =
+            String::from_utf8_lossy(&output.stdout).trim().parse().expect("the flow has ended");
         let counts = std::fs::read_to_string(file).expect("callgrind has written its file");
         let total = counts.lines().find_map(|line| line.strip_prefix("totals: ")?.trim().parse::<u64>().ok());
-        if let Some(each) = total.expect("the file has a total").checked_div(divisor) {
+        // Fills are counted without the orders that cause them.
+        let orders = if name == "fill" { SWEEPS as u64 * new_order } else { 0 };
+        if let Some(each) = (total.expect("the file has a total") - orders).checked_div(divisor) {
+            if name == "new order" {
+                new_order = each;
+            }
             println!("{name:<26} {each:>12} {:>6}", goal.map(|goal| goal.to_string()).unwrap_or_default());
         }
     }

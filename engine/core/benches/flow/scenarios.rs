@@ -88,10 +88,15 @@ impl Scenario {
             }
             _ => {
                 let Some((measured, skipped)) = lobster::day() else {
-                    println!("{name}: skipped, the recording does not lie beside the repository (shared/data)");
+                    println!(
+                        "{name}: skipped, the recording does not lie beside the repository (shared/data)"
+                    );
                     return None;
                 };
-                println!("{name}: {} commands; {skipped} messages of it say nothing to ask for", measured.len());
+                println!(
+                    "{name}: {} commands; {skipped} messages of it say nothing to ask for",
+                    measured.len()
+                );
                 (Vec::new(), measured)
             }
         };

@@ -7,7 +7,9 @@ use exchange::{EventSink, Exchange, Limits, Replica};
 use wire::event::PublishingEngine;
 use wire::extension::{ChangeIdCheck, Extended, IdCheck};
 use wire::frame::{self, Origin};
-use wire::{CommandBody, Epoch, Frame, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, OrderId, Position, SourceSeq, Term};
+use wire::{
+    CommandBody, Epoch, Frame, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, OrderId, Position, SourceSeq, Term,
+};
 
 /// Frames of one cycle, as in an engine.
 const CYCLE: usize = 128;
@@ -37,8 +39,12 @@ impl MatchingThread {
 
     fn stamp<B: CommandBody>(&mut self, body: &B) {
         let (mut bytes, next) = ([0; MAX_FRAME_LEN], self.stamped.seq.0 + 1);
-        let origin =
-            Origin { source: NodeId(1), incarnation: Incarnation(1), source_seq: SourceSeq(next), received: Nanos(0) };
+        let origin = Origin {
+            source: NodeId(1),
+            incarnation: Incarnation(1),
+            source_seq: SourceSeq(next),
+            received: Nanos(0),
+        };
         let len = frame::write(&mut bytes, origin, body);
         self.stamped = frame::stamp(&mut bytes[..len], self.stamped, Epoch(1), Nanos(next));
         self.ring.push((bytes, len));
@@ -76,6 +82,8 @@ impl CommandReceiver for MatchingThread {
     fn receive<B: CommandBody>(&mut self, body: &B) {
         self.stamp(body);
         let (bytes, len) = self.ring.pop().expect("it was added");
-        self.replica.apply(&Frame::read_verified(&bytes[..len]).expect("it was stamped")).expect("it follows");
+        self.replica
+            .apply(&Frame::read_verified(&bytes[..len]).expect("it was stamped"))
+            .expect("it follows");
     }
 }

@@ -326,7 +326,10 @@ impl LedgerAccounts {
     /// The account at this position and its terms, if it has this name.
     #[inline(always)]
     pub(super) fn with_terms(&self, at: u32, name: &AccountName) -> Option<(AccountId, AccountTerms)> {
-        self.accounts.get(at as usize).filter(|found| found.name == *name).map(|found| (number(at), found.terms.terms()))
+        self.accounts
+            .get(at as usize)
+            .filter(|found| found.name == *name)
+            .map(|found| (number(at), found.terms.terms()))
     }
 
     /// The account at this position, if it has this name.

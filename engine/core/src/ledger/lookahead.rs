@@ -7,8 +7,8 @@
 use super::Ledger;
 use super::accounts::{LedgerAccounts, NO_ACCOUNT};
 use super::balances::account_number;
-use crate::lookahead::{LOOKAHEAD, REMEMBERED};
 use super::plain::Found;
+use crate::lookahead::{LOOKAHEAD, REMEMBERED};
 use smallvec::SmallVec;
 use wire::batch::{Action, MAX_OPERATIONS, Operation, Transfer};
 use wire::command::MAX_LEGS;
@@ -56,7 +56,13 @@ impl Default for Lookahead {
 impl Ledger {
     /// Notes a request whose turn comes soon. `participant`: that of its session.
     #[inline(never)]
-    pub(crate) fn announce(&mut self, accounts: &LedgerAccounts, seq: u64, command: &Command<'_>, participant: ParticipantId) {
+    pub(crate) fn announce(
+        &mut self,
+        accounts: &LedgerAccounts,
+        seq: u64,
+        command: &Command<'_>,
+        participant: ParticipantId,
+    ) {
         let seed = self.seed;
         let upcoming = &mut self.lookahead.upcoming[seq as usize % REMEMBERED];
         upcoming.count = 0;
@@ -160,7 +166,12 @@ impl Ledger {
 
     /// The same for a transfer that is a command of its own.
     #[inline]
-    pub(super) fn find_transfer(&self, accounts: &LedgerAccounts, participant: ParticipantId, transfer: &Transfer) -> Found {
+    pub(super) fn find_transfer(
+        &self,
+        accounts: &LedgerAccounts,
+        participant: ParticipantId,
+        transfer: &Transfer,
+    ) -> Found {
         let upcoming = &self.lookahead.upcoming[self.lookahead.now as usize % REMEMBERED];
         let position = |nth: usize, name| match upcoming.accounts[nth] {
             at if accounts.confirm(at, name).is_some() => at,

@@ -57,9 +57,13 @@ impl Exchange {
         let (debit, payer) = opened.with_terms(found.accounts[0], &transfer.debit)?;
         let (credit, payee) = opened.with_terms(found.accounts[1], &transfer.credit)?;
         require!(debit != credit && payer.participant == participant && payer.status == AccountStatus::Open);
-        require!(matches!(payee, AccountTerms { status: AccountStatus::Open, overdraft: Overdraft::Refused, .. }));
+        require!(matches!(
+            payee,
+            AccountTerms { status: AccountStatus::Open, overdraft: Overdraft::Refused, .. }
+        ));
         let is_special = |account: AccountId| {
-            self.ledger.settings.bounds.contains_key(&(account, currency)) || self.ledger.moved.contains_key(&account)
+            self.ledger.settings.bounds.contains_key(&(account, currency))
+                || self.ledger.moved.contains_key(&account)
         };
         require!(!is_special(debit) && !is_special(credit) && !opened.lacks_place(credit, currency));
         let lowest = if payer.overdraft == Overdraft::Allowed { -MAX_MONEY.0 } else { 0 };
@@ -71,20 +75,22 @@ impl Exchange {
             *cash
         };
         let (paid, received) = (change(debit, -amount.0), change(credit, amount.0));
-        context.events.emit_with(sender.session, self.sessions.next_report(sender.session), || MoneyTransferred {
-            id: transfer.id,
-            debit,
-            credit,
-            currency,
-            code: transfer.code,
-            mode: TransferMode::Immediate,
-            reserved: [0; 3],
-            amount,
-            debit_available: paid.available,
-            debit_withheld: paid.withheld,
-            credit_available: received.available,
-            expires: Nanos(0),
-            reference: transfer.reference,
+        context.events.emit_with(sender.session, self.sessions.next_report(sender.session), || {
+            MoneyTransferred {
+                id: transfer.id,
+                debit,
+                credit,
+                currency,
+                code: transfer.code,
+                mode: TransferMode::Immediate,
+                reserved: [0; 3],
+                amount,
+                debit_available: paid.available,
+                debit_withheld: paid.withheld,
+                credit_available: received.available,
+                expires: Nanos(0),
+                reference: transfer.reference,
+            }
         });
         let fields = transfer.fingerprint();
         if self.rules.has_ledger_batches() {
@@ -95,7 +101,10 @@ impl Exchange {
             context.events.attach_short::<MoneyTransferred>(attachments);
         }
         let (id, kind, outcome) = (transfer.id, ActionKind::Transfer, Outcome::Executed);
-        self.ledger.use_hashed_id(found.id_hash, UsedId { amount, first: context.seq, fields, participant, id, kind, outcome });
+        self.ledger.use_hashed_id(
+            found.id_hash,
+            UsedId { amount, first: context.seq, fields, participant, id, kind, outcome },
+        );
         Some(())
     }
 }

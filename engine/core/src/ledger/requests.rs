@@ -107,7 +107,9 @@ impl Exchange {
         let mut before = 0;
         for chain in operations.split_inclusive(|operation| !operation.is_linked) {
             if may_be_plain
-                && self.transfer_plainly(&sender, (&chain[0], before + 1), &found[usize::from(before)], context).is_some()
+                && self
+                    .transfer_plainly(&sender, (&chain[0], before + 1), &found[usize::from(before)], context)
+                    .is_some()
             {
                 before += 1;
                 continue;
@@ -277,7 +279,8 @@ impl Exchange {
     /// Whether ids that the engine does not know are unused, and the participant may act.
     fn admit_chain<'a>(&self, chain: &impl Chain<'a>, context: &CommandContext<'_>) -> Result<(), Fault> {
         for request in chain.clone() {
-            self.check_forgotten_id(request.sender.session, request.operation.check, context).map_err(|refusal| (request.number, refusal))?;
+            self.check_forgotten_id(request.sender.session, request.operation.check, context)
+                .map_err(|refusal| (request.number, refusal))?;
         }
         // A participant that is stopped may still end what was promised before, and replace its keys.
         let acts = |request: &Request<'_>| match request.operation.action {
@@ -291,7 +294,12 @@ impl Exchange {
 
     /// If the engine has forgotten ids, the gateway must have looked for this one among them.
     #[inline(always)]
-    pub(super) fn check_forgotten_id(&self, session: SessionId, check: LedgerIdCheck, context: &CommandContext<'_>) -> Result<(), Refusal> {
+    pub(super) fn check_forgotten_id(
+        &self,
+        session: SessionId,
+        check: LedgerIdCheck,
+        context: &CommandContext<'_>,
+    ) -> Result<(), Refusal> {
         let forgotten = self.ledger.ids.forgotten;
         if forgotten == Seq(0) {
             return Ok(());

@@ -5,28 +5,45 @@ use crate::checks::RiskRequest;
 use crate::cl_ord_ids::ClOrdIdState;
 use crate::echoes::EchoId;
 use crate::exchange::Exchange;
-use crate::orders::LadderKind;
 use crate::machine::Sequenced;
-use crate::sink::EventSink;
-use wire::extension::IdCheck;
+use crate::orders::LadderKind;
 use crate::settlement::small_value;
+use crate::sink::EventSink;
 use book::Slot;
 use wire::command::{CancelOrder, ReplaceOrder, Side};
 use wire::event::{CancelReason, Cancelled, OrderStatus, OrderView, Replaced};
+use wire::extension::IdCheck;
 use wire::{ClOrdId, InstrumentId, Qty, Seq, SessionId};
 
 impl Exchange {
     /// The open order that has this ClOrdID now, if it is as the request describes it, and its reports have no attachments.
     #[inline(always)]
-    fn named_order(&self, now: Seq, session: SessionId, name: &ClOrdId, described: (InstrumentId, Side)) -> Option<Slot> {
-        let slot = self.cl_ord_ids.open_slot(self.cl_ord_ids.find_probable(self.probably_named(now), session, name)?)?;
+    fn named_order(
+        &self,
+        now: Seq,
+        session: SessionId,
+        name: &ClOrdId,
+        described: (InstrumentId, Side),
+    ) -> Option<Slot> {
+        let slot = self.cl_ord_ids.open_slot(self.cl_ord_ids.find_probable(
+            self.probably_named(now),
+            session,
+            name,
+        )?)?;
         let order = self.orders.get(slot)?;
         require!((order.instrument(), order.side()) == described && order.echo == EchoId::NONE);
         Some(slot)
     }
 
     #[inline(never)]
-    pub(super) fn cancel_plainly(&mut self, command: &CancelOrder, input: &Sequenced<'_>, check: IdCheck, events: &mut EventSink) -> Option<()> {
+    pub(super) fn cancel_plainly(
+        &mut self,
+        command: &CancelOrder,
+        input: &Sequenced<'_>,
+        check: IdCheck,
+        events: &mut EventSink,
+    ) -> Option<()> {
+        self.finish_changes(input.at.seq);
         let CancelOrder { session, instrument, side, .. } = *command;
         self.sessions.owned(session, input.sender())?;
         let vacancy = self.vacancy_for(session, &command.cl_ord_id, check)?;
@@ -39,30 +56,39 @@ impl Exchange {
 
         let released = Withheld { amount: withheld.amount.wrapping_neg(), ..withheld };
         self.accounts.change_open(order.holding, side, (leaves.0.cast_signed().wrapping_neg(), -1), released);
-        self.sessions.answer(events, (session, command.client_seq), || Cancelled {
-            order: OrderView { status: OrderStatus::Cancelled, leaves: Qty(0), ..order.view },
+        let order = self.orders.order_mut(slot);
+        (order.view.status, order.view.leaves) = (OrderStatus::Cancelled, Qty(0));
+        let report = self.sessions.answer(session, command.client_seq);
+        events.emit_about((session, report), &order.view, |order| Cancelled {
+            order,
             request: command.cl_ord_id,
             reason: CancelReason::Requested,
             reserved: [0; 3],
         });
+        self.sessions.copy_last(events, session);
         self.cl_ord_ids.close(order.cl_ord_id_ref, OrderStatus::Cancelled, &order.view);
         let state = ClOrdIdState::Redirect(order.cl_ord_id_ref);
         self.cl_ord_ids.insert_at(vacancy, (session, &command.cl_ord_id), order.id(), state, input.at.seq);
-        self.cancel_expiry(slot);
-        self.session_orders.remove(slot, &mut self.orders);
-        self.orders.leave(slot);
-        self.orders.vacate(slot);
+        self.discard_order(slot);
         Some(())
     }
 
     /// A replace that does not trade.
     #[inline(never)]
-    pub(super) fn replace_plainly(&mut self, command: &ReplaceOrder, input: &Sequenced<'_>, check: IdCheck, events: &mut EventSink) -> Option<()> {
+    pub(super) fn replace_plainly(
+        &mut self,
+        command: &ReplaceOrder,
+        input: &Sequenced<'_>,
+        check: IdCheck,
+        events: &mut EventSink,
+    ) -> Option<()> {
+        self.finish_changes(input.at.seq);
         let ReplaceOrder { session, ref terms, .. } = *command;
         let (side, price, qty) = (terms.side, terms.price, terms.qty);
         require!(self.accounts.may_trade(self.sessions.owned(session, input.sender())?.participant));
         let vacancy = self.vacancy_for(session, &command.cl_ord_id, check)?;
-        let slot = self.named_order(input.at.seq, session, &command.orig_cl_ord_id, (terms.instrument, side))?;
+        let slot =
+            self.named_order(input.at.seq, session, &command.orig_cl_ord_id, (terms.instrument, side))?;
         let order = self.orders.order(slot);
         let own = order.terms();
         require!(is_plain(terms) && stays(terms) && is_plain(own) && stays(own));
@@ -71,25 +97,47 @@ impl Exchange {
         let market = &instrument.market;
         require!(!self.orders.reaches(market.book(side.opposite()), level));
 
-        let (account, before, leaves) = (order.view.account, order.leaves(), Qty(qty.0 - { order.view.cum }.0));
-        let withheld = |price, qty| self.accounts.withheld(market, (account, side), funds(market, order.fees, price, qty)?, qty);
+        let (account, before, leaves) =
+            (order.view.account, order.leaves(), Qty(qty.0 - { order.view.cum }.0));
+        let withheld = |price, qty| {
+            self.accounts.withheld(market, (account, side), funds(market, order.fees, price, qty)?, qty)
+        };
         let (held, needed) = (withheld(order.funded_at, before)?, withheld(price, leaves)?);
         let more = Withheld { amount: needed.amount - held.amount, ..needed };
-        let request = RiskRequest { side, qty, value: small_value(market, price, qty)?.into(), open: leaves, before: Some(before) };
+        let request = RiskRequest {
+            side,
+            qty,
+            value: small_value(market, price, qty)?.into(),
+            open: leaves,
+            before: Some(before),
+        };
         self.accounts.allows(market, (account, order.holding), request, more)?;
         let (ladder, keeps_priority) = (market.book(side), price == { own.price } && qty < { own.qty });
 
         let order = self.orders.order_mut(slot);
-        self.accounts.change_open(order.holding, side, (leaves.0.wrapping_sub(before.0).cast_signed(), 0), more);
-        self.sessions.answer(events, (session, command.client_seq), || Replaced {
+        self.accounts.change_open(
+            order.holding,
+            side,
+            (leaves.0.wrapping_sub(before.0).cast_signed(), 0),
+            more,
+        );
+        events.emit_with(session, self.sessions.answer(session, command.client_seq), || Replaced {
             order: OrderView { terms: command.terms, leaves, cl_ord_id: command.cl_ord_id, ..order.view },
             orig_cl_ord_id: command.orig_cl_ord_id,
             reserved: [0; 4],
         });
+        self.sessions.copy_last(events, session);
         let state = ClOrdIdState::Open(slot);
-        let used = self.cl_ord_ids.insert_at(vacancy, (session, &command.cl_ord_id), order.id(), state, input.at.seq);
+        let used = self.cl_ord_ids.insert_at(
+            vacancy,
+            (session, &command.cl_ord_id),
+            order.id(),
+            state,
+            input.at.seq,
+        );
         self.cl_ord_ids.set_state(order.cl_ord_id_ref, ClOrdIdState::Redirect(used));
-        (order.view.terms, order.view.leaves, order.view.cl_ord_id) = (command.terms, leaves, command.cl_ord_id);
+        (order.view.terms, order.view.leaves, order.view.cl_ord_id) =
+            (command.terms, leaves, command.cl_ord_id);
         (order.limit, order.funded_at, order.cl_ord_id_ref) = (price, price, used);
         if keeps_priority {
             self.orders.reduce(slot, Qty(before.0 - leaves.0));

@@ -38,8 +38,22 @@ struct Own {
 }
 
 impl Exchange {
+    /// Whether the matches of an incoming order may take the short path.
+    #[inline(always)]
+    pub(crate) fn may_match_plainly(&self, taker: &Order, market: &MatchingTerms) -> bool {
+        self.uses_plain_path()
+            && market.is_funded()
+            && self.sessions.acts_for_none()
+            && self.is_filled_plainly(taker)
+    }
+
+    #[inline(always)]
+    fn is_filled_plainly(&self, order: &Order) -> bool {
+        order.echo == EchoId::NONE && !order.id().is_quote() && self.sessions.is_near(order.session)
+    }
+
     /// Returns whether the maker stays. `BUYS`: whether the taker does.
-    #[inline(never)]
+    #[inline(always)]
     pub(crate) fn match_plainly<const BUYS: bool>(
         &mut self,
         taker: &mut Order,
@@ -48,11 +62,10 @@ impl Exchange {
         market: &MatchingTerms,
         events: &mut EventSink,
     ) -> Option<bool> {
-        require!(self.uses_plain_path() && market.is_funded() && self.sessions.acts_for_none());
         let maker = self.orders.order(slot);
+        require!(self.is_filled_plainly(maker));
         let value = small_value(market, price, qty)?;
         let own = |order: &Order, contra: &Order, liquidity, rate| {
-            require!(order.echo == EchoId::NONE && !order.id().is_quote() && self.sessions.is_near(order.session));
             let balance = self.accounts.cash.position(order.view.account, market.currency)?;
             Some(Own { contra: contra.id(), liquidity, rate, fee: small_fee(value, rate)?, balance })
         };
@@ -101,10 +114,7 @@ impl Exchange {
             return Some(true);
         }
         self.cl_ord_ids.close(maker.cl_ord_id_ref, OrderStatus::Filled, &maker.view);
-        self.cancel_expiry(slot);
-        self.session_orders.remove(slot, &mut self.orders);
-        self.orders.leave(slot);
-        self.orders.vacate(slot);
+        self.discard_order(slot);
         Some(false)
     }
 }
@@ -139,8 +149,9 @@ fn fill(
         accounts.deliver_base(market, (order.view.account, order.side()), qty);
     }
     let execution = events.outbound();
-    sessions.report_plainly(events, order.session, || Filled {
-        order: order.view,
+    let session = order.session;
+    events.emit_about((session, sessions.next_report(session)), &order.view, |order| Filled {
+        order,
         last_price: price,
         last_qty: qty,
         trade,
@@ -149,5 +160,6 @@ fn fill(
         liquidity: own.liquidity,
         reserved: [0; 7],
     });
+    sessions.copy_last(events, session);
     execution
 }

@@ -11,15 +11,15 @@ mod new_order;
 use crate::accounts::{Account, Accounts, Cash, Holding, HoldingId};
 use crate::checks::{self, RiskRequest};
 use crate::exchange::Exchange;
-use crate::machine::Sequenced;
-use crate::sink::EventSink;
-use wire::extension::IdCheck;
 use crate::instruments::{Instrument, MatchingTerms};
+use crate::machine::Sequenced;
 use crate::settlement::{MILLION, small_value};
+use crate::sink::EventSink;
 use std::hint::select_unpredictable as select;
 use wire::command::{
     AccountStatus, OrderType, Permission, Phase, Side, Terms, TimeInForce, Trading, Verification,
 };
+use wire::extension::IdCheck;
 use wire::market::Fees;
 use wire::terms::{MAX_PRICE, MAX_QTY};
 use wire::{AccountId, Command, ParticipantId, Price, Qty};
@@ -38,7 +38,12 @@ pub(crate) use require;
 impl Exchange {
     /// Executes a command that has no attachments, and that the gateway has neither refused nor marked as resent. False if it has not.
     #[inline(always)]
-    pub(crate) fn execute_plainly(&mut self, input: &Sequenced<'_>, check: IdCheck, events: &mut EventSink) -> bool {
+    pub(crate) fn execute_plainly(
+        &mut self,
+        input: &Sequenced<'_>,
+        check: IdCheck,
+        events: &mut EventSink,
+    ) -> bool {
         let done = match input.command {
             Command::NewOrder(order) => self.enter_plainly(order, input, check, events),
             Command::CancelOrder(cancel) => self.cancel_plainly(cancel, input, check, events),
@@ -52,12 +57,6 @@ impl Exchange {
     #[inline(always)]
     pub(crate) fn uses_plain_path(&self) -> bool {
         self.rules.forgets_old_ids() && !self.is_general_only && !cfg!(lockstep_planted)
-    }
-
-    /// Executes every command on the general path, so that a test can compare the two.
-    #[doc(hidden)]
-    pub fn use_general_path_only(&mut self) {
-        self.is_general_only = true;
     }
 
     /// The instrument and the price in ticks, if the instrument trades, is funded, and allows these [plain](is_plain) terms.
@@ -79,7 +78,9 @@ impl Exchange {
 /// Whether these are the normalized terms of a limit order that shows all of its quantity, and has no minimum and no expiry.
 #[inline(always)]
 fn is_plain(terms: &Terms) -> bool {
-    let unused = { terms.stop_price }.0.cast_unsigned() | { terms.display }.0 | { terms.min_qty }.0 | { terms.expire }.0;
+    let unused =
+        { terms.stop_price }.0.cast_unsigned() | { terms.display }.0 | { terms.min_qty }.0 | { terms.expire }
+            .0;
     unused == 0 && terms.order_type == OrderType::Limit && terms.reserved == [0; 3]
 }
 
@@ -107,7 +108,13 @@ struct Withheld {
 impl Accounts {
     /// A sell of shares withholds nothing of the quote currency. The side chooses without a branch, which the processor could not predict.
     #[inline(always)]
-    fn withheld(&self, market: &MatchingTerms, (account, side): (AccountId, Side), funds: i64, qty: Qty) -> Option<Withheld> {
+    fn withheld(
+        &self,
+        market: &MatchingTerms,
+        (account, side): (AccountId, Side),
+        funds: i64,
+        qty: Qty,
+    ) -> Option<Withheld> {
         let (currency, amount) = if market.has_base() && side == Side::Sell {
             (market.base, market.base_amount(qty))
         } else {
@@ -146,7 +153,8 @@ impl Accounts {
         require!((position.unsigned_abs() | open_buys.0 | open_sells.0 | day_volume) >> 60 == 0);
         let added = request.open.0.wrapping_sub(request.before.unwrap_or_default().0);
         let is_buy = request.side == Side::Buy;
-        let (long, short) = (position.wrapping_add_unsigned(open_buys.0), open_sells.0.cast_signed().wrapping_sub(position));
+        let (long, short) =
+            (position.wrapping_add_unsigned(open_buys.0), open_sells.0.cast_signed().wrapping_sub(position));
         let reached = select(is_buy, long, short).wrapping_add(added.cast_signed());
         require!(market.has_base() || select(is_buy, 0, reached) <= 0);
         let volume = day_volume.wrapping_add(open_buys.0).wrapping_add(open_sells.0).wrapping_add(added);
@@ -161,7 +169,13 @@ impl Accounts {
 
     /// The open quantity and the number of open orders of a holding change by so much, and so does what is withheld.
     #[inline(always)]
-    fn change_open(&mut self, holding: HoldingId, side: Side, (qty, orders): (i64, i32), more: Withheld) -> &mut Holding {
+    fn change_open(
+        &mut self,
+        holding: HoldingId,
+        side: Side,
+        (qty, orders): (i64, i32),
+        more: Withheld,
+    ) -> &mut Holding {
         let Cash { available, withheld } = self.cash.at_mut(more.balance);
         available.0 -= more.amount;
         withheld.0 += more.amount;

@@ -6,19 +6,25 @@ use crate::cl_ord_ids::{ClOrdIdRef, ClOrdIdState};
 use crate::echoes::EchoId;
 use crate::exchange::{CommandContext, Exchange};
 use crate::expiry::Timer;
+use crate::machine::Sequenced;
 use crate::new_order::{Arrival, new_view};
 use crate::orders::{LadderKind, Order, SessionLinks};
-use crate::machine::Sequenced;
-use crate::sink::EventSink;
-use wire::extension::IdCheck;
 use crate::settlement::small_value;
+use crate::sink::EventSink;
 use wire::OrderId;
 use wire::command::{NewOrder, PostOnly, TimeInForce};
 use wire::event::Accepted;
+use wire::extension::IdCheck;
 
 impl Exchange {
     #[inline(never)]
-    pub(super) fn enter_plainly(&mut self, command: &NewOrder, input: &Sequenced<'_>, check: IdCheck, events: &mut EventSink) -> Option<()> {
+    pub(super) fn enter_plainly(
+        &mut self,
+        command: &NewOrder,
+        input: &Sequenced<'_>,
+        check: IdCheck,
+        events: &mut EventSink,
+    ) -> Option<()> {
         let NewOrder { session, ref terms, account, .. } = *command;
         require!(is_plain(terms) && (stays(terms) || terms.time_in_force == TimeInForce::ImmediateOrCancel));
         let participant = self.sessions.owned(session, input.sender())?.participant;
@@ -32,9 +38,18 @@ impl Exchange {
 
         let holding = self.accounts.find_recent_holding(account, market.id)?;
         let fees = self.fees_for(market, participant);
-        let withheld = self.accounts.withheld(market, (account, side), funds(market, fees, price, qty)?, qty)?;
-        let request = RiskRequest { side, qty, value: small_value(market, price, qty)?.into(), open: qty, before: None };
-        require!(self.accounts.allows(market, (account, holding), request, withheld)?.participant == participant);
+        let withheld =
+            self.accounts.withheld(market, (account, side), funds(market, fees, price, qty)?, qty)?;
+        let request = RiskRequest {
+            side,
+            qty,
+            value: small_value(market, price, qty)?.into(),
+            open: qty,
+            before: None,
+        };
+        require!(
+            self.accounts.allows(market, (account, holding), request, withheld)?.participant == participant
+        );
         let ladder = market.book(side);
         let vacancy = self.vacancy_for(session, &command.cl_ord_id, check)?;
 
@@ -42,7 +57,10 @@ impl Exchange {
         self.accounts.change_open(holding, side, (qty.0.cast_signed(), 1), withheld);
         let id = OrderId(input.at.seq.0);
         let view = || new_view(id, command.terms, command.cl_ord_id, command.account);
-        self.sessions.answer(events, (session, command.client_seq), || Accepted { order: view() });
+        events.emit_with(session, self.sessions.answer(session, command.client_seq), || Accepted {
+            order: view(),
+        });
+        self.sessions.copy_last(events, session);
         let order = |cl_ord_id_ref| Order {
             view: view(),
             limit: price,
@@ -58,7 +76,11 @@ impl Exchange {
             ladder: LadderKind::Book,
             lost_cl_ord_id: false,
         };
-        let state = if only_rests { ClOrdIdState::Open(self.orders.next_slot()) } else { ClOrdIdState::Redirect(ClOrdIdRef::NONE) };
+        let state = if only_rests {
+            ClOrdIdState::Open(self.orders.next_slot())
+        } else {
+            ClOrdIdState::Redirect(ClOrdIdRef::NONE)
+        };
         let used = self.cl_ord_ids.insert_at(vacancy, (session, &command.cl_ord_id), id, state, input.at.seq);
         if only_rests {
             let slot = self.orders.insert_with(|| order(used), qty, qty, participant.0);
@@ -67,7 +89,12 @@ impl Exchange {
             self.orders.join(slot, ladder, level);
         } else {
             let market = self.instruments.existing(terms.instrument).market;
-            self.route_order(&mut order(used), &market, Arrival::New, &mut CommandContext::new(input, events));
+            self.route_order(
+                &mut order(used),
+                &market,
+                Arrival::New,
+                &mut CommandContext::new(input, events),
+            );
         }
         Some(())
     }

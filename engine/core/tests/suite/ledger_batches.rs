@@ -693,3 +693,4 @@ fn the_strings_of_accounts_and_open_holds_survive_a_failed_chain_and_a_snapshot_
 
 mod keys;
 mod markets;
+mod plain_path;

@@ -1,7 +1,6 @@
 //! Rules 4: limits are raised while the exchange runs, and a new exchange has them from its log.
 
 use exchange::{EventSink, Exchange, Limits, Replica, StateMachine};
-use test_exchange::support;
 use test_exchange::support::{
     ACME, ALICE, BANK, BOB, HOUSE, LIMITS, TestVenue, VAULT, account_name, act, define, funds, lines, logon,
     open_account, order, transfer, venue_with_limits,
@@ -128,8 +127,7 @@ fn each_raised_limit_gives_room_for_more() {
 /// An engine with these limits in its configuration, and the state that the log of a new exchange gives it.
 fn founded(configured: Limits, in_log: Limits) -> Vec<u8> {
     let exchange = Exchange::new(configured).expect("small");
-    let mut venue =
-        TestVenue { replica: Replica::new(exchange, EventSink::with_capacity(64)), log: support::Log::new() };
+    let mut venue = TestVenue::of(Replica::new(exchange, EventSink::with_capacity(64)));
     activate(&mut venue, Rules(4));
     for limit in EngineLimit::ALL {
         assert_eq!(raise(&mut venue, limit, in_log.get(limit)), ["LimitRaised"]);

@@ -120,6 +120,9 @@ impl Pair {
     /// Compares the whole state, lets the engine audit itself, and checks the sums of money and shares.
     pub fn compare(&self) -> Result<(), String> {
         self.venue.replica.machine().audit().map_err(|violation| violation.to_string())?;
+        if !self.venue.paths_agree() {
+            return Err("the short path and the general one have different states".to_owned());
+        }
         for instrument in (0..INSTRUMENTS).map(InstrumentId) {
             self.compare_instrument(instrument)?;
         }

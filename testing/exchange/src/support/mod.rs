@@ -127,13 +127,19 @@ pub fn sent_events(replica: &Replica<Exchange>) -> Vec<SentEvent> {
 pub struct TestVenue {
     pub replica: Replica<Exchange>,
     pub log: Log,
+    /// The same exchange without its short path, from the rules on that have one. So every test, the model's too, runs through both.
+    general: Option<Box<Replica<Exchange>>>,
 }
 
 impl TestVenue {
     pub fn empty(limits: Limits) -> Self {
         let exchange = Exchange::new(limits).expect("the test's limits can be granted");
         let sink = EventSink::with_capacity(limits.events_reserved as usize);
-        Self { replica: Replica::new(exchange, sink), log: Log::new() }
+        Self::of(Replica::new(exchange, sink))
+    }
+
+    pub fn of(replica: Replica<Exchange>) -> Self {
+        Self { replica, log: Log::new(), general: None }
     }
 
     pub fn with_limits(limits: Limits) -> Self {
@@ -171,8 +177,29 @@ impl TestVenue {
     /// Executes a sequenced frame.
     pub fn apply(&mut self, bytes: &[u8]) -> Vec<SentEvent> {
         let frame = Frame::read(bytes).expect("just stamped");
+        // A test may have given the replica frames by itself.
+        if self.general().is_none() && self.replica.machine().rules().forgets_old_ids() {
+            self.general.insert(Box::new(self.replica.clone())).use_general_path_only();
+        }
         self.replica.apply(&frame).expect("the next frame of the same log");
-        sent_events(&self.replica)
+        let events = sent_events(&self.replica);
+        if let Some(general) = &mut self.general {
+            general.apply(&frame).expect("the next frame of the same log");
+            if !general.events().eq(self.replica.events()) {
+                assert_eq!(events, sent_events(general), "the short path and the general one");
+                panic!("the two paths attach different things to {events:?}");
+            }
+        }
+        events
+    }
+
+    fn general(&self) -> Option<&Replica<Exchange>> {
+        self.general.as_deref().filter(|general| general.position() == self.replica.position())
+    }
+
+    /// Whether the short path and the general one have led to the same state.
+    pub fn paths_agree(&self) -> bool {
+        self.general().is_none_or(|general| general.machine().digest() == self.replica.machine().digest())
     }
 
     pub fn audit(&self) {

@@ -167,7 +167,8 @@ fn restored_clusters_stop_their_transfers_until_one_command_has_repaired_them() 
     assert_eq!((&posting["code"], &posting["reference"]), (&json!(7), &json!("ab".repeat(16))));
 
     // So do names and ids that no key of 20 bytes holds.
-    let (payer, receiver) = ("users:3f2b8c1e-e88f-4f4e-8d3b-2f1c0a9d6e55", "Familie Müller-Lüdenscheidt & Söhne");
+    let (payer, receiver) =
+        ("users:3f2b8c1e-e88f-4f4e-8d3b-2f1c0a9d6e55", "Familie Müller-Lüdenscheidt & Söhne");
     let id = "pi_3MtwBwLkdIwHu7ix28a3tqPa_secret_YrKJUKribcBjcG8HVhfZluoGH";
     london.open(&token_of(1), payer);
     paris.open(&token_of(1), receiver);

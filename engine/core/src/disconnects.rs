@@ -180,7 +180,7 @@ impl Exchange {
     #[cold]
     fn cancel_due(&mut self, context: &mut CommandContext<'_>) {
         let now = context.timestamp;
-        let mut due = std::mem::take(&mut self.scratch.due);
+        let mut due = std::mem::take(&mut self.scratch.owners);
         let states = (0..).map(SessionId).zip(self.disconnects.iter());
         let gone =
             states.filter(|(_, state)| state.due.is_some_and(|due| due <= now)).map(|(session, _)| session);
@@ -190,7 +190,7 @@ impl Exchange {
         due.dedup();
         self.cancel_all(OrderScope::Sessions(&due), context, |_| Some(CancelReason::ClientGone));
         due.clear();
-        self.scratch.due = due;
+        self.scratch.owners = due;
         self.disconnects.clear_due(now);
     }
 

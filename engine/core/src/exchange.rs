@@ -86,8 +86,8 @@ pub(crate) struct Scratch {
     pub(crate) allocations: Vec<(Slot, Qty)>,
     /// The orders that a mass command affects, by number.
     pub(crate) selected: Vec<(OrderId, Slot)>,
-    /// The sessions and keys whose orders are cancelled because their client is gone.
-    pub(crate) due: Vec<SessionId>,
+    /// The sessions and keys whose orders it searches.
+    pub(crate) owners: Vec<SessionId>,
     /// Attachments that are being put together.
     pub(crate) attached: AttachmentBuffer,
 }
@@ -178,7 +178,7 @@ impl Exchange {
             scratch: Scratch {
                 allocations: Vec::with_capacity(1024),
                 selected: Vec::with_capacity(1024),
-                due: Vec::with_capacity(1024),
+                owners: Vec::with_capacity(1024),
                 ..Scratch::default()
             },
             has_moving_entries: false,

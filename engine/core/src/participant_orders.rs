@@ -24,26 +24,31 @@ impl Exchange {
         }
     }
 
-    /// The sessions and keys that can have orders of a participant. Only theirs are searched, so that a client's request does not
+    /// Calls `act` with the sessions and keys that can have orders of a participant. Only theirs are searched, so that a request does not
     /// take longer because others have many orders. An order stays with its participant when its session moves to another one.
-    fn owners_within(&self, participant: ParticipantId) -> Vec<SessionId> {
+    pub(crate) fn with_owners<T>(
+        &mut self,
+        participant: ParticipantId,
+        act: impl FnOnce(&mut Self, &[SessionId]) -> T,
+    ) -> T {
+        let mut owners = std::mem::take(&mut self.scratch.owners);
         let sessions = (0..).map(SessionId).zip(self.sessions.iter().take(self.sessions.used()));
-        sessions
-            .filter(|(number, known)| {
-                known.participant == participant || self.sessions.moved.contains_key(number)
-            })
-            .map(|(number, _)| number)
-            .chain(self.sessions.keys.of(participant))
-            .collect()
+        let sessions = sessions.filter(|(number, known)| {
+            known.participant == participant || self.sessions.moved.contains_key(number)
+        });
+        owners.extend(sessions.map(|(number, _)| number).chain(self.sessions.keys.of(participant)));
+        let result = act(self, &owners);
+        owners.clear();
+        self.scratch.owners = owners;
+        result
     }
 
-    /// The same, if they have all its orders. Before rules 4 nothing records that a session has moved, and orders without a participant
-    /// stay so when their session gets one.
-    pub(crate) fn owners_of_orders(&self, participant: ParticipantId) -> Option<Vec<SessionId>> {
-        let owners = self.owners_within(participant);
+    /// Whether [these](Exchange::with_owners) have all its orders. Before rules 4 nothing records that a session has moved, and orders
+    /// without a participant stay so when their session gets one.
+    pub(crate) fn have_all_orders(&self, owners: &[SessionId], participant: ParticipantId) -> bool {
         let slots = owners.iter().flat_map(|owner| self.session_orders.of(*owner, &self.orders));
         let found = slots.filter(|slot| self.orders.order(*slot).participant == participant).count();
-        (found == self.session_orders.count_of_participant(participant) as usize).then_some(owners)
+        found == self.session_orders.count_of_participant(participant) as usize
     }
 
     /// Cancels all orders of the sender's participant or a named one, or turns its kill switch. The request is checked.
@@ -66,10 +71,12 @@ impl Exchange {
             self.accounts.participant_mut(participant)?.has_stopped_itself = is_on;
             attached.add(&KillSwitch(is_on.into()));
         }
-        let owners = if is_on == Some(false) { Vec::new() } else { self.owners_within(participant) };
-        let count = self.cancel_all(OrderScope::Sessions(&owners), context, |order| {
-            let is_selected = order.participant == participant && named.is_none_or(|id| id == order.id());
-            is_selected.then_some(CancelReason::MassCancel)
+        let count = self.with_owners(participant, |exchange, owners| {
+            let owners = if is_on == Some(false) { &[] } else { owners };
+            exchange.cancel_all(OrderScope::Sessions(owners), context, |order| {
+                let is_selected = order.participant == participant && named.is_none_or(|id| id == order.id());
+                is_selected.then_some(CancelReason::MassCancel)
+            })
         });
         if named.is_some() && count == 0 {
             return Err(RejectReason::UnknownOrder);
@@ -102,7 +109,12 @@ impl Exchange {
             let body = MassStatusReported { order, request, total, nth };
             exchange.sessions.report_with(context.events, session, &body, attached.get());
         };
-        let owners = self.owners_within(participant);
-        self.for_each_order(OrderScope::Sessions(&owners), |order| order.participant == participant, report)
+        self.with_owners(participant, |exchange, owners| {
+            exchange.for_each_order(
+                OrderScope::Sessions(owners),
+                |order| order.participant == participant,
+                report,
+            )
+        })
     }
 }

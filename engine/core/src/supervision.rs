@@ -5,6 +5,7 @@ use crate::exchange::{CommandContext, Exchange};
 use crate::forgetting::{ClOrdIdUse, KnownOrder};
 use crate::instruments::Instrument;
 use crate::mass_cancel::OrderScope;
+use crate::orders::Order;
 use crate::phases::refuse_command;
 use wire::command::{
     CancelFor, EndDay, MassCancelFor, MassScope, OperatorAction, Phase, SetTrading, SetVerification, Trading,
@@ -15,7 +16,7 @@ use wire::event::{
     VerificationChanged,
 };
 use wire::extension::IdCheck;
-use wire::{ClOrdId, CommandKind, InstrumentId, ParticipantId, SessionId};
+use wire::{AccountId, ClOrdId, CommandKind, InstrumentId, ParticipantId, SessionId};
 
 impl Exchange {
     /// Cancels one order, found by its session and ClOrdID.
@@ -46,35 +47,18 @@ impl Exchange {
     /// Cancels many orders, of any session.
     pub(crate) fn mass_cancel_for(&mut self, command: &MassCancelFor, context: &mut CommandContext<'_>) {
         let MassCancelFor { scope, subject, act, .. } = *command;
-        let owners;
-        let orders = match scope {
-            MassScope::Instrument if self.instruments.get(InstrumentId(subject)).is_none() => {
-                return announce_mass_cancel(scope, subject, 0, act, context);
+        let reason = CancelReason::Operator;
+        let count = match scope {
+            MassScope::Everything => self.cancel_all(OrderScope::All, context, |_| Some(reason)),
+            MassScope::Instrument => {
+                self.cancel_all(OrderScope::Instrument(InstrumentId(subject)), context, |_| Some(reason))
             }
-            MassScope::Instrument => OrderScope::Instrument(InstrumentId(subject)),
-            MassScope::Session => OrderScope::Session(SessionId(subject)),
-            MassScope::Participant => {
-                owners = self.owners_of_orders(ParticipantId(subject));
-                owners.as_deref().map_or(OrderScope::All, OrderScope::Sessions)
+            MassScope::Session => {
+                self.cancel_all(OrderScope::Session(SessionId(subject)), context, |_| Some(reason))
             }
-            MassScope::Account => {
-                let participant =
-                    self.accounts.terms(wire::AccountId(subject)).map(|terms| terms.participant);
-                owners =
-                    participant.map_or(Some(Vec::new()), |participant| self.owners_of_orders(participant));
-                owners.as_deref().map_or(OrderScope::All, OrderScope::SessionsOrUnchecked)
-            }
-            MassScope::Everything => OrderScope::All,
+            MassScope::Participant => self.cancel_orders_of(ParticipantId(subject), reason, context),
+            MassScope::Account => self.cancel_orders_for(AccountId(subject), reason, context),
         };
-        let count = self.cancel_all(orders, context, |order| {
-            let selected = match scope {
-                MassScope::Session => order.session.0 == subject,
-                MassScope::Instrument | MassScope::Everything => true,
-                MassScope::Account => { order.view.account }.0 == subject,
-                MassScope::Participant => order.participant.0 == subject,
-            };
-            selected.then_some(CancelReason::Operator)
-        });
         announce_mass_cancel(scope, subject, count, act, context);
     }
 
@@ -86,7 +70,7 @@ impl Exchange {
             Err(reason) => return refuse_command(CommandKind::SetTrading, reason, context),
         }
         if trading == Trading::Stopped {
-            self.cancel_orders_of(participant, context);
+            self.cancel_orders_of(participant, CancelReason::ParticipantStopped, context);
         }
         context.events.announce(&TradingChanged { participant, trading, reserved: [0; 3], act });
     }
@@ -98,16 +82,42 @@ impl Exchange {
             Err(reason) => return refuse_command(CommandKind::SetVerification, reason, context),
         }
         if verification == Verification::Suspended {
-            self.cancel_orders_of(participant, context);
+            self.cancel_orders_of(participant, CancelReason::ParticipantStopped, context);
         }
         context.events.announce(&VerificationChanged { participant, verification, reserved: [0; 3], act });
     }
 
-    fn cancel_orders_of(&mut self, participant: ParticipantId, context: &mut CommandContext<'_>) {
-        let owners = self.owners_of_orders(participant);
-        self.cancel_all(owners.as_deref().map_or(OrderScope::All, OrderScope::Sessions), context, |order| {
-            (order.participant == participant).then_some(CancelReason::ParticipantStopped)
-        });
+    fn cancel_orders_of(
+        &mut self,
+        participant: ParticipantId,
+        reason: CancelReason,
+        context: &mut CommandContext<'_>,
+    ) -> u32 {
+        self.with_owners(participant, |exchange, owners| {
+            let scope = if exchange.have_all_orders(owners, participant) {
+                OrderScope::Sessions(owners)
+            } else {
+                OrderScope::All
+            };
+            exchange.cancel_all(scope, context, |order| (order.participant == participant).then_some(reason))
+        })
+    }
+
+    fn cancel_orders_for(
+        &mut self,
+        account: AccountId,
+        reason: CancelReason,
+        context: &mut CommandContext<'_>,
+    ) -> u32 {
+        let choice = |order: &Order| ({ order.view.account } == account).then_some(reason);
+        let Some(participant) = self.accounts.terms(account).map(|terms| terms.participant) else {
+            return self.cancel_all(OrderScope::SessionsOrUnchecked(&[]), context, choice);
+        };
+        self.with_owners(participant, |exchange, owners| {
+            let is_complete = exchange.have_all_orders(owners, participant);
+            let scope = if is_complete { OrderScope::SessionsOrUnchecked(owners) } else { OrderScope::All };
+            exchange.cancel_all(scope, context, choice)
+        })
     }
 
     /// The time goes back to `now`: what has happened "later" has happened now. Orders and holds keep the expiry that was reported to

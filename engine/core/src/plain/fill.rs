@@ -74,7 +74,7 @@ impl Exchange {
         let (buyer, fee) = if BUYS { (&*taker, taken.fee) } else { (maker, made.fee) };
         let withheld = |qty| funds(market, buyer.fees, buyer.funded_at, qty);
         let released = withheld(buyer.leaves())? - withheld(Qty(buyer.leaves().0 - qty.0))?;
-        // A market buy that pays as it trades withholds nothing.
+        // A market buy that pays as it trades withholds nothing, and the general path looks at its balance.
         require!(released >= value.checked_add(fee)?);
 
         let common = Common { trade: self.trades.next(), price, qty, value, released };

@@ -16,7 +16,7 @@ use wire::attachment::KillSwitch;
 use wire::auction::{Corridor, PriceControls};
 use wire::batch::{self, NO_HIGHEST, NO_LOWEST};
 use wire::command::*;
-use wire::extension::{ChangeIdCheck, Extended, IdCheck};
+use wire::extension::{ChangeIdCheck, Extended, IdCheck, LedgerIdCheck};
 use wire::extra::{SetFeeTier, SetMarket};
 use wire::market::{BaseAsset, Fees, Lot, TickBand};
 use wire::{
@@ -31,7 +31,7 @@ const LARGE: InstrumentId = InstrumentId(3);
 const UNFUNDED: InstrumentId = InstrumentId(4);
 const BTC: CurrencyId = CurrencyId(3);
 const READER: SessionId = SessionId(4);
-const FEW: Limits = Limits { resting_orders: 24, names: 200, ..LIMITS };
+const FEW: Limits = Limits { resting_orders: 24, names: 100, ..LIMITS };
 
 struct Market {
     books: Books,
@@ -57,7 +57,10 @@ impl Market {
             funds(terms);
             (terms.currency, terms.price_decimals) = (USD, 8);
         }));
-        books.0.send(&defined(UNFUNDED, b"UNFUNDED", risk));
+        books.0.send(&defined(UNFUNDED, b"UNFUNDED", |terms| {
+            funds(terms);
+            risk(terms);
+        }));
         books.0.send(&logon(READER));
         books.0.send(&AssignSession { session: READER, participant: BANK });
         let mut market = Self {
@@ -348,6 +351,40 @@ impl Market {
                 let account = self.books.exchange().account(&account_name(credit));
                 return account.into_iter().for_each(|_| self.books.set_status(credit, status, overdraft));
             }
+            6..12 => {
+                let batch::Transfer {
+                    id,
+                    debit,
+                    credit,
+                    amount,
+                    currency,
+                    code,
+                    mode,
+                    rule,
+                    reserved,
+                    timeout,
+                    reference,
+                } = body;
+                let body = TransferMoney {
+                    session,
+                    client_seq: 2,
+                    id,
+                    debit,
+                    credit,
+                    amount,
+                    currency,
+                    code,
+                    mode,
+                    rule,
+                    reserved,
+                    timeout,
+                    reference,
+                };
+                let checked = self.mostly(self.books.0.log.last.seq, 3, &[Seq(1)]);
+                let events =
+                    self.books.0.send(&Extended { body, extension: LedgerIdCheck::unused_up_to(checked) });
+                return self.note(&events);
+            }
             _ => vec![Op::new(&body), pay(&self.next_id(), debit, credit, 1)],
         };
         let events = self.books.send(session, &operations);
@@ -358,7 +395,7 @@ impl Market {
 #[test]
 fn the_short_path_has_the_events_and_the_state_of_the_general_one() {
     let mut seen = BTreeMap::<String, u32>::new();
-    for seed in 0..40 {
+    for seed in 0..100 {
         let mut market = Market::new(seed);
         for step in 0..1_500 {
             match market.random.random_range(0..100) {

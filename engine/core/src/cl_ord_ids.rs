@@ -152,7 +152,7 @@ impl ClOrdIdKey {
 ///
 /// Clients count upwards, so ClOrdIDs that differ only in the last character come one after the other. Their entries lie in neighbouring
 /// buckets of the index, so that the next look-up mostly finds its cache line loaded.
-#[inline]
+#[inline(always)]
 fn hash(seed: u64, session: SessionId, cl_ord_id: &ClOrdId) -> u64 {
     let (stem, last) = split_last(cl_ord_id);
     let seed = seed ^ u64::from(session.0);
@@ -174,7 +174,7 @@ fn fold(one: u64, other: u64) -> u64 {
 }
 
 /// A ClOrdID as numbers without its last character, and that character.
-#[inline]
+#[inline(always)]
 fn split_last(text: &ClOrdId) -> ([u64; 3], u64) {
     const { assert!(ClOrdId::MAX == 20) };
     let bytes = IntoBytes::as_bytes(text);

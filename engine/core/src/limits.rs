@@ -153,8 +153,8 @@ impl Limits {
     pub fn memory(&self) -> u64 {
         /// An order beside its record: quantities and links, expiry, index.
         const ORDER: usize = 32 + 24 + 8;
-        /// A ClOrdID with its age and its place in the index, of which at least a quarter is used.
-        const NAME: usize = 64 + 12 + 16;
+        /// A ClOrdID with its age and its place in the index, of which a sixth to a third is used.
+        const NAME: usize = 64 + 16 + 16;
         /// Terms of an instrument, and its ladders.
         const INSTRUMENT: usize = 512;
         /// A participant or an account without its money.

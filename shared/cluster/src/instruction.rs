@@ -108,6 +108,12 @@ impl AdminCommand {
         Attachments::split(&self.body).filter(|_| !is_plain).unwrap_or((&self.body, Attachments::NONE))
     }
 
+    /// Whether programs send such commands by the thousand. They must not keep out a halt.
+    #[must_use]
+    pub fn is_bulk(&self) -> bool {
+        self.kind == ExtraCommandKind::CreateCustomer as u8
+    }
+
     /// The operators that it names: in its body, and in its receipt.
     pub fn operators(&self) -> impl Iterator<Item = OperatorName> {
         let in_body = self.any_command().ok().and_then(|command| command.act());

@@ -1,13 +1,15 @@
 //! The state that results from operators' instructions: their commands for the stream, and the promoted and
 //! drained nodes.
 
-use crate::instruction::{AdminCommand, NodeOperation};
+use crate::instruction::{AdminCommand, NodeOperation, OperatorRequest};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use wire::{Nanos, NodeId, OperatorName, ReasonText};
 
 /// The maximum number of instructions that are remembered until they expire, so that none is followed twice.
 const MAX_REMEMBERED: usize = 4_096;
+/// Bulk commands leave so many of these places to the others.
+const RESERVED: usize = 256;
 /// The maximum size of all uncommitted commands in bytes: they must fit in one datagram.
 const MAX_UNCOMMITTED_BYTES: usize = 1_000;
 /// The size of a command there without its body.
@@ -131,9 +133,12 @@ impl OperatorState {
         waiting.chain([command]).map(command_len).sum::<usize>() <= MAX_UNCOMMITTED_BYTES
     }
 
-    /// Whether no further instruction can be remembered at this time.
-    pub(crate) fn is_full(&self, at: Nanos) -> bool {
-        self.accepted.len() >= MAX_REMEMBERED && self.accepted.values().all(|(until, _)| *until >= at)
+    /// Whether this request cannot be remembered at this time.
+    pub(crate) fn is_full(&self, at: Nanos, request: &OperatorRequest) -> bool {
+        let is_bulk = matches!(request, OperatorRequest::Command(command) if command.is_bulk());
+        let places = if is_bulk { MAX_REMEMBERED - RESERVED } else { MAX_REMEMBERED };
+        self.accepted.len() >= places
+            && self.accepted.values().filter(|(until, _)| *until >= at).count() >= places
     }
 
     /// Ends the promotion of this node: it has the lead now, or was drained.

@@ -261,9 +261,9 @@ mod tests {
         };
         assert!(raise(1_000, &[]).is_err_and(|why| why.contains("names is 1000 already")));
         assert_eq!(raise(1_000_000, &[(1, None), (2, Some(1 << 30))]), Ok(()));
-        // 92 bytes each.
+        // 96 bytes each.
         let refused = raise(1_000_000, &[(1, Some(1 << 30)), (2, Some(150 << 20)), (2, Some(150 << 20))]);
-        assert!(refused.is_err_and(|why| why.contains("175 MiB more at 10.0.0.2, where 150 MiB are free")));
+        assert!(refused.is_err_and(|why| why.contains("182 MiB more at 10.0.0.2, where 150 MiB are free")));
     }
 
     #[test]

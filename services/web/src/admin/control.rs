@@ -17,8 +17,8 @@ const REPEAT_INTERVAL: Nanos = Nanos::from_millis(100);
 const STATUS_INTERVAL: Nanos = Nanos::from_millis(500);
 /// Instructions that wait for the thread.
 const MAX_WAITING: usize = 1_024;
-/// So many new customers are sent at a time. The supervisors consider few instructions, and a halt must be among them.
-const MAX_BULK_SENT: usize = 8;
+/// So many new customers are sent at a time. The supervisors record one instruction after the other, and a halt waits for those before it.
+const MAX_BULK_SENT: usize = 3;
 
 #[derive(Debug)]
 struct Submission {

@@ -18,7 +18,7 @@ use wire::batch::MovementId;
 use wire::customers::Receipt;
 use wire::event::RejectReason;
 use wire::terms::OperatorAction;
-use wire::{Event, EventData, ExtraCommandKind, Nanos};
+use wire::{Event, EventData, Nanos};
 
 /// Supervisors remember some thousand instructions until they expire, so a short time allows many a second.
 const VALID_FOR: Nanos = Nanos(10 * Nanos::SECOND.0);
@@ -183,7 +183,7 @@ impl Admin {
             waiters.retain(|_, waiter| !waiter.is_closed());
             waiters.insert(id, waiter);
         }
-        let is_bulk = command.is_some_and(|command| command.kind == ExtraCommandKind::CreateCustomer as u8);
+        let is_bulk = command.is_some_and(AdminCommand::is_bulk);
         let decided = async {
             let busy = Problem::new(
                 StatusCode::TOO_MANY_REQUESTS,

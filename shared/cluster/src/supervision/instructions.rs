@@ -19,11 +19,19 @@ const MAX_RECEIVED: usize = 64;
 /// Each announcement repeats the answers to at most so many.
 const MAX_ANSWERED: usize = 16;
 
+/// An instruction with the times of its first and last arrival.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Received {
+    instruction: Instruction,
+    first: Nanos,
+    last: Nanos,
+}
+
 /// The instructions that are being considered.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct PendingInstructions {
-    /// The instructions by their ids, with the time of their last arrival.
-    received: BTreeMap<u64, (Instruction, Nanos)>,
+    /// The instructions by their ids.
+    received: BTreeMap<u64, Received>,
     /// The number of the last committed command of operators.
     committed: u64,
     /// What to add to this supervisor's clock for the time on which a majority of the hosts agrees.
@@ -47,16 +55,16 @@ impl Supervisor {
                 let failover = self.timeouts.failover.0;
                 self.instructions
                     .received
-                    .retain(|_, (_, at)| now.since(*at) < Nanos(failover * REQUEST_VALIDITY));
+                    .retain(|_, received| now.since(received.last) < Nanos(failover * REQUEST_VALIDITY));
                 // Those that are recorded are kept only for their answer, and a repetition gets that again.
                 if self.instructions.received.len() >= MAX_ANSWERED {
                     let operators = self.control.operators();
                     self.instructions.received.retain(|id, _| operators.accepted(*id).is_none());
                 }
-                if self.instructions.received.len() < MAX_RECEIVED
-                    || self.instructions.received.contains_key(&instruction.id)
-                {
-                    self.instructions.received.insert(instruction.id, (instruction, now));
+                let first = self.instructions.received.get(&instruction.id).map(|received| received.first);
+                if first.is_some() || self.instructions.received.len() < MAX_RECEIVED {
+                    let received = Received { instruction, first: first.unwrap_or(now), last: now };
+                    self.instructions.received.insert(received.instruction.id, received);
                     // The operator's console waits for the response.
                     self.announce_at = now;
                 }
@@ -89,13 +97,17 @@ impl Supervisor {
         self.instructions.committed = number;
     }
 
-    /// The instructions that are not recorded yet.
+    /// The instructions that are not recorded yet, the oldest first: in the order of their random ids, one with a high id could expire
+    /// while others keep arriving.
     fn open_instructions(&self, now: Nanos) -> impl Iterator<Item = &Instruction> {
         let fresh = Nanos(self.timeouts.failover.0 * REQUEST_VALIDITY);
-        let received = self.instructions.received.values().filter(move |(_, at)| now.since(*at) < fresh);
-        received
-            .map(|(instruction, _)| instruction)
-            .filter(|instruction| self.control.operators().accepted(instruction.id).is_none())
+        let is_open = |received: &&Received| {
+            now.since(received.last) < fresh
+                && self.control.operators().accepted(received.instruction.id).is_none()
+        };
+        let mut open: Vec<_> = self.instructions.received.values().filter(is_open).collect();
+        open.sort_by_key(|received| received.first);
+        open.into_iter().map(|received| &received.instruction)
     }
 
     /// Accepts the next instruction that is possible.
@@ -133,7 +145,7 @@ impl Supervisor {
                 Some(InstructionRefusal::Expired)
             }
             _ if self.instructions.followed.contains(&instruction.id) => Some(InstructionRefusal::Expired),
-            _ if self.control.operators().is_full(self.record_time(now)) => {
+            _ if self.control.operators().is_full(self.record_time(now), &instruction.request) => {
                 Some(InstructionRefusal::TooManyPending)
             }
             OperatorRequest::Command(command) => {

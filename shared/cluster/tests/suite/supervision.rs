@@ -942,6 +942,37 @@ fn instructions_that_are_answered_do_not_keep_new_ones_out_and_are_followed_once
 }
 
 #[test]
+fn instructions_are_accepted_in_the_order_of_their_first_arrival() {
+    let mut bench = Bench::running();
+    for id in [9, 3, 9, 1] {
+        bench.now += 1;
+        bench.instruct(id, OperatorRequest::Command(end_day()));
+    }
+    bench.pass(10);
+    let numbers = [9, 3, 1].map(|id| bench.supervisor.control().operators().accepted(id).flatten());
+    assert_eq!(numbers, [Some(1), Some(2), Some(3)]);
+}
+
+#[test]
+fn new_customers_leave_room_for_other_instructions() {
+    let mut bench = Bench::running();
+    let (by, why) = (OperatorName::new(b"anna").unwrap(), ReasonText::new(b"a test").unwrap());
+    let customer = AdminCommand { kind: wire::ExtraCommandKind::CreateCustomer as u8, body: Vec::new() };
+    let mut is_accepted = |id: u64, command: AdminCommand| {
+        let (until, request) = (Nanos::SECOND, OperatorRequest::Command(command));
+        let instruction = Instruction { cluster: 1, id, until, by, why, request };
+        bench.supervisor.handle_instruction(Nanos(bench.now), instruction);
+        let recorded = bench.supervisor.control().operators().last_command();
+        bench.leading.as_mut().unwrap().1.operator_commands = recorded;
+        bench.pass(10);
+        bench.supervisor.control().operators().accepted(id).is_some()
+    };
+    let customers = (1..10_000).take_while(|id| is_accepted(*id, customer.clone())).count();
+    assert!((3_000..4_096).contains(&customers), "{customers}");
+    assert!(is_accepted(10_000, end_day()));
+}
+
+#[test]
 fn a_promoted_or_drained_sequencer_changes_the_leader_only_if_another_one_is_present() {
     let mut bench = Bench::running();
     bench.grants();

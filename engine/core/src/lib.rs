@@ -3,13 +3,14 @@
 //! [`Replica`] executes the frames of the log one after the other with its [`StateMachine`], here the [`Exchange`]. It keeps the running
 //! digest, and the events of the last frame until the driver has published them:
 //!
-//! 1. `replica.apply(&frame)?`: after an error, this engine must not go on (see [`Divergence`]).
-//! 2. `for event in replica.events_mut()`: set the publishing engine (`wire::event::set_publisher`) and publish it.
+//! 1. `replica.apply(&frame)?`: after an error, this engine must stop (see [`Divergence`]).
+//! 2. [`Replica::finish_events`] sets the publishing engine in each event, and passes it on to be published.
 //! 3. Now and then: compare `replica.marks()` with those of the other engines at equal positions.
 //!
 //! The way of a new order: `exchange` (dispatch), `new_order` (acceptance), `checks`, `settlement` (funds), `matching`, `orders` (the resting
-//! order), `sessions` (reports). Duplicate ClOrdIDs are recognised in `cl_ord_ids` and `forgetting`. Transfers of money are in `ledger`
-//! (docs/LEDGER.md). Requests that one session sends for another, or for an API key, are admitted in `keys`.
+//! order), `sessions` (reports). Plain limit orders take the short path in `plain`, with the same result. Duplicate ClOrdIDs are
+//! recognised in `cl_ord_ids` and `forgetting`. Transfers of money are in `ledger` (docs/LEDGER.md). Requests that one session sends for
+//! another, or for an API key, are admitted in `keys`.
 //!
 //! The crate `engine` makes a node of the cluster from all this, and keeps its snapshots.
 //!

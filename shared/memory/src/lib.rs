@@ -56,12 +56,17 @@ pub fn with_huge_pages<T>(buffer: Vec<T>) -> Vec<T> {
     buffer
 }
 
+/// Marks a branch as rare. `std::hint::cold_path` needs Rust 1.95.
+#[cold]
+#[inline]
+pub fn cold_path() {}
+
 /// Appends an element that is made in its place. [`Vec::push`] makes it first, keeps it on the stack while the vector may grow, and copies it.
 #[inline(always)]
 pub fn push_with<T>(vector: &mut Vec<T>, element: impl FnOnce() -> T) {
     let len = vector.len();
     if len == vector.capacity() {
-        std::hint::cold_path();
+        cold_path();
         vector.reserve(1);
     }
     // SAFETY: there is room for another element, which is initialized before it counts.

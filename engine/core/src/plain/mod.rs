@@ -28,7 +28,7 @@ use wire::{AccountId, Command, ParticipantId, Price, Qty};
 macro_rules! require {
     ($condition:expr) => {
         if !$condition {
-            std::hint::cold_path();
+            memory::cold_path();
             return None;
         }
     };

@@ -161,6 +161,10 @@ impl FixClient {
             };
             let was_up = self.is_up.send_replace(false);
             let ConnectionEnd::Lost(why) = end else { return };
+            // The change to the binary protocol waits for this client to end, and a trusted session can no longer log on by FIX.
+            if self.requests.is_closed() {
+                return;
+            }
             failed_attempts = if was_up { 0 } else { failed_attempts + 1 };
             if failed_attempts % LOG_EVERY_FAILURES == 0 {
                 tracing::warn!(session = %self.config.comp_id, %gateway, %why, "not logged on; retrying with one gateway after another");

@@ -174,11 +174,11 @@ fn restored_clusters_stop_their_transfers_until_one_command_has_repaired_them() 
     paris.open(&token_of(1), receiver);
     london.pay("for the long names", [TREASURY, payer], 3, None);
     let answer = london.pay(id, [payer, receiver], 3, Some(&paris));
+    assert_eq!((&answer["Transaction_id"], &answer["balances"][0]["account"]), (&json!(id), &json!(payer)));
     london.wait_until_carried();
-    for sent in [answer, london.get(&format!("/transfers/{id}"))] {
-        let strings = ["transaction_id", "from_account", "to_account"].map(|field| sent[field].as_str());
-        assert_eq!(strings, [id, payer, receiver].map(Some), "{sent}");
-    }
+    let sent = london.get(&format!("/transfers/{id}"));
+    let strings = ["transaction_id", "from_account", "to_account"].map(|field| sent[field].as_str());
+    assert_eq!(strings, [id, payer, receiver].map(Some), "{sent}");
     let history = paris.get("/accounts/Familie%20M%C3%BCller-L%C3%BCdenscheidt%20%26%20S%C3%B6hne/history");
     assert_eq!(history["postings"][0]["account"], receiver, "{history}");
     assert_eq!(history["postings"][0]["amount"].as_str().unwrap().parse(), Ok(3.0), "{history}");

@@ -172,6 +172,7 @@ impl ExchangeState {
         self.wallet.custodians.save(to);
         self.wallet.long_names.save(to);
         self.has_any_ids.save(to);
+        self.own_tokens.iter().map(|(token, (session, _))| (token.0, *session)).collect::<Vec<_>>().save(to);
     }
 
     /// The part that checkpoints with short postings have too.
@@ -193,6 +194,14 @@ impl ExchangeState {
         self.updates_after.save(to);
         self.calls.0.save(to);
         self.market_buys.0.save(to);
+    }
+
+    /// Whether each token of this node's file was among `saved`, or has not been used elsewhere.
+    fn has_past_of_own_tokens(&self, saved: &[([u8; 32], SessionId)]) -> bool {
+        let saved: BTreeSet<_> = saved.iter().collect();
+        self.own_tokens.iter().all(|(token, &(session, _))| {
+            saved.contains(&(token.0, session)) || self.keyring.logons_with(*token).all(|other| other == session)
+        })
     }
 
     /// Reads the state into one that has applied no event.
@@ -239,6 +248,8 @@ impl ExchangeState {
             (self.ledger.markets, self.ledger.by_owner) = from.read()?;
             (self.ledger.house, self.directory) = from.read()?;
             (self.wallet.custodians, self.wallet.long_names, self.has_any_ids) = from.read()?;
+            let has_all = self.has_past_of_own_tokens(&from.read::<Vec<_>>()?);
+            ensure!(has_all, "it does not have what a new API key did at other web nodes");
         }
         ensure!(self.serves_customers || !needs_customers, "it does not have the past of all API keys");
         from.finish()?;

@@ -58,10 +58,14 @@ impl Keyring {
     /// The sessions with the same token as this one, in the order in which they have first shown it. Without a token: only this one.
     pub(crate) fn sharing(&self, session: SessionId) -> impl Iterator<Item = SessionId> + Clone {
         let token = self.logon_token(session);
-        let range =
-            |token| (token, Outbound(0), SessionId(0))..=(token, Outbound(u64::MAX), SessionId(u32::MAX));
-        let all = token.into_iter().flat_map(move |token| self.by_logon.range(range(token)));
-        all.map(|(.., session)| *session).chain(token.is_none().then_some(session))
+        let all = token.into_iter().flat_map(move |token| self.logons_with(token));
+        all.chain(token.is_none().then_some(session))
+    }
+
+    /// The sessions that log on with this token, in the order in which they have first shown it.
+    pub(crate) fn logons_with(&self, token: TokenHash) -> impl Iterator<Item = SessionId> + Clone {
+        let range = (token, Outbound(0), SessionId(0))..=(token, Outbound(u64::MAX), SessionId(u32::MAX));
+        self.by_logon.range(range).map(|(.., session)| *session)
     }
 }
 

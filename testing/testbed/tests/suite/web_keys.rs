@@ -110,6 +110,11 @@ fn a_web_node_that_gets_a_key_later_has_its_earlier_orders() {
     let (body, configuration) = (buy("10.00", "5").to_string(), cluster.cluster.configuration().clone());
     let first = client(&cluster, 1, &token_of(1)).request("POST", "/v1/order", Some("early"), &body);
     assert_eq!(first.status, 201, "{first:?}");
+    // The other node's last checkpoint is to include the order, which is not yet one of its own keys'.
+    let other = client(&cluster, 2, &token_of(4));
+    let later_order = place(&other, &buy("9.00", "1"));
+    wait_for_orders(&cluster, &other, &[&later_order]);
+    assert_eq!(other.request("DELETE", "/v1/order", None, "").status, 200);
 
     cluster.cluster.stop().unwrap();
     write_keys(cluster.directory.path(), 2, &token_of(1));
@@ -118,8 +123,7 @@ fn a_web_node_that_gets_a_key_later_has_its_earlier_orders() {
     let [_, later] = clients(&cluster, &token_of(1));
     wait_for_orders(&cluster, &later, &[&first.body]);
     let again = later.request("POST", "/v1/order", Some("early"), &body);
-    // The node does not know the key's earlier request, but the exchange does not execute it twice.
-    assert_eq!(code(&again), (422, "idempotencyKeyReused"));
+    assert_eq!((again.status, &again.body["id"]), (200, &first.body["id"]), "{again:?}");
     wait_for_orders(&cluster, &later, &[&first.body]);
     cluster.stop();
 }

@@ -200,7 +200,8 @@ impl ExchangeState {
     fn has_past_of_own_tokens(&self, saved: &[([u8; 32], SessionId)]) -> bool {
         let saved: BTreeSet<_> = saved.iter().collect();
         self.own_tokens.iter().all(|(token, &(session, _))| {
-            saved.contains(&(token.0, session)) || self.keyring.logons_with(*token).all(|other| other == session)
+            saved.contains(&(token.0, session))
+                || self.keyring.logons_with(*token).all(|other| other == session)
         })
     }
 

@@ -19,6 +19,7 @@
 //! | `log` | [`RaftLog`], the interface for the duty cycle |
 //! | `runtime` | the thread: starts openraft, and delivers applied records in order |
 //! | `leadership` | the current leader and lease, published by openraft's metrics |
+//! | `membership` | begins a new log, and adds configured supervisors to its voters |
 //! | `types` | openraft's types for this log: a record is opaque bytes |
 //! | `disk` | the redb file: identity, tables, detection of damage |
 //! | `store` | openraft's log and vote in that file |
@@ -46,6 +47,7 @@ mod connection;
 mod disk;
 mod leadership;
 mod log;
+mod membership;
 mod runtime;
 mod server;
 mod state_machine;

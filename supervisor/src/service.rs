@@ -81,7 +81,7 @@ impl SupervisorService {
                     (
                         peer.id,
                         if peer.id == node.id {
-                            peer.address.into()
+                            configuration.listen_address(peer, peer.address)
                         } else {
                             configuration.route(peer, peer.address)
                         },

@@ -33,7 +33,7 @@ struct Peer {
 pub(super) struct Peers {
     cluster: u64,
     pub(super) key: Option<Key>,
-    node: u64,
+    pub(super) node: u64,
     pause: Duration,
     by_id: BTreeMap<u64, Peer>,
 }
@@ -44,6 +44,11 @@ impl Peers {
         let peer = |address: &SocketAddr| Peer { address: *address, reachable: AtomicBool::new(true) };
         let by_id = peers.iter().map(|(id, address)| (u64::from(id.0), peer(address))).collect();
         Self { cluster: *cluster, key: *key, node: u64::from(node.0), pause: timing.heartbeat, by_id }
+    }
+
+    /// All configured supervisors, this one included.
+    pub(super) fn ids(&self) -> impl Iterator<Item = u64> {
+        self.by_id.keys().copied()
     }
 
     /// Checks the hello of another supervisor.
@@ -88,7 +93,7 @@ impl RaftNetworkFactory<Types> for Clients {
     type Network = Client;
 
     async fn new_client(&mut self, target: u64, _: &EmptyNode) -> Client {
-        Client { peers: Arc::clone(&self.0), target, connection: None, refused_until: None }
+        Client::new(Arc::clone(&self.0), target)
     }
 }
 
@@ -105,6 +110,15 @@ pub(super) struct Client {
 type Failed<E> = RPCError<u64, EmptyNode, RaftError<u64, E>>;
 
 impl Client {
+    pub(super) const fn new(peers: Arc<Peers>, target: u64) -> Self {
+        Self { peers, target, connection: None, refused_until: None }
+    }
+
+    /// Whether the supervisor answers within the limit that it has no log.
+    pub(super) async fn is_empty(&mut self, limit: Duration) -> bool {
+        matches!(self.call(&Request::IsEmpty, limit).await, Ok(Reply::IsEmpty(true)))
+    }
+
     async fn call(&mut self, request: &Request, limit: Duration) -> Result<Reply, CallError> {
         let result = match timeout(limit, self.exchange(request)).await {
             Ok(result) => result,

@@ -40,8 +40,8 @@ pub struct RaftLogConfig {
     pub key: Option<Key>,
     /// The id of this supervisor.
     pub node: NodeId,
-    /// All supervisors including this one, with their listening addresses. They are the voters of a new
-    /// store.
+    /// All supervisors including this one, with their listening addresses. Those that do not vote yet are added to
+    /// the voters.
     pub peers: BTreeMap<NodeId, SocketAddr>,
     /// The directory of the store. It is created if it is missing.
     pub directory: PathBuf,

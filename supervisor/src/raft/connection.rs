@@ -63,6 +63,8 @@ pub(super) enum Request {
     Append(AppendEntriesRequest<Types>),
     Vote(VoteRequest<u64>),
     Install(InstallSnapshotRequest<Types>),
+    /// Whether the supervisor has no log. One of an earlier release closes the connection.
+    IsEmpty,
 }
 
 /// The response to a request. `ConfigurationConflict` responds to the hello and closes the connection.
@@ -72,6 +74,7 @@ pub(super) enum Reply {
     Vote(Result<VoteResponse<u64>, RaftError<u64>>),
     Install(Result<InstallSnapshotResponse<u64>, RaftError<u64, InstallSnapshotError>>),
     Refused(Refusal),
+    IsEmpty(bool),
 }
 
 /// One end of a connection. It must be dropped after an error and after an interrupted read or write.

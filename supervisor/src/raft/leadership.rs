@@ -27,6 +27,7 @@ pub(super) struct LeadershipView {
     appended_at: AtomicU64,
     /// Set by the duty cycle: other supervisors are to be candidates first.
     defers_candidacy: AtomicBool,
+    is_voter: AtomicBool,
     failed: AtomicBool,
     failure: Mutex<Option<String>>,
 }
@@ -42,6 +43,7 @@ impl LeadershipView {
             delivered: AtomicU64::new(0),
             appended_at: AtomicU64::new(0),
             defers_candidacy: AtomicBool::new(false),
+            is_voter: AtomicBool::new(false),
             failed: AtomicBool::new(false),
             failure: Mutex::new(None),
         }
@@ -63,6 +65,10 @@ impl LeadershipView {
         lease > self.clock.now().0
             && self.delivered.load(Ordering::Acquire) >= self.barrier.load(Ordering::Acquire)
             && !self.failed.load(Ordering::Acquire)
+    }
+
+    pub(super) fn is_voter(&self) -> bool {
+        self.is_voter.load(Ordering::Acquire)
     }
 
     pub(super) fn failure(&self) -> Option<String> {
@@ -143,6 +149,9 @@ pub(super) async fn update_view(raft: Raft, view: Arc<LeadershipView>, lease: Du
                 }
                 _ => 0,
             };
+            let voters = metrics.membership_config.membership().get_joint_config();
+            let is_voter = matches!(&voters[..], [only] if only.contains(&metrics.id));
+            view.is_voter.store(is_voter, Ordering::Release);
             view.term.store(metrics.current_term, Ordering::Release);
             view.leader.store(metrics.current_leader.unwrap_or(0), Ordering::Release);
             view.lease_until.store(until, Ordering::Release);

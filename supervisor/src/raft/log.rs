@@ -140,6 +140,12 @@ impl<R> RaftLog<R> {
         self.view.defer_candidacy(defers);
     }
 
+    /// Whether this supervisor votes, and no change of the voters is under way.
+    #[must_use]
+    pub fn is_voter(&self) -> bool {
+        self.view.is_voter()
+    }
+
     /// The last known leader; it may have failed.
     #[must_use]
     pub fn leader(&self) -> Option<NodeId> {
@@ -210,7 +216,7 @@ impl cluster::ControlLog for RaftLog<cluster::ControlRecord> {
     }
 
     fn knows_leader(&self) -> bool {
-        // A leader without contact to a majority does not count.
-        self.leader().is_some_and(|leader| leader != self.node || self.is_leader())
+        // A leader without contact to a majority does not count. A new supervisor is not ready before it votes.
+        self.is_voter() && self.leader().is_some_and(|leader| leader != self.node || self.is_leader())
     }
 }

@@ -6,15 +6,13 @@ use super::config::{RaftLogConfig, RaftLogError};
 use super::disk::{APPLIED, Disk, DiskError, META, from_row, meta};
 use super::leadership::{self, LeadershipView};
 use super::log::{Applied, Wake};
+use super::membership;
 use super::server::Server;
 use super::state_machine::StateMachine;
 use super::store::LogStore;
 use super::types::{LogId, Payload, Raft};
 use cluster::control::decode;
-use openraft::EmptyNode;
-use openraft::error::{InitializeError, RaftError};
 use serde::de::DeserializeOwned;
-use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, mpsc as std_mpsc};
 use std::time::Duration;
@@ -72,8 +70,6 @@ async fn run_raft<R: DeserializeOwned + Send + 'static>(opened: OpenedLog, ports
     let lease = config.timing.election_min;
     let peers = Arc::new(Peers::new(&config));
     let (applied_changed, more_applied) = watch::channel(());
-    let members: BTreeMap<u64, EmptyNode> =
-        config.peers.keys().map(|node| (u64::from(node.0), EmptyNode::new())).collect();
     let start = async {
         let listener = tokio::net::TcpListener::from_std(listener).map_err(|error| error.to_string())?;
         let store = LogStore::new(disk.clone());
@@ -81,17 +77,14 @@ async fn run_raft<R: DeserializeOwned + Send + 'static>(opened: OpenedLog, ports
         let clients = Clients(Arc::clone(&peers));
         let id = u64::from(config.node.0);
         let raft = Raft::new(id, Arc::new(raft_config), clients, store, machine).await;
-        let raft = raft.map_err(|error| error.to_string())?;
-        match raft.initialize(members).await {
-            // Every start tries this, and it only has an effect on a new store.
-            Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok((listener, raft)),
-            Err(error) => Err(error.to_string()),
-        }
+        Ok::<_, String>((listener, raft.map_err(|error| error.to_string())?))
     };
     let (listener, raft) = match start.await {
         Ok(running) => running,
         Err(reason) => return drop(started.send(Err(RaftLogError::Stopped(reason)))),
     };
+    tokio::spawn(membership::found(raft.clone(), Arc::clone(&peers), config.timing));
+    tokio::spawn(membership::add_configured(raft.clone(), Arc::clone(&peers), config.timing));
     let server = Arc::new(Server { peers, raft: raft.clone(), view: Arc::clone(&view), refused });
     tokio::spawn(server.run(listener));
     tokio::spawn(leadership::update_view(raft.clone(), Arc::clone(&view), lease, Arc::clone(&wake)));
@@ -103,7 +96,7 @@ async fn run_raft<R: DeserializeOwned + Send + 'static>(opened: OpenedLog, ports
             // Also ready when the `RaftLog` was dropped.
             _ = &mut stop => break,
             proposal = proposals.recv() => match proposal {
-                // `update_view` handles failures.
+                // A successful proposal appears among the applied records, and `update_view` handles failures.
                 Some(payload) => drop(raft.client_write_ff(payload).await),
                 None => break,
             },

@@ -98,6 +98,7 @@ impl Server {
                 self.view.handle_append();
                 Reply::Append(self.raft.append_entries(request).await)
             }
+            Request::IsEmpty => Reply::IsEmpty(super::membership::is_empty(&self.raft).await),
             Request::Vote(request) => Reply::Vote(self.raft.vote(request).await),
             Request::Install(request) => Reply::Install(match beyond_limit(&request) {
                 Some(error) => Err(RaftError::APIError(error)),

@@ -1,7 +1,5 @@
 //! openraft's types for the control log.
 
-use openraft::raft::ClientWriteResult;
-use openraft::raft::responder::Responder;
 use openraft::{EmptyNode, TokioRuntime};
 use serde::{Deserialize, Serialize};
 use std::io::Cursor;
@@ -19,22 +17,8 @@ openraft::declare_raft_types!(
         Node = EmptyNode,
         Entry = openraft::Entry<Types>,
         SnapshotData = Cursor<Vec<u8>>,
-        Responder = DiscardedResult,
         AsyncRuntime = TokioRuntime,
 );
-
-/// Proposals get no response: a successful one appears among the applied records.
-pub(super) struct DiscardedResult;
-
-impl Responder<Types> for DiscardedResult {
-    type Receiver = ();
-
-    fn from_app_data(payload: Payload) -> (Payload, Self, ()) {
-        (payload, Self, ())
-    }
-
-    fn send(self, _: ClientWriteResult<Types>) {}
-}
 
 pub(super) type Raft = openraft::Raft<Types>;
 pub(super) type Entry = openraft::Entry<Types>;

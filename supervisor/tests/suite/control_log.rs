@@ -245,12 +245,16 @@ fn supervisors_without_a_key_replicate_records() {
 fn a_supervisor_without_the_right_key_is_refused_and_the_others_go_on() {
     for key in [None, Some(Key::new([8; 32]))] {
         let mut cluster = Cluster::new(3);
+        cluster.start_all();
+        cluster.commit("founded by three");
+        cluster.stop_all();
+        std::fs::remove_file(cluster.members[2].file()).unwrap();
         cluster.members[2].config.key = key;
         cluster.start_all();
         cluster.until("the others have a leader, and refusals happen on both sides", |members| {
             assert!(!members[2].log().is_leader(), "{key:?}");
             members.iter().any(|member| member.log().is_leader())
-                && members.iter().all(|member| member.log().refused_connections() > 2)
+                && [0, 2].iter().all(|at| members[*at].log().refused_connections() > 2)
         });
         assert!(cluster.members[2].seen.is_empty(), "{key:?}");
         cluster.members[2].stop();

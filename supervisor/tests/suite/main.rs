@@ -3,5 +3,6 @@
 #![allow(clippy::unwrap_used, reason = "a test that panics has failed")]
 
 mod control_log;
+mod membership;
 mod store;
 mod support;

@@ -1,0 +1,77 @@
+//! Which supervisors vote: those that have founded the log, and those that the configuration has added since.
+
+use super::client::{Client, Peers};
+use super::config::Timing;
+use super::types::Raft;
+use openraft::{ChangeMembers, EmptyNode, RaftMetrics, ServerState};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// A new supervisor has caught up if it lacks at most so many entries.
+const MAX_LAG: u64 = 100;
+
+/// Whether this supervisor has no entry of any log.
+pub(super) async fn is_empty(raft: &Raft) -> bool {
+    let last = raft.with_raft_state(|state| state.membership_state.effective().log_id().is_none());
+    last.await.unwrap_or(false)
+}
+
+/// Begins a new log if all configured supervisors say that they have none. A majority is not enough: those that are added to a running
+/// cluster can be one, and would begin a second log.
+pub(super) async fn found(raft: Raft, peers: Arc<Peers>, timing: Timing) {
+    let others = peers.ids().filter(|id| *id != peers.node);
+    let mut others: Vec<_> = others.map(|id| Client::new(Arc::clone(&peers), id)).collect();
+    let mut has_logged = false;
+    while is_empty(&raft).await {
+        let mut all_are_empty = true;
+        for other in &mut others {
+            all_are_empty = all_are_empty && other.is_empty(timing.election_min).await;
+        }
+        if all_are_empty {
+            // It is refused if this supervisor has voted meanwhile: then another one has begun the log.
+            let _ = raft.initialize(peers.ids().collect::<BTreeSet<_>>()).await;
+        } else if !std::mem::replace(&mut has_logged, true) {
+            tracing::info!(
+                "this supervisor has no log yet: it gets that of the others, or begins one when all of them run without one"
+            );
+        }
+        tokio::time::sleep(timing.heartbeat).await;
+    }
+}
+
+/// While this supervisor leads, it sends the log to configured supervisors that do not vote, and makes them voters once all of them
+/// have caught up. It removes none, since its configuration may be the older one.
+pub(super) async fn add_configured(raft: Raft, peers: Arc<Peers>, timing: Timing) {
+    loop {
+        tokio::time::sleep(timing.election_min).await;
+        let metrics = raft.metrics().borrow().clone();
+        if metrics.state == ServerState::Leader
+            && let Err(error) = add_step(&raft, &peers, &metrics).await
+        {
+            tracing::info!(%error, "the voters were not changed; the leader tries again");
+        }
+    }
+}
+
+async fn add_step(raft: &Raft, peers: &Peers, metrics: &RaftMetrics<u64, EmptyNode>) -> anyhow::Result<()> {
+    let membership = metrics.membership_config.membership();
+    if membership.get_joint_config().len() > 1 {
+        // An earlier leader has ended between the two steps of a change.
+        raft.change_membership(ChangeMembers::AddVoterIds(BTreeSet::new()), true).await?;
+        return Ok(());
+    }
+    let new: BTreeSet<_> =
+        peers.ids().filter(|id| !membership.voter_ids().any(|voter| voter == *id)).collect();
+    for &id in new.iter().filter(|id| membership.get_node(id).is_none()) {
+        raft.add_learner(id, EmptyNode::new(), false).await?;
+    }
+    let has_caught_up = |id: &u64| {
+        let matched = metrics.replication.as_ref().and_then(|all| *all.get(id)?);
+        matched.is_some_and(|matched| Some(matched.index + MAX_LAG) >= metrics.last_log_index)
+    };
+    if !new.is_empty() && new.iter().all(has_caught_up) {
+        raft.change_membership(ChangeMembers::AddVoterIds(new.clone()), true).await?;
+        tracing::warn!(supervisors = ?new, "these supervisors have caught up, and vote from now on");
+    }
+    Ok(())
+}

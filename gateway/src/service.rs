@@ -68,11 +68,11 @@ impl GatewayService {
         };
         let mut clients = ClientConnections::open(limits)?;
         if let Some(address) = node.listeners.fix {
-            clients.listen(address, None)?;
+            clients.listen(configuration.listen_address(node, address), None)?;
             tracing::info!(%address, "listening for FIX clients");
         }
         if let (Some(address), Some(files)) = (node.listeners.fix_tls, &fix.tls) {
-            clients.listen(address, Some(TlsIdentity::watch(files)?))?;
+            clients.listen(configuration.listen_address(node, address), Some(TlsIdentity::watch(files)?))?;
             tracing::info!(%address, "listening for FIX clients under TLS");
         }
         let commit_gate = std::env::var_os(UNSAFE_NO_COMMIT_GATE).is_none_or(|value| value != "1");

@@ -15,7 +15,18 @@ const GROUPS: [(&str, &[&str]); 6] = [
     ("Get started", &["up", "init", "demo", "order", "transfer"]),
     (
         "Run",
-        &["node", "payments", "coordinate", "relay", "promote", "drain", "return", "credential", "operator"],
+        &[
+            "node",
+            "add-hosts",
+            "payments",
+            "coordinate",
+            "relay",
+            "promote",
+            "drain",
+            "return",
+            "credential",
+            "operator",
+        ],
     ),
     (
         "Operate the market",
@@ -53,6 +64,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
         "Inspect",
         &[
             "status",
+            "health",
             "events",
             "check",
             "calendar",

@@ -7,10 +7,12 @@ use anyhow::Context;
 use cluster::Role;
 use node::configuration::ProcessEntry;
 use node::health::Health;
+use node::metrics::ProcessProbe;
 use node::shared_thread::{EndedService, ServiceFailure, SharedService, SharedThread};
 use node::{Clock, Configuration, Metrics, NodeEntry, Service, Shutdown, Started, health, local_transport};
 use std::collections::BTreeMap;
 use std::io::{BufRead, Write};
+use std::net::SocketAddr;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
@@ -48,8 +50,11 @@ pub(crate) struct HostArgs {
     #[arg(long, value_name = "FILE", default_value = "cluster.toml")]
     config: PathBuf,
     /// The name of the node, or of the process whose nodes are to run.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", env = "LOCKSTEP_NODE")]
     node: String,
+    /// Answer /healthz and /readyz for all its nodes at this address, as in 0.0.0.0:9464.
+    #[arg(long, value_name = "ADDRESS", env = "LOCKSTEP_HEALTH")]
+    health: Option<SocketAddr>,
     /// Stop when the process that started this one ends, however it ends.
     #[arg(long, hide = true)]
     with_parent: bool,
@@ -57,6 +62,16 @@ pub(crate) struct HostArgs {
     /// instead of starting it again.
     #[arg(long, hide = true)]
     commands: bool,
+}
+
+impl HostArgs {
+    fn probe<'a>(&self, nodes: impl IntoIterator<Item = &'a str>) -> anyhow::Result<ProcessProbe> {
+        let probe = ProcessProbe::new(nodes);
+        if let Some(address) = self.health {
+            probe.serve(address).with_context(|| format!("cannot answer at {address} (--health)"))?;
+        }
+        Ok(probe)
+    }
 }
 
 /// Runs the node or the process.
@@ -67,7 +82,8 @@ pub(crate) fn run(arguments: &HostArgs) -> anyhow::Result<()> {
             node::args::end_with_parent()?;
         }
         health::this_process().set_node(&process.name);
-        return HostProcess::start(configuration, &process, arguments.commands)?.run();
+        let probe = arguments.probe(process.nodes())?;
+        return HostProcess::start(configuration, &process, probe, arguments.commands)?.run();
     }
     let role = configuration.node(&arguments.node)?.role;
     let node = node::NodeArgs {
@@ -75,7 +91,9 @@ pub(crate) fn run(arguments: &HostArgs) -> anyhow::Result<()> {
         node: arguments.node.clone(),
         with_parent: arguments.with_parent,
     };
-    run_role(&node::start(&node, role)?)
+    let (probe, started) = (arguments.probe([&*node.node])?, node::start(&node, role)?);
+    probe.watch(&started);
+    run_role(&started)
 }
 
 /// Runs a node in this thread until it is asked to stop.
@@ -214,10 +232,16 @@ struct HostProcess {
     /// Standard input decides what is started again.
     commands: bool,
     failed_to_stop: bool,
+    probe: ProcessProbe,
 }
 
 impl HostProcess {
-    fn start(configuration: Configuration, process: &ProcessEntry, commands: bool) -> anyhow::Result<Self> {
+    fn start(
+        configuration: Configuration,
+        process: &ProcessEntry,
+        probe: ProcessProbe,
+        commands: bool,
+    ) -> anyhow::Result<Self> {
         local_transport::enable(&configuration, |node| process.hosts(&node.name));
         let shutdown = node::args::become_service()?;
         let hosted: Vec<_> = configuration.nodes.iter().filter(|node| process.hosts(&node.name)).collect();
@@ -232,6 +256,7 @@ impl HostProcess {
             sender,
             commands,
             failed_to_stop: false,
+            probe,
             configuration,
         };
         for (thread, names) in process.threads.iter().enumerate() {
@@ -320,6 +345,7 @@ impl HostProcess {
             running,
             thread: self.threads[node.thread].clone(),
             events: self.sender.clone(),
+            probe: self.probe.clone(),
         };
         std::thread::Builder::new()
             .name(name.to_owned())
@@ -468,6 +494,7 @@ struct Opening {
     running: Running,
     thread: SharedThread,
     events: Sender<Event>,
+    probe: ProcessProbe,
 }
 
 impl Opening {
@@ -485,10 +512,11 @@ impl Opening {
 
     /// Gives the node to its shared thread, and returns `None`; or runs it to its end.
     fn open(self) -> anyhow::Result<Option<()>> {
-        let Self { configuration, entry, clock, health, running, thread, .. } = self;
+        let Self { configuration, entry, clock, health, running, thread, probe, .. } = self;
         let Running { shutdown, abort, metrics } = running;
         let (node, order) = (entry.name.clone(), cycle_order(entry.role));
         let started = node::args::prepare(configuration, entry, clock, shutdown.clone())?;
+        probe.watch(&started);
         // This thread opens it only once.
         let _ = metrics.set(started.metrics.clone());
         let Some(service) = open_service(&started) else {

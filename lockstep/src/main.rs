@@ -9,8 +9,8 @@ mod host;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use console::status::OutputFormat;
 use console::{
-    configuration, copy_ids, credential, disk, gateway, init, loggers, operator, quarantine, recover, status,
-    up,
+    configuration, copy_ids, credential, disk, gateway, health, init, loggers, operator, quarantine, recover,
+    status, up,
 };
 use launcher::{is_output_closed, stdout};
 use std::net::Ipv4Addr;
@@ -54,6 +54,8 @@ enum Command {
     Crowd(testbed::clients::idle::IdleClientsArgs),
     /// Writes a commented configuration: an exchange or a wallet, for development or for several hosts.
     Init(init::InitArgs),
+    /// Adds hosts to a configuration: one becomes three, or three become five.
+    AddHosts(init::add_hosts::AddHostsArgs),
     /// Runs a cluster on this machine until Ctrl-C. Without a configuration, it writes one for development.
     Up(up::UpArgs),
     /// Runs one node of a cluster, or all nodes of a process, until it is stopped. For service managers.
@@ -89,9 +91,12 @@ enum Command {
     Gateway(gateway::GatewayArgs),
     /// Shows the latency of client orders, stage by stage, as the gateways have measured it since their start.
     Hops(status::HopsArgs),
+    /// Says whether a process is ready, and fails if it is not. For the health check of a container.
+    Health(health::HealthArgs),
     /// Shows the next steps of the trading calendar.
     Calendar(configuration::CalendarArgs),
-    /// Shows where the configuration contradicts the log of the running cluster, and what is new in it.
+    /// Shows where the configuration contradicts the log of the running cluster, and what is new in it. With --network, what the
+    /// network carries.
     Check(configuration::CheckArgs),
     /// After a total outage with lost votes: shows the remaining logs and what may be lost, and continues with them if told to.
     Recover(recover::RecoverArgs),
@@ -142,9 +147,19 @@ enum Command {
 /// The exit status of a program that SIGPIPE has ended: the output was closed.
 const OUTPUT_CLOSED: u8 = 141;
 
+/// Lets a variable name the cluster's configuration for all commands.
+fn with_environment(command: clap::Command) -> clap::Command {
+    let is_configuration = |argument: &clap::Arg| argument.get_default_values().iter().eq(["cluster.toml"]);
+    command
+        .mut_args(
+            |argument| if is_configuration(&argument) { argument.env("LOCKSTEP_CONFIG") } else { argument },
+        )
+        .mut_subcommands(with_environment)
+}
+
 fn main() -> ExitCode {
     node::logs::to_stderr();
-    let mut matches = help::describe(Arguments::command()).get_matches();
+    let mut matches = help::describe(with_environment(Arguments::command())).get_matches();
     let arguments = Arguments::from_arg_matches_mut(&mut matches).unwrap_or_else(|error| error.exit());
     run(arguments.command)
 }
@@ -184,6 +199,8 @@ fn run(command: Command) -> ExitCode {
         Command::Statement(args) => args.run(&mut stdout()),
         Command::Demo(args) => run_demo(&args),
         Command::Init(args) => init::init(&args),
+        Command::AddHosts(args) => init::add_hosts::add_hosts(&args),
+        Command::Health(args) => health::health(&args),
         Command::Up(args) => args.run(),
         Command::Node(args) => host::run(&args),
         Command::Status { config, interface, until: Some(until), patience, json, .. } => {

@@ -41,6 +41,7 @@ make_switch() {
 connect_host() {
     ip netns add "$(namespace "$1")"
     make_link "$1"
+    [[ $TRANSPORT != *unicast ]] || on_host "$1" nft -f "$here/lab.d/no-multicast.nft"
 }
 
 # The host's only interface, and the switch's end of it.

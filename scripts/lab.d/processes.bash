@@ -27,14 +27,35 @@ running() {
     esac
 }
 
+# Where the media driver of a host has its files. `lockstep lab-plan` has a node look for them in its working directory.
+driver_directory() { printf '/dev/shm/%s' "$(namespace "$1")"; }
+
+start_media_drivers() {
+    local driver=${LOCKSTEP_MEDIA_DRIVER:-aeronmd} name settings deadline
+    command -v "$driver" >/dev/null || skip "there is no media driver: see docs/NETWORK.md"
+    mapfile -t settings < <(grep '^AERON_' "$here/../deploy/aeron/driver.env")
+    for name in "${NODES[@]}"; do
+        [[ ${ROLE[$name]} =~ ^(sequencer|engine|logger|gateway)$ ]] || continue
+        setsid ip netns exec "$(namespace "$name")" env "${settings[@]}" AERON_DIR="$(driver_directory "$name")" "$driver" \
+            </dev/null >>"$DIRECTORY/drivers.log" 2>&1 9>&- &
+        deadline=$((SECONDS + START_SECONDS))
+        until [[ -s $(driver_directory "$name")/cnc.dat ]]; do
+            ((SECONDS < deadline)) || fail "the media driver of $name does not start: see $DIRECTORY/drivers.log"
+            sleep 0.05
+        done
+    done
+}
+
 start_node() {
-    local name=$1 role=${ROLE[$1]} log facts
+    local name=$1 role=${ROLE[$1]} log facts within
     local binary=$BINARIES/$role
     [[ -x $binary ]] || fail "there is no $binary: build all binaries first"
     mkdir -p "$DIRECTORY/data/$name"
     log=$DIRECTORY/data/$name/node.log
+    within=$(driver_directory "$name")
+    [[ -d $within ]] || within=.
     # A session of its own: Ctrl-C in the terminal is not for it. The lock is for this command alone.
-    setsid ip netns exec "$(namespace "$name")" "$binary" --config "$DIRECTORY/cluster.toml" --node "$name" \
+    setsid ip netns exec "$(namespace "$name")" env --chdir "$within" "$binary" --config "$DIRECTORY/cluster.toml" --node "$name" \
         </dev/null >>"$log" 2>&1 9>&- &
     facts=$(process_facts "$!")
     printf '%s %s\n' "$!" "${facts#* }" >"$STATE/nodes/$name"
@@ -150,6 +171,7 @@ tear_down() {
     if [[ -s $STATE/hosts && ${#HOSTS[@]} == 0 ]]; then load_state; fi
     stop_processes
     remove_network
+    rm -rf -- "$(driver_directory "")"*
     [[ -z $(namespaces_of_this_lab) ]] || fail "namespaces of lab $LAB are left: ip netns list"
     rm -rf -- "$STATE"
 }

@@ -36,6 +36,7 @@ load_state() {
     [[ -s $STATE/hosts ]] || fail "there is no lab $LAB: \`scripts/lab --lab $LAB up\` makes one"
     DIRECTORY=$(<"$STATE/directory")
     BINARIES=$(<"$STATE/binaries")
+    TRANSPORT=$(sed -n 's/^transport = "\(.*\)"$/\1/p' "$DIRECTORY/cluster.toml" 2>/dev/null || true)
     local name role address
     while IFS=$'\t' read -r name role address; do
         HOSTS+=("$name")
@@ -65,8 +66,7 @@ binaries_or_build() {
     if [[ -n ${LOCKSTEP_BINARIES:-} ]]; then
         binaries=$(realpath -e -- "$LOCKSTEP_BINARIES")
     else
-        (cd "$here/.." && cargo build --release --locked --bins >&2)
-        binaries=$(cd "$here/.." && realpath -e -- "${CARGO_TARGET_DIR:-target}/release")
+        binaries=$(cd "$here/.." && realpath -e -- "$(scripts/build)")
     fi
     [[ -x $binaries/lockstep ]] || fail "there is no $binaries/lockstep: build all binaries first"
     printf '%s\n' "$binaries"

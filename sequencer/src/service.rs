@@ -35,7 +35,9 @@ pub fn open(started: &Started) -> anyhow::Result<Box<dyn Service>> {
         node: SequencerNode::new(settings, ports(started)?),
         quiet: FAREWELL_QUIET.max(Nanos(3 * configuration.timing.repair_retry.0)),
         farewell: None,
-        exit_signal: is_watched.then(|| ExitSignal::open(node.address.into())).flatten(),
+        exit_signal: is_watched
+            .then(|| ExitSignal::open(configuration.listen_address(node, node.address)))
+            .flatten(),
     }))
 }
 

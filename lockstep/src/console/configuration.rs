@@ -10,7 +10,7 @@ use seal::Peer;
 use std::io::Write;
 use std::path::PathBuf;
 use std::time::Duration;
-use wire::{Event, Outbound, prelude};
+use wire::{Event, Nanos, Outbound, prelude};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Alignment of events in the journal.
@@ -22,6 +22,12 @@ pub(crate) struct CheckArgs {
     /// The cluster's configuration.
     #[arg(long, value_name = "FILE", default_value = "cluster.toml")]
     config: PathBuf,
+    /// Check what the network carries instead, and which transport to choose. Run it on all hosts at the same time.
+    #[arg(long)]
+    network: bool,
+    /// Seconds that `--network` waits for the other hosts.
+    #[arg(long, default_value_t = 60, requires = "network")]
+    patience: u64,
 }
 
 /// Compares the configuration with the log, and prints the differences.
@@ -30,6 +36,12 @@ pub(crate) struct CheckArgs {
 /// An entry contradicts the log.
 pub(crate) fn check(args: &CheckArgs) -> anyhow::Result<()> {
     let configuration = Configuration::load(&args.config)?;
+    if args.network {
+        return super::network_check::check(
+            &configuration,
+            Nanos(args.patience.saturating_mul(Nanos::SECOND.0)),
+        );
+    }
     let (file, mut out) = (args.config.display(), stdout());
     let unresolved = configuration.unresolved_names(&configuration.nodes.iter().collect::<Vec<_>>());
     for warning in configuration.process_warnings().into_iter().chain(unresolved) {

@@ -66,9 +66,10 @@ pub(super) fn open(
             tracing::info!("snapshot {} kept; {}", head.info.position.seq, seal_summary(&log));
         }),
     };
-    let service = HistoryServer::open(node.address.into(), settings).with_context(|| {
-        format!("cannot listen on TCP at {}, where this logger serves history", node.address)
-    })?;
+    let service = HistoryServer::open(configuration.listen_address(node, node.address), settings)
+        .with_context(|| {
+            format!("cannot listen on TCP at {}, where this logger serves history", node.address)
+        })?;
     Ok((service, limits))
 }
 

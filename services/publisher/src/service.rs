@@ -51,8 +51,9 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
 
     let channels: Vec<FeedChannel> = [&channel].into_iter().chain(&depth_channel).cloned().collect();
     let snapshot_sources: Vec<_> = channels.iter().map(FeedChannel::snapshot_source).collect();
-    let snapshots = SnapshotServer::open(node.address.into(), &snapshot_sources, clock)
-        .with_context(|| format!("cannot listen at {} for snapshot requests", node.address))?;
+    let snapshots =
+        SnapshotServer::open(configuration.listen_address(node, node.address), &snapshot_sources, clock)
+            .with_context(|| format!("cannot listen at {} for snapshot requests", node.address))?;
     let candles = CandleStore::open(&data.join("candles")).context("cannot open the files of the candles")?;
     let depth_channel = depth_channel.map(|channel| (DepthFeed::new(node.levels), channel));
     let mut publisher = PublisherNode::new(started, channel, depth_channel, candles);

@@ -116,7 +116,8 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     let tls_identity = configuration.web.tls.as_ref().map(TlsIdentity::watch).transpose()?;
     let listen = |runtime: &Runtime, address: SocketAddr, router: Router, what: &str| {
         let _inside = runtime.enter();
-        let listener = node::listen(address).and_then(tokio::net::TcpListener::from_std);
+        let listener = node::listen(configuration.listen_address(node, address))
+            .and_then(tokio::net::TcpListener::from_std);
         let listener =
             listener.with_context(|| format!("cannot answer at {address} (the node's field `{what}`)"))?;
         runtime.spawn(serve(listener, router, server_limits(&configuration.web), tls_identity.clone()));

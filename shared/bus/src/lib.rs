@@ -6,6 +6,7 @@
 //! nodes use    Publication, Subscription, Socket: traits                                 transport
 //! drivers      MulticastPublication, MulticastSubscription                               multicast
 //! sockets      DatagramSocket; GroupSocket: a group over UDP multicast or Aeron          sockets/
+//!              to each member, where the network has no multicast                        sockets/unicast
 //!              between nodes of one process without the kernel                           sockets/in_process
 //!              between processes of one host through shared memory                       sockets/shared_memory
 //! no I/O       Publisher; Receiver = session filter + GapRepair; RepairResponder         protocol/
@@ -27,21 +28,20 @@
 //! - After start-up nothing is allocated for a frame of up to [`wire::MAX_FRAME_LEN`] bytes. Longer ones need memory of their own,
 //!   and travel in fragments if they do not fit a datagram.
 //! - Repair is bounded for each request and in each cycle, so it cannot starve live traffic.
-//! - What carries a group, UDP multicast or Aeron (`docs/AERON.md`), is chosen where a stream is opened. Only
-//!   [`GroupSocket`] depends on it.
+//! - What carries a group, multicast, [`Unicast`] or Aeron (`docs/NETWORK.md`), is chosen where a socket is opened. Nothing above the
+//!   sockets depends on it.
 //! - Sockets join their groups again after a network interface was deleted and created anew ([`interfaces`]).
-#![cfg_attr(not(feature = "aeron"), forbid(unsafe_code))]
 
 pub mod multicast;
 mod protocol;
 mod sockets;
 pub mod transport;
 
-pub(crate) use protocol::{batch, buffers, fragments, verdict};
+pub(crate) use protocol::{batch, buffers, directory, fragments, verdict};
 pub use protocol::{gap, mold, publisher, receiver, repair, session};
 #[cfg(feature = "aeron")]
 pub use sockets::aeron;
-pub(crate) use sockets::{datagrams, group_members, group_socket, kernel_reader};
+pub(crate) use sockets::{datagrams, group_members, group_socket, kernel_reader, unicast};
 pub use sockets::{fault, in_process, interfaces, readiness, shared_memory, socket, udp};
 
 pub use batch::{DEFAULT_MAX_DATAGRAM, Destination, MAX_BATCH_SEGMENTS, Transmit};
@@ -57,4 +57,5 @@ pub use session::{Session, SessionError, StreamKind};
 pub use socket::{BusError, SocketOptions};
 pub use transport::{Publication, PublicationStats, Socket, Subscription, SubscriptionStats, Transport};
 pub use udp::{DatagramSocket, SendOutcome};
+pub use unicast::{Unicast, UnicastConfig};
 pub use verdict::Verdict;

@@ -1,7 +1,7 @@
 //! The configuration of a cluster for this machine alone: a `cluster.toml` with free ports, and with multicast groups of its own.
 
 use crate::shape::{CORE_ROLES, DEVELOPMENT_SECTIONS, Shape, host_name};
-use crate::{ApiKey, Ports};
+use crate::{ApiKey, Ports, Transport};
 use anyhow::Context;
 use std::fmt::Write as _;
 use std::net::Ipv4Addr;
@@ -68,10 +68,14 @@ pub struct LocalPlan {
     pub cancel_when_gone: bool,
     /// How far from the reference price an order may be priced, in percent of the start price; `None` is no limit.
     pub collar_percent: Option<u8>,
+    /// What carries the groups.
+    pub transport: Transport,
     /// The directory of the media driver, if Aeron carries the streams.
     pub aeron: Option<PathBuf>,
     /// The file with the cluster's key, if it has one.
     pub key: Option<PathBuf>,
+    /// Further lines of the section `[network]`.
+    pub network: String,
     /// The share of datagrams that every receiver drops, as in "5%".
     pub drop: Option<String>,
     /// Seed of these drops.
@@ -117,8 +121,10 @@ impl Default for LocalPlan {
             visitor_money: None,
             cancel_when_gone: false,
             collar_percent: None,
+            transport: Transport::Multicast,
             aeron: None,
             key: None,
+            network: String::new(),
             drop: None,
             fault_seed: 1,
             pins: Vec::new(),
@@ -179,6 +185,27 @@ impl LocalPlan {
         Ok(path)
     }
 
+    /// The section `[network]`; nothing if it would be empty, so that `more` can have it.
+    fn network_section(&self, ports: &mut Ports) -> anyhow::Result<String> {
+        let mut keys = self.network.clone();
+        if self.transport != Transport::Multicast {
+            writeln!(keys, "transport = \"{}\"", self.transport.name())?;
+        }
+        if !self.transport.uses_multicast() {
+            let core = self.sequencers + self.engines + self.loggers + self.gateways + self.supervisors;
+            let nodes = core + self.publishers + self.reporters + usize::from(self.relay) + self.webs;
+            // `lockstep check --network` uses the port itself and the one before it.
+            writeln!(keys, "discovery_port = {}", ports.consecutive(nodes + 2)? + 1)?;
+        }
+        if let Some(directory) = &self.aeron {
+            writeln!(keys, "aeron.directory = {directory:?}")?;
+        }
+        if let Some(key) = &self.key {
+            writeln!(keys, "key = {key:?}")?;
+        }
+        Ok(if keys.is_empty() { keys } else { format!("\n[network]\n{keys}") })
+    }
+
     /// The text of `cluster.toml`.
     pub fn text(&self) -> anyhow::Result<String> {
         let mut ports = Ports::default();
@@ -202,15 +229,7 @@ impl LocalPlan {
             let last = u8::try_from(at + 1)?;
             writeln!(text, "{stream} = \"{}:{}\"", group(last), ports.udp()?)?;
         }
-        if self.aeron.is_some() || self.key.is_some() {
-            writeln!(text, "\n[network]")?;
-        }
-        if let Some(directory) = &self.aeron {
-            writeln!(text, "transport = \"aeron\"\naeron.directory = {directory:?}")?;
-        }
-        if let Some(key) = &self.key {
-            writeln!(text, "key = {key:?}")?;
-        }
+        text += &self.network_section(&mut ports)?;
         if let Some(drop) = &self.drop {
             writeln!(text, "\n[faults]\ndrop = \"{drop}\"\nseed = {}", self.fault_seed)?;
         }
@@ -464,7 +483,11 @@ mod tests {
 
     #[test]
     fn the_groups_of_a_plan_are_valid_for_aeron() {
-        let plan = LocalPlan { aeron: Some("/dev/shm/driver".into()), ..LocalPlan::default() };
+        let plan = LocalPlan {
+            transport: Transport::Aeron,
+            aeron: Some("/dev/shm/driver".into()),
+            ..LocalPlan::default()
+        };
         let cluster = Configuration::parse(Path::new("cluster.toml"), &plan.text().unwrap()).unwrap();
         let GroupTransport::Aeron(options) = cluster.network.carrier else { panic!("it is planned") };
         assert_eq!(options.directory, Path::new("/dev/shm/driver"));

@@ -47,6 +47,20 @@ impl Ports {
         })
     }
 
+    /// The first of so many consecutive free UDP ports.
+    pub fn consecutive(&mut self, count: usize) -> anyhow::Result<u16> {
+        anyhow::ensure!(
+            count < usize::from(BLOCK_PORTS),
+            "a cluster on this machine cannot have {count} nodes"
+        );
+        let mut run = 0..0;
+        while run.len() < count {
+            let port = self.udp()?;
+            run = if port == run.end { run.start } else { port }..port + 1;
+        }
+        Ok(run.start)
+    }
+
     fn next(&mut self, is_free: impl Fn(u16) -> bool) -> anyhow::Result<u16> {
         let mut taken = TAKEN.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         loop {

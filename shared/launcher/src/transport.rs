@@ -1,4 +1,4 @@
-//! What carries the streams of a cluster on this machine: multicast, or Aeron with a media driver of the cluster's own.
+//! What carries the streams of a cluster on this machine: multicast, unicast, or Aeron with a media driver of the cluster's own.
 
 #[cfg(feature = "aeron")]
 use anyhow::Context;
@@ -12,8 +12,12 @@ pub enum Transport {
     /// UDP multicast.
     #[default]
     Multicast,
-    /// Aeron, through a media driver that is started with the cluster.
+    /// UDP to each member of a group.
+    Unicast,
+    /// Aeron over multicast.
     Aeron,
+    /// Aeron's multi-destination cast.
+    AeronUnicast,
 }
 
 /// The media driver, if the transport needs one. It must run before the cluster starts and until it has stopped.
@@ -24,12 +28,35 @@ pub struct RunningTransport {
 }
 
 impl Transport {
+    /// Its name, on the command line and in the configuration.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Multicast => "multicast",
+            Self::Unicast => "unicast",
+            Self::Aeron => "aeron",
+            Self::AeronUnicast => "aeron-unicast",
+        }
+    }
+
+    /// Whether it needs a media driver.
+    #[must_use]
+    pub const fn is_aeron(self) -> bool {
+        matches!(self, Self::Aeron | Self::AeronUnicast)
+    }
+
+    /// Whether it needs multicast.
+    #[must_use]
+    pub const fn uses_multicast(self) -> bool {
+        matches!(self, Self::Multicast | Self::Aeron)
+    }
+
     /// Starts the media driver, if there has to be one.
     #[cfg(feature = "aeron")]
     pub fn start(self) -> anyhow::Result<RunningTransport> {
         let driver = match self {
-            Self::Multicast => None,
-            Self::Aeron => {
+            Self::Multicast | Self::Unicast => None,
+            Self::Aeron | Self::AeronUnicast => {
                 let program = MediaDriver::find().map_err(anyhow::Error::msg)?;
                 Some(MediaDriver::start(&program).context("cannot start a media driver")?)
             }
@@ -41,7 +68,7 @@ impl Transport {
     #[cfg(not(feature = "aeron"))]
     pub fn start(self) -> anyhow::Result<RunningTransport> {
         anyhow::ensure!(
-            self == Self::Multicast,
+            !self.is_aeron(),
             "this program was built without Aeron: build it with `cargo build --release --bins --features aeron`"
         );
         Ok(RunningTransport::default())

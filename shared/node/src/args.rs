@@ -15,10 +15,10 @@ use std::sync::OnceLock;
 #[command(version = version(), name = program_name())]
 pub struct NodeArgs {
     /// The file that describes the cluster.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", env = "LOCKSTEP_CONFIG")]
     pub config: PathBuf,
     /// Which of its nodes this is.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", env = "LOCKSTEP_NODE")]
     pub node: String,
     /// Stop when the process that started this one ends, however it ends.
     #[arg(long)]
@@ -122,6 +122,7 @@ pub fn start(args: &NodeArgs, role: Role) -> anyhow::Result<Started> {
 /// The name of one of these nodes has no address, or the system starts no thread.
 pub fn start_process(configuration: &Configuration, nodes: &[&NodeEntry]) -> anyhow::Result<Clock> {
     configuration.follow_names(nodes)?;
+    configuration.serve_discovery(nodes);
     let clock = Clock::start();
     if nodes.iter().all(|node| node.role.follows()) {
         clock.restart_after_step().context("cannot start the thread that watches the clock")?;
@@ -150,7 +151,7 @@ pub fn prepare(
     tracing::info!(node = %node.name, role = %node.role, cluster = %configuration.name, address = %node.address, "starting");
     let metrics = Metrics::of(&configuration, &node, health::current(), clock);
     if let Some(address) = node.listeners.metrics {
-        metrics.serve(address).with_context(|| {
+        metrics.serve(configuration.listen_address(&node, address)).with_context(|| {
             format!(
                 "cannot answer for the metrics of node \"{}\" at {address} (its field `metrics`)",
                 node.name

@@ -74,13 +74,13 @@ impl Configuration {
     /// The address of the interface through which a node sends and receives multicast.
     #[must_use]
     pub fn interface_of(&self, node: &NodeEntry) -> Ipv4Addr {
-        self.network.interface.unwrap_or(*node.address.ip())
+        self.network.interface.or(self.listen_host(node)).unwrap_or(*node.address.ip())
     }
 
     /// The options of a node's sockets.
     #[must_use]
     pub fn socket_options(&self, node: &NodeEntry) -> SocketOptions {
-        self.options_at(self.interface_of(node))
+        SocketOptions { listen: self.listen_host(node), ..self.options_at(self.interface_of(node)) }
     }
 
     /// The options of the sockets of a program that is no node. It uses the given interface, else the
@@ -90,7 +90,8 @@ impl Configuration {
     pub fn console_options(&self, interface: Option<Ipv4Addr>) -> SocketOptions {
         let common_host = || {
             let mut hosts = self.nodes.iter().filter_map(NodeEntry::known_host);
-            hosts.next().filter(|first| hosts.all(|host| host == *first)).unwrap_or(Ipv4Addr::UNSPECIFIED)
+            let common = hosts.next().filter(|first| hosts.all(|host| host == *first));
+            common.filter(|host| self.uses_multicast() || host.is_loopback()).unwrap_or(Ipv4Addr::UNSPECIFIED)
         };
         self.options_at(interface.or(self.network.interface).unwrap_or_else(common_host))
     }
@@ -103,6 +104,8 @@ impl Configuration {
             receive_buffer: self.network.receive_buffer,
             send_buffer: self.network.send_buffer,
             key: self.network.key,
+            listen: None,
+            unicast: self.unicast(),
         }
     }
 

@@ -1,16 +1,19 @@
 //! `lockstep init` writes a commented `cluster.toml` of one of the three shapes, for this machine or for hosts of its own.
 
+pub(crate) mod add_hosts;
+mod nodes;
 mod ports;
+mod prometheus;
 
 use anyhow::{Context, ensure};
-use launcher::{ApiKey, CORE_ROLES, DEVELOPMENT_SECTIONS, Shape, host_name, stdout};
+use launcher::{ApiKey, DEVELOPMENT_SECTIONS, Shape, Transport, stdout};
 use node::Configuration;
+use nodes::{PlannedNode, nodes_of_host, write_process};
 use ports::PortChooser;
 use rand::Rng as _;
 use std::fmt::Write as _;
 use std::fs::File;
 use std::io::{ErrorKind, Write as _};
-use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 
 /// The name of the API key that is made here. `lockstep up` prints the token of no other key.
@@ -21,21 +24,12 @@ const KEY_COMP_ID: &str = "WEB1";
 const NODE_COMP_ID: &str = "NODE1";
 /// Where the nodes keep their files, beside the configuration.
 pub(crate) const DATA_DIRECTORY: &str = "data";
+/// The same on hosts of their own: where the systemd unit and the image let them write.
+const SERVICE_DATA_DIRECTORY: &str = "/var/lib/lockstep";
 
 /// How many nodes of each role have hosts of their own.
 const SINGLE_NODES: [(&str, usize); 5] =
     [("sequencer", 2), ("engine", 2), ("logger", 3), ("gateway", 2), ("supervisor", 3)];
-
-/// The first ports of a node's addresses, to which its id is added: nodes of one machine have different ones.
-const ADDRESS_PORT: u16 = 31_100;
-const COMMANDS_PORT: u16 = 31_200;
-const METRICS_PORT: u16 = 31_300;
-/// Where the first gateway of a host listens for FIX.
-const FIX_PORT: u16 = 9_878;
-/// Where the web node serves the page and HTTP.
-const HTTP_PORT: u16 = 8_080;
-/// Where it serves operators.
-const ADMIN_PORT: u16 = 8_090;
 
 /// The options of `lockstep init`.
 #[derive(Clone, Debug, clap::Args)]
@@ -43,9 +37,12 @@ pub(crate) struct InitArgs {
     /// The shape of the cluster.
     #[arg(long, value_enum, default_value_t = Shape::Development)]
     shape: Shape,
-    /// The addresses of the hosts, as in 10.0.0.1,10.0.0.2,10.0.0.3: one for each process. By default all run on this machine.
-    #[arg(long, value_name = "ADDRESSES", value_delimiter = ',')]
-    hosts: Vec<Ipv4Addr>,
+    /// The names or addresses of the hosts, as in host-1,host-2,host-3: one for each process. By default all run on this machine.
+    #[arg(long, value_name = "HOSTS", value_delimiter = ',', value_parser = parse_host)]
+    hosts: Vec<String>,
+    /// What carries the groups. Most clouds and container networks need unicast: `lockstep check --network` finds out.
+    #[arg(long, value_enum, default_value_t)]
+    transport: Transport,
     /// Write a ledger without instruments: accounts and transfers over HTTP and FIX.
     #[arg(long)]
     wallet: bool,
@@ -54,12 +51,22 @@ pub(crate) struct InitArgs {
     config: PathBuf,
 }
 
+fn parse_host(text: &str) -> Result<String, String> {
+    let host = text.trim();
+    let fits = |letter: u8| letter.is_ascii_alphanumeric() || b"-._".contains(&letter);
+    let is_host = !host.is_empty() && host.bytes().all(fits);
+    is_host
+        .then(|| host.to_owned())
+        .ok_or_else(|| "write a name or an IPv4 address, without a port".to_owned())
+}
+
 /// What a new configuration describes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NewCluster<'a> {
     pub(crate) shape: Shape,
     /// One for each process; none for this machine.
-    pub(crate) hosts: &'a [Ipv4Addr],
+    pub(crate) hosts: &'a [String],
+    pub(crate) transport: Transport,
     /// A ledger without instruments.
     pub(crate) is_wallet: bool,
     /// The directory of the nodes' files.
@@ -68,8 +75,13 @@ pub(crate) struct NewCluster<'a> {
 
 impl NewCluster<'_> {
     /// An exchange for development on this machine.
-    pub(crate) const DEVELOPMENT: Self =
-        Self { shape: Shape::Development, hosts: &[], is_wallet: false, data: DATA_DIRECTORY };
+    pub(crate) const DEVELOPMENT: Self = Self {
+        shape: Shape::Development,
+        hosts: &[],
+        transport: Transport::Multicast,
+        is_wallet: false,
+        data: DATA_DIRECTORY,
+    };
 
     fn has_web_node(&self) -> bool {
         self.shape == Shape::Development || self.is_wallet
@@ -78,8 +90,9 @@ impl NewCluster<'_> {
 
 /// Writes the configuration, and says how it is started.
 pub(crate) fn init(args: &InitArgs) -> anyhow::Result<()> {
-    let cluster =
-        NewCluster { shape: args.shape, hosts: &args.hosts, is_wallet: args.wallet, data: DATA_DIRECTORY };
+    let InitArgs { shape, transport, wallet: is_wallet, .. } = *args;
+    let data = if args.hosts.is_empty() { DATA_DIRECTORY } else { SERVICE_DATA_DIRECTORY };
+    let cluster = NewCluster { shape, hosts: &args.hosts, transport, is_wallet, data };
     let configuration = write(&args.config, cluster)?;
     let (mut out, file) = (stdout(), args.config.display());
     let nodes = configuration.nodes.len();
@@ -95,10 +108,11 @@ pub(crate) fn init(args: &InitArgs) -> anyhow::Result<()> {
     if args.hosts.is_empty() {
         writeln!(out, "start them with: lockstep up{option}")?;
     } else {
-        writeln!(out, "copy {file} to every host, and start there:")?;
+        writeln!(out, "{}", prometheus::write(&configuration, None)?)?;
+        writeln!(out, "copy {file} to /etc/lockstep/cluster.toml on every host, and start there:")?;
         // A web node with a process of its own is the last one, on the first host.
         for (process, host) in processes.iter().zip(args.hosts.iter().chain(args.hosts.first())) {
-            writeln!(out, "{host}: lockstep node{option} --node {process}")?;
+            writeln!(out, "{host}: systemctl enable --now lockstep@{process}")?;
         }
     }
     Ok(())
@@ -141,56 +155,52 @@ pub(crate) fn write(path: &Path, cluster: NewCluster<'_>) -> anyhow::Result<Conf
     Ok(configuration)
 }
 
-/// A node of the new configuration.
-struct PlannedNode {
-    role: &'static str,
-    /// From 1, among the nodes of the role.
-    number: usize,
-    id: usize,
-    address: Ipv4Addr,
-}
-
-impl PlannedNode {
-    fn name(&self) -> String {
-        format!("{}-{}", self.role, self.number)
-    }
-}
-
 /// The nodes of a cluster.
-fn nodes(cluster: NewCluster<'_>) -> anyhow::Result<Vec<PlannedNode>> {
+fn nodes(cluster: NewCluster<'_>) -> anyhow::Result<Vec<PlannedNode<'_>>> {
     let NewCluster { shape, hosts, .. } = cluster;
-    // Role, number, id and process of each.
-    let mut plan: Vec<(&'static str, usize, usize, usize)> = match shape.hosts() {
+    let host = |process: usize| hosts.get(process).map_or("127.0.0.1", String::as_str);
+    let mut nodes: Vec<_> = match shape.hosts() {
         0 => {
             let of_role =
                 |(role, count): (&'static str, usize)| (1..=count).map(move |number| (role, number));
             let all = SINGLE_NODES.into_iter().flat_map(of_role).enumerate();
-            all.map(|(at, (role, number))| (role, number, at + 1, at)).collect()
+            all.map(|(at, (role, number))| PlannedNode { role, number, id: at + 1, host: host(at) }).collect()
         }
-        processes => {
-            let of_host = |host: usize| {
-                let roles = CORE_ROLES.into_iter().enumerate();
-                roles.map(move |(at, role)| (role, host + 1, 10 * (host + 1) + at + 1, host))
-            };
-            (0..processes).flat_map(of_host).collect()
-        }
+        processes => (1..=processes).flat_map(|number| nodes_of_host(number, host(number - 1))).collect(),
     };
-    let processes = plan.iter().map(|(.., process)| process + 1).max().unwrap_or(0);
+    let processes = if shape.hosts() == 0 { nodes.len() } else { shape.hosts() };
     ensure!(
         hosts.is_empty() || hosts.len() == processes,
         "--hosts names {}: the shape {} has {}",
-        count(hosts.len(), "address"),
+        count(hosts.len(), "host"),
         shape.name(),
         count(processes, "process")
     );
-    let address = |process: usize| hosts.get(process).copied().unwrap_or(Ipv4Addr::LOCALHOST);
     if cluster.has_web_node() {
-        let last_id = plan.iter().map(|(_, _, id, _)| *id).max().unwrap_or(0);
-        plan.push(("web", 1, last_id + 1, 0));
+        let last_id = nodes.iter().map(|node| node.id).max().unwrap_or(0);
+        nodes.push(PlannedNode { role: "web", number: 1, id: last_id + 1, host: host(0) });
     }
-    let with_address =
-        |(role, number, id, process)| PlannedNode { role, number, id, address: address(process) };
-    Ok(plan.into_iter().map(with_address).collect())
+    Ok(nodes)
+}
+
+/// The section `[network]`, unless it would have only defaults.
+fn network_section(cluster: NewCluster<'_>) -> String {
+    let NewCluster { hosts, transport, .. } = cluster;
+    let mut keys = Vec::new();
+    let chosen = format!("transport = \"{}\" # docs/NETWORK.md", transport.name());
+    if transport != Transport::Multicast {
+        keys.push(&*chosen);
+    }
+    if !hosts.is_empty() {
+        keys.push(if transport.uses_multicast() {
+            "ttl = 1               # routers between the hosts, plus 1"
+        } else {
+            "max_datagram = \"1372B\" # fits the tunnels of cloud and container networks; 1472B on plain Ethernet"
+        });
+        keys.push("# listen = \"0.0.0.0\"  # if a host's address is translated, or changes");
+        keys.push("# key = \"cluster.key\" # authenticates the nodes: docs/SECURITY.md");
+    }
+    if keys.is_empty() { String::new() } else { format!("\n[network]\n{}\n", keys.join("\n")) }
 }
 
 fn text(cluster: NewCluster<'_>, keys_file: &str, mut ports: PortChooser) -> anyhow::Result<String> {
@@ -218,26 +228,24 @@ fn text(cluster: NewCluster<'_>, keys_file: &str, mut ports: PortChooser) -> any
         text,
         "[cluster]\nname = \"exchange\"    # logs of a cluster with another name are refused; fixed once there is a log\n\
          tag = \"EXC\"          # three upper-case letters or digits: begins every MoldUDP64 session\n\
-         data = \"{data}\"        # each node keeps its files in {data}/NAME, beside this file"
+         data = \"{data}\"        # each node keeps its files in {data}/NAME"
     )?;
-    if !hosts.is_empty() {
-        writeln!(
-            text,
-            "\n[network]\nttl = 1               # routers between the hosts, plus 1\n\
-             # key = \"cluster.key\" # authenticates the nodes: docs/SECURITY.md"
-        )?;
-    }
-    writeln!(
-        text,
-        "\n[streams]            # multicast groups, chosen at random: nothing else in your network may use them"
-    )?;
+    text += &network_section(cluster);
+    let groups = if cluster.transport.uses_multicast() {
+        "multicast groups, chosen at random: nothing else in your network may use them"
+    } else {
+        "the groups: without multicast their addresses are only names"
+    };
+    writeln!(text, "\n[streams]            # {groups}")?;
     for (last, stream) in (1..).zip(["sequenced", "status", "events", "acks", "control", "engines"]) {
         writeln!(text, "{stream} = \"{}:{}\"", group(last), 31_000 + u16::from(last))?;
     }
-    for (section, keys) in DEVELOPMENT_SECTIONS.iter().filter(|_| shape == Shape::Development) {
+    // A host of its own may get others beside it.
+    let is_for_development = shape == Shape::Development && hosts.is_empty();
+    for (section, keys) in DEVELOPMENT_SECTIONS.iter().filter(|_| is_for_development) {
         write!(text, "\n{section}\n{keys}")?;
     }
-    if shape != Shape::Development {
+    if !is_for_development {
         writeln!(
             text,
             "\n[log]\n# \"synced\": each order waits for a disk sync on a majority of the loggers, and survives a power cut of all hosts.\n\
@@ -246,38 +254,9 @@ fn text(cluster: NewCluster<'_>, keys_file: &str, mut ports: PortChooser) -> any
         )?;
     }
     for node in &nodes {
-        let PlannedNode { role, id, address, .. } = node;
-        writeln!(text, "\n[[node]]\nname = \"{}\"\nid = {id}\nrole = \"{role}\"", node.name())?;
-        let (offset, mut port) = (u16::try_from(*id)?, |usual| ports.choose(*address, usual));
-        writeln!(text, "address = \"{address}:{}\"", port(ADDRESS_PORT + offset))?;
-        match *role {
-            "sequencer" => writeln!(text, "commands = \"{address}:{}\"", port(COMMANDS_PORT + offset))?,
-            "engine" if node.number == 1 => {
-                writeln!(text, "mode = \"hot\"         # exactly one engine; the others are warm")?;
-            }
-            "engine" => writeln!(text, "mode = \"warm\"")?,
-            "logger" if node.number > 2 => {
-                writeln!(
-                    text,
-                    "events = false       # two journals of events are enough: they follow from the log"
-                )?;
-            }
-            "gateway" => writeln!(text, "fix = \"{address}:{}\" # where clients connect", port(FIX_PORT))?,
-            "web" => {
-                writeln!(text, "api = \"{address}:{}\" # the page, HTTP and WebSocket", port(HTTP_PORT))?;
-                writeln!(
-                    text,
-                    "admin = \"127.0.0.1:{}\" # the operators' page and API: docs/ADMIN.md",
-                    port(ADMIN_PORT)
-                )?;
-                writeln!(text, "keys = {}", toml::Value::from(keys_file))?;
-            }
-            _ => {}
-        }
-        writeln!(text, "metrics = \"{address}:{}\"", port(METRICS_PORT + offset))?;
+        node.write(&mut text, keys_file, &mut ports)?;
     }
     for host in 1..=shape.hosts() {
-        let names: Vec<_> = nodes.iter().filter(|node| node.number == host).map(PlannedNode::name).collect();
         if host == 1 {
             writeln!(
                 text,
@@ -286,7 +265,7 @@ fn text(cluster: NewCluster<'_>, keys_file: &str, mut ports: PortChooser) -> any
         } else {
             writeln!(text)?;
         }
-        writeln!(text, "[[process]]\nname = \"{}\"\nnodes = {names:?}", host_name(host))?;
+        write_process(&mut text, host, &nodes)?;
     }
     let market: &[&str] = match (cluster.is_wallet, cluster.has_web_node()) {
         (true, _) => &[include_str!("wallet.toml"), include_str!("web_node.toml")],
@@ -302,12 +281,13 @@ fn text(cluster: NewCluster<'_>, keys_file: &str, mut ports: PortChooser) -> any
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::net::Ipv4Addr;
 
     fn parse_cluster(cluster: NewCluster<'_>) -> anyhow::Result<Configuration> {
         Ok(Configuration::parse(Path::new("cluster.toml"), &text(cluster, "keys", PortChooser::usual())?)?)
     }
 
-    fn parse(shape: Shape, hosts: &[Ipv4Addr]) -> Configuration {
+    fn parse(shape: Shape, hosts: &[String]) -> Configuration {
         parse_cluster(NewCluster { shape, hosts, ..NewCluster::DEVELOPMENT }).unwrap()
     }
 
@@ -328,7 +308,7 @@ mod tests {
     fn a_port_that_another_program_has_is_skipped() {
         let port = launcher::Ports::default().both().unwrap();
         let _other = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, port)).unwrap();
-        assert!(PortChooser::free_here().choose(Ipv4Addr::LOCALHOST, port) > port);
+        assert!(PortChooser::free_here().choose("127.0.0.1", port) > port);
     }
 
     #[test]
@@ -355,18 +335,18 @@ mod tests {
 
     #[test]
     fn hosts_of_their_own_get_their_addresses_and_reach_each_other() {
-        let hosts = [1, 2, 3].map(|last| Ipv4Addr::new(10, 0, 0, last));
+        let hosts = [1, 2, 3].map(|last| format!("10.0.0.{last}"));
         let configuration = parse(Shape::ThreeHosts, &hosts);
-        for (process, host) in configuration.processes.iter().zip(hosts) {
+        for (process, host) in configuration.processes.iter().zip(&hosts) {
             for name in process.nodes() {
-                assert_eq!(*configuration.node(name).unwrap().address.ip(), host);
+                assert_eq!(&configuration.host_of(configuration.node(name).unwrap()), host);
             }
         }
         assert_eq!(configuration.network.ttl, 1);
         assert!(configuration.nodes.iter().filter_map(|node| node.fix).all(|fix| fix.port() == 9_878));
         let too_few = NewCluster { shape: Shape::ThreeHosts, hosts: &hosts[..2], ..NewCluster::DEVELOPMENT };
         let refusal = parse_cluster(too_few).unwrap_err().to_string();
-        assert!(refusal.contains("2 addresses: the shape three-hosts has 3 processes"), "{refusal}");
+        assert!(refusal.contains("2 hosts: the shape three-hosts has 3 processes"), "{refusal}");
     }
 
     #[test]

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, TcpListener, UdpSocket};
 
-/// Gives out the usual ports, each once for an address.
+/// Gives out the usual ports, each once for a host.
 pub(super) struct PortChooser {
     is_free: fn(u16) -> bool,
-    chosen: BTreeSet<(Ipv4Addr, u16)>,
+    chosen: BTreeSet<(String, u16)>,
 }
 
 impl PortChooser {
@@ -25,9 +25,9 @@ impl PortChooser {
     }
 
     /// The first port from `usual` on that can be used. If there is none, the node reports why when it starts.
-    pub(super) fn choose(&mut self, address: Ipv4Addr, usual: u16) -> u16 {
+    pub(super) fn choose(&mut self, host: &str, usual: u16) -> u16 {
         (usual..=u16::MAX)
-            .find(|port| (self.is_free)(*port) && self.chosen.insert((address, *port)))
+            .find(|port| (self.is_free)(*port) && self.chosen.insert((host.to_owned(), *port)))
             .unwrap_or(usual)
     }
 }

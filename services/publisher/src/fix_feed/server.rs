@@ -83,7 +83,7 @@ impl FixServer {
             ("market_fix_tls", settings.market_fix_tls, fix.tls.as_ref()),
         ] {
             let Some(address) = address else { continue };
-            let listener = node::listen(address)
+            let listener = node::listen(configuration.listen_address(node, address))
                 .with_context(|| format!("cannot listen at {address} ({key}): stop the process that does, or configure another address"))?;
             listener.set_nonblocking(true)?;
             listeners.push((listener, tls.map(TlsIdentity::watch).transpose()?));

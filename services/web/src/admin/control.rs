@@ -47,7 +47,8 @@ pub(crate) struct Control {
 
 impl Control {
     pub(crate) fn start(started: &Started) -> anyhow::Result<(Self, JoinHandle<()>)> {
-        let (configuration, interface) = (started.description.clone(), *started.node.address.ip());
+        let (configuration, interface) =
+            (started.description.clone(), started.description.interface_of(&started.node));
         let ((submissions, received), view) =
             (sync_channel(MAX_WAITING), Arc::<Mutex<ClusterView>>::default());
         let shown = Arc::clone(&view);

@@ -33,7 +33,7 @@ pub(crate) fn publish_cluster_state(
     progress: &Progress,
 ) -> anyhow::Result<()> {
     let Started { description: configuration, node, clock, shutdown, .. } = started;
-    let mut board = StatusBoard::open(configuration, Some(*node.address.ip()))?;
+    let mut board = StatusBoard::open(configuration, Some(configuration.interface_of(node)))?;
     let mut detector = EventDetector::default();
     let mut recent = RecentEvents::default();
     let (mut due, mut seq) = (clock.now(), 0);

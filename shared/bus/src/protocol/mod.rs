@@ -3,6 +3,7 @@
 
 pub(crate) mod batch;
 pub(crate) mod buffers;
+pub(crate) mod directory;
 pub(crate) mod fragments;
 pub mod gap;
 pub mod mold;

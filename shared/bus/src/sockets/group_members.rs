@@ -5,7 +5,6 @@
 
 use crate::datagrams::DatagramPool;
 use crate::in_process::{Mailbox, lock};
-use crate::interfaces;
 use crate::kernel_reader::{KernelReader, Read};
 use crate::readiness;
 use crate::socket::{BusError, OpenedSocket, SocketOptions, open_group};
@@ -22,8 +21,7 @@ static GROUPS: Mutex<Vec<Weak<Group>>> = Mutex::new(Vec::new());
 struct Group {
     address: SocketAddrV4,
     options: SocketOptions,
-    socket: Arc<UdpSocket>,
-    receive_buffer: usize,
+    opened: OpenedSocket,
     reading: Mutex<Reading>,
 }
 
@@ -52,24 +50,22 @@ impl Membership {
         let group = match known {
             Some(group) => group,
             None => {
-                let OpenedSocket { socket, address, receive_buffer } = open_group(address, options)?;
-                let socket = Arc::new(socket);
-                interfaces::check_periodically(&socket, Some(*address.ip()), options.interface);
-                let reader = KernelReader::new(address, options.key);
+                let opened = open_group(address, options)?;
+                let reader = KernelReader::new(opened.address, options.key);
                 let reading =
                     Mutex::new(Reading { reader, pool: DatagramPool::default(), mailboxes: Vec::new() });
-                let group = Arc::new(Group { address, options: *options, socket, receive_buffer, reading });
+                let group = Arc::new(Group { address: opened.address, options: *options, opened, reading });
                 groups.push(Arc::downgrade(&group));
                 group
             }
         };
         let failed = |source| BusError::Open { address, step: "share the socket", source };
-        Ok((group.socket.try_clone().map_err(failed)?, Self(group)))
+        Ok((group.opened.socket.try_clone().map_err(failed)?, Self(group)))
     }
 
     /// The socket's address, and the size of its receive buffer.
     pub(crate) fn granted(&self) -> (SocketAddrV4, usize) {
-        (self.0.address, self.0.receive_buffer)
+        (self.0.address, self.0.opened.receive_buffer)
     }
 
     /// Puts what is read from now on into this mailbox too, until it is closed.

@@ -19,7 +19,7 @@ const AERON_FRAME_ALIGNMENT: usize = 32;
 /// What carries a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum GroupTransport {
-    /// UDP multicast.
+    /// UDP: multicast, or unicast if the socket's options say so.
     #[default]
     Multicast,
     /// Aeron, through the media driver of this host.

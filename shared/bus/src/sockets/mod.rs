@@ -1,5 +1,5 @@
 //! Sockets of this host: UDP in batches, within a process and between processes without the kernel, group memberships,
-//! readiness, fault injection, and Aeron in the place of multicast.
+//! readiness, fault injection, and unicast or Aeron in the place of multicast.
 
 #[cfg(feature = "aeron")]
 pub mod aeron;
@@ -14,3 +14,4 @@ pub mod readiness;
 pub mod shared_memory;
 pub mod socket;
 pub mod udp;
+pub(crate) mod unicast;

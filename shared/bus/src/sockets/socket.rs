@@ -1,9 +1,12 @@
 //! Opens UDP sockets with explicit options, and reports what the kernel did not grant.
 
+use crate::interfaces;
+use crate::unicast::{AnnouncedMembership, Unicast};
 use seal::Key;
 use socket2::{Domain, Protocol, Socket, Type};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
+use std::sync::Arc;
 
 /// Options of all sockets of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -20,6 +23,10 @@ pub struct SocketOptions {
     pub send_buffer: usize,
     /// With a key, every sent datagram is sealed, and received datagrams without a valid seal are dropped.
     pub key: Option<Key>,
+    /// The address at which sockets listen, if that is not the one under which others reach them.
+    pub listen: Option<Ipv4Addr>,
+    /// The cluster's network, if it has no multicast.
+    pub unicast: Option<Unicast>,
 }
 
 impl SocketOptions {
@@ -31,6 +38,8 @@ impl SocketOptions {
         receive_buffer: 4 << 20,
         send_buffer: 1 << 20,
         key: None,
+        listen: None,
+        unicast: None,
     };
 }
 
@@ -45,7 +54,8 @@ pub enum BusError {
     },
     /// No interface of this host has the address.
     #[error(
-        "{address} is no address of this host; check the node's address and interface in the configuration"
+        "{address} is no address of this host; check the node's address and interface in the configuration, and set \
+         network.listen = \"0.0.0.0\" if the host is behind address translation"
     )]
     AddressNotAvailable {
         /// The address to bind, or the address of the interface.
@@ -102,14 +112,18 @@ pub enum BusError {
 /// An open socket, and what the kernel granted.
 #[derive(Debug)]
 pub(crate) struct OpenedSocket {
-    pub(crate) socket: UdpSocket,
+    /// Shared with the thread that renews group memberships ([`interfaces`]).
+    pub(crate) socket: Arc<UdpSocket>,
+    /// The address to which others send.
     pub(crate) address: SocketAddrV4,
     /// Size of the receive buffer in bytes, which may be less than requested.
     pub(crate) receive_buffer: usize,
+    /// Its membership of a group in a network without multicast.
+    pub(crate) announced: Option<AnnouncedMembership>,
 }
 
 /// Adds the address and the step to an error of the kernel.
-fn open_error(address: SocketAddrV4, step: &'static str) -> impl FnOnce(io::Error) -> BusError {
+pub(crate) fn open_error(address: SocketAddrV4, step: &'static str) -> impl FnOnce(io::Error) -> BusError {
     move |source| match source.kind() {
         io::ErrorKind::AddrInUse => BusError::AddressInUse { address },
         io::ErrorKind::AddrNotAvailable => BusError::AddressNotAvailable { address },
@@ -120,21 +134,51 @@ fn open_error(address: SocketAddrV4, step: &'static str) -> impl FnOnce(io::Erro
 /// Opens a socket with a node's own address, to receive at and to send from, also to groups.
 pub(crate) fn open_unicast(address: SocketAddrV4, options: &SocketOptions) -> Result<OpenedSocket, BusError> {
     let socket = open(address, options)?;
-    // For datagrams that are sent to groups; they have no effect on others.
-    socket
-        .set_multicast_if_v4(&options.interface)
-        .map_err(open_error(address, "choose the multicast interface"))?;
-    socket.set_multicast_ttl_v4(options.ttl).map_err(open_error(address, "set the multicast TTL"))?;
-    socket
-        .set_multicast_loop_v4(options.loopback)
-        .map_err(open_error(address, "set the multicast loopback"))?;
-    bind(socket, address, options)
+    if options.unicast.is_none() {
+        // For datagrams that are sent to groups; they have no effect on others.
+        socket
+            .set_multicast_if_v4(&options.interface)
+            .map_err(open_error(address, "choose the multicast interface"))?;
+        socket.set_multicast_ttl_v4(options.ttl).map_err(open_error(address, "set the multicast TTL"))?;
+        socket
+            .set_multicast_loop_v4(options.loopback)
+            .map_err(open_error(address, "set the multicast loopback"))?;
+    }
+    let local = SocketAddrV4::new(options.listen.unwrap_or(*address.ip()), address.port());
+    let mut opened = bind(socket, local, options)?;
+    opened.address.set_ip(*address.ip());
+    if options.unicast.is_none() {
+        interfaces::check_periodically(&opened.socket, None, options.interface);
+    }
+    Ok(opened)
 }
 
-/// Opens a socket that receives one multicast group.
+/// Opens a socket that receives one group in a network without multicast. A node takes the group's port if that is free, so that a host
+/// with one process has fixed ports.
+fn open_member(
+    group: SocketAddrV4,
+    unicast: Unicast,
+    options: &SocketOptions,
+) -> Result<OpenedSocket, BusError> {
+    let (opened, announced) = unicast.join(group, options, |preferred, has_nodes| {
+        let open_at = |port| bind(open(group, options)?, SocketAddrV4::new(*preferred.ip(), port), options);
+        let opened = match open_at(if has_nodes { preferred.port() } else { 0 }) {
+            Err(BusError::AddressInUse { .. }) => open_at(0)?,
+            opened => opened?,
+        };
+        let port = opened.address.port();
+        Ok((opened, port))
+    })?;
+    Ok(OpenedSocket { address: group, announced: Some(announced), ..opened })
+}
+
+/// Opens a socket that receives one group.
 pub(crate) fn open_group(group: SocketAddrV4, options: &SocketOptions) -> Result<OpenedSocket, BusError> {
     if !group.ip().is_multicast() {
         return Err(BusError::NotAGroup { address: group });
+    }
+    if let Some(unicast) = options.unicast {
+        return open_member(group, unicast, options);
     }
     let socket = open(group, options)?;
     // Several members on one host bind the same group and port.
@@ -150,6 +194,7 @@ pub(crate) fn open_group(group: SocketAddrV4, options: &SocketOptions) -> Result
             BusError::Open { address: group, step: "join the group", source }
         }
     })?;
+    interfaces::check_periodically(&opened.socket, Some(*group.ip()), options.interface);
     Ok(opened)
 }
 
@@ -198,12 +243,12 @@ fn bind(socket: Socket, address: SocketAddrV4, options: &SocketOptions) -> Resul
             options.send_buffer
         );
     }
-    let socket = UdpSocket::from(socket);
+    let socket = Arc::new(UdpSocket::from(socket));
     let address = match socket.local_addr().map_err(open_error(address, "read the local address"))? {
         SocketAddr::V4(address) => address,
         SocketAddr::V6(_) => address, // cannot be: the socket is IPv4
     };
-    Ok(OpenedSocket { socket, address, receive_buffer })
+    Ok(OpenedSocket { socket, address, receive_buffer, announced: None })
 }
 
 #[cfg(test)]

@@ -5,11 +5,11 @@ use crate::batch::{Destination, MAX_BATCH_BYTES, MAX_BATCH_SEGMENTS, Transmit};
 use crate::fault::{FaultInjector, Faults};
 use crate::group_members::Membership;
 use crate::in_process::{self, Delivery};
-use crate::interfaces;
 use crate::kernel_reader::{self, KernelReader, system_time};
 use crate::readiness;
 use crate::socket::{BusError, OpenedSocket, SocketOptions, open_group, open_unicast};
 use crate::transport::{ShowShared, Socket};
+use crate::unicast::{AnnouncedMembership, Members, send_to_each};
 use crate::verdict::Verdict;
 use quinn_udp::{UdpSockRef, UdpSocketState};
 use rand::rngs::SmallRng;
@@ -39,7 +39,6 @@ pub enum SendOutcome {
 /// A nonblocking UDP socket with preallocated buffers for batches.
 #[derive(Debug)]
 pub struct DatagramSocket {
-    /// Shared with the thread that renews group memberships ([`interfaces`]).
     socket: Arc<UdpSocket>,
     state: UdpSocketState,
     address: SocketAddrV4,
@@ -50,12 +49,17 @@ pub struct DatagramSocket {
     sealer: Option<Box<DatagramSealer>>,
     /// Exchanges datagrams with the other sockets of this process; `None` if the kernel carries all.
     delivery: Option<Box<Delivery>>,
+    /// Where datagrams to a group go in a network without multicast.
+    members: Option<Members>,
 }
 
 /// The reader of the kernel's socket.
 #[derive(Debug)]
 enum Reading {
-    Alone(Box<KernelReader>),
+    Alone {
+        reader: Box<KernelReader>,
+        _announced: Option<AnnouncedMembership>,
+    },
     /// Any member of the group in this process, for all of them.
     Shared(Membership),
 }
@@ -67,14 +71,10 @@ impl DatagramSocket {
     /// # Errors
     /// [`BusError`], which names the address.
     pub fn bind(address: SocketAddrV4, options: &SocketOptions) -> Result<Self, BusError> {
-        let OpenedSocket { socket, address, receive_buffer } = open_unicast(address, options)?;
-        let socket = Arc::new(socket);
-        interfaces::check_periodically(&socket, None, options.interface);
-        let reading = Reading::Alone(Box::new(KernelReader::new(address, options.key)));
-        Self::new(socket, (address, receive_buffer), reading, options)
+        Self::alone(open_unicast(address, options)?, options)
     }
 
-    /// Opens a socket that receives one multicast group.
+    /// Opens a socket that receives one group.
     ///
     /// # Errors
     /// [`BusError`], which names the group.
@@ -84,11 +84,18 @@ impl DatagramSocket {
             let granted = membership.granted();
             return Self::new(Arc::new(socket), granted, Reading::Shared(membership), options);
         }
-        let OpenedSocket { socket, address, receive_buffer } = open_group(group, options)?;
-        let socket = Arc::new(socket);
-        interfaces::check_periodically(&socket, Some(*group.ip()), options.interface);
-        let reading = Reading::Alone(Box::new(KernelReader::new(address, options.key)));
-        Self::new(socket, (address, receive_buffer), reading, options)
+        Self::alone(open_group(group, options)?, options)
+    }
+
+    fn alone(opened: OpenedSocket, options: &SocketOptions) -> Result<Self, BusError> {
+        let OpenedSocket { socket, address, receive_buffer, announced } = opened;
+        let reader = Box::new(KernelReader::new(address, options.key));
+        Self::new(
+            socket,
+            (address, receive_buffer),
+            Reading::Alone { reader, _announced: announced },
+            options,
+        )
     }
 
     fn new(
@@ -106,7 +113,9 @@ impl DatagramSocket {
         if let (Reading::Shared(membership), Some(delivery)) = (&reading, &delivery) {
             membership.deliver_to(delivery.mailbox());
         }
-        Ok(Self { socket, state, address, receive_buffer, reading, faults: None, sealer, delivery })
+        let members =
+            options.unicast.map(|unicast| unicast.members(options, delivery.is_none())).transpose()?;
+        Ok(Self { socket, state, address, receive_buffer, reading, faults: None, sealer, delivery, members })
     }
 
     /// Injects faults into received datagrams from now on.
@@ -114,7 +123,7 @@ impl DatagramSocket {
         self.faults = (!faults.is_off()).then(|| Box::new(FaultInjector::new(faults)));
     }
 
-    /// The bound address.
+    /// The address to which others send: its own one, or that of its group.
     #[must_use]
     pub const fn local_addr(&self) -> SocketAddrV4 {
         self.address
@@ -157,7 +166,7 @@ impl DatagramSocket {
         // be lost.
         readiness::mark_drained(descriptor);
         let read = match &mut self.reading {
-            Reading::Alone(reader) => {
+            Reading::Alone { reader, .. } => {
                 reader.read(socket, |from, bytes| show(from, bytes, &Verdict::default()))?
             }
             Reading::Shared(membership) => {
@@ -181,19 +190,7 @@ impl DatagramSocket {
     /// # Errors
     /// See [`DatagramSocket::send`].
     pub fn send_to(&mut self, bytes: &[u8], to: SocketAddr) -> io::Result<SendOutcome> {
-        let Some(to) = seal::names::resolve(to) else { return Ok(SendOutcome::Lost) };
-        if !self.deliver(bytes, bytes.len(), to) {
-            return Ok(SendOutcome::Sent);
-        }
-        match self.sealer.take() {
-            None => self.send_segments(bytes, None, to),
-            Some(mut sealer) => {
-                let sealed = sealer.seal(system_time(), to.port(), std::iter::once(bytes));
-                let sent = self.send_segments(sealed, None, to);
-                self.sealer = Some(sealer);
-                sent
-            }
-        }
+        self.send(&Transmit { to: Destination::Peer(to), bytes, segment_len: bytes.len() }, to)
     }
 
     /// Number of received datagrams that were dropped because their seal is missing, has another key, or is
@@ -201,7 +198,7 @@ impl DatagramSocket {
     #[must_use]
     pub fn rejected(&self) -> u64 {
         match &self.reading {
-            Reading::Alone(reader) => reader.rejected,
+            Reading::Alone { reader, .. } => reader.rejected,
             Reading::Shared(membership) => membership.rejected(),
         }
     }
@@ -220,11 +217,11 @@ impl DatagramSocket {
             return Ok(SendOutcome::Sent);
         }
         match self.sealer.take() {
-            None => self.send_batch(transmit, to),
+            None => self.send_to_all(transmit, to),
             Some(mut sealer) => {
                 let bytes = sealer.seal(system_time(), to.port(), transmit.datagrams());
                 let sealed = Transmit { bytes, segment_len: transmit.segment_len + SEAL_LEN, ..*transmit };
-                let sent = self.send_batch(&sealed, to);
+                let sent = self.send_to_all(&sealed, to);
                 self.sealer = Some(sealer);
                 sent
             }
@@ -234,6 +231,29 @@ impl DatagramSocket {
     /// Delivers datagrams within this process. Returns whether the kernel must send them too.
     fn deliver(&mut self, bytes: &[u8], segment_len: usize, to: SocketAddr) -> bool {
         self.delivery.as_mut().is_none_or(|delivery| delivery.send(bytes, segment_len, to))
+    }
+
+    /// Sends to an address, or to each member if it is that of a group and the network has no multicast.
+    fn send_to_all(&mut self, transmit: &Transmit<'_>, to: SocketAddr) -> io::Result<SendOutcome> {
+        match (&mut self.members, to) {
+            (Some(members), SocketAddr::V4(group)) if group.ip().is_multicast() => members.update(group),
+            _ => return self.send_batch(transmit, to),
+        };
+        let mut left = self.members.as_ref().map_or(&[][..], Members::addresses);
+        let is_one_call = transmit.bytes.len() <= transmit.segment_len || self.max_segments() > 1;
+        while let Some(&first) = left.first() {
+            let sent = if is_one_call {
+                send_to_each(&self.socket, transmit.bytes, transmit.segment_len, left)
+            } else {
+                0
+            };
+            // Sent alone, it tells why it fails. A member that cannot be reached must not keep the datagrams from the others.
+            if sent == 0 && self.send_batch(transmit, first.into())? == SendOutcome::WouldBlock {
+                return Ok(SendOutcome::WouldBlock);
+            }
+            left = &left[sent.max(1)..];
+        }
+        Ok(SendOutcome::Sent)
     }
 
     fn send_batch(&self, transmit: &Transmit<'_>, to: SocketAddr) -> io::Result<SendOutcome> {

@@ -12,3 +12,4 @@ mod loopback;
 mod lossy_network;
 mod no_allocation;
 mod sealed;
+mod unicast;

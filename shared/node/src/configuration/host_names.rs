@@ -52,6 +52,13 @@ impl NodeEntry {
 }
 
 impl Configuration {
+    /// The host of a node's `address` as it is written: a name or a number.
+    #[must_use]
+    pub fn host_of(&self, node: &NodeEntry) -> String {
+        let host = IpAddr::V4(*node.address.ip());
+        self.extensions.host_names.names.get(&(node.id, host)).cloned().unwrap_or_else(|| host.to_string())
+    }
+
     /// Where to send for one of a node's addresses. In a node's process that is an alias if the address was written as a name: see
     /// [`seal::names`].
     #[must_use]
@@ -82,9 +89,10 @@ impl Configuration {
     /// Follows the addresses of all names from now on, in a process that runs these nodes.
     ///
     /// # Errors
-    /// A name of these nodes has no address, or the system starts no thread.
+    /// A name at which one of these nodes listens has no address, or the system starts no thread.
     pub fn follow_names(&self, own: &[&NodeEntry]) -> anyhow::Result<()> {
-        if let Some(reason) = self.unresolved_names(own).into_iter().next() {
+        let bound: Vec<_> = own.iter().copied().filter(|node| self.listen_host(node).is_none()).collect();
+        if let Some(reason) = self.unresolved_names(&bound).into_iter().next() {
             anyhow::bail!(reason);
         }
         for reason in self.unresolved_names(&self.nodes.iter().collect::<Vec<_>>()) {

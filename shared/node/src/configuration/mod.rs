@@ -26,6 +26,7 @@ mod price_controls;
 mod processes;
 mod publishers;
 mod raw;
+mod reachability;
 mod reports;
 mod source;
 mod validate;
@@ -196,6 +197,7 @@ pub struct Extensions {
     host_names: host_names::HostNames,
     loggers_without_events: std::collections::BTreeSet<NodeId>,
     publishers: BTreeMap<NodeId, PublisherSettings>,
+    reachability: reachability::Reachability,
 }
 
 /// Options of every socket.

@@ -32,7 +32,7 @@ pub(super) fn network(
         Some(interface) => interface.is_loopback(),
         None => nodes.iter().filter_map(NodeEntry::known_host).all(|host| host.is_loopback()),
     };
-    let by_default = if is_loopback && raw.transport == raw::Transport::Multicast {
+    let by_default = if is_loopback && !raw.transport.is_aeron() {
         DEFAULT_LOOPBACK_DATAGRAM_BYTES
     } else {
         DEFAULT_DATAGRAM_BYTES
@@ -45,7 +45,7 @@ pub(super) fn network(
     }
     let (carrier, key) = (carrier(source, file)?, key(source, file)?);
     if key.is_some() && carrier != GroupTransport::Multicast {
-        let reason = "streams over Aeron are not sealed: leave out the key, or use transport = \"multicast\"";
+        let reason = "streams over Aeron are not sealed: leave out the key, or use transport = \"multicast\" or \"unicast\"";
         return Err(source.error_in("network", "key", reason));
     }
     Ok(Network {
@@ -64,12 +64,12 @@ pub(super) fn network(
 
 /// The transport of the sequenced stream and of the events.
 fn carrier(source: &SourceFile<'_>, file: &File) -> Result<GroupTransport, ConfigurationError> {
-    if file.network.transport == raw::Transport::Multicast {
+    if !file.network.transport.is_aeron() {
         return Ok(GroupTransport::Multicast);
     }
     for group in [&file.streams.sequenced, &file.streams.events] {
         let address = *group.get_ref();
-        if address.ip().octets()[3].is_multiple_of(2) {
+        if file.network.transport == raw::Transport::Aeron && address.ip().octets()[3].is_multiple_of(2) {
             let reason = format!(
                 "{address} cannot be carried by Aeron, which wants groups with an odd last number and keeps the even one behind \
                  it for itself"

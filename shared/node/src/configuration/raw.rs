@@ -100,6 +100,8 @@ section!(Network {
     max_datagram: Option<Size> = None,
     shared_memory: bool = false,
     key: Option<PathBuf> = None,
+    listen: Option<Ipv4Addr> = None,
+    discovery_port: u16 = 31_500,
 });
 section!(Aeron {
     directory: PathBuf = PathBuf::from("/dev/shm/aeron"),
@@ -235,12 +237,20 @@ impl<'de> Deserialize<'de> for Kept {
     }
 }
 
-/// The transport of the sequenced stream and of the events.
+/// What carries the groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
+#[serde(rename_all = "kebab-case")]
 pub(super) enum Transport {
     Multicast,
+    Unicast,
     Aeron,
+    AeronUnicast,
+}
+
+impl Transport {
+    pub(super) const fn is_aeron(self) -> bool {
+        matches!(self, Self::Aeron | Self::AeronUnicast)
+    }
 }
 
 #[derive(Debug, Deserialize)]
@@ -294,6 +304,7 @@ pub(super) struct Node {
     pub(super) id: u16,
     pub(super) role: Role,
     pub(super) address: HostPort,
+    pub(super) listen: Option<Ipv4Addr>,
     pub(super) mode: Option<EngineMode>,
     pub(super) commands: Option<HostPort>,
     pub(super) events: Option<bool>,
@@ -301,6 +312,8 @@ pub(super) struct Node {
     pub(super) fix_tls: Option<HostPort>,
     pub(super) feed: Option<SocketAddrV4>,
     pub(super) depth: Option<SocketAddrV4>,
+    #[serde(default)]
+    pub(super) consumers: Vec<Ipv4Addr>,
     pub(super) levels: Option<u8>,
     pub(super) feed_format: Option<super::FeedFormat>,
     pub(super) market_fix: Option<HostPort>,

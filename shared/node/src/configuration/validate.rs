@@ -69,6 +69,7 @@ pub(super) fn configuration(path: &Path, text: &str) -> Result<Configuration, Co
     let loggers_without_events = super::event_journals::loggers_without(&source, &file)?;
     let processes = processes(&source, &file, &nodes)?;
     let network = network(&source, &file, &nodes)?;
+    let reachability = super::reachability::reachability(&source, &file, &nodes)?;
     if file.log.segment.0 < 1 << 16 || !file.log.segment.0.is_multiple_of(4_096) {
         return Err(
             source.error_near("segment", "a log segment must be a multiple of 4 KiB and at least 64KiB")
@@ -159,6 +160,7 @@ pub(super) fn configuration(path: &Path, text: &str) -> Result<Configuration, Co
             self_trade: self_trade.collect(),
             host_names,
             publishers,
+            reachability,
         },
     };
     let founding = configuration.founding().len();

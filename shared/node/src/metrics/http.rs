@@ -1,6 +1,6 @@
 //! The HTTP server of the metrics, in a thread of its own. It answers one request on each connection.
 
-use super::Metrics;
+use super::{Metrics, ProcessProbe};
 use crate::listener::listen;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
 use hyper::service::service_fn;
@@ -26,6 +26,13 @@ const ACCEPT_RETRY_PAUSE: Duration = Duration::from_millis(100);
 const PLAIN_TEXT: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
 const PROMETHEUS_TEXT: HeaderValue = HeaderValue::from_static(prometheus_text::CONTENT_TYPE);
 
+/// What a server answers for.
+#[derive(Debug)]
+pub(super) enum Subject {
+    Node(Metrics),
+    Process(ProcessProbe),
+}
+
 /// The thread that answers.
 #[derive(Debug)]
 pub(super) struct Server {
@@ -35,7 +42,7 @@ pub(super) struct Server {
 }
 
 impl Server {
-    pub(super) fn start(address: SocketAddr, metrics: Metrics) -> io::Result<Self> {
+    pub(super) fn start(address: SocketAddr, subject: Subject) -> io::Result<Self> {
         let listener = listen(address)?;
         let address = listener.local_addr()?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -44,7 +51,7 @@ impl Server {
         let listening = async move {
             match tokio::net::TcpListener::from_std(listener) {
                 Ok(listener) => tokio::select! {
-                    () = accept_connections(listener, Arc::new(metrics)) => {}
+                    () = accept_connections(listener, Arc::new(subject)) => {}
                     () = stopped.notified() => {}
                 },
                 Err(error) => {
@@ -66,7 +73,7 @@ impl Server {
     }
 }
 
-async fn accept_connections(listener: tokio::net::TcpListener, metrics: Arc<Metrics>) {
+async fn accept_connections(listener: tokio::net::TcpListener, subject: Arc<Subject>) {
     let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     loop {
         let Ok(permit) = Arc::clone(&permits).acquire_owned().await else { return };
@@ -78,10 +85,10 @@ async fn accept_connections(listener: tokio::net::TcpListener, metrics: Arc<Metr
                 continue;
             }
         };
-        let metrics = Arc::clone(&metrics);
+        let subject = Arc::clone(&subject);
         tokio::spawn(async move {
             let service = service_fn(|request: Request<hyper::body::Incoming>| {
-                let response = respond(request.method(), request.uri().path(), &metrics);
+                let response = respond(request.method(), request.uri().path(), &subject);
                 async { Ok::<_, Infallible>(response) }
             });
             let connection = hyper::server::conn::http1::Builder::new()
@@ -95,7 +102,7 @@ async fn accept_connections(listener: tokio::net::TcpListener, metrics: Arc<Metr
     }
 }
 
-fn respond(method: &Method, path: &str, metrics: &Metrics) -> Response<String> {
+fn respond(method: &Method, path: &str, subject: &Subject) -> Response<String> {
     let text = |status, text: String| response(status, PLAIN_TEXT, text + "\n");
     if !matches!(*method, Method::GET | Method::HEAD) {
         return text(StatusCode::METHOD_NOT_ALLOWED, "only GET is answered here".to_owned());
@@ -104,11 +111,14 @@ fn respond(method: &Method, path: &str, metrics: &Metrics) -> Response<String> {
         Ok(state) => text(StatusCode::OK, state.to_owned()),
         Err(why) => text(StatusCode::SERVICE_UNAVAILABLE, why),
     };
-    match path {
-        "/metrics" => response(StatusCode::OK, PROMETHEUS_TEXT, metrics.text()),
-        "/healthz" => probe(metrics.probe.liveness()),
-        "/readyz" => probe(metrics.probe.readiness()),
-        _ => text(StatusCode::NOT_FOUND, "use /metrics, /healthz or /readyz".to_owned()),
+    match (subject, path) {
+        (Subject::Node(metrics), "/metrics") => response(StatusCode::OK, PROMETHEUS_TEXT, metrics.text()),
+        (Subject::Node(metrics), "/healthz") => probe(metrics.probe.liveness()),
+        (Subject::Node(metrics), "/readyz") => probe(metrics.probe.readiness()),
+        (Subject::Node(_), _) => text(StatusCode::NOT_FOUND, "use /metrics, /healthz or /readyz".to_owned()),
+        (Subject::Process(process), "/healthz") => probe(process.liveness()),
+        (Subject::Process(process), "/readyz") => probe(process.readiness()),
+        (Subject::Process(_), _) => text(StatusCode::NOT_FOUND, "use /healthz or /readyz".to_owned()),
     }
 }
 

@@ -10,12 +10,14 @@
 mod histogram;
 mod http;
 mod probe;
+mod process_probe;
 mod status;
 mod system;
 #[cfg(test)]
 mod tests;
 
 pub use histogram::Histogram;
+pub use process_probe::ProcessProbe;
 pub use prometheus_client::metrics::counter::Counter;
 pub use prometheus_client::metrics::gauge::Gauge;
 
@@ -91,7 +93,7 @@ impl Metrics {
     /// # Errors
     /// The address cannot be bound, or no thread can be started.
     pub fn serve(&self, address: impl Into<SocketAddr>) -> std::io::Result<SocketAddr> {
-        let server = http::Server::start(address.into(), self.clone())?;
+        let server = http::Server::start(address.into(), http::Subject::Node(self.clone()))?;
         let address = server.address;
         *self.server.lock().unwrap_or_else(PoisonError::into_inner) = Some(server);
         Ok(address)

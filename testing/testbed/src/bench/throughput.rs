@@ -6,7 +6,7 @@ use super::machine::{thread_times, written_bytes};
 use super::{Pairs, from_seconds, micros, temporary_directory};
 use crate::load::lean::Protocol;
 use crate::load::{Pace, Plan, RunLength, fix_addresses, lean};
-use launcher::{LocalCluster, LocalPlan, Shape, binaries_beside_this_one};
+use launcher::{LocalCluster, LocalPlan, Shape, Transport, binaries_beside_this_one};
 use node::{Clock, Configuration, Shutdown};
 use rustix::process::{Pid, getpid};
 use std::io::Write;
@@ -57,6 +57,9 @@ pub struct ThroughputArgs {
     /// Send the orders in the binary protocol, and compare with FIX in the same build.
     #[arg(long, conflicts_with = "binaries")]
     binary_protocol: bool,
+    /// Use this transport, and compare with multicast in the same build.
+    #[arg(long, value_enum, default_value_t, conflicts_with_all = ["binaries", "binary_protocol"])]
+    transport: Transport,
 }
 
 impl ThroughputArgs {
@@ -79,17 +82,20 @@ fn cpu_time(processes: &[Pid]) -> anyhow::Result<f64> {
 /// Starts a cluster, and returns the values of [`ROWS`].
 fn measure(
     args: &ThroughputArgs,
-    (binaries, protocol): (&Path, Protocol),
+    (binaries, protocol, transport): (&Path, Protocol, Transport),
     event_journals: usize,
     shutdown: &Shutdown,
 ) -> anyhow::Result<Figures> {
     let directory = temporary_directory()?;
-    let mut plan = LocalPlan { sessions: args.sessions, event_journals, ..LocalPlan::of(args.shape) };
+    let running = transport.start()?;
+    let aeron = running.driver_directory();
+    let mut plan =
+        LocalPlan { sessions: args.sessions, event_journals, transport, aeron, ..LocalPlan::of(args.shape) };
     if args.keyed {
         let path = directory.path().join("cluster.key");
         let mut file = std::fs::File::options().write(true).create_new(true).mode(0o600).open(path)?;
         write!(file, "{:032x}{:032x}", rand::random::<u128>(), rand::random::<u128>())?;
-        plan.more = "[network]\nkey = \"cluster.key\"\nmax_datagram = \"1472B\"\n".to_owned();
+        plan.network = "key = \"cluster.key\"\nmax_datagram = \"1472B\"\n".to_owned();
     }
     let configuration = Configuration::load(&plan.write(directory.path())?)?;
     let load = args.load(fix_addresses(&configuration), &plan).with_accounts(&configuration);
@@ -154,11 +160,15 @@ pub(super) fn run(args: &ThroughputArgs, out: &mut dyn Write, shutdown: &Shutdow
     let mut rows = <[[Pairs; 2]; ROWS.len()]>::default();
     for pair in 1..=args.pairs {
         let protocol = if args.binary_protocol { Protocol::Binary } else { Protocol::Fix };
-        let (measured, baseline) =
-            (measure(args, (&own, protocol), 2, shutdown)?, measure_baseline(args, shutdown)?);
+        let (measured, baseline) = (
+            measure(args, (&own, protocol, args.transport), 2, shutdown)?,
+            measure_baseline(args, shutdown)?,
+        );
         let other = match &args.binaries {
-            Some(other) => measure(args, (other, Protocol::Fix), usize::MAX, shutdown)?,
-            None if args.binary_protocol => measure(args, (&own, Protocol::Fix), 2, shutdown)?,
+            Some(other) => measure(args, (other, Protocol::Fix, Transport::Multicast), usize::MAX, shutdown)?,
+            None if args.binary_protocol || args.transport != Transport::Multicast => {
+                measure(args, (&own, Protocol::Fix, Transport::Multicast), 2, shutdown)?
+            }
             None => [f64::NAN; ROWS.len()],
         };
         let rates = [measured, baseline, other].map(|figures| text(figures[0], 0));
@@ -175,7 +185,11 @@ pub(super) fn run(args: &ThroughputArgs, out: &mut dyn Write, shutdown: &Shutdow
         "this build",
         "baseline",
         "ratio",
-        if args.binary_protocol { "over FIX" } else { "other" },
+        match args.transport {
+            Transport::Multicast if args.binary_protocol => "over FIX",
+            Transport::Multicast => "other",
+            _ => "multicast",
+        },
         "ratio"
     )?;
     for (name, rivals) in ROWS.iter().zip(&rows) {

@@ -11,7 +11,9 @@ use super::target::{Lab, TestCluster};
 use crate::cluster::other_site::{OtherSite, UnsteadySite};
 use anyhow::{Context, bail, ensure};
 use cluster::Role;
-use launcher::{LocalCluster, LocalPlan, RunDirectory, Shape, Transport, binaries_beside_this_one};
+use launcher::{
+    LocalCluster, LocalPlan, RunDirectory, RunningTransport, Shape, Transport, binaries_beside_this_one,
+};
 use node::{Configuration, Shutdown, quantity};
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -68,7 +70,7 @@ pub struct ChaosArgs {
     /// Restart nodes with the binaries in this directory: a rolling upgrade.
     #[arg(long, value_name = "DIRECTORY")]
     other_binaries: Option<PathBuf>,
-    /// What carries the sequenced stream and the events; in a lab, always multicast.
+    /// What carries the groups. A lab drops multicast if the transport needs none.
     #[arg(long, value_enum, default_value_t)]
     transport: Transport,
     /// Keep configuration, logs and records in this directory instead of removing them.
@@ -141,6 +143,7 @@ impl ChaosArgs {
             ("--gateways", self.gateways.to_string()),
             ("--patience", self.patience.to_string()),
             ("--loss", self.loss.clone()),
+            ("--transport", self.transport.name().to_owned()),
         ]
         .into_iter()
         .flat_map(|(name, value)| [name.to_owned(), value])
@@ -153,9 +156,6 @@ impl ChaosArgs {
         }
         if let Some(binaries) = &self.other_binaries {
             options.extend(["--other-binaries".to_owned(), path(binaries)]);
-        }
-        if self.transport == Transport::Aeron {
-            options.extend(["--transport", "aeron"].map(str::to_owned));
         }
         let mix_options = self.lasting.iter().flat_map(|time| ["--for".to_owned(), time.clone()]).collect();
         let series = Series { script: self.script.clone(), lab: self.lab, options, mix_options };
@@ -213,11 +213,8 @@ impl ChaosArgs {
 
     /// All other faults, on one cluster.
     fn run_faults(&self, in_lab: bool) -> anyhow::Result<()> {
-        ensure!(
-            !in_lab || self.transport == Transport::Multicast,
-            "the hosts of a lab have no media drivers: leave out --transport"
-        );
-        let transport = self.transport.start()?;
+        // The hosts of a lab have media drivers of their own.
+        let transport = if in_lab { RunningTransport::default() } else { self.transport.start()? };
         // The guest uses the binary protocol, which earlier releases lack.
         let guests = usize::from(self.other_binaries.is_none() && self.scenario != Scenario::Upgrade);
         let plan = LocalPlan { aeron: transport.driver_directory(), guests, ..self.plan(in_lab)? };
@@ -345,6 +342,7 @@ impl ChaosArgs {
             gateways: self.gateways.max(shape.hosts()),
             sessions: self.sessions,
             key,
+            transport: self.transport,
             ..shaped_plan(shape, &self.failover)
         };
         if self.disk.is_some() {

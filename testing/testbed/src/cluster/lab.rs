@@ -2,7 +2,7 @@
 //! `lockstep lab-plan`.
 
 use anyhow::Context;
-use launcher::LocalPlan;
+use launcher::{LocalPlan, Transport};
 use node::Configuration;
 use std::io::Write;
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -85,6 +85,10 @@ pub fn for_lab(text: &str) -> anyhow::Result<(String, Vec<Host>)> {
     network.insert("ttl".to_owned(), 1.into());
     // Without one, each node uses the interface of its own address.
     network.remove("interface");
+    if network.get("transport").and_then(Value::as_str).is_some_and(|name| name.starts_with("aeron")) {
+        // Each host has a driver of its own, and starts its node in that driver's directory.
+        section(network, "aeron")?.insert("directory".to_owned(), "/proc/self/cwd".into());
+    }
     Ok((toml::to_string(&file).context("the configuration cannot be written")?, hosts))
 }
 
@@ -95,7 +99,7 @@ pub struct LabPlanArgs {
     #[arg(long, value_name = "DIRECTORY")]
     directory: PathBuf,
     /// Use the cluster of this file instead of a new one. Only its addresses change.
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["loggers", "gateways", "sequencers", "supervisors", "engines", "sessions"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["loggers", "gateways", "sequencers", "supervisors", "engines", "sessions", "transport"])]
     config: Option<PathBuf>,
     /// Loggers.
     #[arg(long, default_value_t = 3)]
@@ -115,6 +119,9 @@ pub struct LabPlanArgs {
     /// FIX sessions.
     #[arg(long, default_value_t = 4)]
     sessions: usize,
+    /// What carries the groups.
+    #[arg(long, value_enum, default_value_t)]
+    transport: Transport,
 }
 
 /// Writes the configuration, and prints the hosts: name, role and address, separated by tabs, a line each.
@@ -132,6 +139,7 @@ pub fn run(args: &LabPlanArgs) -> anyhow::Result<()> {
             supervisors: args.supervisors,
             engines: args.engines,
             sessions: args.sessions,
+            transport: args.transport,
             ..LocalPlan::default()
         }
         .text()?,

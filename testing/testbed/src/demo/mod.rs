@@ -29,7 +29,7 @@ pub struct DemoArgs {
     /// FIX sessions.
     #[arg(long, default_value_t = 4)]
     sessions: usize,
-    /// Which nodes share a process; by default three-hosts, and with --keep or --transport aeron one-role-a-host. The process with the
+    /// Which nodes share a process; by default three-hosts, and with --keep or Aeron one-role-a-host. The process with the
     /// leading sequencer is killed under load, if there are others.
     #[arg(long, value_enum)]
     shape: Option<Shape>,
@@ -39,7 +39,7 @@ pub struct DemoArgs {
     /// Share of datagrams that every receiver drops, as in 5%.
     #[arg(long, value_name = "SHARE")]
     loss: Option<String>,
-    /// Transport of the sequenced stream and the events.
+    /// What carries the groups.
     #[arg(long, value_enum, default_value_t)]
     transport: Transport,
     /// Transfer money between accounts over HTTP instead of trading, and kill a sequencer, an engine and a gateway meanwhile.
@@ -102,8 +102,7 @@ pub fn run(args: &DemoArgs) -> anyhow::Result<()> {
         }
     };
     let transport = args.transport.start()?;
-    let usual =
-        if args.keep || args.transport == Transport::Aeron { Shape::OneRoleAHost } else { Shape::ThreeHosts };
+    let usual = if args.keep || args.transport.is_aeron() { Shape::OneRoleAHost } else { Shape::ThreeHosts };
     let preset = LocalPlan::of(args.shape.unwrap_or(usual));
     let preset = match (args.keep, args.wallet || args.payments.is_some()) {
         (true, _) => playground::plan(preset),
@@ -111,6 +110,7 @@ pub fn run(args: &DemoArgs) -> anyhow::Result<()> {
         (false, false) => preset,
     };
     let plan = LocalPlan {
+        transport: args.transport,
         aeron: transport.driver_directory(),
         sessions: args.sessions,
         gateways: args.gateways.unwrap_or(preset.gateways),

@@ -14,15 +14,8 @@ const PROGRAM: &str = "aeronmd";
 /// Directory for the driver's files, in memory.
 const MEMORY_DIR: &str = "/dev/shm";
 
-/// Settings in the driver's environment; docs/AERON.md explains them.
-const SETTINGS: [(&str, &str); 6] = [
-    ("AERON_THREADING_MODE", "SHARED"),
-    ("AERON_DIR_DELETE_ON_START", "1"),
-    ("AERON_TERM_BUFFER_SPARSE_FILE", "1"),
-    ("AERON_TIMER_INTERVAL", "10ms"),
-    ("AERON_CLIENT_LIVENESS_TIMEOUT", "5s"),
-    ("AERON_IMAGE_LIVENESS_TIMEOUT", "1s"),
-];
+/// Settings in the driver's environment.
+const SETTINGS: &str = include_str!("../../../../../deploy/aeron/driver.env");
 
 /// How often the start of the driver is checked.
 const START_CHECKS: usize = 1_000;
@@ -52,7 +45,7 @@ impl MediaDriver {
         found.ok_or_else(|| {
             format!(
                 "there is no media driver on this machine: put Aeron's `{PROGRAM}` on the PATH, or name a program in \
-                 {VARIABLE} that starts one with the settings of its environment (docs/AERON.md)"
+                 {VARIABLE} that starts one with the settings of its environment (docs/NETWORK.md)"
             )
         })
     }
@@ -64,7 +57,12 @@ impl MediaDriver {
         let parent = Some(Path::new(MEMORY_DIR)).filter(|memory| memory.is_dir());
         let directory = parent.map_or_else(std::env::temp_dir, Path::to_owned).join(name);
         let process = Command::new(program)
-            .envs(SETTINGS)
+            .envs(
+                SETTINGS
+                    .lines()
+                    .filter(|line| !line.starts_with('#'))
+                    .filter_map(|line| line.split_once('=')),
+            )
             .env("AERON_DIR", &directory)
             .stdin(Stdio::null())
             .stdout(Stdio::null())

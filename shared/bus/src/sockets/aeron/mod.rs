@@ -3,6 +3,8 @@
 //!
 //! Each message carries the publisher's address for repair requests in the eight reserved bytes of Aeron's
 //! header.
+//!
+//! In a network without multicast a publication is a multi-destination cast to the hosts of the group's members.
 
 mod client;
 mod driver;
@@ -13,6 +15,7 @@ use crate::group_socket::AeronOptions;
 use crate::socket::{BusError, SocketOptions};
 use crate::transport::Socket;
 use crate::udp::{DatagramSocket, SendOutcome};
+use crate::unicast::{AnnouncedMembership, Members};
 use aeron_rs::concurrent::atomic_buffer::AtomicBuffer;
 use aeron_rs::concurrent::logbuffer::buffer_claim::BufferClaim;
 use aeron_rs::concurrent::logbuffer::data_frame_header;
@@ -45,8 +48,8 @@ const DROP_SUBSCRIBER_AFTER: &str = "50ms";
 /// notices.
 const KEEP_POSITION_FOR: &str = "5s";
 
-/// The common part of a group's publication and subscription channel.
-fn channel(group: SocketAddrV4, options: &SocketOptions) -> String {
+/// The common part of a multicast group's publication and subscription channel.
+fn multicast_channel(group: SocketAddrV4, options: &SocketOptions) -> String {
     let interface = match options.interface {
         Ipv4Addr::UNSPECIFIED => String::new(),
         interface => format!("|interface={interface}"),
@@ -82,6 +85,8 @@ pub struct AeronPublisher {
     /// The address for repair requests, as every message carries it.
     return_address: i64,
     reads: u32,
+    /// Without multicast: the group's members, and those of them that the driver knows.
+    destinations: Option<(Members, Vec<SocketAddrV4>)>,
 }
 
 impl AeronPublisher {
@@ -93,18 +98,29 @@ impl AeronPublisher {
         max_datagram: usize,
     ) -> Result<Self, BusError> {
         let frame = data_frame_header::LENGTH as usize;
-        let channel = format!(
-            "{}|ttl={}|mtu={}|term-length={}|fc=max",
-            channel(group, socket),
-            socket.ttl.max(1),
-            max_datagram / frame * frame,
-            options.term_length,
-        );
+        let destinations = socket.unicast.map(|unicast| unicast.members(socket, true)).transpose()?;
+        let destinations = destinations.map(|members| (members, Vec::new()));
+        let way = match destinations {
+            Some(_) => "aeron:udp?control-mode=manual".to_owned(),
+            None => format!("{}|ttl={}", multicast_channel(group, socket), socket.ttl.max(1)),
+        };
+        let channel =
+            format!("{way}|mtu={}|term-length={}|fc=max", max_datagram / frame * frame, options.term_length);
         let mut client = Client::connect(options).map_err(aeron_error(group))?;
         let publication = client.publish(&channel).map_err(aeron_error(group))?;
         let return_address = to_reserved(peers.local_addr());
         let options = options.clone();
-        Ok(Self { group, peers, publication, client, options, channel, return_address, reads: 0 })
+        Ok(Self {
+            group,
+            peers,
+            publication,
+            client,
+            options,
+            channel,
+            return_address,
+            reads: 0,
+            destinations,
+        })
     }
 
     /// The address that receives repair requests.
@@ -131,16 +147,27 @@ impl AeronPublisher {
             return Ok(());
         }
         match self.client.run_conductor() {
-            ClientState::Connected => Ok(()),
+            ClientState::Connected => self.follow_members(),
             ClientState::DriverGone => Err(driver_gone(&self.options)),
             ClientState::Lost => {
                 tracing::warn!(group = %self.group, "publishing through a new client of the media driver");
                 let mut client = Client::connect(&self.options).map_err(io::Error::other)?;
                 self.publication = client.publish(&self.channel).map_err(io::Error::other)?;
                 self.client = client;
-                Ok(())
+                let known = self.destinations.as_ref().map_or(&[][..], |(_, known)| known);
+                self.publication.redirect(&[], known).map_err(io::Error::other)
             }
         }
+    }
+
+    fn follow_members(&mut self) -> io::Result<()> {
+        if let Some((members, known)) = &mut self.destinations
+            && members.update(self.group)
+        {
+            self.publication.redirect(known, members.addresses()).map_err(io::Error::other)?;
+            members.addresses().clone_into(known);
+        }
+        Ok(())
     }
 
     fn offer(&self, message: &[u8]) -> io::Result<SendOutcome> {
@@ -216,6 +243,7 @@ pub struct AeronSubscriber {
     images: usize,
     has_wakeups: bool,
     faults: Option<Box<FaultInjector>>,
+    _announced: Option<AnnouncedMembership>,
 }
 
 impl AeronSubscriber {
@@ -224,14 +252,31 @@ impl AeronSubscriber {
         group: SocketAddrV4,
         socket: &SocketOptions,
     ) -> Result<Self, BusError> {
+        let (way, announced) = match socket.unicast {
+            // All subscribers of a host share the port, since their driver has it.
+            Some(unicast) => {
+                let (at, announced) = unicast.join(group, socket, |at, _| Ok((at, at.port())))?;
+                (format!("aeron:udp?endpoint={at}"), Some(announced))
+            }
+            None => (multicast_channel(group, socket), None),
+        };
         let channel = format!(
-            "{}|tether=false|rejoin=false|untethered-window-limit-timeout={DROP_SUBSCRIBER_AFTER}|untethered-linger-timeout={KEEP_POSITION_FOR}",
-            channel(group, socket)
+            "{way}|tether=false|rejoin=false|untethered-window-limit-timeout={DROP_SUBSCRIBER_AFTER}|untethered-linger-timeout={KEEP_POSITION_FOR}"
         );
         let mut client = Client::connect(options).map_err(aeron_error(group))?;
         let subscription = client.subscribe(&channel).map_err(aeron_error(group))?;
         let options = options.clone();
-        Ok(Self { group, subscription, client, options, channel, images: 0, has_wakeups: true, faults: None })
+        Ok(Self {
+            group,
+            subscription,
+            client,
+            options,
+            channel,
+            images: 0,
+            has_wakeups: true,
+            faults: None,
+            _announced: announced,
+        })
     }
 
     /// The group.

@@ -1,0 +1,156 @@
+//! The probes of `lockstep check --network`, and what follows from those that have arrived. No I/O.
+
+use std::fmt::Write as _;
+
+const MAGIC: [u8; 4] = *b"LSP1";
+/// Stands for a host that is not known.
+const UNKNOWN: u8 = u8::MAX;
+/// The most hosts: a probe has four bytes for each, and must fit the shortest datagram.
+pub(super) const MAX_HOSTS: usize = 100;
+
+/// How a probe travels.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Way {
+    Unicast = 0,
+    Multicast = 1,
+}
+
+/// The longest datagram that has arrived by each [`Way`]; 0 if none has.
+type Lengths = [u16; 2];
+
+/// What this host knows of its links to the others. Hosts are numbered in the order of the configuration.
+#[derive(Debug)]
+pub(super) struct Findings {
+    hosts: Vec<String>,
+    /// Learned from the first probe that is addressed to this host, so that translated addresses work too.
+    own: Option<usize>,
+    from: Vec<Lengths>,
+    to: Vec<Lengths>,
+}
+
+/// What the network carries.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Verdict {
+    pub(super) has_multicast: bool,
+    /// The longest probe that has reached all hosts, by multicast too if there is any.
+    pub(super) longest: usize,
+}
+
+impl Findings {
+    pub(super) fn new(hosts: Vec<String>) -> Self {
+        Self { own: None, from: vec![[0; 2]; hosts.len()], to: vec![[0; 2]; hosts.len()], hosts }
+    }
+
+    /// A probe of this length for one host, or for the group. It tells the others what has arrived from them.
+    pub(super) fn probe(&self, to: Option<usize>, length: usize) -> Vec<u8> {
+        let number = |host: Option<usize>| host.and_then(|host| u8::try_from(host).ok()).unwrap_or(UNKNOWN);
+        let mut bytes = [&MAGIC[..], &[number(self.own), number(to)]].concat();
+        bytes.extend(self.from.iter().flatten().flat_map(|length| length.to_be_bytes()));
+        bytes.resize(length.max(bytes.len()), 0);
+        bytes
+    }
+
+    pub(super) fn handle_probe(&mut self, way: Way, bytes: &[u8]) {
+        let Some(&[sender, to, ref heard @ ..]) = bytes.strip_prefix(&MAGIC) else { return };
+        let host = |number: u8| Some(usize::from(number)).filter(|host| *host < self.hosts.len());
+        let (sender, to) = (host(sender), host(to));
+        self.own = self.own.or(to);
+        let Some(sender) = sender else { return };
+        let longest = &mut self.from[sender][way as usize];
+        *longest = (*longest).max(u16::try_from(bytes.len()).unwrap_or(u16::MAX));
+        if let Some(&[a, b, c, d]) = self.own.and_then(|own| heard.get(4 * own..4 * own + 4)) {
+            let [unicast, multicast] = self.to[sender];
+            self.to[sender] =
+                [unicast.max(u16::from_be_bytes([a, b])), multicast.max(u16::from_be_bytes([c, d]))];
+        }
+    }
+
+    /// The hosts whose links count: the others, or this one if there is no other.
+    fn links(&self) -> impl Iterator<Item = usize> {
+        (0..self.hosts.len()).filter(|host| self.own != Some(*host) || self.hosts.len() == 1)
+    }
+
+    fn both_ways(&self, host: usize, way: Way) -> u16 {
+        self.from[host][way as usize].min(self.to[host][way as usize])
+    }
+
+    /// The hosts with which nothing was exchanged.
+    pub(super) fn silent(&self) -> Vec<&str> {
+        self.links()
+            .filter(|host| self.both_ways(*host, Way::Unicast) == 0)
+            .map(|host| &*self.hosts[host])
+            .collect()
+    }
+
+    pub(super) fn verdict(&self) -> Verdict {
+        let longest = |way| self.links().map(|host| self.both_ways(host, way)).min().unwrap_or(0).into();
+        match longest(Way::Multicast) {
+            0 => Verdict { has_multicast: false, longest: longest(Way::Unicast) },
+            multicast => Verdict { has_multicast: true, longest: longest(Way::Unicast).min(multicast) },
+        }
+    }
+
+    /// A line for each link.
+    pub(super) fn table(&self) -> String {
+        let width = self.hosts.iter().map(String::len).max().unwrap_or(0).max("HOST".len());
+        let mut table = format!("{:<width$}  {:<12}MULTICAST\n", "HOST", "UNICAST");
+        for host in self.links() {
+            let [unicast, multicast] = [Way::Unicast, Way::Multicast].map(|way| {
+                match (self.from[host][way as usize], self.to[host][way as usize]) {
+                    (0, 0) => "no",
+                    (0, _) => "only to it",
+                    (_, 0) => "only from it",
+                    _ => "yes",
+                }
+            });
+            // Writing to a string does not fail.
+            let _ = writeln!(table, "{:<width$}  {unicast:<11} {multicast}", self.hosts[host]);
+        }
+        table
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// What the first of three hosts finds in a network that passes probes by this rule: way, sender, receiver and length.
+    fn find(passes: impl Fn(Way, usize, usize, usize) -> bool) -> Findings {
+        let mut hosts = [(); 3].map(|()| Findings::new(["a", "b", "c"].map(str::to_owned).to_vec()));
+        for round in 0..4 * 9 {
+            let (from, to) = (round % 3, round / 3 % 3);
+            for (way, length) in
+                [Way::Unicast, Way::Multicast].into_iter().flat_map(|way| [(way, 512), (way, 1_472)])
+            {
+                let probe = hosts[from].probe((way == Way::Unicast).then_some(to), length);
+                if passes(way, from, to, length) {
+                    hosts[to].handle_probe(way, &probe);
+                }
+            }
+        }
+        let [first, ..] = hosts;
+        first
+    }
+
+    #[test]
+    fn the_verdict_is_what_passes_in_both_directions_to_all_hosts() {
+        assert_eq!(find(|_, _, _, _| true).verdict(), Verdict { has_multicast: true, longest: 1_472 });
+        let tunnel = find(|way, from, _, length| way == Way::Unicast && (length < 1_400 || from != 0));
+        assert_eq!(tunnel.verdict(), Verdict { has_multicast: false, longest: 512 });
+        let snooping = find(|way, _, to, _| way == Way::Unicast || to != 2);
+        assert!(
+            !snooping.verdict().has_multicast
+                && snooping.table().ends_with("c     yes         only from it\n")
+        );
+        assert_eq!(find(|_, _, to, _| to != 1).silent(), ["b"]);
+    }
+
+    #[test]
+    fn short_or_foreign_datagrams_change_nothing() {
+        let mut findings = Findings::new(vec!["a".to_owned()]);
+        for bytes in [&b""[..], b"LSP1", b"LSP1\x09\x09", b"LSP1\x00\x00\x01", b"other"] {
+            findings.handle_probe(Way::Unicast, bytes);
+        }
+        assert_eq!(findings.silent(), ["a"]);
+    }
+}

@@ -12,8 +12,9 @@ use nodes::{PlannedNode, nodes_of_host, write_process};
 use ports::PortChooser;
 use rand::Rng as _;
 use std::fmt::Write as _;
-use std::fs::File;
+use std::fs::{File, Permissions};
 use std::io::{ErrorKind, Write as _};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 /// The name of the API key that is made here. `lockstep up` prints the token of no other key.
@@ -151,8 +152,19 @@ pub(crate) fn write(path: &Path, cluster: NewCluster<'_>) -> anyhow::Result<Conf
             token: format!("{:032x}", rand::rng().random::<u128>()),
         };
         key(KEY_COMP_ID).write(KEY_NAME, Some(&key(NODE_COMP_ID)), &keys)?;
+        share_with_directory_group(&keys).with_context(|| format!("cannot write {}", keys.display()))?;
     }
     Ok(configuration)
+}
+
+/// Lets the group read a secret, if its directory gives all files that group: root writes into `/etc/lockstep`, and the service reads.
+fn share_with_directory_group(file: &Path) -> std::io::Result<()> {
+    const SET_GROUP_ID: u32 = 0o2000;
+    let directory = std::path::absolute(file)?.with_file_name(".");
+    if directory.metadata()?.permissions().mode() & SET_GROUP_ID != 0 {
+        std::fs::set_permissions(file, Permissions::from_mode(0o640))?;
+    }
+    Ok(())
 }
 
 /// The nodes of a cluster.

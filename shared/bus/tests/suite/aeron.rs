@@ -160,3 +160,33 @@ fn a_missing_driver_is_reported_with_its_directory() {
     let error = opened.unwrap_err().to_string();
     assert!(error.contains("no media driver answers in") && error.contains("no-driver-here"), "{error}");
 }
+
+/// The subscriber's driver gives a silent publication up after a second, as it does when the network is cut.
+#[test]
+fn a_subscriber_receives_a_publication_again_that_was_silent_for_long() {
+    let Some(((frozen, sending), (_driver, receiving))) = driver().zip(driver()) else { return };
+    let (clock, group) = (Clock::start(), group());
+    let mut publication = publication(&sending, group, 1 << 16);
+    let mut reader = subscription(&receiving, group, 4_096, vec![SocketAddr::V4(publication.local_addr())]);
+    let mut consumer = Consumer::with_room(u64::MAX);
+    let signal = |name: &str| {
+        assert!(Command::new("kill").args(["-s", name, &frozen.id().to_string()]).status().unwrap().success());
+    };
+    let mut deliver = |until: u64, not_before: Nanos| {
+        let deadline = clock.now().saturating_add(Nanos(60 * Nanos::SECOND.0));
+        while consumer.delivered < until || clock.now() < not_before {
+            assert!(clock.now() < deadline, "frame {until} does not arrive");
+            if publication.next_number() <= until {
+                publication.publish(&content(publication.next_number()));
+            }
+            publication.do_work(clock.now()).unwrap();
+            reader.poll(clock.now(), &mut |number, frame| consumer.accept(number, frame)).unwrap();
+            std::thread::park_timeout(std::time::Duration::from_millis(1));
+        }
+    };
+    deliver(10, Nanos(0));
+    signal("STOP");
+    deliver(10, clock.now().saturating_add(Nanos::from_millis(1_600)));
+    signal("CONT");
+    deliver(20, Nanos(0));
+}

@@ -19,6 +19,7 @@ mod client_order_ids;
 mod clients;
 #[path = "../../../../services/publisher/tests/suite/consumer/mod.rs"]
 mod consumer;
+mod deployment;
 mod end_to_end;
 #[cfg(lockstep_planted)]
 mod engine_panic;

@@ -1,0 +1,117 @@
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: host
+spec:
+  serviceName: lockstep
+  replicas: 3
+  # The pods are host-1 to host-3, like the processes of cluster.toml.
+  ordinals:
+    start: 1
+  # A new cluster needs all of its hosts before any is ready.
+  podManagementPolicy: Parallel
+  # During an update, the next pod is restarted once this one has been ready for so long.
+  minReadySeconds: 30
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: lockstep
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: lockstep
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      # A logger syncs its log before it exits.
+      terminationGracePeriodSeconds: 60
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: lockstep
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: topology.kubernetes.io/zone
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/name: lockstep
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: lockstep
+          image: lockstep
+          env:
+            - name: LOCKSTEP_NODE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: LOCKSTEP_LOG_FORMAT
+              value: json
+          ports:
+            - name: fix
+              containerPort: 9878
+            - name: health
+              containerPort: 9464
+          # /healthz also fails while a host is cut off from all others, which a restart seldom repairs: so it may fail for a minute.
+          livenessProbe:
+            httpGet:
+              path: /healthz
+              port: health
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet:
+              path: /readyz
+              port: health
+            periodSeconds: 2
+            timeoutSeconds: 2
+          # No CPU limit: a throttled process looks dead to the others.
+          resources:
+            requests:
+              cpu: "2"
+              memory: 2Gi
+            limits:
+              memory: 2Gi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - name: data
+              mountPath: /var/lib/lockstep
+            - name: configuration
+              mountPath: /etc/lockstep
+              readOnly: true
+      volumes:
+        - name: configuration
+          configMap:
+            name: cluster
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests:
+            storage: 50Gi
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: lockstep
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: lockstep

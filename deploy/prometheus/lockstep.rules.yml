@@ -1,5 +1,5 @@
 # What an operator is woken for (severity: page), and what can wait until the morning (severity: ticket). Each alert names its section of
-# docs/OPERATIONS.md. To test them: promtool test rules *.test.yml
+# docs/reference/runbook.md. To test them: promtool test rules *.test.yml
 #
 # A node that is gone takes its series along, so a sum over them does not become 0: it vanishes. Each rule about an active node therefore asks
 # which clusters have no such series, and `absent` covers the case that nothing of a cluster is left.
@@ -19,7 +19,7 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}: nothing is committed, so clients get no reports"
           description: "No acknowledged order is at risk. `lockstep status` shows whether a sequencer leads and how many loggers run: start what is missing."
-          runbook: "docs/OPERATIONS.md#alerts"
+          runbook: "docs/reference/runbook.md#where-to-look"
       - alert: LockstepNobodyLeads
         expr: >
           (group by (cluster) (lockstep_ready) unless on (cluster) (lockstep_sequencer_leading == 1))
@@ -29,7 +29,7 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}: no sequencer leads"
           description: "No data is at risk. Start a sequencer; if one runs, look at the supervisors and the loggers."
-          runbook: "docs/OPERATIONS.md#a-sequencer-fails"
+          runbook: "docs/reference/runbook.md#a-sequencer-fails"
       - alert: LockstepNobodySpeaks
         expr: >
           (group by (cluster) (lockstep_ready) unless on (cluster) (lockstep_engine_hot == 1))
@@ -39,7 +39,7 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}: no engine is hot"
           description: "No data is at risk. Start an engine; if `lockstep status` says STOPPED BEFORE FRAME, a command makes engines panic."
-          runbook: "docs/OPERATIONS.md#the-hot-engine-fails"
+          runbook: "docs/reference/runbook.md#the-hot-engine-fails"
       - alert: LockstepNoGateway
         expr: >
           (group by (cluster) (lockstep_ready) unless on (cluster) (lockstep_gateway_open == 1))
@@ -49,7 +49,7 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}: no gateway takes clients"
           description: "No data is at risk. Start a gateway; it needs a majority of the supervisors."
-          runbook: "docs/OPERATIONS.md#a-gateway-fails"
+          runbook: "docs/reference/runbook.md#a-gateway-fails"
       - alert: LockstepNoSupervisorLeads
         expr: >
           (group by (cluster) (lockstep_ready) unless on (cluster) (lockstep_supervisor_leading == 1))
@@ -59,29 +59,29 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}: no supervisor leads"
           description: "No data is at risk and trading continues, but no failed sequencer is replaced. Start supervisors until a majority runs."
-          runbook: "docs/OPERATIONS.md#supervisors-fail"
+          runbook: "docs/reference/runbook.md#supervisors-fail"
       - alert: LockstepVotesMissing
         expr: max by (cluster) (lockstep_supervisor_votes_missing) > 0
         for: 10s
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.cluster }}: too few voting loggers are left"
-          description: "Acknowledged orders are at risk only if you accept a loss. Start all loggers that can be started before you type `lockstep recover --accept-loss`. If all run and this alert stays: docs/OPERATIONS.md#the-power-was-cut."
-          runbook: "docs/OPERATIONS.md#a-majority-of-the-loggers-is-gone"
+          description: "Acknowledged orders are at risk only if you accept a loss. Start all loggers that can be started before you type `lockstep recover --accept-loss`. If all run and this alert stays: docs/reference/runbook.md#the-power-was-cut."
+          runbook: "docs/reference/runbook.md#a-majority-of-the-loggers-is-gone"
       - alert: LockstepEnginesDiffer
         expr: max by (cluster) (lockstep_supervisor_dispute_open) > 0
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.cluster }}: the engines differ"
-          description: "Reports of the wrong engine are at risk, if it was hot. New orders are refused until both have executed the log again: wait, then find the cause."
-          runbook: "docs/OPERATIONS.md#the-engines-differ"
+          description: "Reports of the wrong engine are at risk, if it was hot. New orders are rejected until both have executed the log again: wait, then find the cause."
+          runbook: "docs/reference/runbook.md#the-engines-differ"
       - alert: LockstepEngineStopped
         expr: lockstep_engine_stopped > 0
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.node }} stops before a command that made it panic"
           description: "No data is at risk. Start all engines, then `lockstep quarantine` shows the command and skips it."
-          runbook: "docs/OPERATIONS.md#a-poison-command"
+          runbook: "docs/reference/runbook.md#a-poison-command"
       # A burst keeps a rate above 0 for its whole window, so the second condition has a window much shorter than `for`. It ignores the
       # reason, which may change during one overload. `irate` covers scrape intervals that put only one sample into that window.
       - alert: LockstepOrdersShed
@@ -91,9 +91,9 @@ groups:
         for: 45s
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.cluster }}: gateways refuse new orders ({{ $labels.reason }})"
+          summary: "{{ $labels.cluster }}: gateways reject new orders ({{ $labels.reason }})"
           description: "No data is at risk. The reason names the part that is behind: look at its host, cores and disk."
-          runbook: "docs/OPERATIONS.md#gateways-refuse-new-orders"
+          runbook: "docs/reference/runbook.md#gateways-reject-new-orders"
       - alert: LockstepIdentifiersUsedUp
         expr: >
           lockstep_engine_client_order_ids / lockstep_engine_client_order_ids_limit > 0.95
@@ -101,17 +101,17 @@ groups:
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.node }}: {{ $value | humanizePercentage }} of the room for client order ids or resting orders is used"
-          description: "No data is at risk, but when it is full every new order of every member is refused. Limit the member that uses it up."
-          runbook: "docs/OPERATIONS.md#the-exchange-runs-out-of-identifiers"
+          summary: "{{ $labels.node }}: {{ $value | humanizePercentage }} of the capacity for client order ids or resting orders is used"
+          description: "No data is at risk, but when it is full every new order of every member is rejected. Limit the member that uses it up."
+          runbook: "docs/reference/runbook.md#the-exchange-runs-out-of-identifiers"
       - alert: LockstepDiskFull
         expr: lockstep_disk_free_bytes{role="logger"} / lockstep_disk_size_bytes < 0.03
         for: 30s
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.node }}: {{ $value | humanizePercentage }} of the disk is free"
-          description: "A logger without room acknowledges nothing, and two of them stop trading. Make room, and delete no segment."
-          runbook: "docs/OPERATIONS.md#disk-space"
+          description: "A logger without disk space acknowledges nothing, and two of them stop trading. Free some space, and delete no segment."
+          runbook: "docs/reference/runbook.md#disk-space"
 
   - name: lockstep-redundancy
     rules:
@@ -133,7 +133,7 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}: a logger or its host is down ({{ $value }} still running), and the next failure stops trading"
           description: "No data is at risk while a majority of the loggers runs. `lockstep status` shows which nodes are silent: start them, or replace their host. Stop no other node."
-          runbook: "docs/OPERATIONS.md#a-logger-fails"
+          runbook: "docs/reference/runbook.md#a-logger-fails"
       - alert: LockstepNodeDown
         expr: up{job="lockstep"} == 0
         for: 15s
@@ -141,7 +141,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           description: "No data is at risk while a majority of the loggers runs. Start it again: it fetches by itself what it missed."
-          runbook: "docs/OPERATIONS.md#alerts"
+          runbook: "docs/reference/runbook.md#where-to-look"
       - alert: LockstepNodeNotReady
         expr: lockstep_ready == 0
         for: 1m
@@ -149,7 +149,7 @@ groups:
         annotations:
           summary: "{{ $labels.node }} cannot do its work"
           description: "http://{{ $labels.instance }}/readyz has the reason."
-          runbook: "docs/OPERATIONS.md#alerts"
+          runbook: "docs/reference/runbook.md#where-to-look"
       - alert: LockstepOneDeathFromSilence
         expr: count by (cluster, role) (lockstep_ready{role=~"engine|sequencer"} == 1) < 2
         for: 1m
@@ -157,7 +157,7 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}: only one {{ $labels.role }} is left that can do its work"
           description: "Its failure would stop trading. Start the other one."
-          runbook: "docs/OPERATIONS.md#alerts"
+          runbook: "docs/reference/runbook.md#where-to-look"
       - alert: LockstepLoggerDoesNotVote
         expr: lockstep_logger_votes == 0
         for: 5m
@@ -165,7 +165,7 @@ groups:
         annotations:
           summary: "{{ $labels.node }} does not vote"
           description: "It keeps the log, but the next failure of a logger may stop trading. Its log says what it waits for; stop no other logger before it votes."
-          runbook: "docs/OPERATIONS.md#a-logger-does-not-vote"
+          runbook: "docs/reference/runbook.md#a-logger-does-not-vote"
       - alert: LockstepNodeHasProblem
         expr: lockstep_problems > 0
         for: 15s
@@ -173,21 +173,21 @@ groups:
         annotations:
           summary: "{{ $labels.node }} runs and cannot do its work"
           description: "http://{{ $labels.instance }}/readyz and `lockstep status` have the reason and the action."
-          runbook: "docs/OPERATIONS.md#a-node-reports-a-problem"
+          runbook: "docs/reference/runbook.md#a-node-reports-a-problem"
       - alert: LockstepThreadHangs
         expr: lockstep_duty_cycle_age_seconds > 1
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.node }} hangs: the last duty cycle of its slowest thread began {{ $value }} s ago"
           description: "Look at the host: a paused virtual machine, a disk that does not answer, a core that is taken."
-          runbook: "docs/OPERATIONS.md#alerts"
+          runbook: "docs/reference/runbook.md#where-to-look"
       - alert: LockstepFailsOver
         expr: sum by (cluster, role) (increase(lockstep_takeovers_total[15m])) > 3
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.cluster }}: the active {{ $labels.role }} changes again and again"
           description: "`lockstep events` has the reasons. Usually a host is held up for longer than timing.failover or timing.takeover: give its nodes cores, or raise the timeout."
-          runbook: "docs/OPERATIONS.md#the-successor-takes-over-needlessly"
+          runbook: "docs/reference/runbook.md#the-successor-takes-over-needlessly"
 
   - name: lockstep-health
     rules:
@@ -200,7 +200,7 @@ groups:
         annotations:
           summary: "{{ $labels.node }} is {{ $value }} frames behind what is committed"
           description: "Until it has caught up, the next failure of a logger may stop trading. Look at its disk and its network."
-          runbook: "docs/OPERATIONS.md#a-logger-fails"
+          runbook: "docs/reference/runbook.md#a-logger-fails"
       - alert: LockstepDiskSlow
         expr: >
           histogram_quantile(0.99, sum by (cluster, node, le) (rate(lockstep_logger_sync_seconds_bucket[5m]))) > 0.2
@@ -209,7 +209,7 @@ groups:
         annotations:
           summary: "{{ $labels.node }}: the disk needs {{ $value }} s to confirm a write"
           description: "With durability = \"synced\" clients wait for it; with \"written\" a power cut of all hosts takes more. Find what else writes to that disk, or replace it."
-          runbook: "docs/OPERATIONS.md#alerts"
+          runbook: "docs/reference/runbook.md#where-to-look"
       - alert: LockstepDiskFills
         expr: >
           lockstep_disk_free_bytes / lockstep_disk_size_bytes < 0.15
@@ -219,7 +219,7 @@ groups:
         annotations:
           summary: "{{ $labels.node }}: the disk fills"
           description: "Less than 15 % is free, or it will be full within eight hours. Move archived segments to another disk."
-          runbook: "docs/OPERATIONS.md#disk-space"
+          runbook: "docs/reference/runbook.md#disk-space"
       - alert: LockstepDiskFullSoon
         expr: >
           predict_linear(lockstep_disk_free_bytes[1d], 14 * 86400) < 0
@@ -229,7 +229,7 @@ groups:
         annotations:
           summary: "{{ $labels.node }}: the disk will be full within 14 days"
           description: "That is the rate of the last day. `lockstep disk` shows which files grow and how long they are kept: give them an archive on another disk, or this node a larger one."
-          runbook: "docs/OPERATIONS.md#disk-space"
+          runbook: "docs/reference/runbook.md#disk-space"
       - alert: LockstepArchiveFails
         expr: lockstep_archive_failing > 0
         for: 5m
@@ -237,7 +237,7 @@ groups:
         annotations:
           summary: "{{ $labels.node }} cannot write to its archive"
           description: "Files stay on the node's own disk, which fills. Its log has the reason: check that the archive directory is mounted, writable and not full."
-          runbook: "docs/OPERATIONS.md#disk-space"
+          runbook: "docs/reference/runbook.md#disk-space"
       - alert: LockstepDamageNotRepaired
         expr: lockstep_logger_damaged_files > 0
         for: 5m
@@ -245,7 +245,7 @@ groups:
         annotations:
           summary: "{{ $labels.node }} has {{ $value }} damaged files that it could not repair"
           description: "Data is at risk if no other copy is intact. Its log names the files. Start all loggers, make the archive available, and delete nothing."
-          runbook: "docs/OPERATIONS.md#a-loggers-log-is-damaged"
+          runbook: "docs/reference/runbook.md#a-loggers-log-is-damaged"
       # A repair at the start is counted before the first scrape, where `increase` does not see it.
       - alert: LockstepDamageRepaired
         expr: >
@@ -255,7 +255,7 @@ groups:
         annotations:
           summary: "{{ $labels.node }} has repaired damaged files within the last day"
           description: "No data was lost. Check that disk (`dmesg`, SMART), and replace it if the damage recurs."
-          runbook: "docs/OPERATIONS.md#a-loggers-log-is-damaged"
+          runbook: "docs/reference/runbook.md#a-loggers-log-is-damaged"
       - alert: LockstepIdentifiersRunOut
         expr: >
           lockstep_engine_client_order_ids / lockstep_engine_client_order_ids_limit > 0.7
@@ -263,9 +263,9 @@ groups:
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.node }}: {{ $value | humanizePercentage }} of the room for client order ids or resting orders is used"
+          summary: "{{ $labels.node }}: {{ $value | humanizePercentage }} of the capacity for client order ids or resting orders is used"
           description: "Find the member that uses it up before it is full."
-          runbook: "docs/OPERATIONS.md#the-exchange-runs-out-of-identifiers"
+          runbook: "docs/reference/runbook.md#the-exchange-runs-out-of-identifiers"
       - alert: LockstepLimitNearlyReached
         expr: >
           max by (cluster, limit) (lockstep_engine_limit_used{limit!="trades"})
@@ -274,16 +274,16 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.cluster }}: {{ $value | humanizePercentage }} of the limit `{{ $labels.limit }}` is used"
-          description: "At the limit the exchange refuses more. `lockstep raise-limit {{ $labels.limit }} VALUE` raises it while trading goes on."
-          runbook: "docs/OPERATIONS.md#the-exchange-runs-out-of-identifiers"
+          description: "At the limit the exchange rejects more. `lockstep raise-limit {{ $labels.limit }} VALUE` raises it while trading continues."
+          runbook: "docs/reference/runbook.md#the-exchange-runs-out-of-identifiers"
       - alert: LockstepDatagramsLost
         expr: rate(lockstep_messages_missed_total[5m]) > 100
         for: 5m
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.node }} requests {{ $value }} lost messages a second again"
-          description: "Full socket buffers (RcvbufErrors), a switch that floods or forgets groups, or a card whose ring is too short: docs/DEPLOYMENT.md."
-          runbook: "docs/OPERATIONS.md#the-network-is-cut-or-loses-datagrams"
+          description: "Full socket buffers (RcvbufErrors), a switch that floods or forgets groups, or a card whose ring is too short: docs/reference/hosts.md."
+          runbook: "docs/reference/runbook.md#the-network-is-cut-or-loses-datagrams"
       - alert: LockstepOrdersSlow
         expr: >
           histogram_quantile(0.99, sum by (cluster, le) (rate(lockstep_gateway_order_seconds_bucket{until="told"}[1m]))) > 0.01
@@ -292,7 +292,7 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}: one order in a hundred takes more than {{ $value }} s"
           description: "`lockstep hops` shows where the time goes."
-          runbook: "docs/OPERATIONS.md#where-to-look"
+          runbook: "docs/reference/runbook.md#where-to-look"
       - alert: LockstepFilesRunOut
         expr: process_open_fds{role!=""} / process_max_fds > 0.8
         for: 1m
@@ -300,7 +300,7 @@ groups:
         annotations:
           summary: "{{ $labels.node }} has nearly as many files and connections open as it may"
           description: "Raise LimitNOFILE= of its unit and restart it."
-          runbook: "docs/OPERATIONS.md#alerts"
+          runbook: "docs/reference/runbook.md#where-to-look"
 
   - name: lockstep-clocks
     rules:
@@ -311,7 +311,7 @@ groups:
         annotations:
           summary: "{{ $labels.node }}: the system clock is off by {{ $value | humanizeDuration }}"
           description: "The cluster tolerates 0.5 s. Check the time service of that host (`chronyc tracking`)."
-          runbook: "docs/OPERATIONS.md#a-clock-is-wrong"
+          runbook: "docs/reference/runbook.md#a-clock-is-wrong"
       # Nodes of older releases have neither clock metric. The rule is silent while a logger is one of them, as in a rolling upgrade.
       - alert: LockstepClocksDisagree
         expr: >
@@ -323,7 +323,7 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}: no majority of the loggers' hosts agrees on the time"
           description: "Check that a majority of the loggers runs, then correct the clocks of their hosts (`chronyc tracking`)."
-          runbook: "docs/OPERATIONS.md#a-clock-is-wrong"
+          runbook: "docs/reference/runbook.md#a-clock-is-wrong"
       - alert: LockstepLogTimeAhead
         expr: max by (cluster) (lockstep_sequencer_log_ahead_seconds) > 5
         for: 30s
@@ -331,4 +331,4 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}: the log's time is {{ $value | humanizeDuration }} ahead of the present"
           description: "Correct the clocks first, then run `lockstep reset-time`."
-          runbook: "docs/OPERATIONS.md#a-clock-is-wrong"
+          runbook: "docs/reference/runbook.md#a-clock-is-wrong"

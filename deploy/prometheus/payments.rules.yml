@@ -9,15 +9,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: payments are not taken"
           description: "The service or its database does not answer. Buyers who have paid get what they paid for when both are back."
-          runbook: "docs/PAYMENTS.md#when-something-fails"
+          runbook: "docs/reference/payments.md#when-something-fails"
       - alert: PaymentsLate
         expr: payments_oldest_due_seconds > 900
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }}: a payment should have gone on {{ $value | humanizeDuration }} ago"
+          summary: "{{ $labels.instance }}: a payment should have continued {{ $value | humanizeDuration }} ago"
           description: "The log of the service says what it waits for: the provider, the wallet or the database."
-          runbook: "docs/PAYMENTS.md#when-something-fails"
+          runbook: "docs/reference/payments.md#when-something-fails"
       - alert: PaymentsStopped
         expr: payments_stopped > 0
         for: 1m
@@ -25,7 +25,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: {{ $value }} payments wait for a decision"
           description: "The page Stopped shows why. Resend them, or give them up."
-          runbook: "docs/PAYMENTS.md#pages-for-staff"
+          runbook: "docs/reference/payments.md#pages-for-staff"
       - alert: PaymentsWebhooksStopped
         expr: payments_webhooks_stopped > 0 or payments_oldest_due_webhook_seconds > 900
         for: 5m
@@ -33,7 +33,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: a shop does not take its webhooks"
           description: "The page Webhooks shows the answers of the shop. Tell the shop, then resend them."
-          runbook: "docs/PAYMENTS.md#webhooks-to-shops"
+          runbook: "docs/reference/payments.md#webhooks-to-shops"
       - alert: PaymentsMismatches
         expr: payments_mismatches > 0
         for: 1m
@@ -41,7 +41,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: {{ $value }} differences between ledger, wallet and statements"
           description: "The page Mismatches says what to do about each."
-          runbook: "docs/RECONCILIATION.md#mismatches"
+          runbook: "docs/reference/reconciliation.md#mismatches"
       - alert: PaymentsNotCompared
         expr: payments_comparison_age_seconds > 90000
         for: 10m
@@ -49,7 +49,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: payments and wallet were not compared for {{ $value | humanizeDuration }}"
           description: "The log says why. `lockstep payments compare` does it at once."
-          runbook: "docs/PAYMENTS.md#the-wallet-every-night"
+          runbook: "docs/reference/payments.md#the-wallet-every-night"
       - alert: PaymentsNotReconciled
         expr: payments_reconciliation_age_seconds > 93600 or payments_reconciled == 0
         for: 1h
@@ -57,7 +57,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: the provider's movements were not reconciled in the last 26 hours"
           description: "Set reconcile_at; if it is set, the log says why the fetch fails. `lockstep payments reconcile --fetch` runs it now."
-          runbook: "docs/RECONCILIATION.md#every-night"
+          runbook: "docs/reference/reconciliation.md#every-night"
       - alert: PaymentsProviderSweeps
         expr: payments_provider_sweeps == 1
         for: 1m
@@ -65,4 +65,4 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: Stripe's automatic pay-outs would move the sellers' money to the platform's bank"
           description: "Transfers to sellers then fail for lack of funds. Set the pay-out schedule to manual in Stripe's dashboard."
-          runbook: "docs/PAYMENTS.md#pay-outs"
+          runbook: "docs/reference/payments.md#pay-outs"

@@ -5,7 +5,7 @@
     ./client.py --port 9878 --sender CLIENT1                     # only listens; what was missed meanwhile is told first
 
 Python 3.8 or later, nothing else. It is there to be read: the numbers of a session are kept in a file beside it, and that is all
-that it takes to miss nothing. docs/FIX.md says what the messages mean.
+that it takes to miss nothing. docs/reference/fix.md says what the messages mean.
 """
 
 import argparse

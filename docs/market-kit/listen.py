@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Listens to a publisher of Lockstep and prints the best prices. No library is needed; docs/MARKETDATA.md explains every step."""
+"""Listens to a publisher of Lockstep and prints the best prices. No library is needed; docs/reference/market-data.md explains every step."""
 
 import argparse
 import select

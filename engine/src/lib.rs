@@ -15,6 +15,12 @@
 //! - A command that made the engine panic is recorded, and not executed again unless an operator removes the record.
 //! - An engine that differs from another one executes the log again beside its state. One that was found wrong begins again as another process.
 //! - A new version of the rulebook takes effect with its `RulesVersion` command. Earlier frames keep their events and digests.
+//!
+//! # Decisions
+//!
+//! - An engine that publishes nothing still keeps its latest events: after a lost epoch it is the only one that has them.
+//! - An engine does not answer candidates. One that publishes executes again what the adopted log lacks.
+//! - The thread that receives a frame executes it if the matching thread sleeps. Two threads are for times with work for two.
 
 #![deny(unsafe_code)]
 

@@ -92,7 +92,7 @@ class Balance(TypedDict):
     available: str
     # Which one.
     currency: str
-    # What is withheld for open orders and holds.
+    # What is reserved for open orders and holds.
     withheld: str
 
 
@@ -116,14 +116,14 @@ class BalanceTransfer(TypedDict):
     code: NotRequired[int | None]
     # Which money.
     currency: str
-    # The account that pays. It belongs to the key's owner.
+    # The debit account. It belongs to the key's owner.
     from_account: str
     # Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased.
     # Rules 6.
     metadata: NotRequired[dict[str, Any] | None]
     # 16 bytes for the client's own use, as a UUID or in hexadecimal digits.
     reference: NotRequired[str | None]
-    # The account that receives.
+    # The credit account.
     to_account: str
     # The cluster that has it, if that is another one.
     to_cluster: NotRequired[str | None]
@@ -227,7 +227,7 @@ class BulkRequest(TypedDict):
 
 
 class BulkResult(TypedDict):
-    """The answer to one request of a bulk."""
+    """The answer to one request of a batch."""
 
     account: NotRequired[OpenedAccount | None]
     error: NotRequired[Problem | None]
@@ -238,7 +238,7 @@ class BulkResult(TypedDict):
 
 
 class BulkResults(TypedDict):
-    """The answers to a bulk, in the order of its requests."""
+    """The answers to a batch, in the order of its requests."""
 
     # One for each request.
     results: list[BulkResult]
@@ -261,7 +261,7 @@ class CancelAllOf(TypedDict):
 class CancelOf(TypedDict):
     """The cancel of an order. It has an `id` or a `clientOrderId`."""
 
-    # The client's name for the order.
+    # The client's id of the order.
     clientOrderId: NotRequired[str | None]
     # The order's id.
     id: NotRequired[str | None]
@@ -297,7 +297,7 @@ class Change(TypedDict):
 class ChangeOf(TypedDict):
     """The change of an order. It has an `id` or a `clientOrderId`."""
 
-    # The client's name for the order.
+    # The client's id of the order.
     clientOrderId: NotRequired[str | None]
     # The order's id.
     id: NotRequired[str | None]
@@ -350,12 +350,12 @@ class Executed(TypedDict):
 
     # Why it has failed.
     Detail: NotRequired[str | None]
-    # `success`; for another cluster also `pending`, and `failed` if it has refused the money. A refusal here
+    # `success`; for another cluster also `pending`, and `failed` if it has rejected the money. A rejection here
     # has another HTTP status, and a `code`.
     Status: str
     # The id of the request. For a post or void without a `transaction_id` of its own: that of the hold.
     Transaction_id: str
-    # What was moved or withheld. Of legs: the sum that was received.
+    # What was moved or reserved. Of legs: the sum that was received.
     amount: NotRequired[str | None]
     # The balances right after it, of the accounts of the key's owner that it has changed.
     balances: NotRequired[list[ResultingBalance]]
@@ -426,7 +426,7 @@ class Fill(TypedDict):
 class Funding(TypedDict):
     """What a customer can do."""
 
-    # The account that receives deposits and pays withdrawals.
+    # The account that gets deposits and pays withdrawals.
     account: str
     # The customer has given the provider its bank details.
     canWithdraw: bool
@@ -499,7 +499,7 @@ class Keys(TypedDict):
 class KillSwitch(TypedDict):
     """A participant's own kill switch."""
 
-    # True cancels all its orders and refuses new ones. False allows them again.
+    # True cancels all its orders and rejects new ones. False allows them again.
     on: bool
 
 
@@ -650,9 +650,9 @@ class Listing(TypedDict):
     makerFee: str
     # The phase of trading that it is in.
     phase: Phase
-    # Digits behind the point of its prices.
+    # Digits after the decimal point of its prices.
     priceDecimals: int
-    # Digits behind the point of its quantities.
+    # Digits after the decimal point of its quantities.
     quantityDecimals: int
     # Its symbol.
     symbol: str
@@ -693,7 +693,7 @@ class Movement(TypedDict):
     amount: str
     # The currency, or the symbol of the shares.
     asset: str
-    # What there is afterwards, what is withheld included.
+    # What there is afterwards, what is reserved included.
     balance: str
     # Its number; later ones have higher numbers.
     id: str
@@ -740,7 +740,7 @@ class NewDeposit(TypedDict):
 
 
 class NewHold(TypedDict):
-    """Money to withhold for a transfer."""
+    """Money to reserve for a transfer."""
 
     # How much, above zero.
     amount: str
@@ -748,7 +748,7 @@ class NewHold(TypedDict):
     code: NotRequired[int | None]
     # Which money.
     currency: str
-    # The account that pays. It belongs to the key's owner.
+    # The debit account. It belongs to the key's owner.
     from_account: str
     # Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased.
     # Rules 6.
@@ -757,11 +757,11 @@ class NewHold(TypedDict):
     reference: NotRequired[str | None]
     # Seconds after which the money is released; never without it.
     timeout: NotRequired[int | None]
-    # The account that receives.
+    # The credit account.
     to_account: str
     # The client's name for the request. It is executed once.
     transaction_id: str
-    # Withhold what is available, if that is less.
+    # Reserve what is available, if that is less.
     up_to_available: NotRequired[bool | None]
     value_date: NotRequired[Time | None]
 
@@ -805,13 +805,13 @@ class NewOnboarding(TypedDict):
 
 
 class NewOrder(TypedDict):
-    """A new order. Its fields are read one by one, so that each refusal names its own; this is their description."""
+    """A new order."""
 
     # The account that trades, by its name or number; the first one of `GET /v1/account` if it is left out.
     account: NotRequired[str | None]
     # For how much money, without the fee: the order gets the largest quantity in whole lots that this pays for.
     amount: NotRequired[str | None]
-    # The client's name for the order, and its Idempotency-Key if there is no such header.
+    # The client's id of the order, and its Idempotency-Key if there is no such header.
     clientOrderId: NotRequired[str | None]
     # Show only so much of it at a time.
     displayQuantity: NotRequired[str | None]
@@ -819,7 +819,7 @@ class NewOrder(TypedDict):
     dryRun: NotRequired[bool | None]
     expireTime: NotRequired[Time | None]
     orderType: NotRequired[OrderType | None]
-    # Refuse it rather than have it match on entry.
+    # Reject it rather than have it match on entry.
     postOnly: NotRequired[bool | None]
     # The limit, for `limit` and `stopLimit`.
     price: NotRequired[str | None]
@@ -886,7 +886,7 @@ class OpenedAccount(TypedDict):
     limits: NotRequired[list[BalanceLimits]]
     # The owner's own strings, at present.
     metadata: NotRequired[dict[str, Any] | None]
-    # The cluster where it is now, if it has moved. What is withheld here is on its way there.
+    # The cluster where it is now, if it has moved. What is reserved here is in flight to it.
     moved_to: NotRequired[str | None]
     # Its number, by which operators know it.
     number: int
@@ -919,7 +919,7 @@ class Order(TypedDict):
     id: str
     # How it is priced.
     orderType: OrderType
-    # Whether it was to be refused rather than match on entry.
+    # Whether it was to be rejected rather than match on entry.
     postOnly: bool
     # Its limit, if it has one.
     price: NotRequired[str | None]
@@ -931,7 +931,7 @@ class Order(TypedDict):
     selfTradePrevention: SelfTradePrevention
     # Buy or sell.
     side: Side
-    # Where it is in its life.
+    # Its status.
     status: Status
     # The price that makes it active, if it is a stop.
     stopPrice: NotRequired[str | None]
@@ -1000,11 +1000,11 @@ class Payment(TypedDict):
 class Position(TypedDict):
     """Shares of one instrument."""
 
-    # How many there are, what is withheld included; below zero if more was sold than there was.
+    # How many there are, what is reserved included; below zero if more was sold than there was.
     quantity: str
     # Which one.
     symbol: str
-    # What is withheld for open orders.
+    # What is reserved for open orders.
     withheld: str
 
 
@@ -1089,7 +1089,7 @@ class ResultingBalance(TypedDict):
     account: str
     # What can be spent.
     available: str
-    # What is withheld. Absent for the `to_account` of a transfer or post, where it does not change.
+    # What is reserved. Absent for the `to_account` of a transfer or post, where it does not change.
     withheld: NotRequired[str | None]
 
 
@@ -1109,7 +1109,7 @@ class ReversalOf(TypedDict):
 
 
 class SentTransfer(TypedDict):
-    """Money that is on its way to another cluster."""
+    """Money that is in flight to another cluster."""
 
     # How much.
     amount: str
@@ -1132,7 +1132,7 @@ class SentTransfer(TypedDict):
 
 
 class SentTransfers(TypedDict):
-    """Money on its way to other clusters."""
+    """Money in flight to other clusters."""
 
     # The name of this cluster.
     cluster: str
@@ -1143,7 +1143,7 @@ class SentTransfers(TypedDict):
 class ServerTime(TypedDict):
     """The time of this server."""
 
-    # The same as a text of ISO 8601.
+    # The same as an ISO 8601 string.
     iso: str
     # Milliseconds since the Unix epoch.
     time: int
@@ -1251,7 +1251,7 @@ class TransitEntry(TypedDict):
     kind: TransitEntryKind
     # The request. Null for a credit from before the clusters were linked.
     request: NotRequired[str | None]
-    # The account that receives it.
+    # The credit account.
     to_account: str
 
 
@@ -1272,7 +1272,7 @@ class VoidOf(TypedDict):
 
 
 class VoidSent(TypedDict):
-    """Why the other cluster has refused the money."""
+    """Why the other cluster has rejected the money."""
 
     refusal: NotRequired[Code | None]
 
@@ -1288,7 +1288,7 @@ class WalletAccount(TypedDict):
     limits: NotRequired[list[BalanceLimits]]
     # The owner's own strings, at present.
     metadata: NotRequired[dict[str, Any] | None]
-    # The cluster where it is now, if it has moved. What is withheld here is on its way there.
+    # The cluster where it is now, if it has moved. What is reserved here is in flight to it.
     moved_to: NotRequired[str | None]
     # Its number, by which operators know it.
     number: int
@@ -1319,7 +1319,7 @@ class WalletBalance(TypedDict):
     # All that it has paid; holds count once they are posted. Absent for an account that trades, and while the
     # web node lacks the history to compute it.
     debits: NotRequired[str | None]
-    # What is withheld for open orders and holds.
+    # What is reserved for open orders and holds.
     withheld: str
 
 
@@ -1522,15 +1522,15 @@ class Client:
         return self._call("GET", "/v1/wallet/holds", {"account": account, "limit": limit, "before": before, "min_seq": min_seq, "consistent": consistent})
 
     def hold_balance(self, body: NewHold, *, idempotency_key: str | None = None) -> Executed:
-        """Withholds money for a transfer."""
+        """Reserves money for a transfer."""
         return self._call("POST", "/v1/wallet/holds", key=idempotency_key, body=body)
 
     def post_hold(self, transaction_id: str, body: PostHold | None = None, *, idempotency_key: str | None = None) -> Executed:
-        """Transfers withheld money, or a part of it."""
+        """Transfers reserved money, or a part of it."""
         return self._call("POST", f"/v1/wallet/holds/{quote(transaction_id, safe='')}/post", key=idempotency_key, body=body)
 
     def void_hold(self, transaction_id: str, body: VoidHold | None = None, *, idempotency_key: str | None = None) -> Executed:
-        """Releases withheld money."""
+        """Releases reserved money."""
         return self._call("POST", f"/v1/wallet/holds/{quote(transaction_id, safe='')}/void", key=idempotency_key, body=body)
 
     def list_transit_entries(self, cluster: str, *, after: str | None = None) -> TransitEntries:
@@ -1550,7 +1550,7 @@ class Client:
         return self._call("GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "code": code, "reference": reference, "limit": limit, "min_seq": min_seq, "consistent": consistent})
 
     def list_sent_money(self, *, after: str | None = None, limit: int | None = None) -> SentTransfers:
-        """Lists the money on its way to other clusters through accounts of this key's owner."""
+        """Lists the money in flight to other clusters through accounts of this key's owner."""
         return self._call("GET", "/v1/wallet/sent", {"after": after, "limit": limit})
 
     def post_sent_money(self, credit_id: str) -> Executed:
@@ -1558,7 +1558,7 @@ class Client:
         return self._call("POST", f"/v1/wallet/sent/{quote(credit_id, safe='')}/post")
 
     def void_sent_money(self, credit_id: str, body: VoidSent | None = None) -> Executed:
-        """Releases money that another cluster has refused."""
+        """Releases money that another cluster has rejected."""
         return self._call("POST", f"/v1/wallet/sent/{quote(credit_id, safe='')}/void", body=body)
 
     def transfer_legs(self, body: LegsTransfer, *, idempotency_key: str | None = None) -> Executed:

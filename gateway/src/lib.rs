@@ -28,6 +28,14 @@
 //! - Addresses that guess passwords are slowed down, and cannot lock out other clients (`logon::throttle`).
 //! - A password is overwritten where it is read (`logon::identity`), and checked on a thread of its own
 //!   (`io::passwords`).
+//!
+//! # Decisions
+//!
+//! - A gateway takes each event from whichever engine is first, which is the one in its own process if that publishes. The second copy
+//!   is dropped by its header. Journals and id indexes keep what they take, so they prefer the hot engine
+//!   (`logger/src/event_sources.rs`, `exchange/confirmation.rs`).
+//! - Engines report up to where they have executed. What lies between that and the committed position is the backlog that gateways
+//!   reject orders by, even if the engine is frozen.
 
 #![forbid(unsafe_code)]
 

@@ -197,10 +197,12 @@ impl<T: Transport> GatewayNode<T> {
     pub(crate) fn cut_off(&self) -> Option<&'static str> {
         if self.link.lacks_quorum() {
             Some(
-                "this gateway hears no majority of the loggers, so it rejects new orders: start them, or repair the network",
+                "this gateway receives no majority of the loggers, so it rejects new orders: start them, or repair the network",
             )
         } else if self.sessions.admission().overload() == Some(cluster::status::Overload::Leaderless) {
-            Some("this gateway hears no leading sequencer, so it rejects new orders: see `lockstep status`")
+            Some(
+                "this gateway receives no leading sequencer, so it rejects new orders: see `lockstep status`",
+            )
         } else {
             None
         }

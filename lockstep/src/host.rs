@@ -21,7 +21,7 @@ use std::time::Duration;
 use wire::Nanos;
 
 /// The delay before a node that has failed is started again. It doubles with each further failure, up to the longest one, and
-/// begins anew after a run of that length.
+/// restarts after a run of that length.
 const FIRST_DELAY: Nanos = Nanos::SECOND;
 const LONGEST_DELAY: Nanos = Nanos(60 * Nanos::SECOND.0);
 /// The process looks for requests to stop, and for nodes that are due, at this interval.
@@ -144,7 +144,7 @@ fn run_binary(started: &Started, role: Role) -> anyhow::Result<()> {
         }
         std::thread::park_timeout(POLL_INTERVAL);
     };
-    anyhow::ensure!(status.success(), "{} has ended: {status}", binary.display());
+    anyhow::ensure!(status.success(), "{} has exited: {status}", binary.display());
     Ok(())
 }
 
@@ -321,7 +321,7 @@ impl HostProcess {
             let all_ended = self.nodes.values().all(|node| matches!(node.state, State::Ended));
             if all_ended && !self.commands {
                 return Err(
-                    last_error.unwrap_or_else(|| anyhow::anyhow!("all nodes of this process have ended"))
+                    last_error.unwrap_or_else(|| anyhow::anyhow!("all nodes of this process have exited"))
                 );
             }
         }
@@ -404,7 +404,7 @@ impl HostProcess {
                 }
                 return None;
             }
-            Ok(()) => anyhow::anyhow!("it has ended without a request"),
+            Ok(()) => anyhow::anyhow!("it has exited without a request"),
             Err(error) => error,
         };
         let code = node::exit_code(&error);
@@ -480,7 +480,7 @@ impl HostProcess {
                 }
             }
         }
-        anyhow::ensure!(!self.failed_to_stop, "not all nodes have ended well");
+        anyhow::ensure!(!self.failed_to_stop, "not all nodes have exited well");
         Ok(())
     }
 }

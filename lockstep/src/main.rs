@@ -30,7 +30,7 @@ enum Command {
     Demo(demo::DemoArgs),
     /// Drives order flow through a running cluster, as FIX clients, and reports the result.
     Load(load::command::LoadArgs),
-    /// Injects faults into a cluster under load, and checks its promises.
+    /// Injects faults into a cluster under load, and checks its guarantees.
     Chaos(testbed::chaos::ChaosArgs),
     /// Executes a log again at full speed, or finds the first position at which two builds differ over it.
     Replay(lockstep::replay::ReplayArgs),
@@ -98,7 +98,7 @@ enum Command {
     /// Shows where the configuration contradicts the log of the running cluster, and what is new in it. With --network, what the
     /// network carries.
     Check(configuration::CheckArgs),
-    /// After a total outage with lost votes: shows the remaining logs and what may be lost, and continues with them if told to.
+    /// After a total outage with lost votes: shows the remaining logs and what may be lost, and continues with them on request.
     Recover(recover::RecoverArgs),
     /// Copies the log, the events and a snapshot of a running cluster into a directory or a bucket, or continues that copy.
     Backup(lockstep::backup::BackupArgs),

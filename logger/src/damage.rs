@@ -1,4 +1,4 @@
-//! Opens a logger's journals, and deals with their damage (`docs/PROTOCOL.md`).
+//! Opens a logger's journals, and deals with their damage (`docs/internals/protocol.md`).
 //!
 //! Damage between intact records is repaired from other copies, and the logger takes no part until then: it keeps its incarnation, and
 //! never shows a shorter log than it has acknowledged. If the damage may include the end, or no copy is intact, the incarnation ends,

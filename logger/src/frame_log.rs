@@ -363,7 +363,7 @@ fn truncate<L: Log>(log: &mut L, last_common: Seq, by: Position) -> anyhow::Resu
     let own = log.position_of(by.seq.0).map_or_else(String::new, |own| own.to_string());
     let (from, to) = (last_common.next().0, log.next() - 1);
     log.truncate_after(last_common.0)
-        .with_context(|| format!("cannot cut the log behind frame {last_common}"))?;
+        .with_context(|| format!("cannot cut the log after frame {last_common}"))?;
     tracing::warn!(from, to, %own, overruled_by = %by, "log cut: these frames were stamped in an epoch that was given up before a majority held them");
     Ok(())
 }

@@ -20,6 +20,11 @@
 //! - History is served over TCP by a thread of its own, which only reads files.
 //!
 //! [`verify`] and [`dump`] read a journal while its logger runs. They take no lock and change nothing.
+//!
+//! # Decisions
+//!
+//! - Events are derived data: two loggers keep them, and a logger computes from its own log what no journal has
+//!   (`service/event_rebuild.rs`).
 
 #![forbid(unsafe_code)]
 

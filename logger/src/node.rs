@@ -460,7 +460,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         let farewell = NodeHeartbeat { token: self.settings.token, ready: false, ..other };
         (0..FAREWELL_HEARTBEATS).for_each(|_| self.control.send(Message::Heartbeat(farewell)));
         anyhow::bail!(
-            "another process runs as this logger at {address}, and goes on: this one ends. If this host is to have that logger, stop the other one first; if both are wanted, \
+            "another process runs as this logger at {address}, so this one exits. If this host is to have that logger, stop the other one first; if both are wanted, \
              give this one a `[[node]]` with a name and an id of its own"
         )
     }

@@ -137,7 +137,7 @@ pub enum SealMismatch {
     /// There is another seal at that number.
     #[error(
         "numbers up to {upto} have the chain {found}, and {expected} was written down: every record is whole, and this is not \
-         the history that stood here then. Somebody has written it anew, or the chain is another logger's: each has its own"
+         the history that stood here then. It was rewritten, or the chain is another logger's: each has its own"
     )]
     Chain {
         /// The last number that the chain covers.

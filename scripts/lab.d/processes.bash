@@ -32,7 +32,7 @@ driver_directory() { printf '/dev/shm/%s' "$(namespace "$1")"; }
 
 start_media_drivers() {
     local driver=${LOCKSTEP_MEDIA_DRIVER:-aeronmd} name settings deadline
-    command -v "$driver" >/dev/null || skip "there is no media driver: see docs/NETWORK.md"
+    command -v "$driver" >/dev/null || skip "there is no media driver: see docs/reference/network.md"
     mapfile -t settings < <(grep '^AERON_' "$here/../deploy/aeron/driver.env")
     for name in "${NODES[@]}"; do
         [[ ${ROLE[$name]} =~ ^(sequencer|engine|logger|gateway)$ ]] || continue

@@ -13,6 +13,14 @@
 //!   operators who have the permission that it needs.
 //! - Without a majority of the supervisors nothing is decided. Trading continues with the nodes that already
 //!   lead.
+//!
+//! # Decisions
+//!
+//! - The leading supervisor and the leading sequencer avoid one host, whose death would add an election to the failover: epochs go to
+//!   other hosts, and the supervisor beside the sequencer is the last to stand for election. Neither is moved only for that, since a
+//!   needless epoch can fail too.
+//! - Where supervisors have the choice, the hot engine and the leading sequencer are in one process: an order takes one hop less, and
+//!   clients notice the death of one host of three, not of two. Neither is moved only for that.
 
 #![forbid(unsafe_code)]
 

@@ -225,7 +225,7 @@ impl<T: Transport, L: ControlLog> Duty for SupervisorNode<T, L> {
                     message => core.handle_message(now, from, &message),
                 }
             })
-            .context("cannot hear the control group")?;
+            .context("cannot receive the control group")?;
         // Every supervisor receives the instruction, but only the leader answers.
         for refusal in refused.into_iter().filter(|_| ports.log.may_propose()) {
             ports.control.send(refusal);

@@ -95,7 +95,7 @@ pub enum Violation {
     },
     /// An account withholds another amount than its open orders and holds need.
     #[error(
-        "account {account} has {withheld} withheld in currency {currency}, its open orders and holds need {needed}"
+        "account {account} has {withheld} reserved in currency {currency}, its open orders and holds need {needed}"
     )]
     Withheld {
         /// The owner.
@@ -108,7 +108,7 @@ pub enum Violation {
         needed: Money,
     },
     /// An open hold is not found by its id, or has no amount.
-    #[error("the hold of command {request} is not found by its id, or withholds nothing")]
+    #[error("the hold of command {request} is not found by its id, or reserves nothing")]
     Hold {
         /// Its command.
         request: Seq,

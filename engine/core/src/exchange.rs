@@ -38,7 +38,7 @@ use wire::{
     ExtraCommand, Nanos, OrderId, Price, Qty, Rules, Seq, SessionId,
 };
 
-/// The latest version of the rulebook (docs/MATCHING.md) that this build knows. It executes all older ones too.
+/// The latest version of the rulebook (docs/internals/matching.md) that this build knows. It executes all older ones too.
 pub const RULES: Rules = cluster::KNOWN_RULES;
 
 /// The whole state of the exchange: a pure function of its [`Limits`] at the start and the executed commands.

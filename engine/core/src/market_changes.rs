@@ -1,4 +1,4 @@
-//! Ticks, lots and fees that change while orders rest, and delisting (docs/MATCHING.md, section 8). Rules 6.
+//! Ticks, lots and fees that change while orders rest, and delisting (docs/internals/matching.md, section 8). Rules 6.
 //!
 //! Open orders keep their prices, quantities, places and fees. The keys of ladders count the *grid*, a price step that divides both the
 //! ticks and the prices of open orders.

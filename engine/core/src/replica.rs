@@ -65,7 +65,7 @@ pub enum Divergence {
         reason: FrameError,
     },
     /// The frame activates rules that this build does not know.
-    #[error("cannot go on at {at}: {reason}. Run a build that has these rules")]
+    #[error("cannot continue at {at}: {reason}. Run a build that has these rules")]
     UnknownRules {
         /// The position of the frame.
         at: Position,

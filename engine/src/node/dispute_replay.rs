@@ -41,7 +41,7 @@ pub trait DisputeReplayer: Debug + Send {
 #[derive(Debug, thiserror::Error)]
 pub enum DisputeReplayError {
     /// A frame of the log is damaged.
-    #[error("the frame behind {behind} cannot be read ({reason})")]
+    #[error("the frame after {behind} cannot be read ({reason})")]
     Unreadable {
         /// The last executed position.
         behind: Position,

@@ -15,7 +15,7 @@ const POLL_INTERVAL: Nanos = Nanos::from_micros(500);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "this engine was found wrong twice since it was started, in the disputes {first} and {second}: it computes something else than the log gives, \
-     and does so again when it begins anew. Take this machine out of service, or run the build that the other engines run"
+     and does so again when it restarts. Take this machine out of service, or run the build that the other engines run"
 )]
 pub struct FencedTwice {
     /// The dispute of the first time.

@@ -193,7 +193,7 @@ fn check_events_before(loggers: &[Peer], next: Outbound) -> Result<(), String> {
         return Ok(());
     }
     Err(format!(
-        "the next event behind it is {next}, and no logger has all events before that: they end at {most}"
+        "the next event after it is {next}, and no logger has all events before that: they end at {most}"
     ))
 }
 

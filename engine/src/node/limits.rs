@@ -14,8 +14,8 @@ const SEND_INTERVAL: Nanos = Nanos::SECOND;
 fn conflict(hot: NodeId, differences: &[LimitDifference]) -> ConfigurationConflict {
     let differences: Vec<_> = differences.iter().map(ToString::to_string).collect();
     ConfigurationConflict(format!(
-        "the section [engine] of this node's configuration is not that of the hot engine (node {hot}), so the two would refuse different \
-         orders: {}. Give this node the configuration that the others have, and start it again; trading goes on without it",
+        "the section [engine] of this node's configuration is not that of the hot engine (node {hot}), so the two would reject different \
+         orders: {}. Give this node the configuration that the others have, and start it again; trading continues without it",
         differences.join(", ")
     ))
 }

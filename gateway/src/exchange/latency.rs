@@ -56,7 +56,7 @@ impl LatencyHistograms {
         metrics.add(
             METRIC,
             "Time from the arrival of an order, replace or cancel until it was stamped by the sequencer (by that host's clock), \
-             until its first event was there, until it was known to be committed, and until the client was told",
+             until its first event was there, until it was known to be committed, and until the report was sent",
             all.clone(),
         );
         Self(STAGES.map(|stage| all.get_or_create_owned(&[("until", stage.label())])))

@@ -102,8 +102,8 @@ impl ShedReporter {
         let all = ByLabel::<Counter>::default();
         metrics.add(
             "lockstep_gateway_orders_shed",
-            "New orders refused at the edge since engines differ (halted), no sequencer leads (no_leader), the loggers, the hot engine or \
-             its successor are behind, or too many commands of this gateway are on their way (gateway_full)",
+            "New orders rejected at the gateway since engines differ (halted), no sequencer leads (no_leader), the loggers, the hot engine or \
+             its successor are behind, or too many commands of this gateway are in flight (gateway_full)",
             all.clone(),
         );
         let counters = REASONS.map(|(_, reason)| all.get_or_create_owned(&[("reason", reason)]));

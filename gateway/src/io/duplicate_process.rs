@@ -88,7 +88,7 @@ impl DuplicateProcessCheck {
             return Ok(());
         }
         let text = format!(
-            "another process runs as {} (node {}) at {address}, and goes on: this one ends. If this host is to have that gateway, stop the other \
+            "another process runs as {} (node {}) at {address}, so this one exits. If this host is to have that gateway, stop the other \
              one first; if both are wanted, give this one a `[[node]]` with a name and an id of its own",
             node.name, node.id
         );

@@ -51,7 +51,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 const FINISH_INTERVAL: Duration = Duration::from_millis(5);
 
 /// What goes on without the index, for log lines.
-const EFFECT: &str = "until then engines compare new ClOrdIDs with those that they remember, and refuse orders once they have forgotten some today (`engine.names`); likewise transfers, once they have forgotten the id of any";
+const EFFECT: &str = "until then engines compare new ClOrdIDs with those that they remember, and reject orders once they have forgotten some today (`engine.names`); likewise transfers, once they have forgotten the id of any";
 
 /// The index in the gateway's thread.
 pub(crate) struct GatewayIds {
@@ -176,7 +176,7 @@ impl IdIndexMetrics {
             ("id_bytes", "Bytes of these files", &all.bytes),
             (
                 "id_position",
-                "The command up to which the index is complete; 0 without one. If it is far behind lockstep_position, new orders and transfers may be refused",
+                "The command up to which the index is complete; 0 without one. If it is far behind lockstep_position, new orders and transfers may be rejected",
                 &all.position,
             ),
         ] {

@@ -98,7 +98,7 @@ impl CredentialStore {
             hashes.push((comp_id, hash));
         }
         if hashes.is_empty() {
-            return Err(refused(1, "it holds no credential: nobody could log on".to_owned()));
+            return Err(refused(1, "it holds no credential: no client could log on".to_owned()));
         }
         Ok(Self { hashes })
     }

@@ -217,7 +217,7 @@ impl ClientSessions {
         } else if !self.is_open {
             "the gateway is still catching up with the exchange; try again in a moment"
         } else if is_mismatched {
-            "this session is not configured as the exchange's log knows it: its operator has to mend that, and its gateway's log says how"
+            "this session is not configured as the exchange's log knows it: its operator has to fix that, and its gateway's log says how"
         } else if self.accounts.trusted_token(self.clients[index].id).is_some() && !self.is_trusted(index) {
             // Its missed reports are those of all customers.
             "this session acts for API keys: log on with the token that an operator has given to `lockstep trust`"

@@ -33,11 +33,11 @@ const MAX_QUEUED: usize = 4_096;
 
 /// Text (58) for a request that the engine does not know. The engine keeps no ids of refused requests, so the
 /// client may have received the refusal before.
-const NOT_DONE: &str = "it was refused, or never came to the exchange since its gateway died: nothing was done; send it anew if it is still wanted";
+const NOT_DONE: &str = "it was rejected, or never came to the exchange since its gateway died: nothing was done; resend it if it is still wanted";
 
 /// Text (58) for a request that the engine does not know, and that may have been executed just before the
 /// trading day began.
-const NOT_DONE_TODAY: &str = "nothing was done since this trading day began: send it anew if it is still wanted, unless a report of the day before shows that it was done then";
+const NOT_DONE_TODAY: &str = "nothing was done since this trading day began: resend it if it is still wanted, unless a report of the day before shows that it was done then";
 
 /// Text (58) for a mass cancel that was sent again. The engine keeps no ids of mass cancels.
 const UNKNOWN_OUTCOME: &str =

@@ -39,11 +39,11 @@ impl fmt::Display for QuotaExceeded {
                 "too many requests without an answer: this session may have {limit}; cancels still pass, try again later"
             ),
             Self::OrderList(u32::MAX) => f.write_str(
-                "the open orders that were asked for before are still to be told: one such request at a time",
+                "the open orders that were asked for before are still being reported: one such request at a time",
             ),
             Self::OrderList(limit) => write!(
                 f,
-                "the open orders that were asked for before are still to be told: one such request at a time, and {limit} orders a second"
+                "the open orders that were asked for before are still being reported: one such request at a time, and {limit} orders a second"
             ),
         }
     }

@@ -35,11 +35,11 @@ const HALTED_COMMAND_TEXT: &str =
     "trading is halted while the engines disagree; cancels still pass, try again later";
 
 /// Text (58) for a request that was on its way when a gateway died, and comes again.
-const ORPHANED: &str = "it was on its way when a gateway died, and the exchange has not taken it; send it anew if it is still wanted";
+const ORPHANED: &str = "not executed: the gateway failed while the request was in flight; resend it";
 
 /// Text (58) for an order of a former day that comes again.
 const DAY_OVER: &str =
-    "its trading day is over: it was sent before the present one began; send it anew if it is still wanted";
+    "its trading day is over: it was sent before the present one began; resend it if it is still wanted";
 
 /// Text (58) for an order of a former day that comes again under another number (97=Y): it may have been
 /// executed on that day.
@@ -53,7 +53,7 @@ const LEDGER_HALTED: &str = "no money is moved while it is decided which of two 
 const LEDGER_BUSY: &str = "the exchange is too busy for transfers: nothing was done, send it again later";
 
 /// Text (58) for a request to the ledger that comes again after it went to another gateway.
-const LEDGER_RESENT: &str = "it went to another gateway, and is not done because of this message; send it anew with the same LedgerReqID(5001): \
+const LEDGER_RESENT: &str = "it went to another gateway, and is not done because of this message; resend it with the same LedgerReqID(5001): \
                              it is executed once, and you learn its outcome";
 
 /// Text (58) for a mass quote while the exchange is overloaded, or engines differ.
@@ -385,7 +385,7 @@ impl ClientSessions {
             Request::ReferenceData(request) => {
                 if !client.may_send(reports::max_answers(&self.instruments), commands.admission.committed()) {
                     let text = format_args!(
-                        "answers to earlier requests of this kind are still on their way: ask again in a moment"
+                        "answers to earlier requests of this kind are still in flight: ask again in a moment"
                     );
                     client.fix.business_reject_current(now, 0, request.id.text().as_str(), text);
                     return;

@@ -66,7 +66,7 @@ fn a_refusal_names_the_reason_or_the_field() {
         (
             0,
             transfer("alice", "bob", "1000"),
-            "35=UX|5015=8|5024=33|58=the account that pays has not enough money",
+            "35=UX|5015=8|5024=33|58=the debit account has insufficient funds",
         ),
         (1, transfer("bob", "alice", "1"), "35=UX|5015=8|5024=26"),
         (2, transfer("alice", "nobody", "1"), "35=UX|5015=8|5024=25"),

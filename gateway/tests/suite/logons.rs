@@ -148,7 +148,7 @@ fn a_second_connection_of_an_active_session_is_closed_without_an_answer() {
 fn a_client_with_a_wrong_clock_or_version_is_told_so() {
     for (change, text) in [
         ((3_600, Version::Fix44), "SendingTime(52)="),
-        ((0, Version::Fix42), "BeginString(8)=FIX.4.2 is not the version of this session: it speaks FIX.4.4"),
+        ((0, Version::Fix42), "BeginString(8)=FIX.4.2 is not the version of this session: it uses FIX.4.4"),
     ] {
         let mut harness = with_client();
         let (late, version) = change;

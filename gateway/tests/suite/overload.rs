@@ -36,7 +36,7 @@ fn at_ninety_per_cent_new_orders_are_refused_and_cancels_pass() {
     let refused = harness.expect_message(0, "35=8|150=8|39=8|11=n18|37=NONE|103=0|55=ABC|54=1|38=1");
     assert_eq!(
         refused.get(58),
-        "the exchange is too busy for new orders: too much is on its way from here; cancels still pass, try again later"
+        "the exchange is too busy for new orders: this gateway has too many requests in flight; cancels still pass, try again later"
     );
     assert!(refused.get(17).starts_with('G'), "it stands in no log: {refused}");
     harness.expect_nothing(1);

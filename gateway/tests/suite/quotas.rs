@@ -85,7 +85,7 @@ fn lists_of_open_orders_are_sent_one_at_a_time_and_no_faster_than_the_message_ra
     harness.send(0, "AF", "584=b|585=7");
     harness.send(1, "AF", "584=c|585=7");
     harness.run_steps(100);
-    let text = "the open orders that were asked for before are still to be told: one such request at a time, and 2 orders a second";
+    let text = "the open orders that were asked for before are still being reported: one such request at a time, and 2 orders a second";
     harness.expect_message(0, &format!("35=j|380=0|372=AF|379=b|58={text}"));
     harness.core.engine_runs = true;
     harness.settle();

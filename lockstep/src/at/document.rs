@@ -104,7 +104,7 @@ pub fn to_text(document: &Value) -> String {
     let plain = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
     let mut text = format!(
-        "behind frame {} of epoch {} (chain {}), stamped {}\n",
+        "after frame {} of epoch {} (chain {}), stamped {}\n",
         document["sequence"],
         document["epoch"],
         plain(&document["chain"]),
@@ -143,7 +143,7 @@ pub fn to_text(document: &Value) -> String {
         let _ = writeln!(text, "\naccount {}", account["account"]);
         for (code, money) in account["money"].as_object().into_iter().flatten() {
             let (available, withheld) = (plain(&money["available"]), plain(&money["withheld"]));
-            let _ = writeln!(text, "  {code:<16} {available} available, {withheld} withheld");
+            let _ = writeln!(text, "  {code:<16} {available} available, {withheld} reserved");
         }
         for (symbol, shares) in account["positions"].as_object().into_iter().flatten() {
             let (buys, sells) = (plain(&shares["open_buys"]), plain(&shares["open_sells"]));

@@ -95,7 +95,7 @@ impl FromStr for Time {
             fix::timestamp::parse(format!("{}-{time}{seconds}", day.replace('-', "")).as_bytes())
         };
         read().map(Self).ok_or_else(|| {
-            format!("\"{text}\" is no moment: write it in UTC, as in 2026-12-19T14:30:00Z, with 3, 6 or 9 digits behind the second if need be")
+            format!("\"{text}\" is no moment: write it in UTC, as in 2026-12-19T14:30:00Z, with 3, 6 or 9 digits after the second if need be")
         })
     }
 }

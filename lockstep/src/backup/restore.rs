@@ -22,7 +22,7 @@ const STAGING: &str = "restoring";
 const SET_ASIDE: &str = "before-restore-";
 
 const CONSEQUENCES: &str = "\
-Everything after that frame is lost: orders, fills and transfers that clients were told of. Their numbers will be used again.
+Everything after that frame is lost: orders, fills and transfers that were reported to clients. Their numbers will be used again.
 Later decisions of operators are undone too: a session, key or token that was revoked is valid again, and halts and limits are as they were.
 Transfers with other clusters stop until `lockstep coordinate --repair` has run. Payment services that know of later transfers must be
 reconciled, and reports must go to a new place.";

@@ -20,7 +20,7 @@ pub(crate) fn copy_ids(args: &CopyIdsArgs) -> anyhow::Result<()> {
     let copied = copy_index(&args.from, &args.to)?;
     writeln!(
         launcher::stdout(),
-        "copied {} ids ({}): a gateway that starts with them applies the events behind number {}",
+        "copied {} ids ({}): a gateway that starts with them applies the events after number {}",
         copied.ids,
         size(copied.bytes),
         copied.applied.last

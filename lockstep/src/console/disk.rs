@@ -100,7 +100,7 @@ fn of_cluster(configuration: &Configuration, interface: Option<Ipv4Addr>) -> any
     );
     let usage = |node: &NodeEntry| {
         usage_of(&monitor, node).ok_or_else(|| {
-            let reason = if is_silent(node) { "not heard of yet" } else { "it does not report its files" };
+            let reason = if is_silent(node) { "no report yet" } else { "it does not report its files" };
             reason.to_owned()
         })
     };
@@ -283,7 +283,7 @@ mod tests {
             node("logger-1", "10.0.0.1", 1, 4 << 30),
             node("engine-1", "10.0.0.1", 1, 1 << 30),
             node("logger-2", "10.0.0.2", 1, 5 << 30),
-            NodeUsage { usage: Err("not heard of yet".to_owned()), ..node("web-1", "10.0.0.2", 1, 0) },
+            NodeUsage { usage: Err("no report yet".to_owned()), ..node("web-1", "10.0.0.2", 1, 0) },
         ];
         let kept = |_: &FileUsage| Some("all".to_owned());
         let document = document(&nodes, &kept);
@@ -296,11 +296,11 @@ mod tests {
                 (&json!(10.0), &json!(5_u64 << 30))
             );
         }
-        assert_eq!(document["nodes"][3]["unknown"], "not heard of yet");
+        assert_eq!(document["nodes"][3]["unknown"], "no report yet");
         let table = table(&nodes, &kept);
         assert!(table.contains("10 days  logger-1, engine-1\n"), "{table}");
         assert!(table.contains("logger-1       log               3.0 GiB      4.0 GiB  all\n"), "{table}");
-        assert!(table.contains("web-1          not heard of yet\n"), "{table}");
+        assert!(table.contains("web-1          no report yet\n"), "{table}");
     }
 
     #[test]

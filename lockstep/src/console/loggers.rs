@@ -63,7 +63,7 @@ pub(crate) fn snapshot(arguments: &SnapshotArgs) -> anyhow::Result<()> {
             match newest_of(logger).filter(|at| Some(at.seq) > before) {
                 Some(at) => {
                     has_snapshot = true;
-                    writeln!(out, "{name} has the snapshot behind {at}")?;
+                    writeln!(out, "{name} has the snapshot after {at}")?;
                 }
                 None => waiting.push((name, logger)),
             }

@@ -164,11 +164,11 @@ pub(crate) fn submit(
             _ => {}
         })?;
         if done {
-            writeln!(out, "Quarantined: {position}. The engines that stop before it go on.")?;
+            writeln!(out, "Quarantined: {position}. The engines that stop before it continue.")?;
             return Ok(());
         }
         if let Some(why) = refused {
-            bail!("the supervisors refuse: {why}; nothing was changed");
+            bail!("the supervisors reject it: {why}; nothing was changed");
         }
     }
 }

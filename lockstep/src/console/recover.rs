@@ -115,7 +115,7 @@ impl RecoveryMonitor {
             let silent: Vec<_> = silent.map(|node| &*node.name).collect();
             let silent = if silent.is_empty() { "none".to_owned() } else { silent.join(", ") };
             return Some(format!(
-                "no supervisor leads, so nothing can be decided: a majority of them must run and reach each other (not heard: {silent})"
+                "no supervisor leads, so nothing can be decided: a majority of them must run and reach each other (no report from: {silent})"
             ));
         }
         let missing: Vec<_> = grant
@@ -232,12 +232,11 @@ impl RecoveryMonitor {
             }
         }
         match best_log_end(short) {
-            None => words.push_str("No logger is here: there is nothing to go on with.\n"),
+            None => words.push_str("No logger is here: there is nothing to continue with.\n"),
             Some(last) => {
                 let _ = writeln!(
                     words,
-                    "Going on adopts the best of the logs that are here, which ends with frame {} of epoch {}. All that was acknowledged \
-                     behind it is lost: clients may hold reports on orders, fills and cancels that the exchange does not know, and the \
+                    "Continuing adopts the best of the logs that are here, which ends with frame {} of epoch {}. All that was acknowledged after it is lost: clients may hold reports on orders, fills and cancels that the exchange does not know, and the \
                      numbers of those orders and executions will be used again for others. The stream will say so: the next \
                      EpochStart, and its event, are marked. What stands before it is whole.",
                     last.seq, last.epoch
@@ -280,11 +279,11 @@ pub(crate) fn recover(args: &RecoverArgs) -> anyhow::Result<()> {
         let config = config.display();
         writeln!(
             out,
-            "Nothing was changed. To go on and accept the loss: lockstep recover --config {config} --accept-loss --by NAME --why TEXT"
+            "Nothing was changed. To continue and accept the loss: lockstep recover --config {config} --accept-loss --by NAME --why TEXT"
         )?;
         return Ok(());
     };
-    ensure!(!short.present.is_empty(), "no logger is here: there is nothing to go on with");
+    ensure!(!short.present.is_empty(), "no logger is here: there is nothing to continue with");
     let (cluster, now) = (state.monitor.configuration.cluster_id(), state.monitor.now());
     let recovery = short.accept_loss();
     let Some(signed) = identity.sign(cluster, now, OperatorRequest::Recover(recovery.clone()))? else {
@@ -310,7 +309,7 @@ fn report_no_recovery(
     };
     if let Some(reason) = state.blocked_reason(grant) {
         bail!(
-            "no supervisor waits for an operator, but the exchange does not go on: {reason}. Nothing was changed"
+            "no supervisor waits for an operator, but the exchange does not continue: {reason}. Nothing was changed"
         );
     }
     writeln!(
@@ -343,8 +342,7 @@ pub(crate) fn submit(
             Some(grant) if grant.started && grant.adopted == AdoptedHistory::MayLack => {
                 let parent =
                     leading.filter(|leading| leading.epoch == grant.epoch).map(|leading| leading.parent);
-                let parent =
-                    parent.map_or_else(String::new, |parent| format!(" behind frame {}", parent.seq));
+                let parent = parent.map_or_else(String::new, |parent| format!(" after frame {}", parent.seq));
                 let sequencer = client.monitor.name(grant.sequencer);
                 writeln!(
                     out,

@@ -114,7 +114,9 @@ pub(crate) fn status_until(
             TargetState::Settled => settling.missing(&board),
         };
         if missing.is_empty() {
-            writeln!(stdout(), "{}", format.render(&board, clock.now()))?;
+            let is_named = format == OutputFormat::Table && matches!(until, TargetState::Settled);
+            let result = if is_named { "the cluster has settled" } else { "" };
+            writeln!(stdout(), "{}{result}", format.render(&board, clock.now()))?;
             return Ok(());
         }
         anyhow::ensure!(!shutdown.requested(), "stopped while waiting");

@@ -28,7 +28,7 @@ const DEFAULT_FILE: &str = "cluster.toml";
 /// The directory of the nodes' files in a folder whose `data` is something else.
 const OTHER_DATA_DIRECTORY: &str = "lockstep-data";
 
-/// What to do when a node ends by itself.
+/// What to do when a node exits by itself.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum OnExit {
     /// Start it again after a delay, which grows if it keeps ending.
@@ -49,7 +49,7 @@ pub(crate) struct UpArgs {
     /// Seconds without progress of any node after which the start fails.
     #[arg(long, value_name = "SECONDS", default_value_t = 20)]
     patience: u64,
-    /// What to do when a node ends by itself. A node that refuses its configuration is not started again.
+    /// What to do when a node exits by itself. A node that refuses its configuration is not started again.
     #[arg(long, value_enum, default_value_t)]
     on_exit: OnExit,
 }
@@ -161,7 +161,7 @@ impl LocalRun {
                 now.since(progressed) < patience && !self.cluster.is_empty(),
                 "the cluster does not come up: {} not up, and for {} s none came nearer to it{}",
                 if missing.is_empty() {
-                    "all nodes have ended, none is".to_owned()
+                    "all nodes have exited, none is".to_owned()
                 } else {
                     missing.join(", ")
                 },
@@ -220,7 +220,7 @@ impl LocalRun {
                 Some(delay) => format!("it is started again in {} s", delay.0 / Nanos::SECOND.0),
                 None => {
                     self.not_restarted.insert(ended.node.name.clone());
-                    "the others go on without it".to_owned()
+                    "the others continue without it".to_owned()
                 }
             };
             // One message for all nodes of a process.

@@ -91,7 +91,7 @@ impl<'a> StatementWriter<'a> {
                 (self.balance_text(closing), frame(begun_at), frame(replica.position()));
             return writeln!(
                 self.out,
-                "\nclosing {closing}\nexecuted behind frame {begun_at} up to {ended_at}: running digest {digest}, state digest {state_digest}"
+                "\nclosing {closing}\nexecuted after frame {begun_at} up to {ended_at}: running digest {digest}, state digest {state_digest}"
             );
         }
         let log = json!({
@@ -132,7 +132,7 @@ impl<'a> StatementWriter<'a> {
                 .map(|amount| self.money(amount));
         let (frame, chain) = (frame(balance.after), chain(balance.after));
         format!(
-            "balance {total} ({available} available, {withheld} withheld) behind frame {frame}, chain {chain}"
+            "balance {total} ({available} available, {withheld} reserved) after frame {frame}, chain {chain}"
         )
     }
 }

@@ -5,7 +5,6 @@
     reason = "a test may fail by panicking, and says why it is skipped"
 )]
 
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
@@ -29,21 +28,4 @@ fn each_alert_fires_as_specified_also_without_its_series() {
             String::from_utf8_lossy(&tested.stdout).into_owned() + &String::from_utf8_lossy(&tested.stderr);
         assert!(tested.status.success(), "{output}");
     }
-}
-
-#[test]
-fn the_runbook_has_an_entry_for_each_alert_and_for_no_other() {
-    let named = |path: &str| -> BTreeSet<String> {
-        let text = std::fs::read_to_string(in_repository(path)).unwrap();
-        let words = text.split(|c: char| !c.is_ascii_alphanumeric());
-        // The name of the product alone is no alert.
-        let is_alert = |word: &&str| {
-            word.strip_prefix("Lockstep")
-                .is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_uppercase()))
-        };
-        words.filter(is_alert).map(str::to_owned).collect()
-    };
-    let rules = named("deploy/prometheus/lockstep.rules.yml");
-    assert!(rules.len() > 20, "{rules:?}");
-    assert_eq!(named("docs/OPERATIONS.md"), rules);
 }

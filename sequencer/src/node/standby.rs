@@ -106,7 +106,7 @@ pub(super) fn restore(
     snapshot: &SnapshotMetadata,
 ) -> anyhow::Result<(CommittedStream<FrameUpdate>, CommittedState)> {
     let at = snapshot.info().position;
-    let state = CommittedState::restore(snapshot).with_context(|| format!("the snapshot behind {at}"))?;
+    let state = CommittedState::restore(snapshot).with_context(|| format!("the snapshot after {at}"))?;
     Ok((CommittedStream::resume(at, REMEMBERED_POSITIONS, state.ledger.epoch_info().cloned()), state))
 }
 

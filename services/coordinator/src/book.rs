@@ -66,7 +66,7 @@ impl fmt::Display for Difference {
         let Self { id, from, to, transfer, kind } = self;
         let kind = match kind {
             DifferenceKind::Lost => "is posted, but not credited there",
-            DifferenceKind::Made => "is credited there, but neither posted nor on its way here",
+            DifferenceKind::Made => "is credited there, but neither posted nor in flight here",
             DifferenceKind::IdTaken => "is open, but another transfer was credited there under its id",
         };
         write!(f, "{from} to {to}: {transfer} {kind} (id {id})")

@@ -44,7 +44,7 @@ pub enum Error {
     OldRules(String),
     /// A transit account is missing.
     #[error(
-        "{cluster} has no account to-{other} that this key owns and that may go below zero: open it as docs/SITES.md says"
+        "{cluster} has no account to-{other} that this key owns and that may go below zero: open it as docs/guides/several-clusters.md says"
     )]
     NoTransitAccount {
         /// The cluster that lacks it.

@@ -73,7 +73,9 @@ impl Configuration {
         let file: File = toml::from_str(text).map_err(|error| {
             let start = error.span().map_or(0, |span| span.start).min(text.len());
             let line = text.as_bytes()[..start].iter().filter(|byte| **byte == b'\n').count() + 1;
-            anyhow::anyhow!("line {line}: each [[cluster]] has `urls`, a list of texts, and `token`, a text")
+            anyhow::anyhow!(
+                "line {line}: each [[cluster]] has `urls`, a list of strings, and `token`, a string"
+            )
         })?;
         ensure!(
             file.cluster.len() >= 2,

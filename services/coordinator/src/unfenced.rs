@@ -1,4 +1,4 @@
-//! Steps between clusters that are not linked, with the endpoints that web nodes of all releases have (docs/API.md).
+//! Steps between clusters that are not linked, with the endpoints that web nodes of all releases have (docs/reference/wallet.md).
 
 use crate::http::{HttpRequest, Response};
 use serde_json::{Value, json};
@@ -64,7 +64,7 @@ pub(crate) fn split_bulk(mut response: Response, requests: usize) -> Option<Vec<
     (response.status == 200 && responses.len() == requests).then_some(responses)
 }
 
-/// The `code` of credits with which the money of a moved account arrives (docs/LEDGER.md, section 7).
+/// The `code` of credits with which the money of a moved account arrives (docs/internals/ledger.md, section 7).
 const FORWARDED_CODE: u16 = 1;
 
 /// The codes of refusals that concern the credit itself, so that trying again does not help. After any other one the same request is

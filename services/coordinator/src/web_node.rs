@@ -1,4 +1,4 @@
-//! The requests of coordinators and repairs as those of a web node (docs/API.md), and what its responses mean.
+//! The requests of coordinators and repairs as those of a web node (docs/reference/wallet.md), and what its responses mean.
 
 use crate::core::{Action, Answer, Request};
 use crate::http::{HttpRequest, Response, WebNodes};

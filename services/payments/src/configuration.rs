@@ -278,7 +278,7 @@ impl Secrets {
         let read: Self = toml::from_str(&text).map_err(|error| {
             let line = text[..error.span().map_or(0, |span| span.start).min(text.len())].matches('\n').count() + 1;
             anyhow::anyhow!(
-                "{} line {line}: it needs the texts provider_key and wallet_token, the list webhook_secrets, and [callers] with NAME = \"TOKEN\"; [shop_webhook_secrets] has lists, and `lockstep payments credential NAME` makes the lines of [staff]",
+                "{} line {line}: it needs the strings provider_key and wallet_token, the list webhook_secrets, and [callers] with NAME = \"TOKEN\"; [shop_webhook_secrets] has lists, and `lockstep payments credential NAME` makes the lines of [staff]",
                 path.display()
             )
         })?;

@@ -25,6 +25,17 @@
 //! # Invariants
 //! - Each transfer, refund and page has an id that is computed from its cause, so a repeated request counts once.
 //! - No card number is stored or logged: a request that holds one is refused.
+//!
+//! # Decisions
+//!
+//! - Payments have a database beside the log, since payment teams query it. The money is in the wallet; a transfer that the database
+//!   has lost is found again by its id, which is computed from its cause.
+//! - A provider's list has no filter for our references. So payments whose answers were lost do not read it one by one: one reading
+//!   serves all of them (`executor/known_pages.rs`).
+//! - What a seller lacks after a dispute is a debt to an account of the service, not a balance below zero: the ledger lets an account
+//!   go below zero only if its owner may do so with any transfer.
+//! - A payment provider is a protocol without a network: it makes requests and reads answers. So the state of a payment is tested
+//!   against everything that can be lost or repeated, in milliseconds.
 
 #![forbid(unsafe_code)]
 

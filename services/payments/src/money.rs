@@ -68,7 +68,7 @@ pub enum AmountError {
     #[error("it is no decimal number such as 12.50")]
     Malformed,
     /// It has more digits behind the point than allowed.
-    #[error("it has too many digits behind the point")]
+    #[error("it has too many digits after the decimal point")]
     TooFine,
     /// It has more digits before the point than any payment.
     #[error("it is too large")]

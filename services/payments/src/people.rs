@@ -172,7 +172,7 @@ pub(crate) fn decide(
     events::publish(connection, &before, &checkout, now)?;
     // A process that was killed may still have the lease.
     checkouts::lease(connection, id, Time(0))?;
-    let what = if decision.gives_up { "gives it up" } else { "lets it go on" };
+    let what = if decision.gives_up { "gives it up" } else { "resumes it" };
     let reason = if decision.reason.is_empty() { String::new() } else { format!(": {}", decision.reason) };
     stories::record(connection, id, now, AttemptKind::Operator, &format!("{} {what}{reason}", decision.by))?;
     Ok(())
@@ -191,7 +191,7 @@ pub(crate) fn resume(
     let mut failures = Vec::new();
     for id in ids {
         match resume_one(&mut connection, id, &decision, &clearing) {
-            Ok(id) => print(format!("{id} goes on\n").as_bytes())?,
+            Ok(id) => print(format!("{id} is resumed\n").as_bytes())?,
             Err(error) => failures.push(if ids.len() > 1 { error.context(id.clone()) } else { error }),
         }
     }

@@ -45,7 +45,7 @@ pub struct Share(i64);
 
 /// Why a text is no share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("it must be a share from 0% to 100% with up to 4 digits behind the point, such as \"2.5%\"")]
+#[error("it must be a share from 0% to 100% with up to 4 digits after the decimal point, such as \"2.5%\"")]
 pub struct ShareError;
 
 impl Share {

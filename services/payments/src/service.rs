@@ -267,7 +267,7 @@ async fn metrics(State(app): State<Arc<App>>) -> String {
         }
         let late = backlog.oldest.map_or(0, |oldest| now.since(oldest).as_secs());
         gauge("stopped", "Payments that wait for an operator.", backlog.stopped);
-        gauge("due", "Payments that could go on.", backlog.due);
+        gauge("due", "Payments whose next step is due.", backlog.due);
         gauge("disputes_evidence_due", "Disputes that wait for evidence.", backlog.evidence_due);
         gauge(
             "oldest_due_seconds",

@@ -1,4 +1,4 @@
-//! The depth feed: the best levels of every book and the trades, in a format of its own (docs/MARKETDATA.md).
+//! The depth feed: the best levels of every book and the trades, in a format of its own (docs/internals/feeds.md).
 //! Every message is complete in itself, so a consumer that has lost some recovers a book with its next
 //! change. Like the ITCH feed it is a pure function of the events.
 

@@ -1,6 +1,6 @@
 //! The messages of NASDAQ TotalView-ITCH 5.0 that the feed uses, and their wire format: big endian, texts
 //! padded with blanks. The wide format has the same messages with longer [`Number`] and [`Stock`] fields.
-//! docs/MARKETDATA.md explains their use.
+//! docs/reference/market-data.md explains their use.
 
 use node::configuration::FeedFormat;
 use wire::Nanos;

@@ -1,5 +1,5 @@
 //! The market data publisher: order books and trades of the exchange as NASDAQ ITCH 5.0 messages in MoldUDP64
-//! packets, sent by multicast. docs/MARKETDATA.md describes the feeds to consumers.
+//! packets, sent by multicast. docs/reference/market-data.md describes the feeds to consumers.
 //!
 //! - [`Feed`] and [`DepthFeed`] turn events into messages, order by order and level by level.
 //! - [`itch`], [`blocks`] and [`soup`] hold the message formats and framings.
@@ -19,6 +19,12 @@
 //! - What does not fit the fields of ITCH is reported to the operator ([`ItchLimitation`]). The wide format holds
 //!   everything.
 //! - Snapshots and retransmissions are served within fixed limits, and no feed waits for a consumer.
+//!
+//! # Decisions
+//!
+//! - What ITCH's fields cannot hold is in a second format of the same feed, not in further messages: ITCH parsers stop at a type that
+//!   they do not know.
+//! - Market data over FIX has a thread with its own copy of the books, so neither a snapshot nor a slow member delays the multicast.
 
 #![forbid(unsafe_code)]
 

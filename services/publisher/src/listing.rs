@@ -69,7 +69,7 @@ impl fmt::Display for ItchLimitation {
                 let stock = stock.0.trim_ascii_end().escape_ascii();
                 write!(
                     f,
-                    "{symbol} is called \"{stock}\" in the feed: ITCH has room for eight characters; {REMEDY}"
+                    "{symbol} is called \"{stock}\" in the feed: ITCH allows eight characters; {REMEDY}"
                 )
             }
             Self::Decimals(symbol, decimals) => write!(

@@ -86,7 +86,7 @@ fn take_over(
         return Ok(());
     }
     for logger in receiving_loggers {
-        println!("{} goes on with it: {}", logger.name, install_log(data, site, logger)?.display());
+        println!("{} continues with it: {}", logger.name, install_log(data, site, logger)?.display());
     }
     println!("\nStart all nodes of {}. Clients log on with 141=Y.", site.path.display());
     Ok(())

@@ -7,7 +7,7 @@
 //!
 //! [`sender`] runs as a node of the cluster, [`receiver`] at the secondary site. Each stream has its own
 //! connection, and continues behind what the secondary site has on its disk. [`takeover`] starts a cluster
-//! there from the copy. `docs/SITES.md` is the operator's page.
+//! there from the copy. `docs/guides/second-site.md` is the operator's page.
 //!
 //! # Invariants
 //!

@@ -87,7 +87,7 @@ impl LocalLoggers {
             if refusals == self.loggers.len() {
                 return Err(error).context(
                     "the other site's copy does not continue what the loggers here have: either frames were given up here after a power cut, or \
-                     the copy was away for longer than they keep the log. Have it begin anew, with an empty directory",
+                     the copy was away for longer than they keep the log. Restart it with an empty directory",
                 );
             }
             tracing::info!(%logger, %error, behind = %last, "asking another logger for the log");

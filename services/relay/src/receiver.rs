@@ -184,7 +184,7 @@ async fn serve_connection(
     let (hello, from, mut to) = timeout(PEER_TIMEOUT, greet).await.context("it says nothing")??;
     let refusal = match hello {
         Hello { version, .. } if version != VERSION => Some(format!(
-            "this relay speaks version {VERSION}, and that one {version}: install the same release at both sites"
+            "this relay uses version {VERSION}, and that one {version}: install the same release at both sites"
         )),
         Hello { cluster, .. } if cluster != copy.cluster => {
             Some("this is the copy of another cluster (--cluster)".to_owned())

@@ -1,5 +1,5 @@
 //! The reporter joins the events of the exchange to records of trades, orders and transfers, and keeps them
-//! as Parquet files for analytical tools. `docs/REPORTS.md` describes the files to their readers.
+//! as Parquet files for analytical tools. `docs/reference/reports.md` describes the files to their readers.
 //!
 //! Events pass through these modules:
 //!
@@ -21,6 +21,10 @@
 //! - How far the reports are written is recorded in their files alone. A checkpoint has what is needed of earlier events, and is only
 //!   used if it agrees with the files. Without one all events are read again. So removed files are written again.
 //! - The heavy libraries used here (Parquet, object stores) are used by no other node.
+//!
+//! # Decisions
+//!
+//! - A reporter stores no progress. Its files tell it by their names, so removed files are written again.
 
 #![forbid(unsafe_code)]
 

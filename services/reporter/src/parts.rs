@@ -121,7 +121,7 @@ impl StoreProgress {
 #[error(
     "the reports tell of {written}, and the exchange has another event of that number (of frame {found}): committed frames were given up \
      after a power cut (`lockstep recover`). Remove every file whose name is {from:020} from the reports, or move it aside, and start the \
-     reporter again: it writes them anew, and says so if those before them are to go too",
+     reporter again: it writes them again, and says so if those before them are to go too",
     from = from.0
 )]
 pub struct OtherHistory {

@@ -1,4 +1,4 @@
-//! The rows of all tables. `docs/REPORTS.md` explains the columns to readers. Column names are derived from
+//! The rows of all tables. `docs/reference/reports.md` explains the columns to readers. Column names are derived from
 //! fields, and some cell values from variant names, so both are part of the released format.
 
 use crate::cells::{Amount, Metadata};

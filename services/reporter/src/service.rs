@@ -57,7 +57,7 @@ impl StoreMetrics {
         let metrics = Self::default();
         let help = "Files that were written to the store of the reports";
         registry.add("lockstep_reporter_files_written", help, metrics.files.clone());
-        let help = "How often the store of the reports refused something or did not answer in time";
+        let help = "How often the store of the reports rejected something or did not answer in time";
         registry.add("lockstep_reporter_store_failures", help, metrics.failures.clone());
         metrics
     }

@@ -1,4 +1,4 @@
-//! The JSON representation in responses and channels. Prices and amounts are decimal texts, because floats
+//! The JSON representation in responses and channels. Prices and amounts are decimal strings, because floats
 //! would round them. Times are milliseconds since the Unix epoch. Ids of orders and trades are texts, because
 //! they may exceed the precision of floats.
 
@@ -15,7 +15,7 @@ use wire::{AccountId, ClOrdId, InstrumentId, Nanos, Notional, Price, Qty, Sessio
 
 pub(crate) use fix::amount::format as amount;
 
-/// The digits behind the point of an instrument's prices and quantities.
+/// The digits after the decimal point of an instrument's prices and quantities.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Decimals {
     pub(crate) price: u8,
@@ -137,7 +137,7 @@ named_values!(
     }
 );
 named_values!(
-    /// Where an order is in its life.
+    /// The status of an order.
     Status of OrderStatus {
         /// Nothing of it is filled.
         New = "new",
@@ -147,7 +147,7 @@ named_values!(
         Filled = "filled",
         /// It was cancelled.
         Cancelled = "cancelled",
-        /// It was refused.
+        /// It was rejected.
         Rejected = "rejected",
         /// It ran out.
         Expired = "expired",
@@ -207,7 +207,7 @@ pub(crate) struct Order {
     pub(crate) price: Option<String>,
     /// The price that makes it active, if it is a stop.
     pub(crate) stop_price: Option<String>,
-    /// Whether it was to be refused rather than match on entry.
+    /// Whether it was to be rejected rather than match on entry.
     pub(crate) post_only: bool,
     /// What happens if it would match another order of its participant.
     pub(crate) self_trade_prevention: SelfTradePrevention,
@@ -219,7 +219,7 @@ pub(crate) struct Order {
     pub(crate) remaining_quantity: String,
     /// What its fills cost on average.
     pub(crate) average_price: Option<String>,
-    /// Where it is in its life.
+    /// Its status.
     pub(crate) status: Status,
     /// The account that trades, by its name or number.
     pub(crate) account: Option<String>,
@@ -413,7 +413,7 @@ pub(crate) struct Movement {
     pub(crate) asset: String,
     /// How much more there is; below zero if there is less.
     pub(crate) amount: String,
-    /// What there is afterwards, what is withheld included.
+    /// What there is afterwards, what is reserved included.
     pub(crate) balance: String,
     /// The trade, if one was the reason.
     pub(crate) trade_id: Option<String>,

@@ -89,7 +89,7 @@ impl ApiKeys {
                 session.with_context(|| format!("key \"{name}\": no [[session]] has its comp_id"))?;
             anyhow::ensure!(
                 session.version == Version::Fix44,
-                "key \"{name}\": its session speaks FIX 4.2; describe one with FIX 4.4"
+                "key \"{name}\": its session uses FIX 4.2; describe one with FIX 4.4"
             );
             let fits = TOKENS.contains(&token.len()) && token.bytes().all(|b| b.is_ascii_graphic());
             anyhow::ensure!(fits, "key \"{name}\": a token has 32 to 256 characters of ASCII and no blanks");

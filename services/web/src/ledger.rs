@@ -1,5 +1,5 @@
 //! The money and positions of every account, according to the events. The arithmetic follows the rulebook
-//! (docs/MATCHING.md, section 7).
+//! (docs/internals/matching.md, section 7).
 
 use crate::history::{AccountMovement, MovementKind};
 use crate::markets::Markets;

@@ -31,6 +31,20 @@
 //! - Readers see all events of a command or none, and an answer that needs history which the node lacks is an error.
 //! - Writing to a channel never waits for its subscribers.
 //! - Everything that is kept in memory for a client is bounded: the requests of a day by the engine's limits.
+//!
+//! # Decisions
+//!
+//! - The requests of a batch go to the key's session in one piece. So a dying gateway loses only the last ones, and sending these again
+//!   keeps the order.
+//! - The administration API sends the same instructions as the console, signed with the operator's key. So a web node has no rights of
+//!   its own to change the exchange. Each takes a round of Raft, and stays in the control log.
+//! - HTTP has a process of its own, so a flood of it never reaches FIX. A key stands for a session that the web node logs on, in the
+//!   binary protocol or before rules 6 in FIX, so its orders have the same admission and limits. Its answers are the reports of the
+//!   gateway, marked where a request's last one is; the log's events have the same outcome a few milliseconds later, and survive the
+//!   gateway. An idempotency key is a ClOrdID, so the log remembers it.
+//! - A web node computes the past of its keys' owners from the events, into files that only it reads. So it needs no database, and any
+//!   node gives the same answer.
+//! - The page has no framework and is built by hand into `services/web/assets`: building the exchange needs no Node.js.
 
 #![forbid(unsafe_code)]
 

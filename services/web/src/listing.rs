@@ -37,9 +37,9 @@ pub(crate) struct Listing {
     pub(crate) symbol: String,
     /// The currency that it is paid in, if it is here.
     pub(crate) currency: Option<String>,
-    /// Digits behind the point of its prices.
+    /// Digits after the decimal point of its prices.
     pub(crate) price_decimals: u8,
-    /// Digits behind the point of its quantities.
+    /// Digits after the decimal point of its quantities.
     pub(crate) quantity_decimals: u8,
     /// Prices are multiples of this, in the first band of `ticks`.
     pub(crate) tick: String,

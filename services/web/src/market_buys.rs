@@ -1,5 +1,5 @@
 //! The price at which money is reserved for each open buy without a limit, from rules 6 on. No event carries it, so it is derived by the
-//! engine's rule (docs/MATCHING.md): the stop price or the reference price while the order waits, and nothing once it trades.
+//! engine's rule (docs/internals/matching.md): the stop price or the reference price while the order waits, and nothing once it trades.
 
 use orders::{Books, OrderManager, OrderQueue, Outcome, keeps_priority};
 use std::collections::BTreeMap;

@@ -132,7 +132,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     if let Some(&address) = configuration.extensions.admin.get(&node.id) {
         let own = keys.trusted.as_ref().map(|own| (own.session.id, own.hash()));
         let own = own.context(
-            "admin needs an entry with `trusted = true` in this node's file of keys: see docs/ADMIN.md",
+            "admin needs an entry with `trusted = true` in this node's file of keys: see docs/guides/administration.md",
         )?;
         let (operators, (control, thread)) = (runtime()?, Control::start(started)?);
         let router = admin::router(&app(ApiKeys::default(), None), control, Arc::clone(&results), own);

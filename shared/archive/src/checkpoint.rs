@@ -1,4 +1,4 @@
-//! Checkpoints: the state of a node that follows the events, behind one of them. `docs/SNAPSHOT.md` has the format.
+//! Checkpoints: the state of a node that follows the events, behind one of them. `docs/internals/snapshot.md` has the format.
 //!
 //! Only the node's role understands the state. The head says what it belongs to, and a hash covers every byte.
 

@@ -20,7 +20,7 @@ pub enum SnapshotError {
     },
     /// The disk is full.
     #[error(
-        "no room to {doing} {}: free space on this disk, or keep fewer snapshots (`snapshot.keep`); nothing was lost, and \
+        "no space to {doing} {}: free space on this disk, or keep fewer snapshots (`snapshot.keep`); nothing was lost, and \
          the next snapshot tries again",
         path.display()
     )]
@@ -32,7 +32,7 @@ pub enum SnapshotError {
     },
     /// A damaged file.
     #[error(
-        "{}: {fault}. It does not count and the snapshot before it is taken; it may be deleted, or copied anew from another node",
+        "{}: {fault}. It does not count and the snapshot before it is taken; it may be deleted, or copied again from another node",
         file.display()
     )]
     Bad {
@@ -78,7 +78,7 @@ pub enum SnapshotFault {
     )]
     NoDefinitions,
     /// The hash of ledger and definitions does not match.
-    #[error("it is damaged behind its head, in ledger or definitions: their hash is wrong")]
+    #[error("it is damaged after its header, in ledger or definitions: their hash is wrong")]
     Metadata,
     /// An impossible length, or reserved bytes that are not zero.
     #[error("the head holds an impossible length, or bytes where there should be zeros")]
@@ -116,7 +116,7 @@ pub enum SnapshotFault {
         need: u64,
     },
     /// The hash of everything behind the head does not match.
-    #[error("it is damaged behind its head: the hash is wrong")]
+    #[error("it is damaged after its header: the hash is wrong")]
     Body,
     /// The digest of the state is wrong, although the file's hash is right.
     #[error("the digest of its state is {have}, the head says {need}")]

@@ -86,7 +86,7 @@ pub enum ClientError {
     },
     /// A received frame does not follow the one before.
     #[error(
-        "{} sent behind {last} what is not its next frame ({fault}): compare the loggers with `lockstep log verify`", display(*.peer)
+        "{} sent after {last} what is not its next frame ({fault}): compare the loggers with `lockstep log verify`", display(*.peer)
     )]
     BrokenChain {
         /// The logger.

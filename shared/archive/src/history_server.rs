@@ -435,7 +435,7 @@ impl HistoryServerSettings {
         let text = |error: SnapshotError| Reply::Refused(error.to_string());
         let at = self.store.head(seq).map_err(text)?.info.position;
         if at.seq > upto.seq {
-            return Err(Reply::Refused(format!("it was taken at {at}, behind {upto}")));
+            return Err(Reply::Refused(format!("it was taken at {at}, after {upto}")));
         }
         for position in [upto, at] {
             journal::holds(&self.log, position).map_err(refusal)?;

@@ -1,6 +1,6 @@
 //! Snapshot files, their transfer and that of the log over TCP, and the way in which every node catches up with the stream.
 //!
-//! `docs/SNAPSHOT.md` describes the format byte by byte. A file is a [`SnapshotHead`], the state of all gateway streams for
+//! `docs/internals/snapshot.md` describes the format byte by byte. A file is a [`SnapshotHead`], the state of all gateway streams for
 //! sequencers (*ledger*), the configuration for gateways (*definitions*), and the state of an engine. This crate does not
 //! interpret these sections. Everything before the engine's state can be read alone, as [`SnapshotMetadata`].
 //!
@@ -17,6 +17,10 @@
 //! - A damaged snapshot costs time, never history: the reader takes the one before, and the error says which file is damaged.
 //! - The history server only reads the log's files, so that it never delays the logger.
 //! - [`CatchUp`] fetches only committed frames, so that they belong to every later history.
+//!
+//! # Decisions
+//!
+//! - Every node begins with a snapshot, once it is known who leads: only then is it certain that the snapshot belongs to that history.
 
 #![forbid(unsafe_code)]
 

@@ -212,7 +212,7 @@ impl<R: Read> CheckedDecoder<R> {
             return Err(SnapshotFault::Body);
         }
         if buffered > 0 || unasked > 0 {
-            let reason = format!("{} bytes stand behind its end", buffered as u64 + unasked);
+            let reason = format!("{} bytes follow its end", buffered as u64 + unasked);
             return Err(SnapshotFault::Packed { section: "state", reason });
         }
         Ok(())

@@ -1,4 +1,4 @@
-//! The price of an auction (docs/MATCHING.md, section 5). Engines uncross at it, and market data shows it during the call.
+//! The price of an auction (docs/internals/matching.md, section 5). Engines uncross at it, and market data shows it during the call.
 
 use crate::{LadderId, Level, OrderStore};
 use wire::terms::Side;

@@ -28,9 +28,20 @@
 //! - After start-up nothing is allocated for a frame of up to [`wire::MAX_FRAME_LEN`] bytes. Longer ones need memory of their own,
 //!   and travel in fragments if they do not fit a datagram.
 //! - Repair is bounded for each request and in each cycle, so it cannot starve live traffic.
-//! - What carries a group, multicast, [`Unicast`] or Aeron (`docs/NETWORK.md`), is chosen where a socket is opened. Nothing above the
+//! - What carries a group, multicast, [`Unicast`] or Aeron (`docs/reference/network.md`), is chosen where a socket is opened. Nothing above the
 //!   sockets depends on it.
 //! - Sockets join their groups again after a network interface was deleted and created anew ([`interfaces`]).
+//!
+//! # Decisions
+//!
+//! - Nodes that share a process exchange the same datagrams as others, through memory (`sockets/in_process.rs`). That lies below the
+//!   streams, so numbers, sessions, repair and their simulator cases hold there too, and no node knows where the others run.
+//! - A process reads each group through one socket and checks a datagram once; its nodes borrow the bytes (`group_members.rs`,
+//!   `protocol/verdict.rs`). Each node still has its own place in the stream, so a slow one loses datagrams and repairs them alone.
+//! - Processes of one host can exchange them through shared memory (`sockets/shared_memory`). Each writes one ring, which the others
+//!   only read: no lock, no queue and no answer connects them, so one that dies or is frozen delays none. A group uses it only if all
+//!   its members do, so no datagram comes twice, and an earlier release needs no special case.
+//! - Aeron replaces the socket of a group, not the transport: numbers, heartbeats, repair and history are needed over it as well.
 
 pub mod multicast;
 mod protocol;

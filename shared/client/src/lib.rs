@@ -1,4 +1,4 @@
-//! A client of the binary protocol (`docs/BINARY.md`). It puts operations on the ledger into batches, continues at another gateway
+//! A client of the binary protocol (`docs/reference/binary-protocol.md`). It puts operations on the ledger into batches, continues at another gateway
 //! when one fails, and gives every request exactly one final answer.
 //!
 //! ```no_run

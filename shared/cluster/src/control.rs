@@ -24,7 +24,7 @@ pub enum ControlError {
     Corrupt,
     /// It has another version.
     #[error(
-        "version {0} of the messages between nodes is spoken there, and version {VERSION} by this build: the two cannot work \
+        "version {0} of the messages between nodes is used there, and version {VERSION} by this build: the two cannot work \
          together, run the same release"
     )]
     Version(u16),

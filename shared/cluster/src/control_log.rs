@@ -136,7 +136,7 @@ impl fmt::Display for ChangeReason {
             Self::Restarted => "the one before has been started again",
             Self::Stalled => "the one before makes no progress",
             Self::Membership => "the loggers that vote have changed",
-            Self::ColdStart => "too few votes were left, and an operator said to go on with these loggers",
+            Self::ColdStart => "too few votes were left, and an operator said to continue with these loggers",
             Self::TookOver => "the one before fell silent, and its successor has taken over",
             Self::Diverged => "the one before has computed something else than the log says",
             Self::Requested => "an operator has asked for another one, or the one before has",

@@ -24,7 +24,14 @@
 //!   has caught up.
 //! - Frames are compared by their [position](wire::Position), never by the sequence number alone.
 //!
-//! `docs/PROTOCOL.md` explains why the protocol is safe.
+//! `docs/internals/protocol.md` explains why the protocol is safe.
+//!
+//! # Decisions
+//!
+//! - Everything in the control group is repeated, so it needs no connections, addresses or answers. Only Raft among the supervisors
+//!   uses TCP.
+//! - An epoch with other loggers opens with a frame of its own, so that the commit rule needs only the log and the acknowledgements.
+//! - Engines and journals of events take the leader's word for what is committed; they do not receive the acknowledgements.
 
 #![forbid(unsafe_code)]
 

@@ -62,7 +62,7 @@ pub enum QuarantineRefusal {
     },
     /// Too many commands are quarantined.
     #[error(
-        "{MAX_QUARANTINED} commands are quarantined, and there is no room for more: run a build that can execute it"
+        "{MAX_QUARANTINED} commands are quarantined, and there is no capacity for more: run a build that can execute it"
     )]
     Full,
 }

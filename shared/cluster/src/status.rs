@@ -90,7 +90,7 @@ impl fmt::Display for Overload {
             Self::Loggers => "the loggers are behind",
             Self::Engine => "the hot engine is behind",
             Self::Successor => "the successor of the hot engine is behind",
-            Self::Gateway => "too much of this gateway is on its way",
+            Self::Gateway => "this gateway has too many commands in flight",
         })
     }
 }

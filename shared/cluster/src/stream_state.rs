@@ -248,7 +248,7 @@ impl StreamState {
         self.epoch_info.as_ref()
     }
 
-    /// Writes it in the format of snapshots (`docs/SNAPSHOT.md`).
+    /// Writes it in the format of snapshots (`docs/internals/snapshot.md`).
     pub fn write(&self, to: &mut Vec<u8>) {
         let Self {
             gateways,

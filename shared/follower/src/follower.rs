@@ -50,7 +50,7 @@ pub enum FollowError<E: Error + 'static> {
     #[error(
         "the exchange does not know {known}, up to which this follower has applied all events: {logger} has another event of \
          that number (of frame {found}). Committed frames were given up after a power cut (`lockstep recover`), or the log is \
-         another cluster's: set this follower's data aside and start it again, so that it begins anew"
+         another cluster's: set this follower's data aside and start it again, so that it starts from the beginning"
     )]
     Lost {
         /// The last applied event.
@@ -63,7 +63,7 @@ pub enum FollowError<E: Error + 'static> {
     /// No logger has the next event any more.
     #[error(
         "event {next} is needed next, and no logger has it any more, archives included: the first one left is {first}. Bring an \
-         archive back (docs/LOG.md), or set this follower's data aside and let it begin anew"
+         archive back (docs/internals/log.md), or set this follower's data aside and restart it"
     )]
     Gone {
         /// The next event.

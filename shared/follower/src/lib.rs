@@ -42,6 +42,13 @@
 //! Other nodes use `archive::CatchUp` to return to the multicast stream after a gap. A follower does not need it: it has no
 //! stream to leave and no snapshot to begin with. It changes to another logger after an error, and [`FollowError::Gone`]
 //! tells the operator what to do if no logger has the next event.
+//!
+//! # Decisions
+//!
+//! - Followers read the journals of events over TCP, not the multicast. It holds committed events only, from the first one on, so a
+//!   slow follower needs nothing else. It costs some milliseconds.
+//! - Nodes that follow save their own state, and nothing of the exchange's: its snapshots lack what they have computed from the past,
+//!   such as a feed's numbers. A checkpoint must agree with the history and with the node's files, so losing one only costs time.
 
 #![forbid(unsafe_code)]
 

@@ -1,4 +1,4 @@
-//! What an event means for the index. `docs/MATCHING.md` has the rules: an accepted order, a replace and a cancel use their id up. At the
+//! What an event means for the index. `docs/internals/matching.md` has the rules: an accepted order, a replace and a cancel use their id up. At the
 //! end of the trading day the ids of ended orders are free again, while an open order keeps all that it has or had. `ledger` has the ids
 //! of requests to the ledger.
 

@@ -1,4 +1,4 @@
-//! Which events use ids of requests to the ledger. `docs/LEDGER.md` has the rules: a request uses its id up for good if it
+//! Which events use ids of requests to the ledger. `docs/internals/ledger.md` has the rules: a request uses its id up for good if it
 //! is executed, or refused by its own checks. The id belongs to the participant of the session.
 
 use hashbrown::HashMap;

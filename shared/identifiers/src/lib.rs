@@ -43,6 +43,12 @@
 //! |---|---|---|
 //! | 10 million | 0.24 GB | 40 MB |
 //! | a billion | 24 GB | 1.2 GB, 1.4 GB while files are merged |
+//!
+//! # Decisions
+//!
+//! - The index of used ids is the gateway's, and its answer is part of the command: engines read no disk, and every replay decides
+//!   alike. An id of a former day counts if its order was open when the day ended, so the end of a day writes no id again. Ids of the
+//!   ledger count for good and have files of their own in the same index, so one thread reads the events once for both.
 
 #![forbid(unsafe_code)]
 

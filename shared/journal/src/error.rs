@@ -22,7 +22,7 @@ pub enum JournalError {
     },
     /// The disk has no room for a whole segment. Nothing was written, and the call may be repeated.
     #[error(
-        "no room for the next segment of {bytes} bytes in {}: free space on this disk (or raise the quota), then try \
+        "no space for the next segment of {bytes} bytes in {}: free space on this disk (or raise the quota), then try \
          again; nothing was lost and nothing was half written",
         dir.display()
     )]
@@ -50,7 +50,7 @@ pub enum JournalError {
         dir: PathBuf,
     },
     /// The journal exists and is not empty.
-    #[error("the journal in {} is not empty: it goes on from where it ends, and cannot begin elsewhere", dir.display())]
+    #[error("the journal in {} is not empty: it continues from its end, and cannot begin elsewhere", dir.display())]
     NotEmpty {
         /// The journal's directory.
         dir: PathBuf,
@@ -170,7 +170,7 @@ pub enum JournalError {
     /// A segment whose records are valid but differ from the sealed ones.
     #[error(
         "{}: numbers {first} to {last} are whole, and not what was sealed: the hash of them is {found} and was {sealed}. \
-         Somebody has written this segment anew: compare this directory with another logger's",
+         This segment was rewritten: compare this directory with another logger's",
         file.display()
     )]
     Rewritten {
@@ -284,7 +284,7 @@ pub enum RecordFault {
     #[error("its padding is not zero")]
     Padding,
     /// A length of zero with bytes behind it.
-    #[error("there is no record here, but bytes behind it")]
+    #[error("there is no record here, but bytes after it")]
     Hole,
     /// The segment ends early, and another one follows.
     #[error("the segment ends here, and the next one begins with number {next_first}")]

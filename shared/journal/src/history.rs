@@ -30,7 +30,7 @@ pub enum HistoryError {
         why: String,
     },
     /// The range ends before it begins.
-    #[error("{upto} does not come behind {after}")]
+    #[error("{upto} does not come after {after}")]
     Order {
         /// Position before the first frame.
         after: Position,
@@ -251,7 +251,7 @@ fn locate(dir: &Path, position: Position, buffer: &mut [u8]) -> Result<SegmentCu
                 JournalError::Damaged { file, offset, number, fault, why: "It was good when it was written" }
                     .into()
             }
-            false => not_held(format!("it ends, or has a gap, behind {}", number - 1)),
+            false => not_held(format!("it ends, or has a gap, after {}", number - 1)),
         }
     };
     while cursor.next < number {

@@ -1,7 +1,7 @@
 //! The write-ahead log: messages exactly as they were sent, in preallocated, memory-mapped segments.
 //!
 //! Two streams have a journal each: the sequenced *frames*, which are the history itself, and the committed
-//! *events* derived from it. `docs/LOG.md` specifies the format byte by byte.
+//! *events* derived from it. `docs/internals/log.md` specifies the format byte by byte.
 //!
 //! One thread writes: [`Journal::open`] verifies everything, [`Journal::append`] copies a message into the
 //! memory map, [`Journal::get`] and [`Journal::iter_from`] read it back. A second thread owns the [`Syncer`]

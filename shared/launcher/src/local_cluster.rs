@@ -334,7 +334,7 @@ impl LocalCluster {
                         let (log, last) =
                             (process.process.log().display(), last_lines(&process.process.log_text()));
                         format!(
-                            "process \"{name}\" ended ({status}) with all its nodes; its log {log} ends with:{last}"
+                            "process \"{name}\" exited ({status}) with all its nodes; its log {log} ends with:{last}"
                         )
                     }
                     None => describe_end(&self.configuration, &node, status),
@@ -381,7 +381,7 @@ impl LocalCluster {
             process.process.signal(Signal::TERM);
             let status = process.process.wait()?;
             if !status.success() {
-                failures.push(format!("the process \"{}\" ended ({status})", process.name));
+                failures.push(format!("the process \"{}\" exited ({status})", process.name));
             }
         }
         anyhow::ensure!(failures.is_empty(), "{}", failures.join("\n"));
@@ -446,7 +446,7 @@ impl LocalCluster {
             anyhow::ensure!(self.clock.now() < until, "the process \"{name}\" does not stop");
             std::thread::park_timeout(POLL_INTERVAL);
         };
-        anyhow::ensure!(status.success(), "the process \"{name}\" ended ({status})");
+        anyhow::ensure!(status.success(), "the process \"{name}\" exited ({status})");
         Ok(())
     }
 
@@ -518,7 +518,7 @@ impl LocalCluster {
 fn describe_end(configuration: &Configuration, node: &NodeEntry, status: ExitStatus) -> String {
     let last = last_lines(&log_of(configuration, node).unwrap_or_default());
     let log = log_of_process(configuration, configuration.process_name(node));
-    format!("node \"{}\" ended ({status}); its log {} ends with:{last}", node.name, log.display())
+    format!("node \"{}\" exited ({status}); its log {} ends with:{last}", node.name, log.display())
 }
 
 /// The end of a log, each line indented.

@@ -23,6 +23,17 @@
 //! - A working thread never waits for a reader of its metrics or of its status.
 //! - The configuration is compared with the log entry by entry. Where they differ, the log counts.
 //! - The shape of a released status never changes: a new field goes into the supplement beside it.
+//!
+//! # Decisions
+//!
+//! - A node's log lines go through a bounded queue of our own (`log_queue.rs`), which a panicking thread can flush. A process that is
+//!   killed loses the lines of its last moment.
+//! - Threads sleep in epoll until a socket has data or a deadline comes: on shared cores, spinning threads turn microseconds into
+//!   milliseconds. A cycle reads only the sockets that epoll names.
+//! - Periodic work falls on common multiples of its interval, so that a thread wakes once for all its nodes.
+//! - A thread is woken only if a client waits for its next step. The others read when the sequencer sends its heartbeat.
+//! - Nodes that share a thread work in the order in which they pass a request on. So a lone order in one process is answered in the
+//!   next cycle, mostly without a system call between its read and the write of its report.
 
 #![forbid(unsafe_code)]
 

@@ -56,7 +56,9 @@ pub fn parse_size(text: &str) -> Result<u64, String> {
 /// Parses a percentage into thousandths.
 pub fn parse_share(text: &str) -> Result<u32, String> {
     let refused = || {
-        format!("\"{text}\" is no share: write 0% to 100%, at most one digit behind the point, as in \"5%\"")
+        format!(
+            "\"{text}\" is no share: write 0% to 100%, at most one digit after the decimal point, as in \"5%\""
+        )
     };
     let (number, unit) = split(text);
     let (whole, tenth) = number.split_once('.').unwrap_or((number, "0"));

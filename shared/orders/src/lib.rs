@@ -22,7 +22,7 @@
 //!
 //! # What the books derive
 //!
-//! No event says that an order comes to rest. `Books` applies the rulebook (docs/MATCHING.md) to the events:
+//! No event says that an order comes to rest. `Books` applies the rulebook (docs/internals/matching.md) to the events:
 //!
 //! - An order that could rest joins its level when it is accepted, and its fills are taken off it there.
 //!   Between the events of one command a book can therefore be crossed in continuous trading.

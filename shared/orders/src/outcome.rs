@@ -167,7 +167,7 @@ pub enum Fault {
         name: ClOrdId,
     },
     /// The order's new state does not follow from the previous one.
-    #[error("the {part} of order {order} does not follow from what was told before")]
+    #[error("the {part} of order {order} does not follow from earlier events")]
     Differs {
         /// The order.
         order: OrderId,
@@ -204,12 +204,12 @@ pub enum Fault {
     #[error("the other side of trade {0} was to come")]
     HalfTrade(TradeId),
     /// The two sides of a trade, or a trade and its later change, contradict each other.
-    #[error("what is told of trade {0} does not agree with what was told of it before")]
+    #[error("an event of trade {0} contradicts an earlier one")]
     TradeDiffers(TradeId),
     /// The changed trade is not of this day, or was busted.
     #[error("trade {0} cannot be changed: it is not of this day, or was undone")]
     UnknownTrade(TradeId),
     /// More orders are open than the consumer has capacity for.
-    #[error("no room for another order: the limit of the consumer is below the engine's")]
+    #[error("no capacity for another order: the limit of the consumer is below the engine's")]
     NoRoom,
 }

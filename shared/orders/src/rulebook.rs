@@ -1,4 +1,4 @@
-//! Decisions of the rulebook (docs/MATCHING.md) that no event carries: where an order rests, and which events must
+//! Decisions of the rulebook (docs/internals/matching.md) that no event carries: where an order rests, and which events must
 //! follow within a command.
 
 use wire::event::{CancelReason, Filled, Liquidity, OrderView};
@@ -68,7 +68,7 @@ pub(crate) fn displayed(view: &OrderView) -> Qty {
     if display == Qty(0) { leaves } else { display.min(leaves) }
 }
 
-/// The events that must still follow. They are derived from the rulebook (docs/MATCHING.md, sections 3 and
+/// The events that must still follow. They are derived from the rulebook (docs/internals/matching.md, sections 3 and
 /// 5).
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PendingEvents {

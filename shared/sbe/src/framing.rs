@@ -56,7 +56,7 @@ pub enum FramingError {
     Schema(u16),
 }
 
-/// Whether a connection that begins with these bytes speaks this protocol. FIX begins with `8`.
+/// Whether a connection that begins with these bytes uses this protocol. FIX begins with `8`.
 #[must_use]
 pub fn begins_message(bytes: &[u8]) -> bool {
     bytes.first() == Some(&0)

@@ -74,9 +74,9 @@ records! {
         legs: Vec<Leg>,
         /// The participant uses an id once, for good. The same operation again gets the first outcome.
         operation_id: Text,
-        /// The account that pays, or the one to open.
+        /// The debit account, or the one to open.
         from_account: Text,
-        /// The account that receives.
+        /// The credit account.
         to_account: Text,
         /// Post, Void: the id of the hold. Send: the name of the cluster.
         target: Text,
@@ -92,7 +92,7 @@ records! {
         leg_account: Text,
     }
 
-    /// The same as a LedgerBatch, with operations as the log has them (WIRE.md). These include status, bounds, reversals, and what
+    /// The same as a LedgerBatch, with operations as the log has them (docs/internals/wire.md). These include status, bounds, reversals, and what
     /// coordinators need.
     EncodedLedgerBatch = 21 {
         /// As in a LedgerBatch.
@@ -133,11 +133,11 @@ records! {
         has_balance: bool,
         /// `to_available` is given: the receiver is the client's own account, and was paid.
         has_to_balance: bool,
-        /// The currency of the amounts; 0 unless money was moved or withheld now.
+        /// The currency of the amounts; 0 unless money was moved or reserved now.
         currency: CurrencyId,
-        /// The number of the account that pays, of that of the leg, or of the one that was opened or changed.
+        /// The number of the debit account, of that of the leg, or of the one that was opened or changed.
         account: AccountId,
-        /// The number of the account that receives.
+        /// The number of the credit account.
         to_account: AccountId,
         /// The number of the event in the log.
         event: Outbound,
@@ -149,17 +149,17 @@ records! {
         request_hash: u64,
         /// For coordinators: the history of this cluster. Otherwise 0.
         history: u64,
-        /// What was moved or withheld, now or by the earlier command. For a leg: what its account has received.
+        /// What was moved or reserved, now or by the earlier command. For a leg: what its account has received.
         amount: Money,
         /// What is available to `account` afterwards.
         available: Money,
-        /// What is withheld from `account` afterwards.
+        /// What is reserved from `account` afterwards.
         withheld: Money,
         /// What is available to `to_account` afterwards.
         to_available: Money,
     }
 
-    /// A hold has ended without an operation of this session: it has expired, or another cluster has taken or refused the money.
+    /// A hold has ended without an operation of this session: it has expired, or another cluster has taken or rejected the money.
     HoldEnded = 41 {
         /// The number of the report in the session.
         report: u64,
@@ -169,7 +169,7 @@ records! {
         transact_time: Nanos,
         /// How it has ended.
         action: HoldAction,
-        /// Why the other cluster has refused the money.
+        /// Why the other cluster has rejected the money.
         reason: Option<RejectReason>,
         /// The currency of the amounts.
         currency: CurrencyId,

@@ -1,4 +1,4 @@
-//! The binary protocol between clients and gateways (`docs/BINARY.md`): FIX Simple Binary Encoding 1.0, little endian, with the Simple
+//! The binary protocol between clients and gateways (`docs/reference/binary-protocol.md`): FIX Simple Binary Encoding 1.0, little endian, with the Simple
 //! Open Framing Header. The crate `client` is a complete client.
 //!
 //! | file | job |
@@ -14,6 +14,11 @@
 //! - No I/O and no clock.
 //! - A reader skips what a later version appends to a block or a message.
 //! - Reading allocates in proportion to the bytes read, whatever their counts and lengths claim.
+//!
+//! # Decisions
+//!
+//! - Binary clients recover by the numbers of their reports, which are in the log, and have no sequence numbers of their own. The
+//!   engine rejects commands of a session's former gateway, so a request without an answer after a logon was not executed.
 
 #![forbid(unsafe_code)]
 

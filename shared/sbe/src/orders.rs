@@ -138,7 +138,7 @@ records! {
         own_switch: bool,
         /// With the scope Participant: only the order with this number. Otherwise 0.
         order_id: OrderId,
-        /// With the scope Participant: its own kill switch. Stopped also refuses new orders; Allowed ends that, and cancels nothing.
+        /// With the scope Participant: its own kill switch. Stopped also rejects new orders; Allowed ends that, and cancels nothing.
         trading: Option<Trading>,
         /// The API key or session whose request it is; 0 for the own session.
         on_behalf_of: SessionId,

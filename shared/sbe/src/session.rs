@@ -6,7 +6,7 @@ use wire::terms::{CancelWhen, Phase};
 use wire::{CurrencyId, InstrumentId, Price, Qty};
 
 enums! {
-    /// Why a gateway refuses a message.
+    /// Why a gateway rejects a message.
     RejectCode {
         /// It does not agree with the schema.
         Malformed = 1,
@@ -56,21 +56,21 @@ records! {
         complete: bool,
     }
 
-    /// A sign of life, from either side.
+    /// A heartbeat, from either side.
     #[derive(Copy)]
     Heartbeat = 4 {
         /// The other side answers with a Heartbeat at once.
         reply: bool,
     }
 
-    /// Ends the session or refuses a Logon, from either side. The other side answers the end of a session with a Logout.
+    /// Ends the session or rejects a Logon, from either side. The other side answers the end of a session with a Logout.
     #[derive(Default)]
     Logout = 5 {
         /// The reason.
         text: Text,
     }
 
-    /// The gateway has refused a message, and nothing was done. This can overtake the answers to earlier messages.
+    /// The gateway has rejected a message, and nothing was done. This can overtake the answers to earlier messages.
     Reject = 6 {
         /// The number of the message on this connection. The Logon is number 1.
         message_number: u64,

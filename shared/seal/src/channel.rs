@@ -70,7 +70,7 @@ pub enum ChannelError {
     )]
     NoLocalKey,
     /// A record was changed, or is not the next one of the peer.
-    #[error("a record was changed, left out or repeated on its way")]
+    #[error("a record was changed, left out or repeated in transit")]
     Tampered,
 }
 

@@ -29,7 +29,7 @@ pub enum SecretsError {
         source: io::Error,
     },
     /// Other users of the host may read or change it.
-    #[error("{}: everybody on this host may read or change it: `chmod o= {}`", path.display(), path.display())]
+    #[error("{}: every user of this host may read or change it: `chmod o= {}`", path.display(), path.display())]
     Exposed {
         /// The file.
         path: PathBuf,

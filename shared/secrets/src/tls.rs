@@ -171,7 +171,7 @@ mod tests {
         crate::write(&files.key, &other.signing_key.serialize_pem()).unwrap();
         assert!(refusal().contains("do not go together"), "{}", refusal());
         std::fs::set_permissions(&files.key, std::fs::Permissions::from_mode(0o644)).unwrap();
-        assert!(refusal().contains("everybody on this host"), "{}", refusal());
+        assert!(refusal().contains("every user of this host"), "{}", refusal());
         crate::write(&files.key, &one.signing_key.serialize_pem()).unwrap();
         assert!(server_config(&files).is_ok());
     }

@@ -42,7 +42,7 @@ pub struct Entry {
     #[serde(with = "crate::id_text")]
     #[schema(value_type = String)]
     pub credit_id: ClOrdId,
-    /// The account that receives it.
+    /// The credit account.
     #[serde(with = "crate::name_text")]
     #[schema(value_type = String)]
     pub to_account: AccountName,

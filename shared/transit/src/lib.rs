@@ -1,4 +1,4 @@
-//! Cross-cluster transfers as a web node and its coordinators see them (docs/SITES.md). No I/O.
+//! Cross-cluster transfers as a web node and its coordinators see them (docs/guides/several-clusters.md). No I/O.
 //!
 //! | file | job |
 //! |---|---|

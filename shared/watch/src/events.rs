@@ -268,7 +268,7 @@ pub fn event_text(kind: &EventKind, name: &dyn Fn(NodeId) -> String) -> String {
         }
         EventKind::Leads { epoch, node } => format!("{} leads: epoch {epoch} is open", name(*node)),
         EventKind::Silent { node, last } => {
-            format!("{} was heard last, at position {last}: it is silent", name(*node))
+            format!("{} reported last, at position {last}: it is silent", name(*node))
         }
         EventKind::Returned { node, after } => {
             format!("{} is back after {:.1} s", name(*node), after.0 as f64 / 1e9)

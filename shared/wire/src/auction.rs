@@ -1,4 +1,4 @@
-//! What keeps a market orderly: price corridors, and the timing of auctions (docs/MATCHING.md, sections 3 and 5). Rules 6.
+//! What keeps a market orderly: price corridors, and the timing of auctions (docs/internals/matching.md, sections 3 and 5). Rules 6.
 
 use crate::{Chain, InstrumentId, Nanos, Price};
 use twox_hash::XxHash3_64;

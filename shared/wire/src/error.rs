@@ -39,7 +39,7 @@ pub enum FrameError {
     },
     /// A wire version that this build does not support.
     #[error(
-        "wire version {found} is spoken there, {} and {} here: upgrade the older node",
+        "wire version {found} is used there, {} and {} here: upgrade the older node",
         crate::prelude::VERSION,
         crate::prelude::ATTACHED_VERSION
     )]

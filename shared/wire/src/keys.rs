@@ -1,4 +1,4 @@
-//! API keys, and sessions that act for others. Rules 6; `docs/BINARY.md` has the rules.
+//! API keys, and sessions that act for others. Rules 6; `docs/reference/binary-protocol.md` has the rules.
 //!
 //! A key has the number of a session, and owns its orders and client order ids as one does. It never logs on: another session, the
 //! agent, sends its requests and gets the answers. Events about keys are `SessionAssigned` with an attachment of this module.

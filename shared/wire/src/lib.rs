@@ -1,4 +1,4 @@
-//! The messages of the cluster: frames, commands and events. `docs/WIRE.md` specifies them byte by byte.
+//! The messages of the cluster: frames, commands and events. `docs/internals/wire.md` specifies them byte by byte.
 //!
 //! Every message begins with the same 16 bytes, the [`prelude`], so that `bus` and `journal` can transport
 //! and check messages that they do not understand. Behind it follows either a [`frame`] header (a command,
@@ -13,6 +13,20 @@
 //! - Bytes are checked before any field is read from them.
 //! - A position is always epoch, sequence number and chain, never a number alone.
 //! - An event contains everything that its report to the client needs.
+//!
+//! # Decisions
+//!
+//! - Bodies are packed structs of typed fields, read in place. Big-endian machines are refused at compile time.
+//! - Prices are integers in units of 10⁻ᵈ, not ticks, so that only the engine knows the tick.
+//! - An id that 20 bytes cannot hold has a hash for its key, and its string is attached. The key is printable, so programs that know no
+//!   strings still have a valid id.
+//! - What has no fixed length is an attachment after the body. So released bodies and plain orders keep their size, and the engine
+//!   repeats a broker's fields without knowing FIX.
+//! - A damaged frame counts as a lost datagram. Any other fault in a frame was there when it was sent, and stops the reader.
+//! - A transfer's legs name all amounts but the last, which makes the sum zero. So six legs and the gateway's word on the id fit into a
+//!   frame.
+//! - A batch causes the released kinds of events, with attachments, so every reader of the log follows it unchanged. The old commands
+//!   are executed as chains of one operation.
 
 #![forbid(unsafe_code)]
 

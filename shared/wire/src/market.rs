@@ -1,5 +1,5 @@
 //! An instrument's base asset, and the terms that can change while orders rest: ticks, lot, fees, and whether it is listed
-//! (docs/MATCHING.md, sections 7 and 8). Rules 6.
+//! (docs/internals/matching.md, sections 7 and 8). Rules 6.
 //!
 //! A command attaches the parts that it sets. An `InstrumentDefined` or `BandsChanged` has all parts, unless the instrument has only
 //! what [`InstrumentTerms`] can hold.

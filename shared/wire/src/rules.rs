@@ -1,5 +1,5 @@
 //! What differs between the versions of the rules: one predicate for each behaviour. Old logs replay with their old events and
-//! digests, so a predicate's version never changes once it is released. MATCHING.md, section 16, describes the earlier behaviour.
+//! digests, so a predicate's version never changes once it is released. docs/reference/rules-versions.md describes the earlier behaviour.
 
 use crate::Rules;
 

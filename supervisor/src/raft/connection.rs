@@ -47,7 +47,7 @@ pub(super) struct Hello {
 /// Why a connection is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub(super) enum Refusal {
-    #[error("it speaks version {theirs} of the supervisors' protocol, this supervisor speaks {ours}")]
+    #[error("it uses version {theirs} of the supervisors' protocol, this supervisor uses {ours}")]
     Protocol { theirs: u16, ours: u16 },
     #[error("it is of cluster {theirs:016x}, this supervisor is of {ours:016x}")]
     Cluster { theirs: u64, ours: u64 },

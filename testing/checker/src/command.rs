@@ -25,7 +25,7 @@ pub struct CheckerArgs {
     /// only in epochs of which it is a member.
     #[arg(long, value_name = "DIR", num_args = 1.., required = true)]
     logger: Vec<String>,
-    /// The engines' digests, as docs/TESTING.md describes.
+    /// The engines' digests, as docs/internals/testing.md describes.
     #[arg(long, value_name = "FILE")]
     engines: Option<PathBuf>,
     /// The cluster's configuration, with the session ids of the clients. Without it they are derived from the

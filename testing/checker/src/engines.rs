@@ -23,7 +23,7 @@ pub enum EnginesError {
     /// The operating system reported an error.
     #[error(transparent)]
     Io(#[from] std::io::Error),
-    /// It is not the JSON described in `docs/TESTING.md`.
+    /// It is not the JSON described in `docs/internals/testing.md`.
     #[error(transparent)]
     Json(#[from] serde_json::Error),
     /// A chain or digest is not a hexadecimal number.
@@ -44,7 +44,7 @@ struct Line {
     digest: String,
 }
 
-/// Reads the file described in `docs/TESTING.md`: a list of `{node, epoch, seq, chain, digest}`, the last two
+/// Reads the file described in `docs/internals/testing.md`: a list of `{node, epoch, seq, chain, digest}`, the last two
 /// in hexadecimal.
 pub fn read(path: &Path) -> Result<Vec<EngineDigest>, EnginesError> {
     let lines: Vec<Line> = serde_json::from_slice(&std::fs::read(path)?)?;

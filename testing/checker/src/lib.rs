@@ -1,7 +1,7 @@
 //! Checks a run of the cluster from what it left behind: clients' records, loggers' directories, engines'
 //! digests.
 //!
-//! `docs/TESTING.md` says what it detects and how it is used.
+//! `docs/internals/testing.md` says what it detects and how it is used.
 //!
 //! - [`check`]: the order in which everything is read
 //! - [`promise`]: the guarantees, and the verdict

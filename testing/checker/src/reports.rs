@@ -1,7 +1,7 @@
 //! The ExecutionReport as a client sees it, derived from an event or read from a client's record. Equal
 //! reports have equal fingerprints.
 //!
-//! `docs/FIX.md` defines the ExecutionReport of each event. Prices and quantities are compared as decimal
+//! `docs/reference/fix.md` defines the ExecutionReport of each event. Prices and quantities are compared as decimal
 //! numbers, so records need not have all of their decimals.
 
 use twox_hash::XxHash3_64;

@@ -1,4 +1,4 @@
-//! Reads a journal's directory from front to back, written from `docs/LOG.md` alone. It takes no lock, maps
+//! Reads a journal's directory from front to back, written from `docs/internals/log.md` alone. It takes no lock, maps
 //! no memory and changes nothing.
 //!
 //! The reader distinguishes valid records from a torn end, which is tolerated, and from damage, which is
@@ -274,7 +274,7 @@ impl JournalReader {
             return Err(refused("its header does not match its checksum"));
         }
         if u16::from_le_bytes([header[8], header[9]]) != FORMAT {
-            return Err(refused("its format has another version than docs/LOG.md"));
+            return Err(refused("its format has another version than docs/internals/log.md"));
         }
         if header[10] != self.stream as u8 {
             return Err(refused("it keeps the other stream"));

@@ -66,7 +66,7 @@ impl Goals {
 
     /// An error that names the missed safety goals, if there are any.
     pub fn check(&self) -> anyhow::Result<()> {
-        anyhow::ensure!(self.broken.is_empty(), "promises broken: {}", self.broken.join(", "));
+        anyhow::ensure!(self.broken.is_empty(), "guarantees broken: {}", self.broken.join(", "));
         Ok(())
     }
 }
@@ -81,7 +81,7 @@ mod tests {
         goals.add(Weight::Speed, "p99_us", 900, "<500", false);
         assert!(goals.check().is_ok());
         goals.add(Weight::Safety, "orders_lost", 1, 0, false);
-        assert_eq!(goals.check().unwrap_err().to_string(), "promises broken: orders_lost");
+        assert_eq!(goals.check().unwrap_err().to_string(), "guarantees broken: orders_lost");
         assert_eq!(goals.lines(), ["GOAL p99_us 900 <500 missed", "GOAL orders_lost 1 0 missed"]);
     }
 }

@@ -1,4 +1,4 @@
-//! Whether an account may pay or receive an amount (docs/LEDGER.md, section 3).
+//! Whether an account may pay or receive an amount (docs/internals/ledger.md, section 3).
 
 use super::answers::{Refusal, Request, of_leg};
 use crate::exchange::Exchange;

@@ -1,4 +1,4 @@
-//! Transit accounts, and what this cluster relies on in the logs of others (docs/LEDGER.md, section 9).
+//! Transit accounts, and what this cluster relies on in the logs of others (docs/internals/ledger.md, section 9).
 
 use super::answers::{Refusal, Request};
 use crate::exchange::{CommandContext, Exchange};

@@ -1,4 +1,4 @@
-//! The ledger (docs/LEDGER.md): accounts that clients open, transfers between them and the trading accounts, and holds.
+//! The ledger (docs/internals/ledger.md): accounts that clients open, transfers between them and the trading accounts, and holds.
 //!
 //! All balances are reached through [`crate::accounts`]. Numbers below [`FIRST_ACCOUNT`] are those of the configuration's accounts.
 //!

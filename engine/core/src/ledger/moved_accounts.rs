@@ -1,4 +1,4 @@
-//! Accounts that have moved to another cluster (docs/LEDGER.md, section 7). Each pays nothing here, and what it receives follows it as money
+//! Accounts that have moved to another cluster (docs/internals/ledger.md, section 7). Each pays nothing here, and what it receives follows it as money
 //! for that cluster: withheld until a coordinator has credited it there.
 
 use super::answers::Request;

@@ -1,4 +1,4 @@
-//! Money for other clusters (docs/LEDGER.md, section 6): it is withheld until the participant that owns the transit account has credited it
+//! Money for other clusters (docs/internals/ledger.md, section 6): it is withheld until the participant that owns the transit account has credited it
 //! there, and posts it here.
 
 use super::answers::{Answer, Refusal, Request, of_leg};

@@ -1,4 +1,4 @@
-//! Opening an account, transfers and holds (docs/LEDGER.md, sections 3 and 4). Each changes nothing before its last check.
+//! Opening an account, transfers and holds (docs/internals/ledger.md, sections 3 and 4). Each changes nothing before its last check.
 
 use super::answers::{Answer, Refusal, Request, add_label, of_leg};
 use super::balances::account_number;

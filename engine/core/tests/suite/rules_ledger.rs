@@ -1,4 +1,4 @@
-//! The rules of the ledger (docs/LEDGER.md) by example.
+//! The rules of the ledger (docs/internals/ledger.md) by example.
 
 use test_exchange::support;
 use test_exchange::support::{

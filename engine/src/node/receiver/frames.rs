@@ -49,7 +49,7 @@ impl<T: Transport> ReceiverAgent<T> {
             && let Some(reason) = self.catch_up.refusal()
         {
             return Err(node::ConfigurationConflict(format!(
-                "this engine cannot go on with the exchange's state: {reason}"
+                "this engine cannot continue with the exchange's state: {reason}"
             ))
             .into());
         }
@@ -80,7 +80,7 @@ impl<T: Transport> ReceiverAgent<T> {
                 }
                 Action::Apply(bytes) => {
                     let frame = Frame::read(bytes).with_context(|| {
-                        format!("the frame behind {} cannot be read", self.gate.last_committed())
+                        format!("the frame after {} cannot be read", self.gate.last_committed())
                     })?;
                     let disposition = self.quarantine.check(frame.position());
                     let reception =

@@ -230,7 +230,7 @@ pub(crate) const fn overload_text(overload: Overload) -> &'static str {
             "the exchange is too busy for new orders: its second engine is behind; cancels still pass, try again later"
         }
         Overload::Gateway => {
-            "the exchange is too busy for new orders: too much is on its way from here; cancels still pass, try again later"
+            "the exchange is too busy for new orders: this gateway has too many requests in flight; cancels still pass, try again later"
         }
     }
 }

@@ -274,11 +274,11 @@ const fn request_type(kind: ActionKind) -> &'static str {
 /// Text (58) of a refusal with LedgerRejDetail (5034).
 const fn detail_text(detail: RefusalDetail) -> Option<&'static str> {
     Some(match detail {
-        RefusalDetail::LinkedFailed => "another operation of the chain was refused: see its report",
+        RefusalDetail::LinkedFailed => "another operation of the chain was rejected: see its report",
         RefusalDetail::InvalidChain => {
             "the chain has no end, has an id twice, or has an operation with another cluster: nothing was done"
         }
-        RefusalDetail::UpperBound => "the account that receives would exceed its upper bound",
+        RefusalDetail::UpperBound => "the credit account would exceed its upper bound",
         RefusalDetail::NoCreditRight => {
             "this participant may not give credit: an operator allows it with `lockstep ledger-rights`"
         }
@@ -300,8 +300,8 @@ const fn detail_text(detail: RefusalDetail) -> Option<&'static str> {
 const fn reject_text(reason: RejectReason) -> &'static str {
     match reason {
         RejectReason::UnknownAccount => "there is no such account: open it first",
-        RejectReason::AccountNotPermitted => "the account that pays is not of the session's participant",
-        RejectReason::InsufficientFunds => "the account that pays has not enough money",
+        RejectReason::AccountNotPermitted => "the debit account is not of the session's participant",
+        RejectReason::InsufficientFunds => "the debit account has insufficient funds",
         RejectReason::AlreadyDefined => "LedgerAccount(5002) is taken: choose another name",
         RejectReason::OutOfRange => {
             "an amount is above the limit, LedgerAccount(5002) consists of digits only, or LedgerReqID(5001) begins with ~>"

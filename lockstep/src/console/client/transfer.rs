@@ -10,18 +10,18 @@ use wire::event::RejectReason;
 /// The options of the command.
 #[derive(clap::Args)]
 pub(crate) struct TransferArgs {
-    /// The account that pays: its name, or the number of a trading account.
+    /// The debit account: its name, or the number of a trading account.
     from: String,
-    /// The account that receives.
+    /// The credit account.
     to: String,
     /// How much, as in 12.50.
     amount: String,
     /// The currency's code.
     currency: String,
-    /// Open the account that receives for the session's participant, unless it exists.
+    /// Open the credit account for the session's participant, unless it exists.
     #[arg(long)]
     open: bool,
-    /// The account that receives is in this other cluster.
+    /// The credit account is in this other cluster.
     #[arg(long, value_name = "NAME", conflicts_with = "open")]
     to_cluster: Option<String>,
     #[command(flatten)]

@@ -27,7 +27,7 @@ pub(crate) fn add_hosts(args: &AddHostsArgs) -> anyhow::Result<()> {
     let present = (1..).take_while(|number| before.process(&host_name(*number)).is_some()).count();
     ensure!(
         present > 0,
-        "{file} has no [[process]] called host-1: add the [[node]] entries by hand (docs/DEPLOYMENT.md)"
+        "{file} has no [[process]] called host-1: add the [[node]] entries by hand (docs/guides/add-and-replace-hosts.md)"
     );
     for node in &before.nodes {
         let host = before.host_of(node);

@@ -35,7 +35,7 @@ const SINGLE_NODES: [(&str, usize); 5] =
 /// The options of `lockstep init`.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct InitArgs {
-    /// The shape of the cluster.
+    /// The topology of the cluster.
     #[arg(long, value_enum, default_value_t = Shape::Development)]
     shape: Shape,
     /// The names or addresses of the hosts, as in host-1,host-2,host-3: one for each process. By default all run on this machine.
@@ -183,7 +183,7 @@ fn nodes(cluster: NewCluster<'_>) -> anyhow::Result<Vec<PlannedNode<'_>>> {
     let processes = if shape.hosts() == 0 { nodes.len() } else { shape.hosts() };
     ensure!(
         hosts.is_empty() || hosts.len() == processes,
-        "--hosts names {}: the shape {} has {}",
+        "--hosts names {}: the topology {} has {}",
         count(hosts.len(), "host"),
         shape.name(),
         count(processes, "process")
@@ -199,7 +199,7 @@ fn nodes(cluster: NewCluster<'_>) -> anyhow::Result<Vec<PlannedNode<'_>>> {
 fn network_section(cluster: NewCluster<'_>) -> String {
     let NewCluster { hosts, transport, .. } = cluster;
     let mut keys = Vec::new();
-    let chosen = format!("transport = \"{}\" # docs/NETWORK.md", transport.name());
+    let chosen = format!("transport = \"{}\" # docs/reference/network.md", transport.name());
     if transport != Transport::Multicast {
         keys.push(&*chosen);
     }
@@ -210,7 +210,7 @@ fn network_section(cluster: NewCluster<'_>) -> String {
             "max_datagram = \"1372B\" # fits the tunnels of cloud and container networks; 1472B on plain Ethernet"
         });
         keys.push("# listen = \"0.0.0.0\"  # if a host's address is translated, or changes");
-        keys.push("# key = \"cluster.key\" # authenticates the nodes: docs/SECURITY.md");
+        keys.push("# key = \"cluster.key\" # authenticates the nodes: docs/guides/security.md");
     }
     if keys.is_empty() { String::new() } else { format!("\n[network]\n{}\n", keys.join("\n")) }
 }
@@ -224,14 +224,14 @@ fn text(cluster: NewCluster<'_>, keys_file: &str, mut ports: PortChooser) -> any
              # what it had acknowledged is in its log, and is there again after a restart."
         }
         Shape::ThreeHosts => {
-            "# A cluster of three processes, best on a host each. Any one of them may die: nothing acknowledged is lost, the others go on,\n\
+            "# A cluster of three processes, best on a host each. Any one of them may die: nothing acknowledged is lost, the others continue,\n\
              # and its clients log on at another gateway."
         }
         Shape::OneRoleAHost => {
-            "# A cluster whose nodes have a process each. Any one of them may die: nothing acknowledged is lost, and the others go on."
+            "# A cluster whose nodes have a process each. Any one of them may die: nothing acknowledged is lost, and the others continue."
         }
     };
-    let mut text = format!("{guarantee}\n# docs/CONFIGURATION.md has every key.\n\n");
+    let mut text = format!("{guarantee}\n# docs/reference/configuration.md has every key.\n\n");
     // Other clusters of the same network have other groups.
     let mut random = rand::rng();
     let group: [u8; 2] = [random.random(), random.random_range(0..=30)];
@@ -358,7 +358,7 @@ mod tests {
         assert!(configuration.nodes.iter().filter_map(|node| node.fix).all(|fix| fix.port() == 9_878));
         let too_few = NewCluster { shape: Shape::ThreeHosts, hosts: &hosts[..2], ..NewCluster::DEVELOPMENT };
         let refusal = parse_cluster(too_few).unwrap_err().to_string();
-        assert!(refusal.contains("2 hosts: the shape three-hosts has 3 processes"), "{refusal}");
+        assert!(refusal.contains("2 hosts: the topology three-hosts has 3 processes"), "{refusal}");
     }
 
     #[test]

@@ -57,7 +57,7 @@ impl PlannedNode<'_> {
                 writeln!(text, "api = \"{host}:{}\" # the page, HTTP and WebSocket", port(HTTP_PORT))?;
                 writeln!(
                     text,
-                    "admin = \"127.0.0.1:{}\" # the operators' page and API: docs/ADMIN.md",
+                    "admin = \"127.0.0.1:{}\" # the operators' page and API: docs/guides/administration.md",
                     port(ADMIN_PORT)
                 )?;
                 writeln!(text, "keys = {}", toml::Value::from(keys_file))?;

@@ -88,7 +88,7 @@ fn in_words(what: &OperatorRequest, client: &InstructionClient) -> anyhow::Resul
             };
             let loggers: Vec<_> = recovery.loggers.iter().map(logger).collect();
             format!(
-                "go on with the logs of {}, and accept the loss of all that they lack",
+                "continue with the logs of {}, and accept the loss of all that they lack",
                 loggers.join(", ")
             )
         }

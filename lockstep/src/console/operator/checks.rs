@@ -60,7 +60,7 @@ fn check_nodes(rules: Rules, client: &InstructionClient, out: &mut impl Write) -
     if !silent.is_empty() {
         writeln!(
             out,
-            "Not heard: {}. Start them with a release that knows rules {rules}.",
+            "No report from: {}. Start them with a release that knows rules {rules}.",
             silent.join(", ")
         )?;
     }

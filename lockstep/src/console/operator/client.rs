@@ -118,7 +118,7 @@ impl InstructionClient {
             {
                 Ok(())
             }
-            Some(why) => bail!("the supervisors refuse: {why}; nothing was changed"),
+            Some(why) => bail!("the supervisors reject it: {why}; nothing was changed"),
             None => Ok(()),
         }
     }

@@ -87,9 +87,9 @@ pub(crate) enum ExchangeCommand {
     Define(WithIdentity<DefineArgs>),
     /// Resets both sequence numbers of a session to 1, and logs its client out.
     ResetSession(WithIdentity<SessionArgs>),
-    /// Ends the trading day: day volumes begin anew, and the ClOrdIDs of finished orders can be used again.
+    /// Ends the trading day: day volumes restart at zero, and the ClOrdIDs of finished orders can be used again.
     EndDay(WithIdentity<NoArgs>),
-    /// Switches the exchange to later rules. This is refused unless all running nodes know them, and cannot be undone.
+    /// Switches the exchange to later rules. This is rejected unless all running nodes know them, and cannot be undone.
     Rules(WithIdentity<RulesArgs>),
     /// Takes the time of the log back to the present, after wrong clocks have taken it ahead. Correct the clocks first.
     ResetTime(WithIdentity<NoArgs>),
@@ -410,15 +410,15 @@ impl ToCommands for CancelArgs {
 /// The states of a participant.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum ParticipantState {
-    /// Its orders are cancelled, and new ones refused.
+    /// Its orders are cancelled, and new ones rejected.
     Stopped,
     /// It may trade again after it was stopped.
     Allowed,
     /// Its identity is verified.
     Verified,
-    /// Its identity is not verified, or not any more: its orders stay, new ones are refused.
+    /// Its identity is not verified, or not any more: its orders stay, new ones are rejected.
     Pending,
-    /// It is excluded: its orders are cancelled, and new ones refused.
+    /// It is excluded: its orders are cancelled, and new ones rejected.
     Suspended,
 }
 

@@ -111,7 +111,7 @@ pub(super) fn result(
         let event = Event::read(bytes).context("an event cannot be read")?;
         let balance = |available, withheld, currency| {
             let money = |amount| money(amount, currency, configuration);
-            format!("{} available and {} withheld", money(available), money(withheld))
+            format!("{} available and {} reserved", money(available), money(withheld))
         };
         let line = match (event.data(), id) {
             (Ok(EventData::MoneyMoved(body)), _) => format!(
@@ -151,8 +151,8 @@ pub(super) fn result(
     match (refusal, id) {
         (None, _) => Ok(()),
         (Some(RejectReason::IdReused), Some(id)) => bail!(
-            "the exchange refuses it, since another deposit or withdrawal has the id {id:?}: nothing was changed. Choose another --id"
+            "the exchange rejects it, since another deposit or withdrawal has the id {id:?}: nothing was changed. Choose another --id"
         ),
-        (Some(_), _) => bail!("the exchange refuses it: nothing was changed"),
+        (Some(_), _) => bail!("the exchange rejects it: nothing was changed"),
     }
 }

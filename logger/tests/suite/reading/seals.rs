@@ -105,7 +105,7 @@ fn the_command_compares_the_journal_with_an_expected_seal() {
     let (right, said) = run(&format!("{chain}@{upto}"));
     assert!(right && said.contains("this is the history that was written down"), "{said}");
     let (wrong, said) = run(&format!("{}@{upto}", "0".repeat(64)));
-    assert!(!wrong && said.contains("Somebody has written it anew"), "{said}");
+    assert!(!wrong && said.contains("It was rewritten"), "{said}");
     let (unread, said) = run("0123");
     assert!(!unread && said.contains("64 hexadecimal digits"), "{said}");
 }

@@ -30,7 +30,7 @@ fn problem_of(answer: AccountAnswer) -> Problem {
         AccountAnswer::Refused(reason) => Problem::new(
             StatusCode::UNPROCESSABLE_ENTITY,
             "providerRefused",
-            format!("the provider refuses: {reason}"),
+            format!("the provider rejects it: {reason}"),
         ),
         other => {
             tracing::warn!("the provider does not answer about a connected account: {other:?}");

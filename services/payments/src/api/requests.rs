@@ -73,7 +73,7 @@ impl Fields {
         match self.0.remove(name) {
             Some(Value::String(text)) => Ok(text),
             None | Some(Value::Null) => Err(Problem::field(name, "is missing")),
-            Some(_) => Err(Problem::field(name, "must be a text")),
+            Some(_) => Err(Problem::field(name, "must be a string")),
         }
     }
 
@@ -270,7 +270,7 @@ pub(super) fn read_json(body: &[u8]) -> Result<Value, Problem> {
 /// An amount that can be paid.
 pub(crate) fn payable(text: &str, currency: Currency) -> Result<Amount, Problem> {
     let amount = Amount::parse_payable(text, currency)
-        .map_err(|error| Problem::field("amount", format!("must be a text such as \"12.50\": {error}")))?;
+        .map_err(|error| Problem::field("amount", format!("must be a string such as \"12.50\": {error}")))?;
     if amount.is_zero() { Err(Problem::field("amount", "must be above zero")) } else { Ok(amount) }
 }
 

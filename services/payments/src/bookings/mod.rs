@@ -212,8 +212,8 @@ impl Draft {
                 Some(account) => line(field, &account, MAX_NAME_CHARS),
                 None => Err(BookingError::Invalid(format!("{field} is missing"))),
             };
-        let from = account(self.from, suggested.from, "the account that pays (from)")?;
-        let to = account(self.to, suggested.to, "the account that receives (to)")?;
+        let from = account(self.from, suggested.from, "the debit account (from)")?;
+        let to = account(self.to, suggested.to, "the credit account (to)")?;
         if from == to {
             return invalid(format!("from and to are both {from}: name two different accounts"));
         }

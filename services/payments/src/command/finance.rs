@@ -62,10 +62,10 @@ pub(super) struct DecisionArgs {
 pub(super) struct BookArgs {
     /// The id of the mismatch, from `mismatches`.
     mismatch: String,
-    /// The account that pays. If the provider or bank has more money than the ledger says, its account is the default.
+    /// The debit account. If the provider or bank has more money than the ledger says, its account is the default.
     #[arg(long, value_name = "ACCOUNT")]
     from: Option<String>,
-    /// The account that receives. If the provider or bank has less money than the ledger says, its account is the default.
+    /// The credit account. If the provider or bank has less money than the ledger says, its account is the default.
     #[arg(long, value_name = "ACCOUNT")]
     to: Option<String>,
     /// The amount, in the currency of the mismatch. The default is the difference.

@@ -26,7 +26,7 @@ pub struct Arguments {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Compares statements of providers and banks with the ledger. The exit status is 1 if people must look at
-    /// something, and 2 if a file is refused.
+    /// something, and 2 if a file is rejected.
     Reconcile(reconcile::ReconcileArgs),
     /// Runs the service until it is stopped.
     Serve(ConfigArgs),
@@ -43,7 +43,7 @@ enum Command {
     },
     /// Tells the whole story of a payment: by the id of the checkout or order, or by an id of the provider.
     Show(PaymentArgs),
-    /// Lets stopped payments go on. The provider is asked before anything is sent again.
+    /// Resumes stopped payments. The provider is asked before anything is sent again.
     Resend(DecisionArgs),
     /// Gives payments up: what the buyers have paid goes back, except for sellers who have it.
     GiveUp(DecisionArgs),
@@ -66,7 +66,7 @@ enum Command {
     Finance(finance::Command),
     /// Makes the line of the file of secrets that lets a member of staff log in to the pages.
     Credential(CredentialArgs),
-    /// Runs a provider and a wallet for trying and testing. No money moves.
+    /// Simulates the payment provider and the wallet, so that you can test without real money.
     Sandbox(sandbox::SandboxArgs),
 }
 

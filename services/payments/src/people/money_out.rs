@@ -92,7 +92,7 @@ pub(crate) fn resume(
     clearing: &str,
 ) -> anyhow::Result<bool> {
     let (house, now) = (House { clearing: clearing.to_owned() }, now());
-    let text = format!("{by} {}", if gives_up { "gives it up" } else { "lets it go on" });
+    let text = format!("{by} {}", if gives_up { "gives it up" } else { "resumes it" });
     let story = if let Some(pay_out) = pay_outs::find(connection, id)? {
         let change = |pay_out: &mut PayOut| {
             if gives_up { pay_out.give_up(now) } else { pay_out.resume(now) }
@@ -218,7 +218,7 @@ fn sequence(operator: &OperatorEntry, command: &[String], by: &str, why: &str) -
         let said = String::from_utf8_lossy(&output.stderr);
         let said = if said.trim().is_empty() { String::from_utf8_lossy(&output.stdout) } else { said };
         bail!(
-            "nothing was changed, since the exchange refuses `lockstep {}`: {}",
+            "nothing was changed, since the exchange rejects `lockstep {}`: {}",
             command.join(" "),
             said.trim()
         );

@@ -45,11 +45,13 @@ fn describe(ReadStatement { summary, lines, .. }: &ReadStatement) -> String {
     let balance =
         |amount: Option<Amount>| amount.map_or("?".to_owned(), |amount| amount.to_text(summary.currency));
     let balances = if summary.opening.is_none() && summary.closing.is_none() {
-        "without balances: whether lines are missing at its end cannot be told".to_owned()
+        "without balances that would show a truncated file".to_owned()
     } else {
         format!("{} to {}", balance(summary.opening), balance(summary.closing))
     };
-    format!("{} {}: {lines} lines, {} {balances}", summary.format.name(), summary.title(), summary.currency)
+    // A provider's report has no other account than the provider.
+    let (format, title) = (format!("{} ", summary.format.name()), summary.title());
+    format!("{format}{}: {lines} lines, {} {balances}", title.trim_start_matches(&format), summary.currency)
 }
 
 fn describe_mismatch(mismatch: &Mismatch) -> String {

@@ -87,7 +87,7 @@ fn state(found: &Found) -> &'static str {
     } else if all("SUCCESS") {
         "<span class=good>paid</span>"
     } else if found.is_paid {
-        "<span class=wait>paid, on its way to the seller</span>"
+        "<span class=wait>paid, seller not credited yet</span>"
     } else if all("FAILED") {
         "<span class=muted>not paid</span>"
     } else {

@@ -66,7 +66,7 @@ fn summary(checkout: &Checkout) -> (&'static str, &'static str) {
             ("good", "Paid. The sellers have their money.")
         }
     } else if checkout.accepted.is_some() && !checkout.is_decided() {
-        ("wait", "The buyer has paid, and the money is on its way to the sellers.")
+        ("wait", "The buyer has paid, and the sellers are being credited.")
     } else if checkout.accepted.is_some() {
         ("wait", "The buyer has paid, and not every seller could get the money. That part goes back.")
     } else if checkout.is_decided() {
@@ -144,7 +144,7 @@ pub(super) fn delivery_step(delivery: &Delivery) -> Step {
         ),
         (None, None) => (
             delivery.created_at,
-            format!("The webhook {kind} is on its way to the shop {caller}."),
+            format!("The webhook {kind} is being sent to the shop {caller}."),
             Tone::Plain,
         ),
     };

@@ -1,4 +1,4 @@
-//! The comparison with a wallet that answers as a cluster's web node does (docs/API.md), which differs from the sandbox.
+//! The comparison with a wallet that answers as a cluster's web node does (docs/reference/wallet.md), which differs from the sandbox.
 
 use axum::extract::Request;
 use axum::http::StatusCode;

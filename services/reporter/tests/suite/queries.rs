@@ -1,4 +1,4 @@
-//! Runs the queries of `docs/REPORTS.md`, which exist only there. The tests are skipped, with a message, where
+//! Runs the queries of `docs/report-kit`. The tests are skipped, with a message, where
 //! DuckDB or PostgreSQL is not installed (`.ci/install-tools` installs both).
 
 use crate::history::ExchangeHistory;
@@ -26,7 +26,7 @@ use wire::{
     TradeId,
 };
 
-const DOCUMENT: &str = include_str!("../../../../docs/REPORTS.md");
+const DOCUMENT: &str = include_str!("../../../../docs/reference/reports.md");
 const CAROL: SessionId = SessionId(3);
 pub(crate) const NO_DUCKDB: &str = "skipped: python3 has no package `duckdb` (pip install duckdb)";
 
@@ -43,13 +43,13 @@ for query in json.load(sys.stdin):
 print(json.dumps(answers, default=text))
 ";
 
-/// The query of the document with this name.
+/// The query of `docs/report-kit` with this name.
 pub(crate) fn query(name: &str) -> &'static str {
-    let blocks = DOCUMENT.split("```sql\n").skip(1).map(|rest| rest.split("```").next().unwrap());
-    let mut found = blocks.filter(|block| block.starts_with(&format!("-- {name}\n")));
-    let query = found.next().unwrap_or_else(|| panic!("the document has no query \"{name}\""));
-    assert!(found.next().is_none(), "two queries are called \"{name}\"");
-    query
+    let file = format!(
+        "../../docs/report-kit/{}.sql",
+        name.replace("a participant's", "participant").replace(' ', "-")
+    );
+    std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).expect(name).leak()
 }
 
 /// The Python that has DuckDB, if it does.

@@ -22,7 +22,7 @@ const HISTORY_LENGTH = 120;
 /** The most lines of events. `lockstep events` shows all. */
 const MAX_EVENTS = 8;
 const ROLES = ['sequencer', 'engine', 'logger', 'gateway', 'supervisor'];
-const TITLES = ['Node', 'Duty', 'Last minute', 'Epoch', 'Position', 'Behind', 'Full'];
+const TITLES = ['Node', 'Role', 'Last minute', 'Epoch', 'Position', 'Lag', 'Queue'];
 
 type Mark = 'lead' | 'up' | 'unready' | 'gone';
 
@@ -108,7 +108,7 @@ export class Cluster {
     if (!cluster) return;
     const { kind, text: aboutTrading } = health(cluster, this.recoveries, this.phases);
     const isWallet = document.body.classList.contains('wallet-only');
-    const text = isWallet ? aboutTrading.replace(/^Trading/, 'The ledger').replace('goes on', 'is running').replace('orders', 'requests') : aboutTrading;
+    const text = isWallet ? aboutTrading.replace(/^Trading/, 'The ledger').replace('continues', 'is running').replace('orders', 'requests') : aboutTrading;
     const sentence = find('#health');
     sentence.className = `health ${kind}`;
     if (sentence.textContent !== text) sentence.textContent = text;

@@ -125,8 +125,8 @@ export function health(cluster: ClusterState, recoveries: Recoveries, phases: Ph
   ];
   const stopped = interruptions(phases);
   if (stopped.length > 0) return { kind: 'warning', text: `${[...stopped, ...(parts.length > 0 ? parts : [`all ${nodes.length} nodes work`])].join('; ')}.` };
-  if (parts.length === 0) return { kind: 'good', text: `Trading goes on, and all ${nodes.length} nodes work.` };
-  return { kind: 'warning', text: `Trading goes on; ${parts.join('; ')}.` };
+  if (parts.length === 0) return { kind: 'good', text: `Trading continues, and all ${nodes.length} nodes work.` };
+  return { kind: 'warning', text: `Trading continues; ${parts.join('; ')}.` };
 }
 
 export interface ClusterEvent {

@@ -35,10 +35,10 @@ const RELOAD_AFTER = 250;
 const WORDS: Record<string, string> = {
   deposit: 'paid in',
   withdrawal: 'paid out',
-  hold: 'withheld for',
+  hold: 'reserved for',
   void: 'released',
   expire: 'released',
-  send: 'on its way to',
+  send: 'in flight to',
 };
 
 function inWords({ type, amount, other_account: other }: Posting): string {

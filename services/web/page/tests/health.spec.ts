@@ -13,19 +13,19 @@ const sentence = (state: ClusterState, recoveries = new Recoveries()) => health(
 
 test('one sentence tells whether trading goes on, and what is wrong', () => {
   const silent = (name: string) => node(name, { state: 'silent', ready: false });
-  expect(sentence(cluster())).toBe('Trading goes on, and all 8 nodes work.');
-  expect(sentence(cluster(silent('engine-2')))).toBe('Trading goes on; engine-2 is missing.');
-  expect(sentence(cluster(silent('engine-2'), silent('logger-3')))).toBe('Trading goes on; engine-2 and logger-3 are missing.');
+  expect(sentence(cluster())).toBe('Trading continues, and all 8 nodes work.');
+  expect(sentence(cluster(silent('engine-2')))).toBe('Trading continues; engine-2 is missing.');
+  expect(sentence(cluster(silent('engine-2'), silent('logger-3')))).toBe('Trading continues; engine-2 and logger-3 are missing.');
   expect(sentence(cluster(silent('engine-1')))).toBe('Trading waits until another engine is hot.');
   expect(sentence(cluster(silent('sequencer-1')))).toBe('Trading waits until another sequencer leads.');
   expect(sentence(cluster(silent('logger-1'), silent('logger-2')))).toBe('Trading waits: only 1 of 3 loggers write.');
   expect(sentence(cluster(silent('gateway-1')))).toBe('Trading waits: no gateway takes orders.');
-  expect(sentence(cluster(node('logger-2', { ready: false, problems: ['the disk is full'] })))).toBe('Trading goes on; logger-2: the disk is full.');
+  expect(sentence(cluster(node('logger-2', { ready: false, problems: ['the disk is full'] })))).toBe('Trading continues; logger-2: the disk is full.');
 });
 
 test('the sentence names the instruments that do not trade', () => {
   const during = (...phases: string[]) => health(cluster(), new Recoveries(), new Map(phases.map((phase, at) => [`S${at}`, phase]))).text;
-  expect(during('continuous')).toBe('Trading goes on, and all 8 nodes work.');
+  expect(during('continuous')).toBe('Trading continues, and all 8 nodes work.');
   expect(during('halted', 'continuous', 'openingAuction', 'halted')).toBe('S2 is in an auction; S0 and S3 are halted; all 8 nodes work.');
   expect(during('closed', 'closed', 'closed', 'closed')).toBe('4 instruments are closed; all 8 nodes work.');
 });
@@ -34,10 +34,10 @@ test('a node that recovers shows its progress and the time that is left', () => 
   const recoveries = new Recoveries();
   const at = (behind: number) => node('engine-2', { ready: false, behind });
   recoveries.update(0, [at(10_000)]);
-  expect(sentence(cluster(at(10_000)), recoveries)).toBe('Trading goes on; engine-2 catches up (0 %).');
+  expect(sentence(cluster(at(10_000)), recoveries)).toBe('Trading continues; engine-2 catches up (0 %).');
   recoveries.update(500, [at(9_000)]);
   recoveries.update(1_000, [at(8_000)]);
-  expect(sentence(cluster(at(8_000)), recoveries)).toBe('Trading goes on; engine-2 catches up (20 %, about 4 s left).');
+  expect(sentence(cluster(at(8_000)), recoveries)).toBe('Trading continues; engine-2 catches up (20 %, about 4 s left).');
   expect(duty(at(8_000), cluster(), recoveries.of('engine-2'))).toBe('catches up 20 %');
   // The speed is that of the last seconds.
   for (let second = 2; second < 20; second += 1) recoveries.update(1_000 * second, [at(8_000 - 100 * second)]);

@@ -12,7 +12,7 @@ test('a halt and an auction are shown, and orders that would be rejected cannot 
     await expect(notice).toHaveText('AMZN is halted. Orders can only be cancelled.');
     await expect(place).toBeDisabled();
     await expect(page.locator('#health')).toContainText('AMZN is halted');
-    await expect(page.locator('#health')).not.toContainText('Trading goes on');
+    await expect(page.locator('#health')).not.toContainText('Trading continues');
     await page.getByRole('button', { name: 'BTC-USD' }).click();
     await expect(notice).toBeHidden();
     await expect(place).toBeEnabled();

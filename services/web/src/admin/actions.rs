@@ -24,7 +24,7 @@ use wire::{
 /// The body of a request, without its `reason`. The doc comment of the type describes the endpoint.
 pub(super) trait Action: DeserializeOwned + ToSchema + Send + 'static {
     const PATH: &str;
-    /// Why the exchange may refuse it, where the usual words would not do.
+    /// Why the exchange may reject it, where the usual words would not do.
     const REFUSALS: &[(RejectReason, &str)] = &[];
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem>;

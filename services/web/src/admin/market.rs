@@ -50,9 +50,9 @@ requests! {
         tick: String,
         /// The step of its quantities, such as "0.0001". Its decimals are those of all quantities, unless `quantityDecimals` gives more.
         lot: String,
-        /// Leaves room for a finer tick later.
+        /// Allows a finer tick later.
         price_decimals: Option<u8>,
-        /// Leaves room for a finer lot later.
+        /// Allows a finer lot later.
         quantity_decimals: Option<u8>,
         /// The fees, from tier 0 on; none if this is left out.
         fee_tiers: Option<Vec<FeeTier>>,
@@ -133,7 +133,7 @@ requests! {
 impl Action for AddAsset {
     const PATH: &str = "/admin/v1/assets";
     const REFUSALS: &[(RejectReason, &str)] =
-        &[(RejectReason::OutOfRange, "there is no room for it: raise the limit currencies")];
+        &[(RejectReason::OutOfRange, "there is no capacity for it: raise the limit currencies")];
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         if self.decimals > MAX_DECIMALS.0 {

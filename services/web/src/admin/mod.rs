@@ -1,4 +1,4 @@
-//! The operators' API and page, on an address of their own (docs/ADMIN.md).
+//! The operators' API and page, on an address of their own (docs/guides/administration.md).
 //!
 //! This node has no authority of its own. It signs each instruction with the key that the operator has sent, and the supervisors check
 //! it as they check those of the console: permissions, and whether a second operator is needed.

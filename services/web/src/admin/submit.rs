@@ -114,7 +114,7 @@ pub(super) fn summarize(texts: impl Iterator<Item = String>) -> String {
 }
 
 impl Admin {
-    /// Signs a command, and sends it unless it needs a second operator. `refusals` explains why the exchange may refuse it.
+    /// Signs a command, and sends it unless it needs a second operator. `refusals` explains why the exchange may reject it.
     pub(super) async fn execute(
         &self,
         operator: &Operator,
@@ -243,7 +243,7 @@ fn rejected(reason: RejectReason, refusals: &[(RejectReason, &str)]) -> Problem 
         _ => None,
     });
     let detail = format!(
-        "the exchange refuses it: {}; nothing was changed",
+        "the exchange rejects it: {}; nothing was changed",
         text.map_or_else(|| format!("{reason:?}"), str::to_owned)
     );
     let status = if reason == RejectReason::AlreadyDefined {

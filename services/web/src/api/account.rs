@@ -52,7 +52,7 @@ pub(crate) struct Balance {
     pub(crate) currency: String,
     /// What can be spent.
     pub(crate) available: String,
-    /// What is withheld for open orders and holds.
+    /// What is reserved for open orders and holds.
     pub(crate) withheld: String,
 }
 
@@ -61,9 +61,9 @@ pub(crate) struct Balance {
 pub(crate) struct Position {
     /// Which one.
     pub(crate) symbol: String,
-    /// How many there are, what is withheld included; below zero if more was sold than there was.
+    /// How many there are, what is reserved included; below zero if more was sold than there was.
     pub(crate) quantity: String,
-    /// What is withheld for open orders.
+    /// What is reserved for open orders.
     pub(crate) withheld: String,
 }
 

@@ -41,7 +41,7 @@ pub(crate) async fn read(State(app): State<Arc<App>>, request: Request, next: Ne
     let problem = match timeout(BODY_TIMEOUT, to_bytes(body, limit)).await {
         Ok(Ok(bytes)) => return next.run(Request::from_parts(parts, Body::from(bytes))).await,
         Ok(Err(_)) if is_bulk && limit < MAX_BULK_LEN => {
-            let detail = "a bulk needs a valid token: Authorization: Bearer TOKEN";
+            let detail = "a batch needs a valid token: Authorization: Bearer TOKEN";
             Problem::new(StatusCode::UNAUTHORIZED, Code::Unauthorized, detail).of("Authorization")
         }
         // If the client is gone, it does not matter what the answer is.

@@ -16,7 +16,7 @@ use utoipa::{Modify, OpenApi as _};
 #[openapi(
     info(
         title = "Lockstep", version = "1", license(name = "Apache-2.0 OR MIT"),
-        description = "Trade, and see the market. Prices and amounts are decimal texts, times are milliseconds since the Unix epoch."
+        description = "Trade, and see the market. Prices and amounts are decimal strings, times are milliseconds since the Unix epoch."
     ),
     paths(
         market::time, market::instruments, market::book, market::trades, market::candles, market::tickers,

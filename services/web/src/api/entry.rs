@@ -11,7 +11,7 @@ use utoipa::ToSchema;
 use wire::terms::{self, PostOnly, SelfTrade, Terms};
 use wire::{AccountId, AccountName, Money, Nanos, ParticipantId, Price, Qty};
 
-/// A new order. Its fields are read one by one, so that each refusal names its own; this is their description.
+/// A new order.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct NewOrder {
@@ -38,14 +38,14 @@ pub(crate) struct NewOrder {
     /// When it expires, for `goodTillDate`.
     #[schema(value_type = Option<Time>)]
     expire_time: Option<u64>,
-    /// Refuse it rather than have it match on entry.
+    /// Reject it rather than have it match on entry.
     post_only: Option<bool>,
     /// What happens if it would match another order of its participant; the participant's default if it is left out.
     self_trade_prevention: Option<SelfTradePrevention>,
     /// Show only so much of it at a time.
     #[schema(pattern = r"^[0-9]+(\.[0-9]+)?$")]
     display_quantity: Option<String>,
-    /// The client's name for the order, and its Idempotency-Key if there is no such header.
+    /// The client's id of the order, and its Idempotency-Key if there is no such header.
     #[schema(pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")]
     client_order_id: Option<String>,
     /// The account that trades, by its name or number; the first one of `GET /v1/account` if it is left out.

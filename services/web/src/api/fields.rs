@@ -19,7 +19,7 @@ use wire::{Money, Nanos, Price, Qty};
 /// those in microseconds above.
 const MILLIS: Range<u64> = 100_000_000_000..100_000_000_000_000;
 
-/// A point in time: milliseconds since the Unix epoch, or a text of ISO 8601.
+/// A point in time: milliseconds since the Unix epoch, or an ISO 8601 string.
 #[derive(Debug)]
 pub(crate) struct Time;
 
@@ -153,7 +153,7 @@ impl Fields {
         match self.0.remove(name) {
             None | Some(Value::Null) => Ok(None),
             Some(Value::String(text)) => Ok(Some(text)),
-            Some(_) => Err(Problem::field(name, format!("{name} must be a text"))),
+            Some(_) => Err(Problem::field(name, format!("{name} must be a string"))),
         }
     }
 
@@ -254,7 +254,7 @@ impl Fields {
         let start = self.time("startTime")?.unwrap_or(Nanos(0));
         let end = self.time("endTime")?.unwrap_or(Nanos(u64::MAX));
         if start > end {
-            let detail = "startTime lies behind endTime";
+            let detail = "startTime is after endTime";
             return Err(Problem::rule("startTime", Code::InvalidTime, detail));
         }
         Ok(start..end)
@@ -359,7 +359,7 @@ impl Fields {
         let (whole, fraction) = text.split_once('.').unwrap_or((&text, "0"));
         let digits = |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
         if !digits(whole) || !digits(fraction) {
-            return Err(Problem::field(name, format!("{name} must be a decimal text, as in \"12.50\"")));
+            return Err(Problem::field(name, format!("{name} must be a decimal string, as in \"12.50\"")));
         }
         Ok(Some(text))
     }
@@ -368,7 +368,7 @@ impl Fields {
         let Some(text) = self.decimal_text(name)? else { return Ok(None) };
         decimal::parse_scaled(text.as_bytes(), decimals).map(Some).map_err(|error| match error {
             DecimalError::TooManyDecimals => {
-                let detail = format!("{name} has more than {decimals} digits behind the point");
+                let detail = format!("{name} has more than {decimals} digits after the decimal point");
                 Problem::rule(name, too_fine, detail)
             }
             DecimalError::Junk | DecimalError::Overflow => {

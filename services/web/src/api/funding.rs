@@ -130,7 +130,7 @@ impl<'a> Customer<'a> {
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Funding {
-    /// The account that receives deposits and pays withdrawals.
+    /// The account that gets deposits and pays withdrawals.
     account: String,
     /// The customer has given the provider its bank details.
     can_withdraw: bool,
@@ -263,7 +263,7 @@ enum Errors {
     TooLong(Problem),
     #[response(
         status = 422,
-        description = "the payment service refuses it",
+        description = "the payment service rejects it",
         content_type = "application/problem+json"
     )]
     Refused(Problem),

@@ -80,7 +80,7 @@ pub(crate) struct Tickers {
 pub(crate) struct ServerTime {
     /// Milliseconds since the Unix epoch.
     pub(crate) time: u64,
-    /// The same as a text of ISO 8601.
+    /// The same as an ISO 8601 string.
     pub(crate) iso: String,
 }
 

@@ -153,7 +153,7 @@ fn finish(state: Router<Arc<App>>, app: &Arc<App>) -> Router {
         .with_state(Arc::clone(app))
 }
 
-/// Upgrades to a WebSocket (docs/API.md).
+/// Upgrades to a WebSocket (docs/reference/http.md).
 async fn stream(
     State(app): State<Arc<App>>,
     peer: Option<Extension<Peer>>,

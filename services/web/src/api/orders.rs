@@ -100,7 +100,7 @@ pub(crate) struct ChangeOf {
     /// The order's id.
     #[schema(pattern = "^[0-9]{1,19}$")]
     id: Option<String>,
-    /// The client's name for the order.
+    /// The client's id of the order.
     client_order_id: Option<String>,
     /// The name of this change: it is done once.
     #[schema(pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")]
@@ -123,7 +123,7 @@ pub(crate) struct CancelOf {
     /// The order's id.
     #[schema(pattern = "^[0-9]{1,19}$")]
     id: Option<String>,
-    /// The client's name for the order.
+    /// The client's id of the order.
     client_order_id: Option<String>,
     /// The name of this cancel: it is done once.
     #[schema(pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")]
@@ -201,7 +201,7 @@ fn respond(answered: Answered) -> Result<Response, Problem> {
 /// Enters an order.
 #[utoipa::path(
     post, path = "/v1/order", tag = "orders", operation_id = "placeOrder", request_body = entry::NewOrder,
-    params(("Idempotency-Key" = Option<String>, Header, description = "the order's name: however often it is sent with the same one, it is placed once", pattern = "^[!-~]{1,128}$")),
+    params(("Idempotency-Key" = Option<String>, Header, description = "the client order id: however often it is sent with the same one, it is placed once", pattern = "^[!-~]{1,128}$")),
     responses(
         (status = 201, description = "it was taken, and stands like this", body = Order, headers(("Location" = String, description = "where to ask for it"))),
         (status = 200, description = "it was placed before under this key, or only checked", body = PlacedOrPreview),
@@ -211,7 +211,7 @@ fn respond(answered: Answered) -> Result<Response, Problem> {
         (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
         (status = 409, description = "a request with this Idempotency-Key is in progress", body = Problem, content_type = "application/problem+json"),
         (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "refused by the rules of the exchange, or the Idempotency-Key was used for another request", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "rejected by the rules of the exchange, or the Idempotency-Key was used for another request", body = Problem, content_type = "application/problem+json"),
         (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
         (status = 504, description = "not known in time: ask again with the same Idempotency-Key", body = Problem, content_type = "application/problem+json"),
@@ -387,7 +387,7 @@ pub(super) async fn cancel_all(
         (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
         (status = 409, description = "it is filled, cancelled or changed already, or a request with this Idempotency-Key is in progress", body = Problem, content_type = "application/problem+json"),
         (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "refused by the rules of the exchange, or the Idempotency-Key was used for another request", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "rejected by the rules of the exchange, or the Idempotency-Key was used for another request", body = Problem, content_type = "application/problem+json"),
         (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
         (status = 504, description = "not known in time: ask again with the same Idempotency-Key", body = Problem, content_type = "application/problem+json"),
@@ -421,7 +421,7 @@ pub(super) async fn change(
         (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
         (status = 409, description = "it is filled, cancelled or changed already, or a request with this Idempotency-Key is in progress", body = Problem, content_type = "application/problem+json"),
         (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "refused by the rules of the exchange, or the Idempotency-Key was used for another request", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "rejected by the rules of the exchange, or the Idempotency-Key was used for another request", body = Problem, content_type = "application/problem+json"),
         (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
         (status = 504, description = "not known in time: ask again with the same Idempotency-Key", body = Problem, content_type = "application/problem+json"),

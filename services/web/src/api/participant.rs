@@ -23,7 +23,7 @@ use wire::{Nanos, OrderId};
 #[derive(Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct KillSwitch {
-    /// True cancels all its orders and refuses new ones. False allows them again.
+    /// True cancels all its orders and rejects new ones. False allows them again.
     on: bool,
 }
 

@@ -29,15 +29,15 @@ pub(crate) enum Code {
     InvalidField,
     /// A time is no plausible one, or a period ends before it begins.
     InvalidTime,
-    /// There is no such address.
+    /// There is no such endpoint.
     NotFound,
-    /// The address is not for this method.
+    /// The endpoint does not support this method.
     MethodNotAllowed,
     /// The request did not arrive in time.
     RequestTimeout,
     /// The body is too long.
     BodyTooLarge,
-    /// The address or the headers are too long.
+    /// The URL or the headers are too long.
     #[expect(dead_code, reason = "the HTTP server sends it; it is listed for the description of the API")]
     HeadTooLarge,
     // -- the key
@@ -145,13 +145,13 @@ pub(crate) enum Code {
     TransactionIdReused,
     /// The account has money or open holds, so it cannot be closed.
     AccountInUse,
-    /// The account that receives would exceed its `max_balance`.
+    /// The credit account would exceed its `max_balance`.
     MaxBalanceExceeded,
     /// An operator has not allowed this key's owner to set credit limits.
     CreditNotPermitted,
     /// An operator has set the account's status, and only an operator changes it.
     StatusSetByOperator,
-    /// The account that receives stands for another cluster.
+    /// The credit account stands for another cluster.
     TransitAccount,
     /// The name is reserved for the account of another cluster.
     ReservedName,
@@ -159,13 +159,13 @@ pub(crate) enum Code {
     LinkChanged,
     /// The group is too large, has an id twice, or has an operation that no group can have.
     InvalidGroup,
-    /// Another operation of the group was refused.
+    /// Another operation of the group was rejected.
     GroupFailed,
     /// The request has moved no money that a reversal could move back.
     NotReversible,
     /// The transfer was reversed by another request.
     AlreadyReversed,
-    /// The exchange refused the request for another reason, which `detail` has.
+    /// The exchange rejected the request for another reason, which `detail` has.
     Rejected,
 }
 

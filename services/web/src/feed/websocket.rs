@@ -403,7 +403,7 @@ fn binary() -> Problem {
 }
 
 fn not_current(app: &App) -> Problem {
-    let then = "the channels about it go on by themselves as soon as it has, each with the whole";
+    let then = "the channels about it continue by themselves as soon as it has, each with the whole";
     Problem::not_current(&app.progress, app.clock.now(), then)
 }
 

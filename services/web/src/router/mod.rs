@@ -37,10 +37,10 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum RequestError {
     /// Another request with this ClOrdID is pending.
-    #[error("a request with this Idempotency-Key is on its way: wait for its answer")]
+    #[error("a request with this Idempotency-Key is in flight: wait for its answer")]
     Duplicate,
     /// Too many requests of the session are waiting.
-    #[error("too many requests of this key are on their way")]
+    #[error("too many requests of this key are in flight")]
     QueueFull,
     /// There is no connection to the exchange. The request was not sent.
     #[error("the exchange cannot be reached at the moment; this request was not sent")]

@@ -468,7 +468,7 @@ mod tests {
         let names: usize = accounts.names.iter().map(HashTable::allocation_size).sum();
         let owned: usize = accounts.owned.values().map(|owned| owned.capacity() * size_of::<u32>()).sum();
         let each = (chunks + names + owned) / ACCOUNTS as usize;
-        assert!((76..=91).contains(&each), "{each} bytes: docs/API.md has the number");
+        assert!((76..=91).contains(&each), "{each} bytes: docs/reference/wallet.md has the number");
     }
 
     #[test]

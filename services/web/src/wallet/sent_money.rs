@@ -1,4 +1,4 @@
-//! The open transfers to other clusters, and the links to those. Coordinators read them here; see `docs/SITES.md`.
+//! The open transfers to other clusters, and the links to those. Coordinators read them here; see `docs/guides/several-clusters.md`.
 
 use persist::{Malformed, Reader, persist, write_all};
 use std::collections::{BTreeMap, BTreeSet};

@@ -132,5 +132,5 @@ fn the_error_of_a_full_disk_says_what_to_do() {
     let full =
         std::fs::OpenOptions::new().write(true).open("/dev/full").and_then(|mut full| full.write_all(b"x"));
     let error = to.failed(full.expect_err("always full")).to_string();
-    assert!(error.contains("no room to write") && error.contains("free space on this disk"), "{error}");
+    assert!(error.contains("no space to write") && error.contains("free space on this disk"), "{error}");
 }

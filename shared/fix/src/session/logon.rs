@@ -128,7 +128,7 @@ impl<O: Outbox> Core<O> {
         let (got, expected) = (Excerpt::new(message.begin_string()), ours.begin_string());
         self.foreign_begin_string = Version::standard_begin_string(message.begin_string());
         let text =
-            format_args!("BeginString(8)={got} is not the version of this session: it speaks {expected}");
+            format_args!("BeginString(8)={got} is not the version of this session: it uses {expected}");
         self.refuse_first_message(DisconnectReason::BeginString, text);
         self.foreign_begin_string = None;
     }

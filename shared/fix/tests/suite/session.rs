@@ -441,7 +441,7 @@ fn a_logon_of_another_version_is_refused_in_that_version() {
         test.session.set_explains_refusals(true);
         let logon = framed(begin, &test.with_header("35=A|34=1|98=0|108=10"));
         test.receive(&logon);
-        test.expect_text(&format!("{answer}|35=5"), "it speaks FIX.4.4");
+        test.expect_text(&format!("{answer}|35=5"), "it uses FIX.4.4");
         test.expect_output("disconnect BeginString");
     }
 }

@@ -80,7 +80,7 @@ fn a_position_that_the_log_does_not_hold_is_refused_with_the_one_it_holds() {
     }
     let beyond = Position { seq: Seq(151), ..whole };
     let error = range(dir.path(), Position::GENESIS, beyond).unwrap_err().to_string();
-    assert!(error.contains("behind 150"), "{error}");
+    assert!(error.contains("after 150"), "{error}");
     let far = Position { seq: Seq(u64::MAX), ..whole };
     assert!(matches!(range(dir.path(), whole, far), Err(HistoryError::NotHeld { .. })));
     let error = range(dir.path(), whole, position(&messages, 3)).unwrap_err();

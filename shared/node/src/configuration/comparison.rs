@@ -112,7 +112,7 @@ impl Configuration {
                 found.differences.push(Contradiction {
                     entry: Entry::Engine,
                     name: "[engine]".to_owned(),
-                    what: format!("{name} = {configured}, but the exchange has room for {known}"),
+                    what: format!("{name} = {configured}, but the exchange's limit is {known}"),
                     remedy: format!("To raise it: lockstep raise-limit {name} {configured}"),
                 });
             }
@@ -173,7 +173,7 @@ impl Configuration {
                 }
                 (Some(Some(known)), _) if *known != entry.name => found.differences.push(contradiction(
                     format!("participant {id} is called \"{known}\" in the log"),
-                    "Reports go on calling it so. If this is another participant, give it an id of its own"
+                    "Reports still call it so. If this is another participant, give it an id of its own"
                         .to_owned(),
                 )),
                 (Some(_), _) => {}

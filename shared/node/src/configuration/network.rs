@@ -71,8 +71,7 @@ fn carrier(source: &SourceFile<'_>, file: &File) -> Result<GroupTransport, Confi
         let address = *group.get_ref();
         if file.network.transport == raw::Transport::Aeron && address.ip().octets()[3].is_multiple_of(2) {
             let reason = format!(
-                "{address} cannot be carried by Aeron, which wants groups with an odd last number and keeps the even one behind \
-                 it for itself"
+                "{address} cannot be carried by Aeron, which wants groups with an odd last number and keeps the even one after it for itself"
             );
             return Err(source.error_at(group, reason));
         }

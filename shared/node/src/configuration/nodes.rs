@@ -55,7 +55,7 @@ pub(super) fn nodes(source: &SourceFile<'_>, file: &File) -> Result<Nodes, Confi
                 format!("nodes \"{}\" and \"{}\" have the same address {address}", other.name, node.name)
             } else if node.keys.is_some() && node.keys == other.keys {
                 format!(
-                    "nodes \"{}\" and \"{}\" have the same keys: each would take the sessions behind them from the other",
+                    "nodes \"{}\" and \"{}\" have the same keys: each would take their sessions from the other",
                     other.name, node.name
                 )
             } else {

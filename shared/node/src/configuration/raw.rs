@@ -1,4 +1,11 @@
 //! The keys of the configuration file and their defaults, before any rule is checked.
+//!
+//! `scripts/reference` turns the comments and defaults of each table into the manual's list of keys, so write them for users.
+
+#![allow(
+    clippy::doc_markdown,
+    reason = "the comments are the manual's, which writes CompID and IPv6 as words"
+)]
 
 use super::address::HostPort;
 use super::{Divergence, Durability, Retain, Standby};
@@ -65,161 +72,341 @@ pub(super) struct File {
     pub(super) instrument: Vec<Spanned<Instrument>>,
 }
 
+/// `[cluster]`
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Cluster {
+    /// 1 to 64 characters. Nodes reject the logs of a cluster with another name, so it cannot change.
     pub(super) name: Spanned<String>,
+    /// Three upper-case letters or digits, with which every MoldUDP64 session begins.
     pub(super) tag: Spanned<String>,
+    /// Each node keeps its files in a directory of its name below this one.
     pub(super) data: PathBuf,
 }
 
+/// A table whose keys are all optional. Defaults are written as in the file.
 macro_rules! section {
-    ($name:ident { $($field:ident: $type:ty = $default:expr),* $(,)? }) => {
+    ($(#[$doc:meta])* $name:ident { $($(#[$key_doc:meta])* $key:ident: $type:ty $(= $default:literal)?,)* }) => {
+        $(#[$doc])*
         #[derive(Debug, Deserialize)]
         #[serde(deny_unknown_fields, default)]
         pub(super) struct $name {
-            $(pub(super) $field: $type,)*
+            $($(#[$key_doc])* pub(super) $key: $type,)*
         }
 
         impl Default for $name {
             fn default() -> Self {
-                Self { $($field: $default,)* }
+                Self { $($key: section!(@default $($default)?),)* }
             }
         }
     };
+    (@default) => { Default::default() };
+    (@default $written:literal) => {
+        toml::Value::from($written).try_into().expect("defaults are constants, and every test that reads a configuration reads them")
+    };
 }
 
-section!(Network {
-    transport: Transport = Transport::Multicast,
-    aeron: Aeron = Aeron::default(),
-    interface: Option<Ipv4Addr> = None,
-    ttl: u32 = 0,
-    loopback: bool = true,
-    receive_buffer: Size = Size(4 << 20),
-    send_buffer: Size = Size(1 << 20),
-    max_datagram: Option<Size> = None,
-    shared_memory: bool = false,
-    key: Option<PathBuf> = None,
-    listen: Option<Ipv4Addr> = None,
-    discovery_port: u16 = 31_500,
-});
-section!(Aeron {
-    directory: PathBuf = PathBuf::from("/dev/shm/aeron"),
-    term_length: Size = Size(1 << 20),
-    look_every: Duration = Duration(Nanos::from_micros(200)),
-});
-section!(Timing {
-    heartbeat: Duration = Duration(Nanos::from_millis(10)),
-    tick: Duration = Duration(Nanos::SECOND),
-    status: Duration = Duration(Nanos::from_millis(100)),
-    repair_after: Duration = Duration(Nanos::from_micros(200)),
-    repair_retry: Duration = Duration(Nanos::from_millis(5)),
-    lead: Duration = Duration(Nanos::from_millis(5)),
-    beat: Option<Duration> = None,
-    takeover: Option<Duration> = None,
-    takeover_backoff: u32 = 20,
-    failover: Duration = Duration(Nanos::from_millis(250)),
-    grant: Duration = Duration(Nanos::from_millis(50)),
-    election: Duration = Duration(Nanos::from_millis(500)),
-});
-section!(Rings {
-    sequenced: usize = 1 << 16,
-    events: usize = 1 << 17,
-    commands: usize = 1 << 14,
-    engine: usize = 1 << 15,
-    reorder: usize = 1 << 13,
-    uncommitted: usize = 1 << 12,
-});
-section!(Log {
-    durability: Durability = Durability::Written,
-    segment: Size = Size(64 << 20),
-    sync_every: Duration = Duration(Nanos::from_millis(50)),
-    retain: Retain = Retain::All,
-    scrub_rate: Size = Size(2 << 20),
-});
-section!(Snapshot {
-    commands: u64 = 1_000_000,
-    every: Duration = Duration(Nanos(3_600 * Nanos::SECOND.0)),
-    keep: usize = 3,
-    followers: Duration = Duration(Nanos(600 * Nanos::SECOND.0)),
-});
-section!(Archive {
-    directory: Option<PathBuf> = None,
-    feed: Kept = Kept(None),
-    history: Kept = Kept(None),
-    reports: Kept = Kept(None),
-});
-section!(Operators { two: Vec<OperatorPermission> = Vec::new() });
-section!(Threads { idle: IdleStrategy = IdleStrategy::Block, priority: u8 = 0 });
-section!(Engine {
-    standby: Standby = Standby::Echo,
-    divergence: Divergence = Divergence::Halt,
-    instruments: u32 = 4_096,
-    sessions: u32 = 4_096,
-    resting_orders: u32 = 1 << 18,
-    levels: u32 = 1 << 17,
-    names: u32 = 1 << 21,
-    participants: u32 = 4_096,
-    accounts: u32 = 4_096,
-    currencies: u32 = 16,
-    holdings: u32 = 1 << 16,
-    trades: u32 = 1 << 18,
-});
-section!(Fix {
-    comp_id: String = "LOCKSTEP".to_owned(),
-    heartbeat_min: Duration = Duration(Nanos::SECOND),
-    heartbeat_max: Duration = Duration(Nanos(300_000_000_000)),
-    logon_timeout: Duration = Duration(Nanos(10_000_000_000)),
-    reset_on_logon: bool = false,
-    reset: Option<Reset> = None,
-    start: Option<TimeOfDay> = None,
-    end: Option<TimeOfDay> = None,
-    zone: Option<ZoneName> = None,
-    weekdays: Option<Vec<Day>> = None,
-    start_day: Option<Day> = None,
-    end_day: Option<Day> = None,
-    resend_messages: usize = 1 << 16,
-    resend_bytes: Size = Size(32 << 20),
-    max_connections: Option<usize> = None,
-    max_rate: u32 = 10_000,
-    hard_rate: u32 = 50_000,
-    max_in_flight: u32 = 4_096,
-    max_per_address: Option<usize> = None,
-    max_strangers: usize = 256,
-    max_logon: Size = Size(4 << 10),
-    max_before_logon: Size = Size(64 << 10),
-    max_unsent: Size = Size(16 << 20),
-    failed_logons: u32 = 5,
-    failed_logon_wait: Duration = Duration(Nanos(30 * Nanos::SECOND.0)),
-    credentials: Option<PathBuf> = None,
-    tls: Option<Spanned<Tls>> = None,
-});
-section!(Ids { memory: Size = Size(2 << 30) });
-section!(Reports {
-    store: String = "reports".to_owned(),
-    rows: usize = 200_000,
-    every: Duration = Duration(Nanos(10 * Nanos::SECOND.0)),
-});
-section!(Web {
-    max_connections: usize = 20_000,
-    max_per_address: usize = 1_000,
-    max_rate: u32 = 200,
-    max_key_rate: u32 = 1_000,
-    block: Vec<IpAddr> = Vec::new(),
-    origins: Vec<String> = Vec::new(),
-    tls: Option<Spanned<Tls>> = None,
-    gateway_ca: Option<PathBuf> = None,
-    gateway_name: Option<String> = None,
-    webhooks: Option<PathBuf> = None,
-    payments: Option<super::web::PaymentService> = None,
-    demo: bool = false,
-});
-section!(Faults {
-    drop: Share = Share(0),
-    duplicate: Share = Share(0),
-    reorder: Share = Share(0),
-    seed: u64 = 1,
-});
+section! {
+    /// `[network]`: see [Network](../network.md).
+    Network {
+        /// `"multicast"`, `"unicast"`, `"aeron"` or `"aeron-unicast"`.
+        transport: Transport = "multicast",
+        /// See `[network.aeron]`.
+        aeron: Aeron,
+        /// The address of the interface for multicast. Needed only if that is not the interface of the node's `address`; each host's
+        /// file then differs in this line.
+        interface: Option<Ipv4Addr>,
+        /// Multicast with 0 stays on the host, and with 1 in the network. Add 1 for each router.
+        ttl: u32 = 0,
+        /// Whether nodes on the same host receive each other's multicast.
+        loopback: bool = true,
+        /// Of each socket. A node warns if the kernel grants less.
+        receive_buffer: Size = "4MiB",
+        /// Of each socket.
+        send_buffer: Size = "1MiB",
+        /// By default 1472B, which fits one Ethernet packet; 16KiB if all nodes have loopback addresses.
+        max_datagram: Option<Size>,
+        /// Processes of one host exchange messages through `/dev/shm`.
+        shared_memory: bool = false,
+        /// The file with the cluster key, which authenticates the nodes.
+        key: Option<PathBuf>,
+        /// Where nodes listen, if not at the host of their `address`: `"0.0.0.0"` in containers and with address translation.
+        listen: Option<Ipv4Addr>,
+        /// Without multicast, processes find each other at this UDP port plus the `id` of their first node.
+        discovery_port: u16 = 31_500,
+    }
+}
+section! {
+    /// `[network.aeron]`
+    Aeron {
+        /// The media driver's directory (`AERON_DIR`), the same on every host.
+        directory: PathBuf = "/dev/shm/aeron",
+        /// A power of two from 64KiB to 1GiB.
+        term_length: Size = "1MiB",
+        /// How often a sleeping thread polls for messages: 1us to 10ms.
+        look_every: Duration = "200us",
+    }
+}
+section! {
+    /// `[timing]`
+    Timing {
+        /// Idle time after which a stream sends a heartbeat.
+        heartbeat: Duration = "10ms",
+        /// Idle time after which the sequencer stamps a tick.
+        tick: Duration = "1s",
+        /// Interval of a node's status reports: 10ms or more.
+        status: Duration = "100ms",
+        /// How long a receiver waits for a missing datagram before it requests it.
+        repair_after: Duration = "200us",
+        /// How long it waits for the answer before it asks another source.
+        repair_retry: Duration = "5ms",
+        /// Interval of the leading sequencer's heartbeats.
+        lead: Duration = "5ms",
+        /// Interval of the hot engine's heartbeats. By default a fifth of `takeover`, from 2ms to 20ms; 2ms with `standby = "muted"`.
+        beat: Option<Duration>,
+        /// Silence of the hot engine after which its successor takes over: at least twice `beat`. By default two fifths of `failover`,
+        /// from 10ms to 100ms. With `standby = "muted"` clients wait for it, and the default is 10ms; dedicated cores allow 400us with a
+        /// `beat` of 100us.
+        takeover: Option<Duration>,
+        /// After needless takeovers the successor waits up to this many times as long, and at most 200ms. 1 turns that off.
+        takeover_backoff: u32 = 20,
+        /// Silence of the leading sequencer after which the supervisors replace it: at least four times `lead` and `heartbeat`. They
+        /// notice the exit of its process at once. After eight times this, a silent gateway's clients count as disconnected.
+        failover: Duration = "250ms",
+        /// Interval at which supervisors repeat who may lead.
+        grant: Duration = "50ms",
+        /// The shortest silence of the supervisors' leader after which they elect another.
+        election: Duration = "500ms",
+    }
+}
+section! {
+    /// `[rings]`: queue lengths in messages, as powers of two from 64 to 16777216. Gateways reject new orders from 90 % of `commands`,
+    /// `engine` or `uncommitted` until it is below 70 %.
+    Rings {
+        /// Frames that a sequencer keeps for retransmission.
+        sequenced: usize = 65_536,
+        /// Events that an engine keeps for retransmission.
+        events: usize = 131_072,
+        /// Commands that a gateway has in flight.
+        commands: usize = 16_384,
+        /// Frames between an engine's receiving and matching threads.
+        engine: usize = 32_768,
+        /// Messages that a receiver holds while an earlier one is missing.
+        reorder: usize = 8_192,
+        /// Frames that are stamped and not committed: any number from 1 to 1048576, below all of the above except `commands`. A new
+        /// exchange starts with a command for each entry of this file, and all must fit: 10,000 instruments need 10240 here and 16384 for
+        /// `reorder`.
+        uncommitted: usize = 4_096,
+    }
+}
+section! {
+    /// `[log]`
+    Log {
+        /// Loggers acknowledge a frame once it is `"written"` to the page cache, or `"synced"` to the disk.
+        durability: Durability = "written",
+        /// The size of a log file, a multiple of 4KiB. It is allocated in full.
+        segment: Size = "64MiB",
+        /// Interval of each logger's background syncs. Loggers take turns.
+        sync_every: Duration = "50ms",
+        /// With `"since-snapshot"`, the log and the events before the oldest kept snapshot move to the archive.
+        retain: Retain = "all",
+        /// How much a logger reads again each second to find damage. With 0B it finds only what readers report.
+        scrub_rate: Size = "2MiB",
+    }
+}
+section! {
+    /// `[snapshot]`
+    Snapshot {
+        /// A snapshot is taken after this many frames (100 or more). 0 turns that off.
+        commands: u64 = 1_000_000,
+        /// It is also taken after this time (1s or more), if anything happened. 0s turns that off.
+        every: Duration = "1h",
+        /// How many are kept at each logger, and at the engine that writes them: 1 to 64.
+        keep: usize = 3,
+        /// How often publishers, reporters and web nodes write a checkpoint: 1s or more.
+        followers: Duration = "10min",
+    }
+}
+section! {
+    /// `[archive]`: see [Disk space](../runbook.md#disk-space).
+    Archive {
+        /// An existing directory for what nodes no longer keep on their own disk. Without it a logger's archive stays beside its log, and
+        /// what the next three keys limit is deleted.
+        directory: Option<PathBuf>,
+        /// How long publishers keep their feed and candles, as in `"30d"` (2d or more).
+        feed: Kept = "all",
+        /// How long web nodes keep the history of trades, candles, orders and accounts.
+        history: Kept = "all",
+        /// How long reporters keep reports in a directory.
+        reports: Kept = "all",
+    }
+}
+section! {
+    /// `[operators]`
+    Operators {
+        /// The permissions that need a second operator, as in `["recovery"]`.
+        two: Vec<OperatorPermission>,
+    }
+}
+section! {
+    /// `[threads]`: see [Tuning](../hosts.md#tuning).
+    Threads {
+        /// What an idle thread does: `"block"`, `"backoff"`, `"yield"` or `"spin"`.
+        idle: IdleStrategy = "block",
+        /// Real-time priority (`SCHED_FIFO`) from 1 to 99, or 0 for none.
+        priority: u8 = 0,
+    }
+}
+section! {
+    /// `[engine]`: the numbers, except `levels`, are the [limits](../configuration.md#limits-of-the-exchange) of a new exchange.
+    Engine {
+        /// With `"echo"` the hot engine's successor publishes too: a failure leaves no gap, every event is sent twice, and clients can
+        /// get the reports of a faulty successor. With `"muted"` it publishes nothing.
+        standby: Standby = "echo",
+        /// While two engines differ, gateways `"halt"` new orders and replaces, or `"follow"` the hot engine.
+        divergence: Divergence = "halt",
+        /// Instrument numbers are below this. At most 65,536.
+        instruments: u32 = 4_096,
+        /// Session numbers are below this. At most 1,048,576.
+        sessions: u32 = 4_096,
+        /// Orders that can be open at the same time, in all books. At most 8,388,608.
+        resting_orders: u32 = 262_144,
+        /// Price levels with reserved memory, in all books. It rejects nothing.
+        levels: u32 = 131_072,
+        /// Client order ids that engines remember, and as many ids of ledger requests. At most 268,435,456.
+        names: u32 = 2_097_152,
+        /// Participant numbers are below this. At most 1,048,576.
+        participants: u32 = 4_096,
+        /// Account numbers are below this. At most 1,048,576.
+        accounts: u32 = 4_096,
+        /// Currency numbers are below this. At most 256.
+        currencies: u32 = 16,
+        /// Pairs of an account and an instrument. At most 16,777,216.
+        holdings: u32 = 65_536,
+        /// The last trades of a day that can be busted or corrected. At most 67,108,864.
+        trades: u32 = 262_144,
+    }
+}
+section! {
+    /// `[fix]`: sessions at gateways, in FIX and the binary protocol.
+    Fix {
+        /// The exchange's CompID, which is the clients' TargetCompID (56).
+        comp_id: String = "LOCKSTEP",
+        /// The lowest HeartBtInt (108).
+        heartbeat_min: Duration = "1s",
+        /// The highest one.
+        heartbeat_max: Duration = "300s",
+        /// How long a connection may stay without an accepted Logon.
+        logon_timeout: Duration = "10s",
+        /// The same as `reset = "logon"`.
+        reset_on_logon: bool = false,
+        /// For sessions without their own: see `[[session]]`.
+        reset: Option<Reset>,
+        /// Likewise.
+        start: Option<TimeOfDay>,
+        /// Likewise.
+        end: Option<TimeOfDay>,
+        /// Likewise.
+        zone: Option<ZoneName>,
+        /// Likewise.
+        weekdays: Option<Vec<Day>>,
+        /// Likewise.
+        start_day: Option<Day>,
+        /// Likewise.
+        end_day: Option<Day>,
+        /// Messages of a session that can be resent. Older ones are gap-filled.
+        resend_messages: usize = 65_536,
+        /// The same in bytes.
+        resend_bytes: Size = "32MiB",
+        /// By default one for each session, and 1,024 more. A gateway raises its limit of open files as far as it may.
+        max_connections: Option<usize>,
+        /// Messages a second of one session. Above it, all but cancels are rejected. 0 is no limit.
+        max_rate: u32 = 10_000,
+        /// Above this rate the session is logged out. It is at least `max_rate`, and 0 if that is 0.
+        hard_rate: u32 = 50_000,
+        /// Unanswered requests of one session. Above it, new orders are rejected. 0 is no limit.
+        max_in_flight: u32 = 4_096,
+        /// Connections from one address, or one /64 network of IPv6. By default there is no limit.
+        max_per_address: Option<usize>,
+        /// Connections without an accepted Logon.
+        max_strangers: usize = 256,
+        /// The longest Logon: 512B to 1MiB.
+        max_logon: Size = "4KiB",
+        /// What a connection may send before its Logon is accepted: at most 16MiB.
+        max_before_logon: Size = "64KiB",
+        /// What may wait for a slow client before it is logged out: 64KiB or more.
+        max_unsent: Size = "16MiB",
+        /// Wrong passwords in a row for one CompID from one address. 0 is no limit.
+        failed_logons: u32 = 5,
+        /// The time after which one more attempt is allowed: 1s to 1h.
+        failed_logon_wait: Duration = "30s",
+        /// The file with the clients' passwords. Without it no client needs one.
+        credentials: Option<PathBuf>,
+        /// See `[fix.tls]`.
+        tls: Option<Spanned<Tls>>,
+    }
+}
+section! {
+    /// `[ids]`: each gateway's index of used ids.
+    Ids {
+        /// The most memory for the filters of client order ids (1MiB or more), and as much for those of the ledger. An id takes 1.5
+        /// bytes, so the default suffices for a billion. With less, more requests read the disk. A change applies to new files.
+        memory: Size = "2GiB",
+    }
+}
+section! {
+    /// `[reports]`: see [Reports](../reports.md).
+    Reports {
+        /// A directory, within the node's own if it is relative; or a bucket, as in `"s3://bucket/folder"`.
+        store: String = "reports",
+        /// Rows of the files that are written together: 100 to 10000000.
+        rows: usize = 200_000,
+        /// The longest delay before a record is written: 100ms to 1h.
+        every: Duration = "10s",
+    }
+}
+section! {
+    /// `[web]`: web nodes. For IPv6, an address is a /64 network.
+    Web {
+        /// Connections at each listener of a node, including WebSockets.
+        max_connections: usize = 20_000,
+        /// Connections from one address.
+        max_per_address: usize = 1_000,
+        /// Requests a second from one address. They may come in one burst.
+        max_rate: u32 = 200,
+        /// The same with one key.
+        max_key_rate: u32 = 1_000,
+        /// Blocked addresses, as in `["10.1.2.3", "2001:db8::7"]`.
+        block: Vec<IpAddr>,
+        /// Origins whose pages may use the API, as in `["https://desk.example"]`.
+        origins: Vec<String>,
+        /// As `[fix.tls]`. Web nodes then accept only TLS.
+        tls: Option<Spanned<Tls>>,
+        /// The authority of the gateways' certificates, for TLS between web nodes and gateways.
+        gateway_ca: Option<PathBuf>,
+        /// The name in those certificates, if it is not the address.
+        gateway_name: Option<String>,
+        /// The file with the receivers of [webhooks](../wallet.md#webhooks).
+        webhooks: Option<PathBuf>,
+        /// The payment service, as in `{ url = "https://payments.example", token = "payments.token" }`.
+        payments: Option<super::web::PaymentService>,
+        /// Lets every visitor of the page kill nodes. On 127.0.0.1 only.
+        demo: bool = false,
+    }
+}
+section! {
+    /// `[faults]`: injected into receivers, for tests.
+    Faults {
+        /// Datagrams that are dropped: at most 50%.
+        drop: Share = "0%",
+        /// Datagrams that arrive twice.
+        duplicate: Share = "0%",
+        /// Datagrams that are held back until the next one has arrived.
+        reorder: Share = "0%",
+        /// Each receiver derives its own seed from it.
+        seed: u64 = 1,
+    }
+}
 
 /// How long files stay on a node's disk: a duration, or "all" without a limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -253,23 +440,35 @@ impl Transport {
     }
 }
 
+/// `[streams]`: a multicast group and port for each, as in `"239.255.42.1:31001"`, that nothing else in the network uses.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Streams {
+    /// Stamped commands.
     pub(super) sequenced: Spanned<SocketAddrV4>,
+    /// What the engines made of them.
     pub(super) events: Spanned<SocketAddrV4>,
+    /// The loggers' acknowledgements.
     pub(super) acks: Spanned<SocketAddrV4>,
+    /// Heartbeats, elections and operators' instructions.
     pub(super) control: Spanned<SocketAddrV4>,
+    /// The hot engine's heartbeats.
     pub(super) engines: Spanned<SocketAddrV4>,
+    /// Status reports, for the console.
     pub(super) status: Spanned<SocketAddrV4>,
 }
 
+/// `[fix.tls]`: files in PEM.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Tls {
+    /// The server's certificate, then those that lead to its authority.
     pub(super) certificate: PathBuf,
+    /// Its private key.
     pub(super) key: PathBuf,
+    /// The authorities of client certificates. Without it none is requested.
     pub(super) client_ca: Option<PathBuf>,
+    /// `"required"`, the default with `client_ca`, or `"optional"`.
     pub(super) client_certificate: Option<ClientCertificate>,
 }
 
@@ -287,97 +486,153 @@ pub(super) enum ClientCertificate {
     Optional,
 }
 
+/// `[relay]`: see [A second site](../../guides/second-site.md).
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Relay {
+    /// The other site. A name is looked up for each connection.
     pub(super) to: HostPort,
+    /// The name in the other site's certificate.
     pub(super) name: String,
+    /// This site's certificate.
     pub(super) certificate: PathBuf,
+    /// Its private key.
     pub(super) key: PathBuf,
+    /// The authority of both sites' certificates.
     pub(super) authority: PathBuf,
 }
 
+/// `[[node]]`: a cluster needs a sequencer, an engine, a gateway, 1, 3, 5 or 7 loggers, and 1, 3 or 5 supervisors.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Node {
+    /// Up to 32 letters, digits, `-` and `_`.
     pub(super) name: String,
+    /// Unique, from 1 to 1295. Never give it to another node.
     pub(super) id: u16,
+    /// `sequencer`, `engine`, `logger`, `gateway`, `supervisor`, `publisher`, `reporter`, `relay` or `web`.
     pub(super) role: Role,
+    /// Where other nodes reach it.
     pub(super) address: HostPort,
+    /// In place of `network.listen`.
     pub(super) listen: Option<Ipv4Addr>,
+    /// Engines, required: `"hot"` for exactly one, `"warm"` for the others. The hot one is named first, unless another one shares a process
+    /// with the leading sequencer.
     pub(super) mode: Option<EngineMode>,
+    /// Sequencers, required: where gateways send commands.
     pub(super) commands: Option<HostPort>,
+    /// Loggers: with `false` it keeps no journal of events. Two loggers must keep one, or the only logger.
     pub(super) events: Option<bool>,
+    /// Gateways: where clients connect.
     pub(super) fix: Option<HostPort>,
+    /// Gateways: the same with TLS. A gateway needs at least one of the two.
     pub(super) fix_tls: Option<HostPort>,
+    /// Publishers, required: the group for the market order by order.
     pub(super) feed: Option<SocketAddrV4>,
+    /// Publishers: the group for the best levels of each book.
     pub(super) depth: Option<SocketAddrV4>,
+    /// Publishers without multicast: the IPv4 addresses that get `feed` and `depth`, at the ports of these groups.
     #[serde(default)]
     pub(super) consumers: Vec<Ipv4Addr>,
+    /// Publishers: the levels in `depth`, 1 to 100. By default 5.
     pub(super) levels: Option<u8>,
+    /// Publishers: `"itch"`, the default, or `"wide"` for 64-bit prices and quantities.
     pub(super) feed_format: Option<super::FeedFormat>,
+    /// Publishers: where clients connect for market data over FIX.
     pub(super) market_fix: Option<HostPort>,
+    /// Publishers: the same with TLS.
     pub(super) market_fix_tls: Option<HostPort>,
+    /// Web nodes: the public market data and the page.
     pub(super) http: Option<HostPort>,
+    /// Web nodes: the same, and everything that needs a key. A web node needs at least one of the two.
     pub(super) api: Option<HostPort>,
+    /// Web nodes: the operators' page and its API.
     pub(super) admin: Option<HostPort>,
+    /// Web nodes with `api`: the file of API keys.
     pub(super) keys: Option<PathBuf>,
+    /// Where it serves `/metrics`, `/healthz` and `/readyz`.
     pub(super) metrics: Option<HostPort>,
+    /// The cores of its threads, the most important first. An engine's are matching, then receiving.
     #[serde(default)]
     pub(super) pin: Vec<usize>,
+    /// In place of `threads.idle`.
     pub(super) idle: Option<IdleStrategy>,
+    /// In place of `threads.priority`.
     pub(super) priority: Option<u8>,
 }
 
-/// Nodes that share a process.
+/// `[[process]]`: nodes that [share a process](../configuration.md#processes).
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Process {
+    /// No node and no other process may have the same name.
     pub(super) name: String,
     /// The nodes of its only thread.
     pub(super) nodes: Option<Vec<Spanned<String>>>,
-    /// The nodes of each thread.
+    /// In place of `nodes`: a list of nodes for each thread.
     pub(super) threads: Option<Vec<Vec<Spanned<String>>>>,
 }
 
+/// `[[operator]]`: see [Security](../../guides/security.md#operators).
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Operator {
+    /// As the log records it: up to 16 ASCII characters.
     pub(super) name: String,
+    /// The public key that `lockstep operator` prints.
     pub(super) key: String,
+    /// Permissions: `market`, `money`, `members`, `nodes`, `recovery`.
     pub(super) may: Vec<OperatorPermission>,
 }
 
+/// `[[currency]]`
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Currency {
+    /// Unique, from 1.
     pub(super) id: u16,
+    /// Up to 8 characters, as in `"USD"`.
     pub(super) code: String,
+    /// 0 to 18: at least `price_decimals` plus `quantity_decimals` of its instruments, and at most 12 more. The largest amount is 2^100
+    /// units.
     pub(super) decimals: u8,
 }
 
+/// `[[participant]]`: a member or customer, who owns accounts and sessions.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Participant {
+    /// Unique, from 1.
     pub(super) id: u32,
+    /// Unique, up to 16 characters.
     pub(super) name: String,
+    /// By default true. With false it can log on, and trades once an operator has verified it.
     #[serde(default = "yes")]
     pub(super) verified: bool,
+    /// For orders that name none: `allow` (default), `cancel-newest`, `cancel-oldest`, `cancel-both` or `decrement`.
     #[serde(default)]
     pub(super) self_trade: SelfTrade,
 }
 
+/// `[[account]]`
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Account {
+    /// Unique, from 1.
     pub(super) id: u32,
+    /// Its owner.
     pub(super) participant: u32,
+    /// Opening balances, as in `[{ currency = "USD", amount = "1000.00" }]`.
     #[serde(default)]
     pub(super) money: Vec<Spanned<MoneyDeposit>>,
+    /// Opening positions, as in `[{ symbol = "AMZN", qty = 100 }]`. Write fractions as strings.
     #[serde(default)]
     pub(super) shares: Vec<Spanned<ShareDeposit>>,
+    /// See `[[account.limits]]`.
     #[serde(default)]
     pub(super) limits: Vec<Spanned<Limits>>,
+    /// As in `[{ symbol = "AMZN", may = "trade" }, { may = "close-only" }]`. `may` is `trade` (default), `close-only` or `nothing`. An
+    /// entry without a symbol applies to all other instruments.
     #[serde(default)]
     pub(super) permissions: Vec<Spanned<Permitted>>,
 }
@@ -403,42 +658,71 @@ pub(super) struct ShareDeposit {
     pub(super) qty: Quantity,
 }
 
+/// `[[account.limits]]`: 0 or a missing key is no limit.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Limits {
+    /// Without it, the entry applies to all instruments without one of their own, with quantities in each one's smallest unit.
     pub(super) symbol: Option<String>,
+    /// Of `order_value`, in an entry without a symbol.
     pub(super) currency: Option<String>,
+    /// The largest order.
     pub(super) order_qty: Option<Quantity>,
+    /// Its largest value.
     pub(super) order_value: Option<String>,
+    /// The largest position, with open orders.
     pub(super) position: Option<Quantity>,
+    /// The most that it trades in a day, with open orders.
     pub(super) day_volume: Option<Quantity>,
+    /// The most open orders.
     #[serde(default)]
     pub(super) open_orders: u32,
 }
 
+/// `[[session]]`: a client of FIX or the binary protocol.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Session {
+    /// Unique, from 1.
     pub(super) id: u32,
+    /// The client's SenderCompID (49).
     pub(super) comp_id: String,
+    /// `"FIX.4.4"` (default) or `"FIX.4.2"`.
     #[serde(default)]
     pub(super) version: Version,
+    /// Its owner. Without one it can trade only instruments without checks.
     pub(super) participant: Option<u32>,
-    /// The number of sessions that this entry defines, with consecutive ids.
+    /// Defines this many sessions with consecutive ids. `#` in `comp_id` stands for the id.
     pub(super) count: Option<u32>,
+    /// In place of `fix.max_rate`.
     pub(super) max_rate: Option<u32>,
+    /// In place of `fix.hard_rate`.
     pub(super) hard_rate: Option<u32>,
+    /// In place of `fix.max_in_flight`.
     pub(super) max_in_flight: Option<u32>,
+    /// Unless the Logon says otherwise, its orders are cancelled when it is `"disconnected"`, `"logged-out"`, `"gone"` (either) or
+    /// `"never"` (default).
     #[serde(default)]
     pub(super) cancel_when: CancelWhen,
+    /// The time that it has to come back before that: at most 60s.
     pub(super) cancel_after: Option<Duration>,
+    /// Makes it a drop copy session, as in `{ participants = [1], accounts = [1], sessions = ["CLIENT1"] }`. Each source can have 16
+    /// readers.
     pub(super) drop_copy: Option<DropCopy>,
+    /// When sequence numbers restart at 1: `"never"` (default), `"daily"`, `"weekly"` or `"logon"`. See [Session
+    /// days](../../guides/trading-day.md#session-days).
     pub(super) reset: Option<Reset>,
+    /// The client can log on from this time on, as in `"08:00"`.
     pub(super) start: Option<TimeOfDay>,
+    /// The client is logged out. By default the next day begins here.
     pub(super) end: Option<TimeOfDay>,
+    /// The time zone. By default the calendar's, or UTC.
     pub(super) zone: Option<ZoneName>,
+    /// The days on which a session day begins. By default all.
     pub(super) weekdays: Option<Vec<Day>>,
+    /// The first day of a weekly session, as in `"sunday"`.
     pub(super) start_day: Option<Day>,
+    /// Its last day. Without it the session ends when the next one begins.
     pub(super) end_day: Option<Day>,
 }
 
@@ -478,20 +762,31 @@ macro_rules! has_schedule {
 }
 has_schedule!(Fix, Session);
 
-/// When the exchange trades.
+/// `[calendar]`: see [The trading day](../../guides/trading-day.md).
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Calendar {
+    /// The IANA time zone of all its times.
     pub(super) zone: ZoneName,
+    /// By default Monday to Friday.
     pub(super) weekdays: Option<Vec<Day>>,
+    /// Orders are accepted, and not matched.
     pub(super) pre_open: Option<TimeOfDay>,
+    /// The opening auction begins.
     pub(super) opening_auction: Option<TimeOfDay>,
+    /// Continuous trading begins.
     pub(super) open: TimeOfDay,
+    /// The closing auction begins.
     pub(super) closing_auction: Option<TimeOfDay>,
+    /// Trading ends, and day orders expire.
     pub(super) close: TimeOfDay,
+    /// The trading day ends. By default at the close, or after the longest closing auction.
     pub(super) end_of_day: Option<TimeOfDay>,
+    /// Dates without trading.
     #[serde(default)]
     pub(super) holidays: Vec<CalendarDate>,
+    /// As in `[{ date = "2026-12-24", close = "13:00" }]`, with any of the times above. The closing auction and the end of the day move
+    /// with the close.
     #[serde(default)]
     pub(super) half_days: Vec<Spanned<HalfDay>>,
 }
@@ -522,7 +817,7 @@ macro_rules! from_text {
                     toml::Value::Datetime(value) => value.to_string(),
                     other => {
                         let (kind, wanted) = (other.type_str(), stringify!($type));
-                        return Err(D::Error::custom(format!("{kind} found, where a text is wanted ({wanted})")));
+                        return Err(D::Error::custom(format!("{kind} found, where a string is expected ({wanted})")));
                     }
                 };
                 $parse(text.trim()).map(Self).map_err(D::Error::custom)
@@ -598,45 +893,76 @@ impl From<Version> for fix::Version {
     }
 }
 
+/// `[[instrument]]`: the [rulebook](../rulebook.md) explains the values. Times are at most 1h.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Instrument {
+    /// Unique, from 1.
     pub(super) id: u32,
+    /// Up to 16 characters.
     pub(super) symbol: String,
+    /// With 4, a price unit is 0.0001. At most 12.
     pub(super) price_decimals: u8,
+    /// In price units.
     pub(super) tick: i64,
+    /// With 4, the smallest quantity is 0.0001. At most 12, by default 0.
     #[serde(default)]
     pub(super) quantity_decimals: u8,
+    /// Quantities are multiples of this. Write a fraction as a string. By default the smallest unit.
     pub(super) lot: Option<Quantity>,
+    /// The code of the currency that pays.
     pub(super) currency: Option<String>,
+    /// `none` (default); `risk` for limits; `funds` for limits, money and shares, which needs a currency.
     #[serde(default)]
     pub(super) checks: Checks,
+    /// `price-time` (default), `lead-market-maker` or `pro-rata`.
     #[serde(default)]
     pub(super) algorithm: Algorithm,
+    /// The participant that is lead market maker.
     pub(super) lead: Option<u32>,
+    /// Its share, in percent.
     #[serde(default)]
     pub(super) lead_share: u8,
+    /// `closed`, `pre-open`, `opening-auction`, `continuous`, `closing-auction` or `halted`. By default the calendar's present phase, or
+    /// `continuous`.
     pub(super) phase: Option<Phase>,
+    /// Marks it as a test symbol in the security list. It trades like any other.
     #[serde(default)]
     pub(super) test: bool,
+    /// The lowest price of an order.
     pub(super) band_low: Option<String>,
+    /// The highest one.
     pub(super) band_high: Option<String>,
+    /// How far from the reference price an order may be priced.
     pub(super) collar: Option<String>,
+    /// The reference price until the first trade.
     pub(super) reference: Option<String>,
+    /// A trade further from the last auction price, as in `"10%"`, starts an auction instead.
     pub(super) static_corridor: Option<String>,
+    /// The same around the reference price.
     pub(super) dynamic_corridor: Option<String>,
+    /// The call of that auction. By default 2min.
     pub(super) interruption: Option<Duration>,
+    /// A call is extended if its price is further from the reference price.
     pub(super) auction_corridor: Option<String>,
+    /// By how much, also if market orders would stay unfilled.
     pub(super) extension: Option<Duration>,
+    /// The most extensions. By default 1.
     pub(super) extensions: Option<u8>,
+    /// A call ends at a random moment within this time.
     pub(super) random_end: Option<Duration>,
+    /// In millionths of a fill's value. Below zero it is a rebate.
     #[serde(default)]
     pub(super) maker_fee_ppm: i32,
+    /// Likewise, from 0 to 1000000.
     #[serde(default)]
     pub(super) taker_fee_ppm: u32,
+    /// The currency that a buyer receives in place of shares. It needs `checks = "funds"`.
     pub(super) base: Option<String>,
+    /// Other ticks from these prices on, as in `[{ from = "1000.00", tick = 500 }]`.
     #[serde(default)]
     pub(super) ticks: Vec<TickBand>,
+    /// Tiers 1 to 15 for `lockstep fee-tier`, as in `[{ maker_fee_ppm = -10, taker_fee_ppm = 30 }]`.
     #[serde(default)]
     pub(super) fee_tiers: Vec<FeeTier>,
 }

@@ -80,7 +80,7 @@ pub(super) fn web(source: &SourceFile<'_>, all: &raw::File) -> Result<Web, Confi
     if file.max_rate == 0 || file.max_key_rate == 0 {
         return refused(
             "max_rate",
-            "max_rate and max_key_rate must be at least 1, or every request is refused",
+            "max_rate and max_key_rate must be at least 1, or every request is rejected",
         );
     }
     let is_origin = |origin: &String| {

@@ -62,7 +62,7 @@ impl Probe {
     fn connectivity(&self) -> Result<&'static str, String> {
         match self.health.isolated_for(self.clock.now()) {
             Some(isolated) if isolated >= ISOLATION_TIMEOUT => Err(format!(
-                "no other node has been heard for {:.1} s: either none runs, or their datagrams do not reach this one (its interface, a switch, a \
+                "nothing has been received from another node for {:.1} s: either none runs, or their datagrams do not reach this one (its interface, a switch, a \
                  firewall)",
                 isolated.0 as f64 / 1e9
             )),

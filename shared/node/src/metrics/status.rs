@@ -149,17 +149,17 @@ impl StatusCollector {
         )?;
         metrics.gauge(
             "lockstep_engine_client_order_ids",
-            "Client order ids that need room: under rules 3 those of open orders, before all of the trading day.",
+            "Client order ids that need capacity: under rules 3 those of open orders, before all of the trading day.",
             self.probe.health.client_order_ids(),
         )?;
         metrics.gauge(
             "lockstep_engine_client_order_ids_limit",
-            "How many there may be (`engine.names`): above it, requests are refused.",
+            "How many there may be (`engine.names`): above it, requests are rejected.",
             value_of("names", configured.client_order_ids),
         )?;
         metrics.gauge(
             "lockstep_engine_resting_orders_limit",
-            "How many orders may rest (`engine.resting_orders`): above it, new ones are refused.",
+            "How many orders may rest (`engine.resting_orders`): above it, new ones are rejected.",
             value_of("resting_orders", configured.resting_orders),
         )
     }
@@ -401,12 +401,12 @@ fn gateway(metrics: &mut MetricEncoder<'_>, detail: &Detail) -> fmt::Result {
     )?;
     metrics.gauge(
         "lockstep_gateway_halted",
-        "1 while new orders are refused because engines differ.",
+        "1 while new orders are rejected because engines differ.",
         *halted,
     )?;
     metrics.gauge(
         "lockstep_gateway_overloaded",
-        "1 while new orders are refused because the exchange is too busy or has no leader.",
+        "1 while new orders are rejected because the exchange is too busy or has no leader.",
         overload.is_some(),
     )?;
     metrics.gauge(

@@ -80,7 +80,10 @@ fn a_node_is_ready_once_it_does_its_work_and_unhealthy_once_a_thread_hangs() {
     health.record_peer(Nanos(clock.now().0 - 10 * Nanos::SECOND.0));
     for path in ["/healthz", "/readyz"] {
         let (status, why) = get(address, path);
-        assert!(status == "503" && why.starts_with("no other node has been heard for 1"), "{status} {why}");
+        assert!(
+            status == "503" && why.starts_with("nothing has been received from another node for 1"),
+            "{status} {why}"
+        );
     }
     health.record_peer(Nanos(u64::MAX));
     assert_eq!(get(address, "/healthz").0, "200");

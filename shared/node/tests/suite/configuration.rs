@@ -197,20 +197,51 @@ fn missing_keys_have_the_documented_defaults() {
     assert_eq!(cluster.network.interface, None);
 }
 
+/// The generated list of keys has a row for each key, with its default in the second column.
 #[test]
-fn the_documented_example_is_valid_and_its_values_are_the_defaults() {
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/CONFIGURATION.md");
-    let page = std::fs::read_to_string(page).unwrap();
-    let example = page.split("```toml\n").nth(1).and_then(|rest| rest.split("```").next()).unwrap();
-    let default = default_text();
-    let nodes = &default[default.find("[[node]]").unwrap()..];
-    let documented = parse(&format!("{example}\n{nodes}")).unwrap();
-    let defaults = parse(&default).unwrap();
-    let without_interface = |mut cluster: Configuration| {
-        cluster.network.interface = None;
-        format!("{cluster:?}")
-    };
-    assert_eq!(without_interface(documented), without_interface(defaults));
+fn the_documented_defaults_are_valid_and_change_nothing() {
+    let page =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/generated/configuration-keys.md");
+    let mut written = String::new();
+    for section in std::fs::read_to_string(page).unwrap().split("\n## ").skip(1) {
+        let defaults = section.lines().filter_map(|row| row.strip_prefix("| `")?.split_once("` | `"));
+        let keys: Vec<_> =
+            defaults.map(|(key, rest)| format!("{key} = {}", rest.split('`').next().unwrap())).collect();
+        if !keys.is_empty() {
+            writeln!(written, "{}\n{}", section.split('`').nth(1).unwrap(), keys.join("\n")).unwrap();
+        }
+    }
+    assert!(written.lines().count() > 80, "{written}");
+    assert_eq!(format!("{:?}", with(&written).unwrap()), format!("{:?}", with("").unwrap()));
+}
+
+#[test]
+fn mistakes_in_a_network_without_multicast_are_named() {
+    let publisher = "[[node]]\nname = \"feed\"\nid = 90\nrole = \"publisher\"\naddress = \"127.0.0.1:32090\"\n\
+                     feed = \"239.255.42.7:31007\"\nconsumers = [\"10.0.0.7\"]\n";
+    let unicast = "[network]\ntransport = \"unicast\"\n";
+    assert!(!with(&format!("{unicast}{publisher}")).unwrap().uses_multicast());
+    for (more, expected) in [
+        (publisher.to_owned(), "consumers belongs to publishers, with network.transport"),
+        (format!("{unicast}listen = \"239.1.1.1\"\n"), "listen must be an address of its host"),
+        (format!("{unicast}discovery_port = 65530\n"), "above 65535: lower discovery_port"),
+        (format!("{unicast}discovery_port = 32000\n{publisher}"), "port 32090, which node \"feed\" has"),
+    ] {
+        let error = with(&more).unwrap_err();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn the_examples_for_deployments_are_valid() {
+    for (file, nodes) in [("examples/ten-hosts.toml", 13), ("containers/cluster.toml", 15)] {
+        let text =
+            std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy").join(file));
+        // No name server is asked.
+        let text = text.unwrap().replace(".lockstep:", ":").replace("\"host-1:", "\"10.0.0.1:");
+        let text = text.replace("\"host-2:", "\"10.0.0.2:").replace("\"host-3:", "\"10.0.0.3:");
+        assert_eq!(parse(&text).unwrap().nodes.len(), nodes, "{file}");
+    }
 }
 
 /// The default cluster without its nodes of this role, and with more text at its end.

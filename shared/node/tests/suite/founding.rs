@@ -3,7 +3,6 @@
 
 use crate::common::{default_text, parse, with_market};
 use node::FoundingCommand;
-use std::path::Path;
 use wire::command::*;
 use wire::frame::{self, Origin};
 use wire::*;
@@ -440,9 +439,6 @@ fn founding_needs_room_for_all_its_commands_among_the_uncommitted_frames() {
 
 #[test]
 fn the_documented_market_is_valid() {
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/CONFIGURATION.md");
-    let page = std::fs::read_to_string(page).unwrap();
-    let market = page.split("```toml\n").find(|block| block.starts_with("[[currency]]")).unwrap();
-    let market = market.split("```").next().unwrap();
+    let market = include_str!("../../../../deploy/examples/market.toml");
     assert_eq!(with_market(market).unwrap().founding().len(), 14);
 }

@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 use wire::Nanos;
 
 impl StatusBoard {
-    /// The document of `lockstep status --json`; docs/OPERATIONS.md describes it. The names of its fields are
+    /// The document of `lockstep status --json`; docs/reference/runbook.md describes it. The names of its fields are
     /// released.
     #[must_use]
     pub fn document(&self, now: Nanos) -> Value {

@@ -112,7 +112,7 @@ impl Settling {
         self.idle_gateways.extend(fresh.values().filter(idle).map(|(status, _)| status.node));
         let busy =
             board.configuration.nodes_of(Role::Gateway).filter(|node| !self.idle_gateways.contains(&node.id));
-        busy.map(|node| format!("{}: may have commands on their way", node.name)).collect()
+        busy.map(|node| format!("{}: may have commands in flight", node.name)).collect()
     }
 
     /// What a node still has to reach or to do.
@@ -292,7 +292,7 @@ mod tests {
         assert_eq!(cluster.missing(), "no sequencer that leads has reported yet");
         cluster.report(10, 1);
         assert!(
-            cluster.missing().contains("gateway-1: may have commands on their way"),
+            cluster.missing().contains("gateway-1: may have commands in flight"),
             "{}",
             cluster.missing()
         );

@@ -20,7 +20,7 @@ impl StatusBoard {
         // Writing to a string does not fail, here and below.
         for node in &self.configuration.nodes {
             let _ = match self.nodes.get(&node.id) {
-                None => writeln!(table, "{:<14} {:<10} not heard of yet", node.name, node.role),
+                None => writeln!(table, "{:<14} {:<10} no report yet", node.name, node.role),
                 Some(known) if now.since(known.heard_at) > SILENCE_TIMEOUT => {
                     let silent = now.since(known.heard_at).0 / 1_000_000_000;
                     writeln!(
@@ -38,7 +38,7 @@ impl StatusBoard {
                     status.position.seq,
                     status.lag.max(self.behind(node.id).unwrap_or(0)),
                     rate,
-                    problems(node.id) + &detail(status)
+                    problems(node.id) + &detail(status, |id| self.name(id))
                 ),
             };
         }
@@ -75,19 +75,18 @@ impl StatusBoard {
 }
 
 /// The last column: what a node reports for its role.
-fn detail(status: &Status) -> String {
+fn detail(status: &Status, name: impl Fn(NodeId) -> String) -> String {
     let repaired = match status.traffic.repaired {
         0 => String::new(),
-        repaired => format!(", {repaired} asked again"),
+        repaired => format!(", {repaired} retransmit requests"),
     };
     match &status.detail {
         Detail::Sequencer { leads: true, committed, lanes, refused, closed_lanes, waits, .. } => format!(
-            "leads, committed {committed}, {lanes} gateways, {refused} packets refused, {closed_lanes} lanes closed, had to wait {waits} times{repaired}"
+            "leads, committed {committed}, {lanes} gateways, {refused} packets rejected, {closed_lanes} connections closed, had to wait {waits} times{repaired}"
         ),
         Detail::Sequencer { committed, .. } => format!("stands by, committed {committed}{repaired}"),
         Detail::Supervisor { leads, sequencer, hot, successor, waits, disputes, .. } => {
-            let name =
-                |node: &Option<NodeId>| node.map_or("no node".to_owned(), |node| format!("node {node}"));
+            let name = |node: &Option<NodeId>| node.map_or("no node".to_owned(), &name);
             let leads = if *leads { "leads" } else { "follows" };
             let waits = if *waits { "TOO FEW VOTES ARE LEFT, see `lockstep recover`; " } else { "" };
             let differ = if disputes.open.is_some() { "ENGINES DIFFER, see below; " } else { "" };
@@ -126,7 +125,7 @@ fn detail(status: &Status) -> String {
             let halted = if *halted { "HALTED: engines differ; " } else { "" };
             let sheds = overload.map_or_else(String::new, |why| format!("SHEDS: {why}; "));
             format!(
-                "{halted}{sheds}{open}, {sessions} of {connections} logged on, {in_flight}/{in_flight_limit} on their way, {unanswered} unanswered, {shed} shed{repaired}"
+                "{halted}{sheds}{open}, {sessions} of {connections} logged on, {in_flight}/{in_flight_limit} in flight, {unanswered} unanswered, {shed} shed{repaired}"
             )
         }
         Detail::Relay { connected, held, outbound, delay } => {
@@ -148,7 +147,7 @@ fn dispute_lines(disputes: &Disputes, name: impl Fn(NodeId) -> String) -> String
     if let Some(Dispute { at, between: [one, other] }) = open {
         let _ = writeln!(
             lines,
-            "DISPUTE {number} IS OPEN: {} and {} differ at position {at}: digests {:016x} and {:016x}; both execute the log anew",
+            "DISPUTE {number} IS OPEN: {} and {} differ at position {at}: digests {:016x} and {:016x}; both execute the log again",
             name(one.engine),
             name(other.engine),
             one.digest.0,

@@ -1,4 +1,4 @@
-//! Ledger batches: many operations in one [`LedgerBatch`](crate::extra::LedgerBatch) command. Rules 6; `docs/LEDGER.md` has the rules.
+//! Ledger batches: many operations in one [`LedgerBatch`](crate::extra::LedgerBatch) command. Rules 6; `docs/internals/ledger.md` has the rules.
 //!
 //! | file | job |
 //! |---|---|

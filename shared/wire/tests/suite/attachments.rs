@@ -1,4 +1,4 @@
-//! Attachments: their layout as docs/WIRE.md gives it, and that readers which know none still read the body.
+//! Attachments: their layout as docs/internals/wire.md gives it, and that readers which know none still read the body.
 
 use proptest::prelude::*;
 use wire::attachment::{CancelAfter, ShortSale};

@@ -42,7 +42,7 @@ fn order_view_and(more: &[Choice]) -> Vec<Choice> {
     [order_view(), more.to_vec()].concat()
 }
 
-/// Size and choices of a command's body, as `docs/WIRE.md` has them.
+/// Size and choices of a command's body, as `docs/internals/wire.md` has them.
 fn command_layout(kind: CommandKind) -> (usize, Vec<Choice>) {
     use CommandKind as K;
     match kind {
@@ -93,7 +93,7 @@ fn command_layout(kind: CommandKind) -> (usize, Vec<Choice>) {
     }
 }
 
-/// Size and choices of an event's body, as `docs/WIRE.md` has them.
+/// Size and choices of an event's body, as `docs/internals/wire.md` has them.
 fn event_layout(kind: EventKind) -> (usize, Vec<Choice>) {
     use EventKind as K;
     match kind {

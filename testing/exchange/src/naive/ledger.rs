@@ -1,4 +1,4 @@
-//! The ledger, written from `docs/LEDGER.md` alone. Section numbers are those of that page.
+//! The ledger, written from `docs/internals/ledger.md` alone. Section numbers are those of that page.
 
 use super::{Fault, Model};
 use crate::support::{OwnedExtension, cl_ord_id};

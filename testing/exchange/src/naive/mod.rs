@@ -1,4 +1,4 @@
-//! A second implementation of the exchange, as simple as possible: lists, scans and sorts, written from `docs/MATCHING.md` alone.
+//! A second implementation of the exchange, as simple as possible: lists, scans and sorts, written from `docs/internals/matching.md` alone.
 //! It shares only the types of `wire` with the engine. What follows from the open orders, such as withheld money, is computed
 //! each time and never stored.
 

@@ -12,7 +12,7 @@ use node::{Configuration, Shutdown};
 use std::io::Write;
 use std::time::Duration;
 
-/// The goal: a refusal takes at most this much longer than the echo, at the 99th percentile. A missed one fails nothing.
+/// The goal: a rejection takes at most this much longer than the echo, at the 99th percentile. A missed one fails nothing.
 const PROMPT_MICROS: f64 = 1_000.0;
 
 /// One period of running and standing still. It is short, since engines that wake up on the cores of a gateway delay it.
@@ -83,11 +83,11 @@ pub(super) fn run(args: BurstArgs, out: &mut dyn Write, shutdown: &Shutdown) -> 
     let (report, echo) = (report?, echo??);
     cluster.stop().context("the cluster did not stop well")?;
     let answer_times = &report.answer_times;
-    ensure!(!answer_times.refused.is_empty(), "nothing was refused: offer more, or give engines less time");
+    ensure!(!answer_times.refused.is_empty(), "nothing was rejected: offer more, or give engines less time");
 
     writeln!(
         out,
-        "{:.0} requests a second were executed; {} new orders were refused at the edge; the sequencer had to wait {} times\n",
+        "{:.0} requests a second were executed; {} new orders were rejected at the gateway; the sequencer had to wait {} times\n",
         report.executed_per_second(),
         report.refused_by_gateways,
         report.sequencer_waits
@@ -99,7 +99,7 @@ pub(super) fn run(args: BurstArgs, out: &mut dyn Write, shutdown: &Shutdown) -> 
     )?;
     let rows = [
         ("TCP echo", &echo),
-        ("new orders refused", &answer_times.refused),
+        ("new orders rejected", &answer_times.refused),
         ("new orders accepted", &answer_times.accepted),
         ("cancels", &answer_times.cancels),
     ];

@@ -93,7 +93,7 @@ pub(super) fn run(args: CustomersArgs, out: &mut dyn Write, shutdown: &Shutdown)
         .map(|token| json!({ "subscribe": "orders", "token": token }).to_string());
     let mut listeners = WebSocketListeners::connect_each(api, subscriptions)?;
     listeners.wait_for_all(clock, &mut |_| {})?;
-    ensure!(!listeners.has_error(), "a customer's subscription was refused");
+    ensure!(!listeners.has_error(), "a customer's subscription was rejected");
     let web_node =
         |all: &[(&str, u64)]| all.iter().find(|(name, _)| *name == "web-1").map_or(0, |(_, bytes)| *bytes);
     let (each, took) =

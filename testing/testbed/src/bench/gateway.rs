@@ -52,14 +52,14 @@ pub(super) fn run(args: GatewayArgs, out: &mut dyn Write, shutdown: &Shutdown) -
     };
     writeln!(
         out,
-        "{pairs} pairs of {seconds} s, {rate} orders a second through one session; each is refused by the gateway itself"
+        "{pairs} pairs of {seconds} s, {rate} orders a second through one session; each is rejected by the gateway itself"
     )?;
     let mut figures = <[Pairs; QUANTILES.len()]>::default();
     for pair in 1..=pairs {
         ensure!(!shutdown.requested(), "stopped");
         let report = drive(&load, shutdown)?;
         let (sent, refused) = (report.sent.total(), report.rejected);
-        ensure!(sent == refused, "{refused} of {sent} orders were refused:\n{report}");
+        ensure!(sent == refused, "{refused} of {sent} orders were rejected:\n{report}");
         let bare = std::thread::scope(|scope| {
             let timed = scope.spawn(|| {
                 baseline::thread_with_priority(priority).apply();

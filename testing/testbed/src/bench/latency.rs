@@ -109,7 +109,7 @@ pub(super) fn run(args: LatencyArgs, out: &mut dyn Write, shutdown: &Shutdown) -
         )?;
     }
     let (cluster, baseline) = (withheld.measured(), withheld.baseline());
-    writeln!(out, "{:<28}{cluster:>12.1}{baseline:>12.1}", "withheld by the host, %")?;
+    writeln!(out, "{:<28}{cluster:>12.1}{baseline:>12.1}", "taken by the host, %")?;
     writeln!(out, "\nwhere the time goes, in the last run for latency:\n{stages}")?;
     let mut goals = Goals::default();
     let ratio = p50.ratio();

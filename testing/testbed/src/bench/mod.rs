@@ -49,9 +49,9 @@ pub enum Bench {
     Failover(failover::FailoverArgs),
     /// How long transfers get no answer when a process is killed, and the availability over a year that follows.
     Outages(outages::OutagesArgs),
-    /// How fast gateways refuse the excess of a burst, and how long the accepted orders take, while engines are slowed.
+    /// How fast gateways reject the excess of a burst, and how long the accepted orders take, while engines are slowed.
     Burst(burst::BurstArgs),
-    /// Latency of orders that the gateway refuses by itself, beside a plain TCP echo.
+    /// Latency of orders that the gateway rejects by itself, beside a plain TCP echo.
     Gateway(gateway::GatewayArgs),
     /// What slow readers, idle sessions and garbage cost a well-behaved client.
     Abuse(abuse::AbuseArgs),
@@ -63,11 +63,11 @@ pub enum Bench {
     Web(web::WebArgs),
     /// Customers that are created through the administration API, the memory of each, and many of them connected at once.
     Customers(customers::CustomersArgs),
-    /// New payments over HTTP, beside requests that the same server refuses at once; and again with ten times as many payments stored.
+    /// New payments over HTTP, beside requests that the same server rejects at once; and again with ten times as many payments stored.
     Payments(payments::PaymentsArgs),
     /// Transfers between accounts of the ledger: many at once and one at a time over FIX, and over HTTP.
     Transfers(transfers::TransfersArgs),
-    /// Bulks of transfers over HTTP in one, two and three clusters, of which some go to another cluster; and balances of the past.
+    /// Batches of transfers over HTTP in one, two and three clusters, of which some go to another cluster; and balances of the past.
     Wallet(wallet::WalletArgs),
     /// Latency from order to report with nodes that follow the exchange, one of them frozen, and without any; and the delay at another
     /// site.

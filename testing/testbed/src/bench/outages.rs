@@ -35,7 +35,7 @@ pub struct OutagesArgs {
 
 /// Clients that send one transfer after the other.
 const CLIENTS: usize = 4;
-/// Web nodes. A client goes on with the next one when it loses its connection.
+/// Web nodes. A client continues with the next one when it loses its connection.
 const WEBS: usize = 2;
 /// The clients' key at all web nodes. It is no secret: only this machine reaches the cluster.
 const TOKEN: &str = "000000000local-clients-of-wallets";

@@ -34,7 +34,7 @@ pub struct PaymentsArgs {
 const PATIENCE: Nanos = Nanos(60 * Nanos::SECOND.0);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The body of a new payment, or of one that is refused for its amount.
+/// The body of a new payment, or of one that is rejected for its amount.
 fn body(number: usize, amount: &str) -> String {
     let order = json!({
         "payment_order_id": format!("o-{number}"), "seller_account": "alice", "amount": amount, "currency": "USD",

@@ -177,8 +177,7 @@ fn search(
             let withheld = CpuTime::now()?.since(before).withheld_percent();
             writeln!(
                 out,
-                "{rate:>8} a second: {reached:>8.0} answered, p99 {waited:>9.1} us, {withheld:>4.1} % of the cores' time withheld by \
-                 the host: {verdict}"
+                "{rate:>8} a second: {reached:>8.0} answered, p99 {waited:>9.1} us, {withheld:>4.1} % of the cores' time taken by the host: {verdict}"
             )?;
             if holds {
                 break;

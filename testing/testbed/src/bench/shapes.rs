@@ -47,7 +47,7 @@ pub struct ShapesArgs {
     /// Pin the thread of the first process to this core.
     #[arg(long, value_name = "CORE")]
     pin: Option<usize>,
-    /// Measure only this shape. one-role-a-host is compared with the same cluster of `--binaries`.
+    /// Measure only this topology. one-role-a-host is compared with the same cluster of `--binaries`.
     #[arg(long, value_enum)]
     shape: Option<Shape>,
     /// Keep the nodes' files in this directory, as in /dev/shm, if the disk of this machine disturbs the processors.
@@ -124,7 +124,7 @@ pub(super) fn run(args: &ShapesArgs, out: &mut dyn Write, shutdown: &Shutdown) -
     anyhow::ensure!(pairs > 0 && seconds > 0 && rate > 0 && sessions > 0, "every number must be above zero");
     anyhow::ensure!(
         args.shape != Some(Shape::OneRoleAHost) || args.binaries.is_some(),
-        "`lockstep bench latency` measures that shape; to compare it with another build, name that with --binaries"
+        "`lockstep bench latency` measures that topology; to compare it with another build, name that with --binaries"
     );
     writeln!(
         out,

@@ -18,7 +18,7 @@ use wire::Nanos;
 
 const ROWS: [&str; 8] = [
     "answers a second",
-    "refused, %",
+    "rejected, %",
     "latency p50, us",
     "latency p99, us",
     "core time of a request in the cluster, us",

@@ -49,7 +49,7 @@ pub struct TransfersArgs {
     /// Sessions that send large batches.
     #[arg(long, default_value_t = 1)]
     sessions: usize,
-    /// Unanswered transfers of each of them. Those that a busy gateway refuses do not count.
+    /// Unanswered transfers of each of them. Those that a busy gateway rejects do not count.
     #[arg(long, default_value_t = 8_192)]
     window: usize,
     /// Callers that share a session, and send one transfer after the other.
@@ -64,7 +64,7 @@ pub struct TransfersArgs {
     /// More lines for the section [log] of the configuration, and sections after it.
     #[arg(long, value_name = "TOML", default_value = "")]
     more: String,
-    /// The shape of the cluster.
+    /// The topology of the cluster.
     #[arg(long, value_enum, default_value_t = Shape::ThreeHosts)]
     shape: Shape,
     /// When loggers acknowledge a frame (`log.durability`).
@@ -263,7 +263,7 @@ fn beside_web_node<T>(
     result
 }
 
-/// Transfers over HTTP, one after the other over one connection, in pairs with requests that the server refuses by itself.
+/// Transfers over HTTP, one after the other over one connection, in pairs with requests that the server rejects by itself.
 fn over_http(args: &TransfersArgs, out: &mut dyn Write, shutdown: &Shutdown) -> anyhow::Result<()> {
     let plan = LocalPlan { webs: 1, sessions: 1, ..LocalPlan::of(args.shape) };
     let measured = Measured::start(plan, args, shutdown)?;

@@ -39,12 +39,12 @@ pub struct WalletArgs {
     /// So many of 100 transfers go to another cluster, if there is one.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(0..=100))]
     between: u32,
-    /// Connections to each cluster, each with one bulk at a time.
+    /// Connections to each cluster, each with one batch at a time.
     #[arg(long, default_value_t = 3)]
     connections: usize,
 }
 
-/// Transfers in a bulk.
+/// Transfers in a batch.
 const BULK_LEN: usize = 1_000;
 /// Balances of the past that are asked for.
 const PAST_BALANCES: usize = 200;
@@ -98,7 +98,7 @@ fn send_bulks(
         let answer = connection.request("POST", "/v1/wallet/bulk", &body)?;
         let executed = answer.body.matches("\"executed\"").count();
         let refusal = answer.body.find("\"error\"").map_or(&answer.body[..], |at| &answer.body[at..]);
-        ensure!(executed == BULK_LEN, "a transfer is refused: {refusal:.300}");
+        ensure!(executed == BULK_LEN, "a transfer is rejected: {refusal:.300}");
         sent += BULK_LEN;
     }
     Ok(sent)
@@ -204,7 +204,7 @@ pub(super) fn run(args: WalletArgs, out: &mut dyn Write, shutdown: &Shutdown) ->
     ensure!(accounts >= 2, "--accounts: a transfer needs two");
     writeln!(
         out,
-        "{runs} runs of {seconds} s; each cluster has three hosts and a web node, is synced, has {accounts} accounts, and gets bulks of \
+        "{runs} runs of {seconds} s; each cluster has three hosts and a web node, is synced, has {accounts} accounts, and gets batches of \
          {BULK_LEN} over {connections} connections; {between} % go to another cluster"
     )?;
     let mut measured = vec![Vec::new(); usize::from(args.clusters)];

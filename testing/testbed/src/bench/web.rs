@@ -33,7 +33,7 @@ pub struct WebArgs {
     /// WebSocket clients that subscribe to the trades.
     #[arg(long, default_value_t = 10_000)]
     listeners: usize,
-    /// The shape of the cluster. The web node has a process of its own in each.
+    /// The topology of the cluster. The web node has a process of its own in each.
     #[arg(long, value_enum, default_value_t = Shape::OneRoleAHost)]
     shape: Shape,
 }
@@ -225,7 +225,7 @@ fn listen(
     }
     writeln!(
         out,
-        "\n{count} WebSockets, {each} bytes of memory each in the web node; they hear of a trade behind its taker's answer:"
+        "\n{count} WebSockets, {each} bytes of memory each in the web node; they receive a trade after its taker's answer:"
     )?;
     for (name, quantile) in QUANTILES {
         writeln!(out, "{name:<30}{:>12.1} ms", micros(took.value_at_quantile(quantile)) / 1_000.0)?;

@@ -157,7 +157,7 @@ impl Rounds<'_> {
             }
             let behind = board.leader().is_some_and(|leader| leader.position.seq > acknowledged);
             let is_full = behind && now.since(last.1) >= DISK_FULL_AFTER;
-            if is_full { Vec::new() } else { vec![format!("it has taken {acknowledged}, and goes on")] }
+            if is_full { Vec::new() } else { vec![format!("it has taken {acknowledged}, and continues")] }
         })?;
         Ok(())
     }

@@ -45,7 +45,7 @@ impl fmt::Display for JournalDamage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { synced, written, kept_pages, torn_pages, lost_pages, lost_segments } = self;
         write!(f, "synced {synced} of {written}; ")?;
-        write!(f, "pages behind: {kept_pages} kept, {torn_pages} torn, {lost_pages} gone")?;
+        write!(f, "later pages: {kept_pages} kept, {torn_pages} torn, {lost_pages} gone")?;
         if *lost_segments > 0 { write!(f, "; {lost_segments} segments gone") } else { Ok(()) }
     }
 }

@@ -18,7 +18,7 @@ const WEB_DOWNTIME: Nanos = Nanos(3 * Nanos::SECOND.0);
 /// How long a host has more work than cores, or a node runs twice.
 const FAULT_TIME: Nanos = Nanos(5 * Nanos::SECOND.0);
 /// The log message of a process that ends because another one runs under its name.
-const ENDS_AS_DUPLICATE: &str = "and goes on: this one ends";
+const ENDS_AS_DUPLICATE: &str = "so this one exits";
 /// Processes that only compute, for each core.
 const CPU_HOGS_PER_CORE: usize = 3;
 /// A healthy engine may take over so often until it has adapted to the busy host.
@@ -153,7 +153,7 @@ impl Rounds<'_> {
         })?;
         let names = self.cluster.configuration().engine.names;
         self.cluster.start_duplicate(&target.name, &config)?;
-        self.wait("the engine with another limit to go on with that of the exchange", |rounds| {
+        self.wait("the engine with another limit to continue with that of the exchange", |rounds| {
             let board = rounds.cluster.board();
             let supplement = board.supplement(target.id);
             let current =
@@ -182,7 +182,7 @@ impl Rounds<'_> {
                 .supplement(target.id)
                 .is_some_and(|supplement| !supplement.problems.is_empty());
             let noticed = says || !cluster.is_running(&target.name);
-            if noticed { Vec::new() } else { vec![format!("{} goes on", target.name)] }
+            if noticed { Vec::new() } else { vec![format!("{} continues", target.name)] }
         })?;
         self.mark_ended(target.id);
         if self.cluster.is_running(&target.name) { self.cluster.kill(&target.name) } else { Ok(()) }
@@ -300,7 +300,7 @@ impl Rounds<'_> {
                     let book: serde_json::Value = serde_json::from_str(&body).unwrap_or_default();
                     let seq = book["seq"].as_u64().unwrap_or(0);
                     wrong = (seq < before).then(|| {
-                        format!("it shows the book behind event {seq}, {before} had happened before")
+                        format!("it shows the book after event {seq}, {before} had happened before")
                     });
                     Vec::new()
                 }

@@ -216,7 +216,7 @@ impl PowerCuts {
         let shown = cluster.console(&recover)?;
         cluster.poll()?;
         let has_waited =
-            shown.contains("Nothing was changed. To go on") && cluster.board().leader().is_none();
+            shown.contains("Nothing was changed. To continue") && cluster.board().leader().is_none();
         let accept = ["--accept-loss", "--by", "chaos", "--why", "the power was cut on purpose"];
         let accepted = cluster.console(&[&recover[..], &accept].concat())?;
         let last = accepted.lines().last().unwrap_or_default();

@@ -72,7 +72,7 @@ pub enum Scenario {
     Split,
     /// Lose a share of all datagrams while nodes are killed and frozen.
     Loss,
-    /// Fill a logger's disk, and make room again (through scripts/chaos, which gives it a small one).
+    /// Fill a logger's disk, and free it again (through scripts/chaos, which gives it a small one).
     FullDisk,
     /// Stop every node in turn, and start it again.
     RollingRestart,
@@ -85,7 +85,7 @@ pub enum Scenario {
     OldDirectories,
     /// Lose two loggers for good while the sequencer runs, and have an operator continue without them.
     GiveUpLoggers,
-    /// Start the warm engine with another limit in its configuration: it goes on with that of the exchange.
+    /// Start the warm engine with another limit in its configuration: it continues with that of the exchange.
     OtherLimits,
     /// Remove the directory of a running logger.
     RemoveDirectory,

@@ -206,7 +206,7 @@ impl Series {
             bail!("failed: {}", failed.join(", "));
         }
         ensure!(kept > 0, "nothing was played: this machine can play none of them, for the reasons above");
-        writeln!(out, "every promise was kept in {kept} scenarios")?;
+        writeln!(out, "every guarantee held in {kept} scenarios")?;
         Ok(())
     }
 

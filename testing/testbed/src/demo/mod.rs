@@ -33,7 +33,7 @@ pub struct DemoArgs {
     /// leading sequencer is killed under load, if there are others.
     #[arg(long, value_enum)]
     shape: Option<Shape>,
-    /// Gateways; by default one in each process of the shape.
+    /// Gateways; by default one in each process of the topology.
     #[arg(long)]
     gateways: Option<usize>,
     /// Share of datagrams that every receiver drops, as in 5%.
@@ -51,7 +51,7 @@ pub struct DemoArgs {
     /// With --wallet: so many accounts in all clusters together.
     #[arg(long, default_value_t = 1_000_000, requires = "wallet")]
     accounts: usize,
-    /// Let buyers pay through the payment service and a provider for trying, while the service, its database, the provider and nodes are
+    /// Let buyers pay through the payment service and the sandbox, while the service, its database, the provider and nodes are
     /// killed at random. Without a number, 80 of them.
     #[arg(long, value_name = "NUMBER", num_args = 0..=1, default_missing_value = "80", conflicts_with_all = ["keep", "transport", "wallet"])]
     payments: Option<usize>,

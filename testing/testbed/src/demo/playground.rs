@@ -77,7 +77,7 @@ pub(super) fn run(
         for EndedNode { node, .. } in cluster.take_ended()? {
             writeln!(
                 stdout(),
-                "{} has ended; it is started again in {} s",
+                "{} has exited; it is restarted in {} s",
                 node.name,
                 RESTART_DELAY.0 / Nanos::SECOND.0
             )?;

@@ -94,7 +94,7 @@ pub enum LobsterError {
         error: TableError,
     },
     /// The file is truncated, or its compression is damaged.
-    #[error("cannot read the recording behind line {line}: {error}")]
+    #[error("cannot read the recording after line {line}: {error}")]
     Read {
         /// The last line that was read.
         line: u64,

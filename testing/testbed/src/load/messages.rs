@@ -178,10 +178,14 @@ impl ClientOrderIds {
     /// Whether the ClOrdID belongs to a run that began earlier.
     #[must_use]
     pub fn is_earlier(&self, cl_ord_id: &[u8]) -> bool {
-        let is_name =
-            cl_ord_id.len() == RUN_LEN + REQUEST_LEN && cl_ord_id.iter().all(|digit| DIGITS.contains(digit));
         // The digits of base 36 have the order of their bytes.
-        is_name && cl_ord_id[..RUN_LEN] < self.0[..]
+        Self::is_of_a_run(cl_ord_id) && cl_ord_id[..RUN_LEN] < self.0[..]
+    }
+
+    /// Whether the ClOrdID has the form of any run's, and so is not another program's.
+    #[must_use]
+    pub fn is_of_a_run(cl_ord_id: &[u8]) -> bool {
+        cl_ord_id.len() == RUN_LEN + REQUEST_LEN && cl_ord_id.iter().all(|digit| DIGITS.contains(digit))
     }
 
     /// The request of a ClOrdID; `None` if it is not of this run.

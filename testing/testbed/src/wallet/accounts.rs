@@ -71,7 +71,7 @@ impl WalletClient<'_> {
             let bulk = Value::from_iter([("requests", Value::Array(requests))]);
             let (_, answer) = self.request(cluster, "POST", "/v1/wallet/bulk", &bulk)?;
             let results =
-                answer["results"].as_array().with_context(|| format!("a bulk is refused: {answer}"))?;
+                answer["results"].as_array().with_context(|| format!("a batch is rejected: {answer}"))?;
             requests = Vec::new();
             for (at, result) in results.iter().enumerate() {
                 let status = result["status"].as_u64().and_then(|status| u16::try_from(status).ok());

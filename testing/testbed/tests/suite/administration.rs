@@ -1,4 +1,4 @@
-//! An exchange that is run through the administration API of two web nodes, without an edited file or a restart (docs/ADMIN.md).
+//! An exchange that is run through the administration API of two web nodes, without an edited file or a restart (docs/guides/administration.md).
 
 use crate::operators::Operator;
 use crate::support::Cluster;

@@ -77,7 +77,7 @@ fn the_state_at_a_time_is_the_same_from_the_loggers_from_a_snapshot_and_from_the
     let text = String::from_utf8(output(&[&moment, "--config", config, "--levels", "2"])).unwrap();
     println!("{text}");
     let line = |begin: &str| text.lines().any(|line| line.trim_start().starts_with(begin));
-    assert!(line("behind frame ") && line("AMZN: continuous") && line("account 4") && line("USD "), "{text}");
+    assert!(line("after frame ") && line("AMZN: continuous") && line("account 4") && line("USD "), "{text}");
 
     let now = at(&["now", "--config", config, "--json"]);
     assert!(now["sequence"].as_u64() > asked["sequence"].as_u64());

@@ -128,7 +128,7 @@ fn nothing_is_lost_with_packet_loss_and_a_logger_that_is_partitioned_and_reconne
     lab.must(&["cut", "logger-3"]);
     let during = lab.load("CLIENT3,CLIENT4", "2");
     let cut = lab.must(&["status"]);
-    assert!(line(&cut, "logger-3", 1).contains("not heard of yet"), "a cut host is heard: {cut}");
+    assert!(line(&cut, "logger-3", 1).contains("no report yet"), "a cut host is heard: {cut}");
     assert!(line(&cut, "logger-1", 1).contains("synced"), "{cut}");
     lab.must(&["heal"]);
     let settled = lab.settled();

@@ -67,7 +67,7 @@ fn deposits_are_executed_once_and_amounts_keep_18_decimals() {
         (&["deposit", "bob", "1", "AMZN"], "only trading accounts have shares"),
         (&["deposit", "2", "1", "AMZN", "--id", "shares"], "--id is for money only"),
         (&["move-account", "bob", "paris"], "move account: the named account by \"to-paris\""),
-        (&["ledger-rights", "99", "--credit"], "the exchange refuses it"),
+        (&["ledger-rights", "99", "--credit"], "the exchange rejects it"),
     ] {
         let refused = run(words).unwrap_err();
         assert!(refused.contains(expected), "{refused}");

@@ -85,7 +85,7 @@ fn operators_with_permission_move_money_halt_trading_and_drain_nodes_and_the_log
     let output = anna.succeeds(&config, &["deposit", "1", "1250.50", "USD"]);
     assert!(output.contains("by \"anna\": \"a test\"") && output.contains("money moved"), "{output}");
     let refused = anna.fails(&config, &["deposit", "99", "1", "USD"]);
-    assert!(refused.contains("the exchange refuses it"), "{refused}");
+    assert!(refused.contains("the exchange rejects it"), "{refused}");
     let refused = ben.fails(&config, &["deposit", "1", "1", "USD"]);
     assert!(refused.contains("\"ben\" may not do that") && refused.contains("\"money\""), "{refused}");
     let refused = ben.fails(&config, &["ledger-rights", "1", "--credit"]);
@@ -105,7 +105,7 @@ fn operators_with_permission_move_money_halt_trading_and_drain_nodes_and_the_log
     .unwrap();
     let status = lockstep(&["status", "--once", "--config", stranger.to_str().unwrap()]);
     assert_eq!(
-        text(&status.stdout).matches("not heard of").count(),
+        text(&status.stdout).matches("no report yet").count(),
         running.cluster.configuration().nodes.len(),
         "{status:?}"
     );

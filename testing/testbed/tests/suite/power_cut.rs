@@ -102,7 +102,7 @@ fn a_power_cut_loses_nothing_with_synced_and_only_what_the_operator_accepts_with
     assert_eq!((synced.lost(), synced.verdict.losses.len()), (0, 0), "{output}");
     assert_eq!(written.verdict.losses.len(), 1, "{output}");
     assert!(
-        output.contains("Nothing was changed. To go on") && output.contains("The loss is accepted"),
+        output.contains("Nothing was changed. To continue") && output.contains("The loss is accepted"),
         "{output}"
     );
 }

@@ -136,7 +136,7 @@ fn another_site_has_an_equal_copy_of_the_log_in_spite_of_killed_processes_and_co
     let site = Configuration::load(&path).unwrap();
     let adopted = site.data_of(site.node("logger-1").unwrap());
     assert!(!adopted.exists());
-    assert!(take_over(&["--accept-loss"]).contains("logger-1 goes on with it"));
+    assert!(take_over(&["--accept-loss"]).contains("logger-1 continues with it"));
 
     let mut cluster = LocalCluster::start(site.clone(), binaries()).unwrap();
     cluster.wait_until_ready(&Shutdown::default()).unwrap();

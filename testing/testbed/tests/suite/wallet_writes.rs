@@ -1,5 +1,5 @@
 //! Requests that change the ledger over HTTP: their answers, groups, reversals and limits, at two web nodes and after their ids were
-//! forgotten. The recipes of `docs/LEDGER.md` are run as they stand there.
+//! forgotten. The recipes of `docs/guides/ledger-recipes.md` are run as they stand there.
 
 use crate::manual::Page;
 use crate::support;
@@ -175,7 +175,7 @@ fn the_recipes_of_the_manual_work_as_they_stand() {
     let venue = Venue::start();
     venue.allow_credit();
     let (mut expected, mut refusals) = (BTreeMap::new(), 0);
-    let blocks = Page::read("docs/LEDGER.md").blocks;
+    let blocks = Page::read("docs/guides/ledger-recipes.md").blocks;
     let blocks: Vec<_> = blocks.iter().filter(|block| block.language == "http").collect();
     for step in blocks.iter().flat_map(|block| block.text.trim().split("\n\n")) {
         let (request, result) = step.strip_prefix("POST ").and_then(|it| it.split_once("\n=> ")).expect(step);

@@ -1,4 +1,4 @@
-//! API keys, and sessions that act for others (docs/BINARY.md, "Acting for others").
+//! API keys, and sessions that act for others (docs/reference/binary-protocol.md, "Acting for others").
 
 use super::{Books, Op, chain, hold, open, pay, status};
 use exchange::{Exchange, StateMachine};

@@ -122,7 +122,7 @@ fn requests() -> Vec<(&'static str, Value)> {
         ])),
         ("NewPaymentOrder", request(&["payment_order_id", "seller_account", "amount", "currency"], [
             ("payment_order_id", named("Id"), ""),
-            ("seller_account", named("AccountName"), "The account that receives the money."),
+            ("seller_account", named("AccountName"), "The credit account."),
             ("amount", named("PayableAmount"), ""),
             ("currency", named("Currency"), ""),
             ("name", nullable(name), "The item's name on the provider's page. Default: the order's id."),

@@ -37,8 +37,8 @@ function listing(codes: string[]): Field[] {
     optional('referencePrice', 'Reference price', 'Applies until the first trade.'),
     optional('collar', 'Collar', 'Orders priced further from the reference price are rejected.'),
     optional('corridor', 'Corridor, %', 'A larger move starts an auction of two minutes.'),
-    optional('priceDecimals', 'Price decimals', 'Leaves room for a finer tick later.', 'integer'),
-    optional('quantityDecimals', 'Quantity decimals', 'Leaves room for a finer lot later.', 'integer'),
+    optional('priceDecimals', 'Price decimals', 'Allows a finer tick later.', 'integer'),
+    optional('quantityDecimals', 'Quantity decimals', 'Allows a finer lot later.', 'integer'),
     { name: 'phase', label: 'First phase', options: [['', 'as the calendar says'], ...PHASES], isOptional: true },
   ];
 }

@@ -50,6 +50,6 @@ function limitRow({ name, used, limit }: Overview['limits'][number]) {
 }
 
 export function overview({ cluster, limits }: Overview, phases: Phases) {
-  const limitTable = table(['Limit', '>Used', '>Capacity', '>Full', ''], limits.map(limitRow), 'No hot engine has reported its limits.');
+  const limitTable = table(['Limit', '>Used', '>Capacity', '>Usage', ''], limits.map(limitRow), 'No hot engine has reported its limits.');
   return [make('div', { class: 'halves' }, panel('Cluster', [], ...(cluster ? nodes(cluster, phases) : [])), panel('Limits of the exchange', [], limitTable))];
 }

@@ -59,7 +59,7 @@ pub(crate) struct WalletBalance {
     pub(crate) currency: String,
     /// What can be spent.
     pub(crate) available: String,
-    /// What is withheld for open orders and holds.
+    /// What is reserved for open orders and holds.
     pub(crate) withheld: String,
     /// All that it has paid; holds count once they are posted. Absent for an account that trades, and while the web node lacks the
     /// history to compute it.
@@ -92,7 +92,7 @@ pub(crate) struct WalletAccount {
     pub(crate) status: StatusName,
     /// Whether transfers may take it below zero, at present.
     pub(crate) overdraft: bool,
-    /// The cluster where it is now, if it has moved. What is withheld here is on its way there.
+    /// The cluster where it is now, if it has moved. What is reserved here is in flight to it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) moved_to: Option<String>,
     /// Its money, by currency. There is no entry for a currency that it never had.
@@ -195,15 +195,15 @@ pub(crate) enum PostingType {
     Withdrawal,
     /// Money was transferred.
     Transfer,
-    /// Money was withheld for a transfer.
+    /// Money was reserved for a transfer.
     Hold,
-    /// Withheld money was transferred.
+    /// Reserved money was transferred.
     Post,
-    /// Withheld money was released on request.
+    /// Reserved money was released on request.
     Void,
-    /// Withheld money was released since the hold's time was over.
+    /// Reserved money was released since the hold's time was over.
     Expire,
-    /// Money was withheld for an account of another cluster.
+    /// Money was reserved for an account of another cluster.
     Send,
     /// Paid or received in a trade.
     Trade,
@@ -277,11 +277,11 @@ pub(crate) struct PostingView {
     pub(crate) kind: PostingType,
     /// Which money.
     pub(crate) currency: String,
-    /// What the account has received; below zero: what it has paid, or what was withheld.
+    /// What the account has received; below zero: what it has paid, or what was reserved.
     pub(crate) amount: String,
     /// What can be spent afterwards.
     pub(crate) available: String,
-    /// What is withheld afterwards.
+    /// What is reserved afterwards.
     pub(crate) withheld: String,
     /// The account on the other side, if there is one. Of type `send`: the one in the other cluster.
     pub(crate) other_account: Option<String>,
@@ -407,21 +407,21 @@ pub(crate) struct Postings {
 pub(crate) enum TransferStatus {
     /// The money was transferred.
     Done,
-    /// The money is withheld.
+    /// The money is reserved.
     Held,
-    /// It was withheld, and then transferred, as far as `posted` says.
+    /// It was reserved, and then transferred, as far as `posted` says.
     Posted,
-    /// It was withheld, and released on request.
+    /// It was reserved, and released on request.
     Voided,
-    /// It was withheld, and released since its time was over.
+    /// It was reserved, and released since its time was over.
     Expired,
-    /// The request was refused for good, for the reason in `detail`.
+    /// The request was rejected for good, for the reason in `detail`.
     Refused,
-    /// The money is on its way to another cluster.
+    /// The money is in flight to another cluster.
     Pending,
     /// It has arrived there.
     Success,
-    /// The other cluster has refused it, for the reason in `detail`, and it was released.
+    /// The other cluster has rejected it, for the reason in `detail`, and it was released.
     Failed,
 }
 
@@ -464,7 +464,7 @@ pub(crate) struct TransferView {
     pub(crate) code: Option<u16>,
     /// The caller's own bytes.
     pub(crate) reference: Option<String>,
-    /// Why it was refused, here or by the other cluster, for programs.
+    /// Why it was rejected, here or by the other cluster, for programs.
     pub(crate) refusal: Option<Code>,
     /// The same for people.
     pub(crate) detail: Option<String>,

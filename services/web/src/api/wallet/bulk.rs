@@ -23,17 +23,17 @@ use utoipa::ToSchema;
 
 /// The address.
 pub(in crate::api) const PATH: &str = "/v1/wallet/bulk";
-/// The requests of a bulk.
+/// The requests of a batch.
 const REQUESTS: RangeInclusive<usize> = 1..=1_000;
 
-/// The answers to a bulk, in the order of its requests.
+/// The answers to a batch, in the order of its requests.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct BulkResults {
     /// One for each request.
     results: Vec<BulkResult>,
 }
 
-/// The answer to one request of a bulk.
+/// The answer to one request of a batch.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct BulkResult {
     /// The HTTP status that the request alone would have had.

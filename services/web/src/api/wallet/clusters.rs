@@ -1,4 +1,4 @@
-//! Transfers between clusters that are not linked: what coordinators read and request. `docs/SITES.md` has the protocol.
+//! Transfers between clusters that are not linked: what coordinators read and request. `docs/guides/several-clusters.md` has the protocol.
 
 use super::answers::{TransferView, amount_of, code, is_owned};
 use super::executed::Executed;
@@ -26,7 +26,7 @@ use wire::event::RejectReason;
 use wire::terms::HoldAction;
 use wire::{ClOrdId, Money, Outbound};
 
-/// Money that is on its way to another cluster.
+/// Money that is in flight to another cluster.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct SentTransfer {
     /// The id under which the other cluster credits the money, and this one posts it.
@@ -50,7 +50,7 @@ pub(crate) struct SentTransfer {
 }
 
 impl SentTransfer {
-    /// `None` if the account that receives the money here stands for no cluster.
+    /// `None` if the credit account here stands for no cluster.
     fn of(state: &ExchangeState, sent: &OpenTransfer) -> Option<Self> {
         Some(Self {
             credit_id: sent.credit_id.to_string(),
@@ -66,7 +66,7 @@ impl SentTransfer {
     }
 }
 
-/// Money on its way to other clusters.
+/// Money in flight to other clusters.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct SentTransfers {
     /// The name of this cluster.
@@ -75,11 +75,11 @@ pub(crate) struct SentTransfers {
     sent: Vec<SentTransfer>,
 }
 
-/// Lists the money on its way to other clusters through accounts of this key's owner.
+/// Lists the money in flight to other clusters through accounts of this key's owner.
 #[utoipa::path(
     get, path = "/v1/wallet/sent", tag = "clusters", operation_id = "listSentMoney",
     params(
-        ("after" = Option<String>, Query, description = "only what was sent behind this position of the log", pattern = "^[0-9]{1,19}$"),
+        ("after" = Option<String>, Query, description = "only what was sent after this position of the log", pattern = "^[0-9]{1,19}$"),
         ("limit" = Option<u64>, Query, description = "how many at the most", minimum = 1, maximum = 1000),
     ),
     responses(
@@ -107,11 +107,11 @@ pub(in crate::api) async fn sent(
     Ok(json(&SentTransfers { cluster: state.wallet.sent.cluster().to_owned(), sent }))
 }
 
-/// Why the other cluster has refused the money.
+/// Why the other cluster has rejected the money.
 #[derive(Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct VoidSent {
-    /// The `refusal` or `code` of its answer. The sender is told.
+    /// The `refusal` or `code` of its answer. It is reported to the sender.
     refusal: Option<Code>,
 }
 
@@ -124,8 +124,8 @@ pub(crate) struct VoidSent {
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
-        (status = 409, description = "no money with this id is on its way", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "refused by the rules", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "no money with this id is in flight", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "rejected by the rules", body = Problem, content_type = "application/problem+json"),
         (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
         (status = 504, description = "not known in time: ask again", body = Problem, content_type = "application/problem+json"),
@@ -142,7 +142,7 @@ pub(in crate::api) async fn post_sent(
     resolve(&app, trader, &id, HoldAction::Post, None).await
 }
 
-/// Releases money that another cluster has refused.
+/// Releases money that another cluster has rejected.
 #[utoipa::path(
     post, path = "/v1/wallet/sent/{credit_id}/void", tag = "clusters", operation_id = "voidSentMoney", request_body = Option<VoidSent>,
     params(("credit_id" = String, Path, description = "of `GET /v1/wallet/sent`")),
@@ -152,9 +152,9 @@ pub(in crate::api) async fn post_sent(
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
         (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
-        (status = 409, description = "no money with this id is on its way", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "no money with this id is in flight", body = Problem, content_type = "application/problem+json"),
         (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "refused by the rules", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "rejected by the rules", body = Problem, content_type = "application/problem+json"),
         (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
         (status = 504, description = "not known in time: ask again", body = Problem, content_type = "application/problem+json"),
@@ -244,7 +244,7 @@ pub(super) fn resolved(executed: Result<LedgerReport, Problem>) -> Result<Ledger
         (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
         (status = 404, description = "the id was used for a request that is no transfer", body = Problem, content_type = "application/problem+json"),
         (status = 409, description = "a request with this id is in progress", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "refused by the rules", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "rejected by the rules", body = Problem, content_type = "application/problem+json"),
         (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "the exchange cannot be reached, or this node is catching up with it", body = Problem, content_type = "application/problem+json"),
         (status = 504, description = "not known in time: ask again", body = Problem, content_type = "application/problem+json"),
@@ -268,7 +268,7 @@ pub(in crate::api) async fn cancel(
     Ok(json(&known.view(&app)?))
 }
 
-/// Uses an id up, unless it is used. No hold is named like the request that ends it, so this one is always refused, for good. The
+/// Uses an id up, unless it is used. No hold is named like the request that ends it, so this one is always rejected, for good. The
 /// participant may be stopped, and needs no account for it.
 async fn use_up(app: &App, trader: Trader, id: ClOrdId) -> Result<(), Problem> {
     let void = Resolve { id, hold: id, amount: Money(0), action: HoldAction::Void, reserved: [0; 7] };

@@ -12,7 +12,7 @@ use wire::Money;
 /// A request that was executed, now or before.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Executed {
-    /// `success`; for another cluster also `pending`, and `failed` if it has refused the money. A refusal here has another HTTP
+    /// `success`; for another cluster also `pending`, and `failed` if it has rejected the money. A rejection here has another HTTP
     /// status, and a `code`.
     #[serde(rename = "Status")]
     pub(crate) status: &'static str,
@@ -26,7 +26,7 @@ pub(crate) struct Executed {
     pub(crate) seq: u64,
     /// It was executed before, and not again.
     pub(crate) repeated: bool,
-    /// What was moved or withheld. Of legs: the sum that was received.
+    /// What was moved or reserved. Of legs: the sum that was received.
     #[serde(skip_serializing_if = "Option::is_none")]
     amount: Option<String>,
     /// The currency of `amount` and `balances`.
@@ -44,7 +44,7 @@ pub(crate) struct ResultingBalance {
     account: String,
     /// What can be spent.
     available: String,
-    /// What is withheld. Absent for the `to_account` of a transfer or post, where it does not change.
+    /// What is reserved. Absent for the `to_account` of a transfer or post, where it does not change.
     #[serde(skip_serializing_if = "Option::is_none")]
     withheld: Option<String>,
 }

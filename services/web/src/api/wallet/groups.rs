@@ -43,7 +43,7 @@ pub(in crate::api) async fn execute(
 
 /// A list of requests has no id as a whole.
 pub(super) fn refuse_key(headers: &HeaderMap) -> Result<(), Problem> {
-    let detail = "the requests of a bulk or group have ids of their own: transaction_id";
+    let detail = "the requests of a batch or group have ids of their own: transaction_id";
     match IdempotencyKey::of_header(headers)? {
         Some(_) => Err(Problem::rule(IDEMPOTENCY_KEY, Code::UnknownField, detail)),
         None => Ok(()),

@@ -30,7 +30,7 @@ use wire::terms::Overdraft;
 use wire::{AccountId, AccountName, ClOrdId, CurrencyCode, CurrencyId, Money, Outbound, ParticipantId};
 use zerocopy::TryFromBytes;
 
-/// Its body may be as long as that of a bulk.
+/// Its body may be as long as that of a batch.
 pub(in crate::api) const STEPS_PATH: &str = "/v1/wallet/links/steps";
 
 /// The state as the owner of a key sees it.

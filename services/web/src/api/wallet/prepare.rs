@@ -72,7 +72,7 @@ fn end_hold(
         let currency = currency.ok_or_else(|| problems::of(RejectReason::UnknownCurrency))?;
         amount = requests::amount(text, currency, false)?;
         if amount > whole {
-            return Err(Problem::rule("amount", Code::InvalidField, "amount is above what is withheld"));
+            return Err(Problem::rule("amount", Code::InvalidField, "amount is above what is reserved"));
         }
     }
     Ok(OwnedOperation::new(&batch::Resolve { id, hold, amount, action, reserved: [0; 7] }))

@@ -19,11 +19,9 @@ pub(super) fn of(reason: RejectReason) -> Problem {
         R::AccountNotPermitted => Problem::new(
             StatusCode::FORBIDDEN,
             Code::NotPermitted,
-            "the account that pays does not belong to this key's owner",
+            "the debit account does not belong to this key's owner",
         ),
-        R::InsufficientFunds => {
-            refused(Code::InsufficientFunds, "the account that pays has not enough money")
-        }
+        R::InsufficientFunds => refused(Code::InsufficientFunds, "the debit account has insufficient funds"),
         R::AccountStatus => {
             refused(Code::AccountStatus, "an account is frozen or closed, or may only receive")
         }
@@ -70,7 +68,7 @@ pub(super) fn with_detail(reason: RejectReason, detail: Option<RefusalDetail>) -
     use {RefusalDetail as D, StatusCode as S};
     let (status, code, text) = match detail {
         Some(D::LinkedFailed) => {
-            let text = format!("another operation of its group was refused: {}", of(reason).detail);
+            let text = format!("another operation of its group was rejected: {}", of(reason).detail);
             return Problem::new(S::UNPROCESSABLE_ENTITY, Code::GroupFailed, text);
         }
         Some(D::InvalidChain) => (
@@ -81,7 +79,7 @@ pub(super) fn with_detail(reason: RejectReason, detail: Option<RefusalDetail>) -
         Some(D::UpperBound) => (
             S::UNPROCESSABLE_ENTITY,
             Code::MaxBalanceExceeded,
-            "the account that receives would exceed its max_balance: send less, or have the limit raised",
+            "the credit account would exceed its max_balance: send less, or have the limit raised",
         ),
         Some(D::NoCreditRight) => (
             S::FORBIDDEN,
@@ -96,7 +94,7 @@ pub(super) fn with_detail(reason: RejectReason, detail: Option<RefusalDetail>) -
         Some(D::TransitAccount) => (
             S::FORBIDDEN,
             Code::TransitAccount,
-            "the account that receives stands for another cluster: send money there with to_cluster",
+            "the credit account stands for another cluster: send money there with to_cluster",
         ),
         Some(D::ReservedName) => (
             S::CONFLICT,
@@ -245,7 +243,7 @@ pub(super) fn cancelled() -> Problem {
 
 /// No money with this id is on its way to another cluster.
 pub(super) fn not_on_its_way() -> Problem {
-    let detail = "no money with this credit_id is on its way through an account of this key's owner: it was posted or voided, or never sent";
+    let detail = "no money with this credit_id is in flight through an account of this key's owner: it was posted or voided, or never sent";
     Problem::new(StatusCode::CONFLICT, Code::HoldFinished, detail)
 }
 

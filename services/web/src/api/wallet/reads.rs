@@ -252,7 +252,7 @@ pub(in crate::api) async fn history(
 #[utoipa::path(
     get, path = "/v1/wallet/postings", tag = "wallet", operation_id = "listWalletPostings",
     params(
-        ("after" = Option<String>, Query, description = "only those behind this position of the log", pattern = "^[0-9]{1,19}$"),
+        ("after" = Option<String>, Query, description = "only those after this position of the log", pattern = "^[0-9]{1,19}$"),
         ("startTime" = Option<Time>, Query, description = "none before this time"),
         ("endTime" = Option<Time>, Query, description = "none at this time or later"),
         ("account" = Option<String>, Query, description = "only those of this account"),

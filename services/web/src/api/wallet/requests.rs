@@ -282,10 +282,12 @@ fn money(name: &'static str, text: &str, currency: Currency, is_signed: bool) ->
     parsed.map(Money).map_err(|error| match error {
         DecimalError::TooManyDecimals => {
             let detail =
-                format!("{name} has more than the {decimals} digits behind the point that {code} has");
+                format!("{name} has more than the {decimals} digits after the decimal point that {code} has");
             Problem::rule(name, Code::TooManyDecimals, detail)
         }
-        DecimalError::Junk => Problem::field(name, format!("{name} must be a decimal text, as in \"12.50\"")),
+        DecimalError::Junk => {
+            Problem::field(name, format!("{name} must be a decimal string, as in \"12.50\""))
+        }
         DecimalError::Overflow => Problem::rule(name, Code::InvalidField, format!("{name} is too large")),
     })
 }

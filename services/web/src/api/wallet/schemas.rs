@@ -25,10 +25,10 @@ pub(crate) struct NewAccount {
 #[derive(Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct BalanceTransfer {
-    /// The account that pays. It belongs to the key's owner.
+    /// The debit account. It belongs to the key's owner.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$", example = "alice")]
     from_account: String,
-    /// The account that receives.
+    /// The credit account.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$", example = "bob")]
     to_account: String,
     /// The cluster that has it, if that is another one.
@@ -58,14 +58,14 @@ pub(crate) struct BalanceTransfer {
     value_date: Option<u64>,
 }
 
-/// Money to withhold for a transfer.
+/// Money to reserve for a transfer.
 #[derive(Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct NewHold {
-    /// The account that pays. It belongs to the key's owner.
+    /// The debit account. It belongs to the key's owner.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$", example = "alice")]
     from_account: String,
-    /// The account that receives.
+    /// The credit account.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$", example = "bob")]
     to_account: String,
     /// How much, above zero.
@@ -77,7 +77,7 @@ pub(crate) struct NewHold {
     /// The client's name for the request. It is executed once.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
     transaction_id: String,
-    /// Withhold what is available, if that is less.
+    /// Reserve what is available, if that is less.
     up_to_available: Option<bool>,
     /// A number for the client's own use.
     #[schema(maximum = 65535)]
@@ -326,11 +326,11 @@ pub(crate) struct GroupOperation {
     transfer: Option<BalanceTransfer>,
     /// Transfer money between several accounts at once.
     legs: Option<LegsTransfer>,
-    /// Withhold money for a transfer.
+    /// Reserve money for a transfer.
     hold: Option<NewHold>,
-    /// Transfer withheld money, or a part of it.
+    /// Transfer reserved money, or a part of it.
     post: Option<PostOf>,
-    /// Release withheld money.
+    /// Release reserved money.
     void: Option<VoidOf>,
     /// Reverse a transfer.
     reverse: Option<ReversalOf>,
@@ -361,11 +361,11 @@ pub(crate) struct BulkRequest {
     transfer: Option<BalanceTransfer>,
     /// Transfer money between several accounts at once.
     legs: Option<LegsTransfer>,
-    /// Withhold money for a transfer.
+    /// Reserve money for a transfer.
     hold: Option<NewHold>,
-    /// Transfer withheld money, or a part of it.
+    /// Transfer reserved money, or a part of it.
     post: Option<PostOf>,
-    /// Release withheld money.
+    /// Release reserved money.
     void: Option<VoidOf>,
     /// Reverse a transfer.
     reverse: Option<ReversalOf>,
@@ -397,11 +397,11 @@ impl IntoResponses for WriteErrors {
         let errors = [
             (400, "malformed"),
             (401, "without a valid key"),
-            (403, "an account that pays or is changed is not this key's, or the key may not do it"),
+            (403, "a debit account, or one that is changed, is not this key's, or the key may not do it"),
             (408, "the body did not arrive in time"),
             (409, "a request with this id is in progress, or the state does not allow it"),
             (413, "the body is too long"),
-            (422, "refused by the rules, or the id was used for another request"),
+            (422, "rejected by the rules, or the id was used for another request"),
             (429, "too much at once: see Retry-After"),
             (
                 503,

@@ -85,7 +85,7 @@ pub(in crate::api) async fn open(
         ("Idempotency-Key" = Option<String>, Header, description = "the id of the request, if `transaction_id` is left out", pattern = "^[!-~]{1,128}$"),
     ),
     responses(
-        (status = 200, description = "it was executed, now or before; or the other cluster has refused it (`failed`)", body = Executed),
+        (status = 200, description = "it was executed, now or before; or the other cluster has rejected it (`failed`)", body = Executed),
         (status = 202, description = "the money is in flight to the other cluster (`pending`)", body = Executed),
         WriteErrors,
     ),
@@ -121,7 +121,7 @@ pub(in crate::api) async fn transfer_legs(
     execute(&app, trader, Kind::Legs, &headers, Fields::of_body(&body)?).await
 }
 
-/// Withholds money for a transfer.
+/// Reserves money for a transfer.
 #[utoipa::path(
     post, path = "/v1/wallet/holds", tag = "wallet", operation_id = "holdBalance", request_body = schemas::NewHold,
     params(
@@ -142,7 +142,7 @@ pub(in crate::api) async fn hold(
     execute(&app, trader, Kind::Hold, &headers, Fields::of_body(&body)?).await
 }
 
-/// Transfers withheld money, or a part of it.
+/// Transfers reserved money, or a part of it.
 #[utoipa::path(
     post, path = "/v1/wallet/holds/{transaction_id}/post", tag = "wallet", operation_id = "postHold", request_body = Option<schemas::PostHold>,
     params(
@@ -167,7 +167,7 @@ pub(in crate::api) async fn post_hold(
     end_hold(&app, trader, Kind::Post, &headers, hold, &body).await
 }
 
-/// Releases withheld money.
+/// Releases reserved money.
 #[utoipa::path(
     post, path = "/v1/wallet/holds/{transaction_id}/void", tag = "wallet", operation_id = "voidHold", request_body = Option<schemas::VoidHold>,
     params(

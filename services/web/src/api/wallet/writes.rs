@@ -99,7 +99,7 @@ pub(super) async fn execute_in_order(
 }
 
 fn not_sent() -> Problem {
-    let detail = "the requests before it in the bulk have taken too long; this one was not sent";
+    let detail = "the requests before it in the batch have taken too long; this one was not sent";
     Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail)
 }
 

@@ -97,7 +97,6 @@ impl MessageFilter {
 
     fn receiver(&self) -> Result<CopyBroadcastReceiver, AeronError> {
         let receiver = BroadcastReceiver::new(AtomicBuffer::from_aligned(&self.buffer))?;
-        #[expect(clippy::arc_with_non_send_sync, reason = "the library asks for this type")]
         Ok(CopyBroadcastReceiver::new(Arc::new(Mutex::new(receiver))))
     }
 
@@ -228,7 +227,7 @@ impl Client {
         loop {
             if self.run_conductor() != ClientState::Connected {
                 return Err(format!(
-                    "the media driver has ended, or gives this client up, while {channel} is opened"
+                    "the media driver has exited, or gives this client up, while {channel} is opened"
                 ));
             }
             let found = find(&mut lock(&self.conductor));

@@ -45,7 +45,7 @@ impl MediaDriver {
         found.ok_or_else(|| {
             format!(
                 "there is no media driver on this machine: put Aeron's `{PROGRAM}` on the PATH, or name a program in \
-                 {VARIABLE} that starts one with the settings of its environment (docs/NETWORK.md)"
+                 {VARIABLE} that starts one with the settings of its environment (docs/reference/network.md)"
             )
         })
     }
@@ -69,7 +69,7 @@ impl MediaDriver {
             .spawn()?;
         let mut driver = Self { process, directory };
         for _ in 0..START_CHECKS {
-            if driver.directory.join("cnc.dat").exists() {
+            if driver.directory.join("cnc.dat").metadata().is_ok_and(|file| file.len() > 0) {
                 return Ok(driver);
             }
             if let Some(status) = driver.process.try_wait()? {

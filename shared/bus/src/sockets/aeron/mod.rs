@@ -67,7 +67,7 @@ fn driver_gone(options: &AeronOptions) -> io::Error {
     io::Error::new(
         io::ErrorKind::NotConnected,
         format!(
-            "the media driver in {} has ended: start it, and then this node again",
+            "the media driver in {} has exited: start it, and then this node again",
             options.directory.display()
         ),
     )
@@ -260,8 +260,9 @@ impl AeronSubscriber {
             }
             None => (multicast_channel(group, socket), None),
         };
+        // Not `rejoin=false`: after a silence the driver would ignore a publication for as long as its host has any subscriber.
         let channel = format!(
-            "{way}|tether=false|rejoin=false|untethered-window-limit-timeout={DROP_SUBSCRIBER_AFTER}|untethered-linger-timeout={KEEP_POSITION_FOR}"
+            "{way}|tether=false|untethered-window-limit-timeout={DROP_SUBSCRIBER_AFTER}|untethered-linger-timeout={KEEP_POSITION_FOR}"
         );
         let mut client = Client::connect(options).map_err(aeron_error(group))?;
         let subscription = client.subscribe(&channel).map_err(aeron_error(group))?;

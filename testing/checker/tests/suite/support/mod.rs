@@ -1,4 +1,4 @@
-//! A small run into which defects can be planted, written as `docs/LOG.md` and `docs/WIRE.md` specify.
+//! A small run into which defects can be planted, written as `docs/internals/log.md` and `docs/internals/wire.md` specify.
 //!
 //! The frames are the input. A simplified engine produces their events, and simplified clients record their
 //! reports. Sell orders rest; a buy order takes the first of them completely.
@@ -439,7 +439,7 @@ pub(crate) fn broken(verdict: &Verdict) -> Vec<Promise> {
     Promise::ALL.into_iter().filter(|promise| verdict.count(*promise) > 0).collect()
 }
 
-/// Writes segments of 4096 bytes, as `docs/LOG.md` specifies, and returns their paths.
+/// Writes segments of 4096 bytes, as `docs/internals/log.md` specifies, and returns their paths.
 pub(crate) fn write_journal(directory: &Path, stream: u8, messages: &[Message]) -> Vec<PathBuf> {
     std::fs::create_dir_all(directory).unwrap();
     let mut paths = Vec::new();

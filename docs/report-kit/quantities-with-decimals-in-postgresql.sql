@@ -1,0 +1,2 @@
+DROP VIEW trades_as_they_stand;
+ALTER TABLE trades ALTER quantity TYPE NUMERIC;

@@ -1,0 +1,21 @@
+WITH held AS (
+    SELECT *, precise(available, exact, 'available') + precise(withheld, exact, 'withheld') AS total
+    FROM balances WHERE day = getvariable('day')
+),
+known AS (
+    SELECT * FROM trade_rows WHERE log_sequence <= (SELECT max(log_sequence) FROM held)
+    QUALIFY row_number() OVER (PARTITION BY trade ORDER BY log_event DESC) = 1
+),
+moved AS (
+    SELECT account, currency, precise(amount, exact, 'amount') AS money FROM transfers
+    WHERE currency IS NOT NULL AND log_sequence <= (SELECT max(log_sequence) FROM held)
+    UNION ALL SELECT buyer_account, currency, -precise(value, exact, 'value') - precise(buyer_fee, exact, 'buyer_fee')
+    FROM known WHERE currency IS NOT NULL AND what <> 'bust'
+    UNION ALL SELECT seller_account, currency, precise(value, exact, 'value') - precise(seller_fee, exact, 'seller_fee')
+    FROM known WHERE currency IS NOT NULL AND what <> 'bust'
+),
+told AS (SELECT account, currency, sum(money) AS money FROM moved GROUP BY ALL)
+SELECT account, currency, coalesce(total, 0) AS engine, coalesce(money, 0) AS reports
+FROM held FULL JOIN told USING (account, currency)
+WHERE coalesce(total, 0) <> coalesce(money, 0)
+ORDER BY ALL;

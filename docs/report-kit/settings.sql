@@ -1,0 +1,3 @@
+SET VARIABLE day = DATE '2026-12-19';
+SET VARIABLE symbol = 'BTC-USD';
+SET VARIABLE participant = 1;

@@ -1,0 +1,133 @@
+"""The HTTP APIs, rendered from the OpenAPI documents that the running services publish."""
+
+import contextlib
+import json
+import os
+import re
+import socket
+import subprocess
+import tempfile
+import time
+import urllib.request
+from pathlib import Path
+
+from pages import table
+
+START_SECONDS = 120
+SECRETS = 'provider_key = "none"\nwebhook_secrets = ["none"]\nwallet_token = "none"\ncallers = { shop = "0123456789abcdef0123456789abcdef" }\n'
+
+
+def free_address():
+    with socket.create_server(("127.0.0.1", 0)) as probe:
+        return f"127.0.0.1:{probe.getsockname()[1]}"
+
+
+def download(url, process):
+    request = urllib.request.Request(url, headers={"Authorization": "Bearer reference"})
+    deadline = time.monotonic() + START_SECONDS
+    while process.poll() is None and time.monotonic() < deadline:
+        with contextlib.suppress(OSError):
+            return json.load(urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=10))
+        time.sleep(0.1)
+    raise SystemExit(f"{url} does not answer")
+
+
+def fetch(lockstep):
+    """The documents of a web node, its administration and the payment service."""
+    with tempfile.TemporaryDirectory() as name, contextlib.ExitStack() as running:
+        folder = Path(name)
+
+        def start(*arguments):
+            process = running.enter_context(subprocess.Popen([lockstep, *arguments], cwd=folder, env={"LOCKSTEP_LOG": "error"}))
+            running.callback(process.kill)
+            return process
+
+        subprocess.run([lockstep, "init"], cwd=folder, env={}, check=True, capture_output=True)
+        # The usual ports are left to clusters that start at the same time.
+        text = re.sub(r"127\.0\.0\.1:\d+", lambda _: free_address(), (folder / "cluster.toml").read_text())
+        (folder / "cluster.toml").write_text(text)
+        api, admin = (re.search(rf'^{key} = "(.*?)"', text, re.M)[1] for key in ["api", "admin"])
+        shop, nowhere = free_address(), f"http://{free_address()}"
+        (folder / "payments.toml").write_text(
+            f'listen = "{shop}"\nurl = "http://{shop}"\ndatabase = "payments.db"\nsecrets = "secrets.toml"\n'
+            f'provider = {{ name = "sandbox", url = "{nowhere}" }}\nwallet = {{ url = "{nowhere}" }}\n'
+        )
+        (folder / "secrets.toml").write_text(SECRETS)
+        os.chmod(folder / "secrets.toml", 0o600)
+        cluster, payments = start("node", "--node", "host-1"), start("payments", "serve")
+        documents = [(f"{api}/v1", cluster), (f"{admin}/admin/v1", cluster), (f"{shop}/v1", payments)]
+        return [download(f"http://{base}/openapi.json", process) for base, process in documents]
+
+
+def alternatives(schema):
+    return [each for key in ["oneOf", "anyOf", "allOf"] for each in schema.get(key, []) if each.get("type") != "null"]
+
+
+def kind(schema):
+    if "$ref" in schema:
+        name = schema["$ref"].rsplit("/", 1)[1]
+        return f"[{name}](#{name.lower()})"
+    if "enum" in schema or "const" in schema:
+        return ", ".join(f"`{value}`" for value in schema.get("enum", [schema.get("const")]) if value is not None)
+    if alternatives(schema):
+        return (" and " if "allOf" in schema else " or ").join(map(kind, alternatives(schema)))
+    if "items" in schema:
+        return f"array of {kind(schema['items'])}"
+    if "properties" in schema:
+        return "{ " + ", ".join(f"`{name}`: {kind(field)}" for name, field in schema["properties"].items()) + " }"
+    names = schema.get("type", "any")
+    return names if isinstance(names, str) else " or ".join(name for name in names if name != "null")
+
+
+def described(schema):
+    return schema.get("description") or next((each["description"] for each in alternatives(schema) if "description" in each), "")
+
+
+def fields(schema):
+    required = schema.get("required", [])
+    rows = [[f"`{name}`", kind(field), "yes" if name in required else "", described(field)] for name, field in schema["properties"].items()]
+    return table(["field", "type", "required", "meaning"], rows)
+
+
+def schema_section(name, schema):
+    parts = schema.get("allOf", [schema])
+    body = "".join(fields(part) if part.get("properties") else f"{'All of ' if len(parts) > 1 else ''}{kind(part)}\n\n" for part in parts)
+    return f"### {name}\n\n{schema.get('description', '')}\n\n{body}"
+
+
+def operation_section(title, operation, resolve):
+    def content(part):
+        return ", ".join(dict.fromkeys(kind(media["schema"]) for media in part.get("content", {}).values() if "schema" in media))
+
+    text = f"### {title}\n\n{operation.get('summary', '')}\n\n{operation.get('description', '')}\n\n"
+    rows = [
+        [f"`{each['name']}`", each["in"], kind(each.get("schema", {})), "yes" if each.get("required") else "", each.get("description", "")]
+        for each in map(resolve, operation.get("parameters", []))
+    ]
+    text += table(["parameter", "in", "type", "required", "meaning"], rows) if rows else ""
+    text += f"Body: {content(resolve(operation['requestBody']))}\n\n" if "requestBody" in operation else ""
+    responses = {status: resolve(response) for status, response in operation.get("responses", {}).items()}
+    rows = [[status, content(each), each.get("description", "")] for status, each in responses.items() if status[0] in "123"]
+    errors = ", ".join(status for status in responses if status[0] in "45")
+    return text + table(["status", "body", "meaning"], rows) + (f"[Errors](errors.md): {errors}\n\n" if errors else "")
+
+
+def page(title, document, guides):
+    def resolve(part):
+        if "$ref" not in part:
+            return part
+        _, section, group, name = part["$ref"].split("/")
+        return document[section][group][name]
+
+    groups = {}
+    for path, methods in document["paths"].items():
+        for method, operation in methods.items():
+            if method != "parameters":
+                section = operation_section(f"{method.upper()} {path}", operation, resolve)
+                groups.setdefault(operation.get("tags", ["endpoints"])[0].capitalize(), []).append(section)
+    for name, methods in document.get("webhooks", {}).items():
+        groups.setdefault("Webhooks", []).append(operation_section(name, methods["post"], resolve))
+    groups["Schemas"] = [schema_section(name, schema) for name, schema in sorted(document["components"]["schemas"].items())]
+    contents = " · ".join(f"[{name}](#{name.lower().replace(' ', '-')})" for name in groups)
+    text = f"# {title}\n\n{document['info'].get('description', '')}\n\nSee also {guides}.\n\n{contents}\n\n"
+    return re.sub(r"\n{3,}", "\n\n", text + "".join(f"## {name}\n\n{''.join(sections)}" for name, sections in groups.items()))

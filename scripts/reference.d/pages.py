@@ -1,0 +1,23 @@
+"""What all generated pages are made of."""
+
+import re
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+
+
+def read(path):
+    return (ROOT / path).read_text(encoding="utf-8")
+
+
+def table(titles, rows):
+    def line(cells):
+        return "| " + " | ".join(" ".join(str(cell).split()).replace("|", "\\|") for cell in cells) + " |\n"
+
+    return line(titles) + "|---" * len(titles) + "|\n" + "".join(map(line, rows)) + "\n"
+
+
+def comment(lines):
+    """The text of Rust's doc comments, without the brackets of links to items."""
+    text = " ".join(re.findall(r"^\s*/// ?(.*)$", lines, re.M))
+    return re.sub(r"\[(`[^`]*`)\](?!\()", r"\1", text)

@@ -1,0 +1,103 @@
+//! The pages that begin with `lockstep up` are run as a reader pastes them, and must print what they show.
+//!
+//! It needs `bash`, `curl`, `jq` and `python3`; without them it is skipped.
+#![allow(clippy::print_stderr, reason = "why a test was skipped must be seen")]
+
+use crate::manual::{Page, line_shape, repository};
+use crate::support;
+use crate::support::client::wait_until;
+use crate::support::marketplace::{Process, free_address};
+use node::Clock;
+use rustix::process::{Pid, Signal, kill_process};
+use std::collections::BTreeSet;
+use std::process::Command;
+
+const PAGES: [&str; 6] = [
+    "docs/start/trade.md",
+    "docs/start/move-money.md",
+    "docs/start/take-a-payment.md",
+    "docs/guides/administration.md",
+    "docs/guides/bot.md",
+    "docs/guides/fix-client.md",
+];
+/// Any command that fails ends the test. Background jobs end with the shell.
+const PRELUDE: &str = r#"
+set -eo pipefail
+trap 'kill $(jobs -p) 2> /dev/null || true' EXIT
+curl() { command curl --silent --show-error "$@"; }
+"#;
+/// Seconds that the whole section may take. It only ends a run that hangs.
+const TIMEOUT: &str = "300";
+
+fn has_tools() -> bool {
+    for program in ["bash", "curl", "jq", "python3"] {
+        if let Err(error) = Command::new(program).arg("--version").output() {
+            eprintln!("skipped: the commands of the manual need {program}, which does not start ({error})");
+            return false;
+        }
+    }
+    true
+}
+
+/// Runs `lockstep up` in an empty folder, and the script in a second terminal there. Returns what that prints.
+fn run_beside_cluster(script: &str) -> String {
+    let directory = tempfile::tempdir().unwrap();
+    let read = |name: &str| std::fs::read_to_string(directory.path().join(name)).unwrap_or_default();
+    for folder in ["docs", "examples"] {
+        std::os::unix::fs::symlink(repository().join(folder), directory.path().join(folder)).unwrap();
+    }
+    let mut up = Command::new(support::lockstep());
+    let mut cluster = Process::start(up.arg("up").current_dir(&directory), &directory.path().join("up.log"));
+    wait_until(Clock::start(), "the cluster is up", || read("up.log").contains("lockstep load"));
+    let printed = read("up.log");
+    let variables = printed.lines().find(|line| line.trim_start().starts_with("export ")).unwrap();
+
+    let path = format!("{}:{}", support::binaries().display(), std::env::var("PATH").unwrap());
+    let mut shell = Command::new("timeout");
+    shell.args([TIMEOUT, "bash", "-c", &format!("{variables}{PRELUDE}{script}")]);
+    shell.env("PATH", path).env("PYTHONDONTWRITEBYTECODE", "1").current_dir(&directory);
+    let status = Process::start(&mut shell, &directory.path().join("shell.log")).0.wait().unwrap();
+    kill_process(Pid::from_child(&cluster.0), Signal::INT).unwrap();
+    assert!(cluster.0.wait().unwrap().success(), "{}", read("up.log"));
+    let printed = read("shell.log");
+    assert!(status.success(), "{status}\n{printed}\n{}", read("payments.log"));
+    printed
+}
+
+fn follow(name: &str) {
+    let blocks = Page::read(name).blocks;
+    let of_language = |language: &'static str| {
+        blocks.iter().filter(move |block| block.language == language).map(|block| block.text.as_str())
+    };
+    // That one is for the first terminal.
+    let script: String = of_language("sh").filter(|text| *text != "lockstep up\n").collect();
+    // Other tests run at the same time, so the ports are not the usual ones, and answers take longer.
+    let script = script
+        .replace("127.0.0.1:8095", &free_address().to_string())
+        .replace("127.0.0.1:8096", &free_address().to_string())
+        .replace("--seconds 2 ", "--seconds 8 ");
+    let printed = run_beside_cluster(&script);
+
+    // Ids and dates differ from the samples, amounts do not.
+    let shape = |line: &str| {
+        let is_amount = |word: &str| word.contains('.') && !word.contains(':');
+        let words = line
+            .split_whitespace()
+            .map(|word| if is_amount(word) { word.to_owned() } else { line_shape(word) });
+        words.collect::<Vec<_>>()
+    };
+    let real: BTreeSet<_> = printed.lines().map(shape).collect();
+    let samples: Vec<_> = of_language("text").flat_map(str::lines).collect();
+    assert!(!samples.is_empty(), "{name} shows no output");
+    for line in samples {
+        assert!(real.contains(&shape(line)), "{name}: nothing prints {line:?}:\n{printed}");
+    }
+}
+
+/// One after the other, since each `lockstep up` takes the first ports that are free.
+#[test]
+fn each_quick_start_works_from_an_empty_folder() {
+    if has_tools() {
+        PAGES.into_iter().for_each(follow);
+    }
+}

@@ -30,8 +30,15 @@ pub fn advance(
 ) -> Result<Option<(Checkout, Action)>, DatabaseError> {
     let Some(before) = checkouts::load(connection, id)? else { return Ok(None) };
     let mut checkout = before.clone();
+    let is_overtaken = matches!(&input, Some(Input::Session(report)) if before.is_overtaken(report));
     if let Some(input) = input {
         checkout.handle(now, input);
+    }
+    if is_overtaken {
+        // The worker of the later request continues, and keeps its lease.
+        checkouts::store(connection, &before, &checkout, clearing, now)?;
+        events::publish(connection, &before, &checkout, now)?;
+        return Ok(None);
     }
     replay_refunds(connection, provider, &mut checkout, now)?;
     let mut action = checkout.plan(now);

@@ -158,6 +158,17 @@ impl Checkout {
         Action::OpenSession { number, key: format!("{}/{number}", self.id), expires_at }
     }
 
+    /// Whether this answers a request for a page while a later one is in flight, as after an operator's resend. If each answer then gave
+    /// up the other's page for a new one, the buyer would never get any.
+    #[must_use]
+    pub fn is_overtaken(&self, report: &SessionReport) -> bool {
+        let is_answered =
+            |session: &Session| session.token.is_none() && Some(session.number) == report.number;
+        self.sessions.split_last().is_some_and(|(last, earlier)| {
+            last.state == SessionState::Requested && earlier.iter().any(is_answered)
+        })
+    }
+
     /// Whether this installation opened the page.
     #[must_use]
     pub fn owns(&self, report: &SessionReport) -> bool {

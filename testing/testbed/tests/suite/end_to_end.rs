@@ -96,7 +96,10 @@ fn the_demo_keeps_its_promises_with_packet_loss() {
         assert!(goals.iter().any(|line| line.contains(goal) && line.ends_with(" met")), "{goal}: {output}");
     }
     assert!(output.ends_with("\nEvery guarantee held.\n") && !output.contains("missed"), "{output}");
-    assert!(output.contains("asked again"), "nothing was repaired, so nothing was lost on the way: {output}");
+    assert!(
+        output.contains("retransmit requests"),
+        "nothing was repaired, so nothing was lost on the way: {output}"
+    );
 }
 
 #[test]

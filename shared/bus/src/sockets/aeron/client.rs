@@ -34,7 +34,7 @@ use aeron_rs::utils::memory_mapped_file::MemoryMappedFile;
 use aeron_rs::utils::misc::unix_time_ms;
 use std::ffi::CString;
 use std::fmt;
-use std::net::SocketAddrV4;
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -200,10 +200,19 @@ impl Client {
         }
     }
 
-    /// Opens a publication. Its own session keeps it apart from those of other nodes at the same driver.
-    pub(super) fn publish(&mut self, channel: &str) -> Result<Publication, String> {
+    /// Opens a publication, for multicast at this interface. It is shared with no other node at the same driver, nor with a killed one.
+    pub(super) fn publish(
+        &mut self,
+        channel: &str,
+        interface: Option<Ipv4Addr>,
+    ) -> Result<Publication, String> {
+        // A driver has one publication for each endpoint. The interface's port makes a new endpoint, though nothing is bound to it.
+        let endpoint = interface.map_or_else(String::new, |address| {
+            let any = if address.is_unspecified() { "/0" } else { "" };
+            format!("|interface={address}:{}{any}", rand::random_range(1..=u16::MAX))
+        });
         // The driver keeps the lowest numbers for itself.
-        let channel = &format!("{channel}|session-id={}", rand::random_range(1 << 16..i32::MAX));
+        let channel = &format!("{channel}{endpoint}|session-id={}", rand::random_range(1 << 16..i32::MAX));
         let id = lock(&self.conductor).add_publication(channel_name(channel)?, STREAM);
         let id = id.map_err(|error| refused(channel, &error))?;
         self.wait_for_answer(channel, |conductor| conductor.find_publication(id)).map(Publication)

@@ -48,7 +48,7 @@ const DROP_SUBSCRIBER_AFTER: &str = "50ms";
 /// notices.
 const KEEP_POSITION_FOR: &str = "5s";
 
-/// The common part of a multicast group's publication and subscription channel.
+/// The channel of a multicast group's subscription.
 fn multicast_channel(group: SocketAddrV4, options: &SocketOptions) -> String {
     let interface = match options.interface {
         Ipv4Addr::UNSPECIFIED => String::new(),
@@ -82,6 +82,8 @@ pub struct AeronPublisher {
     client: Client,
     options: AeronOptions,
     channel: String,
+    /// The interface for multicast; `None` without multicast.
+    interface: Option<Ipv4Addr>,
     /// The address for repair requests, as every message carries it.
     return_address: i64,
     reads: u32,
@@ -100,14 +102,14 @@ impl AeronPublisher {
         let frame = data_frame_header::LENGTH as usize;
         let destinations = socket.unicast.map(|unicast| unicast.members(socket, true)).transpose()?;
         let destinations = destinations.map(|members| (members, Vec::new()));
-        let way = match destinations {
-            Some(_) => "aeron:udp?control-mode=manual".to_owned(),
-            None => format!("{}|ttl={}", multicast_channel(group, socket), socket.ttl.max(1)),
+        let (way, interface) = match destinations {
+            Some(_) => ("aeron:udp?control-mode=manual".to_owned(), None),
+            None => (format!("aeron:udp?endpoint={group}|ttl={}", socket.ttl.max(1)), Some(socket.interface)),
         };
         let channel =
             format!("{way}|mtu={}|term-length={}|fc=max", max_datagram / frame * frame, options.term_length);
         let mut client = Client::connect(options).map_err(aeron_error(group))?;
-        let publication = client.publish(&channel).map_err(aeron_error(group))?;
+        let publication = client.publish(&channel, interface).map_err(aeron_error(group))?;
         let return_address = to_reserved(peers.local_addr());
         let options = options.clone();
         Ok(Self {
@@ -117,6 +119,7 @@ impl AeronPublisher {
             client,
             options,
             channel,
+            interface,
             return_address,
             reads: 0,
             destinations,
@@ -152,7 +155,7 @@ impl AeronPublisher {
             ClientState::Lost => {
                 tracing::warn!(group = %self.group, "publishing through a new client of the media driver");
                 let mut client = Client::connect(&self.options).map_err(io::Error::other)?;
-                self.publication = client.publish(&self.channel).map_err(io::Error::other)?;
+                self.publication = client.publish(&self.channel, self.interface).map_err(io::Error::other)?;
                 self.client = client;
                 let known = self.destinations.as_ref().map_or(&[][..], |(_, known)| known);
                 self.publication.redirect(&[], known).map_err(io::Error::other)

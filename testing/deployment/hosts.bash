@@ -70,7 +70,7 @@ add_host() {
     local pid=$!
     disown
     echo "$pid" > "$work/pids/$host"
-    wait_until "$host has its namespaces" grep -q '^sleep' "/proc/$pid/cmdline"
+    wait_until "$host has its namespaces" grep -qx sleep "/proc/$pid/comm"
     ip link add "port$number" type veth peer name eth0 netns "$pid"
     ip link set "port$number" master switch up
     on "$host" sh -c "ip link set lo up && ip address add 10.88.0.$number/24 dev eth0 && ip link set eth0 up"

@@ -4,14 +4,18 @@
 //! nodes, and to every process whose announcements it receives. So a console, a new host or a host with another address needs no entry
 //! in the configuration of the others.
 //!
+//! Two processes that run the same node, as when a replaced host comes back, must receive each other so that one exits. Neither has the
+//! other's address, so every process that knows both lists them as duplicates.
+//!
 //! ```text
 //! magic (4) | cluster (8) | process (8) | serial (8) | leaves (1) | nodes (1) | memberships (1)
 //! each node: its id (2)        each membership: address of the group (4), its port (2), the member's port (2)
+//! duplicates (1)               each duplicate: its address (4), its port for announcements (2)
 //! ```
 //!
 //! Numbers are big-endian. A member's address is the one that its announcement comes from.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use wire::{Nanos, NodeId};
 
@@ -26,7 +30,7 @@ pub(crate) const QUICK_INTERVAL: Nanos = Nanos::from_millis(50);
 const FORGET_AFTER: Nanos = Nanos(5 * Nanos::SECOND.0);
 /// The most other processes. Each one makes sending more expensive.
 pub(crate) const MAX_PEERS: usize = 256;
-/// The most nodes, and the most memberships, that an announcement lists.
+/// The most nodes, memberships or duplicates that an announcement lists.
 const MAX_LISTED: usize = 64;
 
 /// A group, and the port at which a process receives it.
@@ -46,6 +50,8 @@ struct Announcement {
     leaves: bool,
     nodes: Vec<NodeId>,
     memberships: Vec<Membership>,
+    /// Peers that run a node which another peer runs too.
+    duplicates: Vec<SocketAddrV4>,
 }
 
 impl Announcement {
@@ -60,15 +66,24 @@ impl Announcement {
             bytes.extend(group.ip().octets());
             bytes.extend([group.port(), *port].into_iter().flat_map(u16::to_be_bytes));
         }
+        let duplicates = &self.duplicates[..self.duplicates.len().min(MAX_LISTED)];
+        bytes.push(duplicates.len() as u8);
+        for address in duplicates {
+            bytes.extend(address.ip().octets());
+            bytes.extend(address.port().to_be_bytes());
+        }
         bytes
     }
 
-    /// Bytes after the last membership are left to later releases.
+    /// Bytes after the last duplicate are left to later releases.
     fn decode(bytes: &[u8]) -> Option<Self> {
         fn take<const N: usize>(rest: &mut &[u8]) -> Option<[u8; N]> {
             let (first, after) = rest.split_first_chunk()?;
             *rest = after;
             Some(*first)
+        }
+        fn take_address(rest: &mut &[u8]) -> Option<SocketAddrV4> {
+            Some(SocketAddrV4::new(Ipv4Addr::from(take(rest)?), u16::from_be_bytes(take(rest)?)))
         }
         let rest = &mut bytes.strip_prefix(&MAGIC)?;
         let mut number = || take(rest).map(u64::from_be_bytes);
@@ -79,12 +94,12 @@ impl Announcement {
         }
         let nodes =
             (0..nodes).map(|_| take(rest).map(u16::from_be_bytes).map(NodeId)).collect::<Option<_>>()?;
-        let membership = |_| {
-            let group = SocketAddrV4::new(Ipv4Addr::from(take(rest)?), u16::from_be_bytes(take(rest)?));
-            Some(Membership { group, port: u16::from_be_bytes(take(rest)?) })
-        };
+        let membership =
+            |_| Some(Membership { group: take_address(rest)?, port: u16::from_be_bytes(take(rest)?) });
         let memberships = (0..memberships).map(membership).collect::<Option<_>>()?;
-        Some(Self { cluster, process, serial, leaves: leaves != 0, nodes, memberships })
+        let [duplicates] = take(rest).filter(|[count]| usize::from(*count) <= MAX_LISTED)?;
+        let duplicates = (0..duplicates).map(|_| take_address(rest)).collect::<Option<_>>()?;
+        Some(Self { cluster, process, serial, leaves: leaves != 0, nodes, memberships, duplicates })
     }
 }
 
@@ -108,7 +123,15 @@ pub(crate) struct Directory {
 impl Directory {
     /// The directory of a process that runs these nodes. `process` is a random number.
     pub(crate) fn new(cluster: u64, process: u64, nodes: Vec<NodeId>) -> Self {
-        let own = Announcement { cluster, process, serial: 0, leaves: false, nodes, memberships: Vec::new() };
+        let own = Announcement {
+            cluster,
+            process,
+            serial: 0,
+            leaves: false,
+            nodes,
+            memberships: Vec::new(),
+            duplicates: Vec::new(),
+        };
         Self { own, peers: BTreeMap::new(), due: Nanos(0), quick_repeats: QUICK_REPEATS, changes: 0 }
     }
 
@@ -170,12 +193,17 @@ impl Directory {
         self.due = now.saturating_add(if self.quick_repeats > 0 { QUICK_INTERVAL } else { INTERVAL });
         self.quick_repeats = self.quick_repeats.saturating_sub(1);
         self.own.serial += 1;
+        let all_nodes = || self.peers.values().flat_map(|peer| &peer.last.nodes);
+        let runs_twice = |node: &NodeId| all_nodes().filter(|other| *other == node).count() > 1;
+        let duplicates = self.peers.iter().filter(|(_, peer)| peer.last.nodes.iter().any(runs_twice));
+        self.own.duplicates = duplicates.map(|(at, _)| *at).collect();
         Some(self.own.encode())
     }
 
-    /// Where the other processes receive announcements.
+    /// Where the other processes receive announcements, including the duplicates that they list.
     pub(crate) fn peers(&self) -> impl Iterator<Item = SocketAddrV4> {
-        self.peers.keys().copied()
+        let listed = self.peers.values().flat_map(|peer| &peer.last.duplicates);
+        self.peers.keys().chain(listed).copied().collect::<BTreeSet<_>>().into_iter()
     }
 
     /// Whether this process runs the node, or has heard one at this address that does.
@@ -212,7 +240,6 @@ mod tests {
     use proptest::prelude::*;
     use rand::rngs::SmallRng;
     use rand::{Rng, SeedableRng};
-    use std::collections::BTreeSet;
 
     const GROUP: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(239, 1, 1, 1), 31_001);
     /// The first processes run a configured node each. The others are consoles.
@@ -303,6 +330,20 @@ mod tests {
                     "seed {seed}: {known:?} of {all:?}"
                 );
             }
+        }
+    }
+
+    #[test]
+    fn two_processes_of_one_node_find_each_other_through_a_third() {
+        // The one with the number 9 is not where the configuration has node 1.
+        let processes =
+            [(0, 0), (1, 1), (9, 1)].map(|(at, node)| (at, (host(at), member(1, at.into(), node, 7))));
+        let random = SmallRng::seed_from_u64(1);
+        let mut network =
+            Network { random, now: Nanos(0), processes: processes.into(), in_flight: Vec::new() };
+        (0..2 * INTERVAL.0 / QUICK_INTERVAL.0).for_each(|_| network.step(0.0));
+        for (own, other) in [(1, 9), (9, 1)] {
+            assert!(network.processes[&own].1.members(GROUP).any(|member| member.ip() == host(other).ip()));
         }
     }
 

@@ -197,6 +197,8 @@ impl Rounds<'_> {
         let log = copies.join(&name).join("node.log");
         fs::remove_file(&log).with_context(|| format!("cannot remove {}", log.display()))?;
         let mut ports = launcher::Ports::default();
+        // Without multicast a node has its discovery port to itself, so the copy needs another host.
+        let host = if self.cluster.configuration().uses_multicast() { "127.0.0.1" } else { "127.0.0.2" };
         let config = self.write_configuration("copy", |file, _| {
             if let Some(Value::Table(cluster)) = file.get_mut("cluster") {
                 cluster.insert("data".to_owned(), Value::String(copies.to_string_lossy().into_owned()));
@@ -210,7 +212,7 @@ impl Rounds<'_> {
                 .context("it is in the configuration")?;
             for key in ["address", "fix", "metrics", "commands"] {
                 if node.contains_key(key) {
-                    node.insert(key.to_owned(), Value::String(format!("127.0.0.1:{}", ports.both()?)));
+                    node.insert(key.to_owned(), Value::String(format!("{host}:{}", ports.both()?)));
                 }
             }
             Ok(())

@@ -1,5 +1,7 @@
 """Pages at the paths and headings that the alerts and messages of released versions name."""
 
+from pages import ROOT
+
 RUNBOOK_HEADINGS = """
 where-to-look a-node-reports-a-problem the-hot-engine-fails the-successor-takes-over-needlessly a-sequencer-fails a-gateway-fails
 a-logger-fails a-logger-does-not-vote a-majority-of-the-loggers-is-gone the-power-was-cut supervisors-fail a-poison-command
@@ -30,4 +32,8 @@ def pages():
         sections = (f"## {old.replace('-', ' ').capitalize()}\n\nSee [{new}]({new}).\n\n" for old, new in headings.get(name, {}).items())
         return f"This page is now [{target}]({target}). The manual has [an index](README.md).\n\n{''.join(sections)}"
 
-    return {f"{name}.md": page(name, target) for name, target in PAGES.items()}
+    # Released versions had the queries on this page, where a program may still read them.
+    queries = sorted((ROOT / "docs/report-kit").glob("*.sql"))
+    blocks = "".join(f"```sql\n-- {query.stem.replace('-', ' ')}\n{query.read_text(encoding='utf-8')}```\n\n" for query in queries)
+    reports = page("REPORTS", "reference/reports.md") + f"These are the queries of [`report-kit`](report-kit):\n\n{blocks}"
+    return {f"{name}.md": page(name, target) for name, target in PAGES.items()} | {"REPORTS.md": reports}

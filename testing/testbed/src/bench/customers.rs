@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use std::io::Write;
 use std::net::SocketAddrV4;
 use std::ops::Range;
+use tempfile::TempDir;
 use wire::Nanos;
 
 /// The options of the benchmark.
@@ -28,6 +29,9 @@ pub struct CustomersArgs {
 const CONNECTIONS: usize = 16;
 /// The times of so many equal parts are shown.
 const PARTS: usize = 10;
+/// The comparison with an empty cluster has so many turns, of at most so many customers.
+const TURNS: usize = 7;
+const MOST_IN_TURN: usize = 400;
 /// Descriptors that a process needs beside those of the WebSockets.
 const OWN_DESCRIPTORS: usize = 256;
 const PATIENCE: Nanos = Nanos(30 * Nanos::SECOND.0);
@@ -40,18 +44,8 @@ pub(super) fn run(args: CustomersArgs, out: &mut dyn Write, shutdown: &Shutdown)
     );
     let limit = usize::try_from(process::raise_file_limit((connected + OWN_DESCRIPTORS) as u64))?;
     let room = connected.min(limit.saturating_sub(OWN_DESCRIPTORS)).max(1);
-    let directory = temporary_directory()?;
-    let more = format!("{NO_RATE_LIMITS}max_connections = {0}\nmax_per_address = {0}\n", room + CONNECTIONS);
-    let plan = LocalPlan { webs: 1, admin: true, more, ..LocalPlan::of(Shape::ThreeHosts) };
-    let configuration = Configuration::load(&plan.write(directory.path())?)?;
-    let web = configuration.node("web-1").context("a web node is planned")?;
-    let admin = configuration.extensions.admin[&web.id].to_string().parse()?;
-    let api = web.api.context("it has that address")?;
-    let mut cluster = LocalCluster::start(configuration, &binaries_beside_this_one()?)?;
-    cluster.wait_until_ready(shutdown)?;
-    cluster.wait_until_settled(PATIENCE, shutdown)?;
-    let clock = cluster.clock();
-    instruct(&mut HttpConnection::open(admin, Some("bench"))?, "trust", json!({}))?;
+    let (full, mut tokens) = (Venue::start(room, shutdown)?, Vec::new());
+    let (cluster, clock) = (&full.cluster, full.cluster.clock());
 
     let memory = || {
         cluster
@@ -60,16 +54,12 @@ pub(super) fn run(args: CustomersArgs, out: &mut dyn Write, shutdown: &Shutdown)
             .map(|(name, pid)| Ok((name, resident_bytes(pid)?)))
             .collect::<anyhow::Result<Vec<_>>>()
     };
-    let (before, mut tokens) = (memory()?, Vec::new());
+    let before = memory()?;
     writeln!(out, "{:>12}{:>12}{:>12}   over {CONNECTIONS} connections", "customers", "a second", "p50, us")?;
     for part in 1..=PARTS {
         ensure!(!shutdown.requested(), "stopped");
-        let began = clock.now();
-        let created = create_at_once(admin, clock, tokens.len()..customers * part / PARTS)?;
-        let (rate, p50) = (
-            created.len() as f64 * 1e9 / clock.now().since(began).0 as f64,
-            median(created.iter().map(|(_, took)| micros(took.0))),
-        );
+        let (created, rate) = full.create(tokens.len()..customers * part / PARTS)?;
+        let p50 = median(created.iter().map(|(_, took)| micros(took.0)));
         tokens.extend(created.into_iter().map(|(token, _)| token));
         writeln!(out, "{:>12}{rate:>12.0}{p50:>12.0}", tokens.len())?;
     }
@@ -82,6 +72,8 @@ pub(super) fn run(args: CustomersArgs, out: &mut dyn Write, shutdown: &Shutdown)
         )?;
     }
 
+    compare_with_empty(&full, customers, out, shutdown)?;
+
     if room < connected {
         writeln!(out, "only {room} connect: raise the limit of open files, which is {limit}")?;
     }
@@ -91,7 +83,7 @@ pub(super) fn run(args: CustomersArgs, out: &mut dyn Write, shutdown: &Shutdown)
         .rev()
         .take(room)
         .map(|token| json!({ "subscribe": "orders", "token": token }).to_string());
-    let mut listeners = WebSocketListeners::connect_each(api, subscriptions)?;
+    let mut listeners = WebSocketListeners::connect_each(full.api, subscriptions)?;
     listeners.wait_for_all(clock, &mut |_| {})?;
     ensure!(!listeners.has_error(), "a customer's subscription was rejected");
     let web_node =
@@ -104,7 +96,71 @@ pub(super) fn run(args: CustomersArgs, out: &mut dyn Write, shutdown: &Shutdown)
         micros(took.0) / 1e6
     )?;
     drop(listeners);
-    cluster.stop().context("the cluster did not stop well")
+    full.stop()
+}
+
+/// A cluster with a web node that serves the keys of the log.
+struct Venue {
+    cluster: LocalCluster,
+    admin: SocketAddrV4,
+    api: SocketAddrV4,
+    _directory: TempDir,
+}
+
+impl Venue {
+    /// With room for so many WebSockets.
+    fn start(room: usize, shutdown: &Shutdown) -> anyhow::Result<Self> {
+        let directory = temporary_directory()?;
+        let more =
+            format!("{NO_RATE_LIMITS}max_connections = {0}\nmax_per_address = {0}\n", room + CONNECTIONS);
+        let plan = LocalPlan { webs: 1, admin: true, more, ..LocalPlan::of(Shape::ThreeHosts) };
+        let configuration = Configuration::load(&plan.write(directory.path())?)?;
+        let web = configuration.node("web-1").context("a web node is planned")?;
+        let admin = configuration.extensions.admin[&web.id].to_string().parse()?;
+        let api = web.api.context("it has that address")?;
+        let mut cluster = LocalCluster::start(configuration, &binaries_beside_this_one()?)?;
+        cluster.wait_until_ready(shutdown)?;
+        cluster.wait_until_settled(PATIENCE, shutdown)?;
+        instruct(&mut HttpConnection::open(admin, Some("bench"))?, "trust", json!({}))?;
+        Ok(Self { cluster, admin, api, _directory: directory })
+    }
+
+    /// Creates the customers with these numbers. Returns them, and how many it has created a second.
+    fn create(&self, numbers: Range<usize>) -> anyhow::Result<(Vec<(String, Nanos)>, f64)> {
+        let clock = self.cluster.clock();
+        let began = clock.now();
+        let created = create_at_once(self.admin, clock, numbers)?;
+        let rate = created.len() as f64 * 1e9 / clock.now().since(began).0 as f64;
+        Ok((created, rate))
+    }
+
+    fn stop(self) -> anyhow::Result<()> {
+        self.cluster.stop().context("the cluster did not stop well")
+    }
+}
+
+/// Creates the last customers in turns with the first ones of a new cluster. The parts lie minutes apart, and the speed of a shared
+/// machine and its disk changes more in that time than what they are to show.
+fn compare_with_empty(
+    full: &Venue,
+    customers: usize,
+    out: &mut dyn Write,
+    shutdown: &Shutdown,
+) -> anyhow::Result<()> {
+    let (empty, each) = (Venue::start(1, shutdown)?, (customers / PARTS).min(MOST_IN_TURN));
+    let turn = |turn: usize| {
+        let numbers = customers + turn * each..customers + (turn + 1) * each;
+        Ok((full.create(numbers.clone())?.1, empty.create(numbers)?.1))
+    };
+    let turns = (0..TURNS).map(turn).collect::<anyhow::Result<Vec<_>>>()?;
+    writeln!(
+        out,
+        "in {TURNS} turns with an empty cluster: {:.0} a second beside {:.0}, ratio {:.2}",
+        median(turns.iter().map(|(last, _)| *last)),
+        median(turns.iter().map(|(_, first)| *first)),
+        median(turns.iter().map(|(last, first)| last / first)),
+    )?;
+    empty.stop()
 }
 
 fn instruct(connection: &mut HttpConnection, path: &str, mut body: Value) -> anyhow::Result<Value> {

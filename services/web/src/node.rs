@@ -144,7 +144,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     }
     answering
         .extend([start_server(public, "public", shutdown)?, start_server(private, "private", shutdown)?]);
-    if let Some(file) = &configuration.web.webhooks {
+    if let Some(file) = &configuration.extensions.webhooks {
         let sending = runtime()?;
         crate::webhooks::start(file, &configuration.data_of(node), &app(ApiKeys::default(), None), &sending)?;
         answering.push(start_server(sending, "webhooks", shutdown)?);

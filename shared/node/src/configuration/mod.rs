@@ -194,6 +194,8 @@ pub struct Extensions {
     pub admin: BTreeMap<NodeId, SocketAddr>,
     /// Where customers deposit and withdraw.
     pub payments: Option<PaymentService>,
+    /// `web.webhooks`: the file with the receivers of postings and their secrets.
+    pub webhooks: Option<PathBuf>,
     host_names: host_names::HostNames,
     loggers_without_events: std::collections::BTreeSet<NodeId>,
     publishers: BTreeMap<NodeId, PublisherSettings>,

@@ -157,6 +157,7 @@ pub(super) fn configuration(path: &Path, text: &str) -> Result<Configuration, Co
             created_sessions,
             admin,
             payments: super::web::payments(&source, &file.web)?,
+            webhooks: file.web.webhooks.as_ref().map(|path| source.resolve(path)),
             self_trade: self_trade.collect(),
             host_names,
             publishers,

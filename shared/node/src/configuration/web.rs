@@ -29,8 +29,6 @@ pub struct Web {
     pub tls: Option<Tls>,
     /// If set, a node logs on at the gateways over TLS.
     pub gateways: Option<GatewayTls>,
-    /// The file with the receivers of postings and their secrets.
-    pub webhooks: Option<PathBuf>,
     /// Whether the page may kill nodes.
     pub demo: bool,
 }
@@ -122,7 +120,6 @@ pub(super) fn web(source: &SourceFile<'_>, all: &raw::File) -> Result<Web, Confi
         tls: file.tls.as_ref().map(|entry| tls(source, entry)).transpose()?,
         gateways: gateways
             .map(|ca| GatewayTls { authority: source.resolve(ca), name: file.gateway_name.clone() }),
-        webhooks: file.webhooks.as_ref().map(|path| source.resolve(path)),
         demo: file.demo,
     })
 }

@@ -52,6 +52,7 @@ fn frames_that_the_publisher_no_longer_has_are_repaired_by_a_logger() {
 #[test]
 fn a_stopped_subscriber_does_not_block_the_others_and_catches_up_later() {
     const FRAMES: u64 = 8_000;
+    const ROUNDS: u64 = 10;
     let Some((_driver, transport)) = driver() else { return };
     let (clock, group) = (Clock::start(), group());
     let mut publication = publication(&transport, group, 1 << 16);
@@ -75,10 +76,14 @@ fn a_stopped_subscriber_does_not_block_the_others_and_catches_up_later() {
         }
         clock.now()
     };
-    let stopped = run(&mut readers, 100);
-    let finished = run(&mut readers[1..], FRAMES);
-    assert!(finished.since(stopped) < CLIENT_TIMEOUT, "they waited for the stopped subscriber");
-    run(&mut readers, FRAMES);
+    // A busy machine may hold up some rounds. A driver that keeps the position holds up each for the whole timeout.
+    let is_released = (0..ROUNDS).any(|round| {
+        let stopped = run(&mut readers, round * FRAMES + 100);
+        let finished = run(&mut readers[1..], (round + 1) * FRAMES);
+        run(&mut readers, (round + 1) * FRAMES);
+        finished.since(stopped).0 < CLIENT_TIMEOUT.0 / 2
+    });
+    assert!(is_released, "they waited for the stopped subscriber");
     assert!(readers[0].0.stats().receiver.gap.requests > 0, "it requested the frames that it had missed");
 }
 

@@ -41,12 +41,9 @@ const POLL_INTERVAL_WITHOUT_WAKEUPS: Nanos = Nanos::from_millis(5);
 const MAX_MESSAGES_PER_READ: i32 = 64;
 /// How often a message is offered: one that does not fit the rest of a term goes into the next one.
 const OFFER_ATTEMPTS: usize = 3;
-/// Time after which Aeron drops a stopped subscriber if others on its host read on. Until then the publisher
-/// waits for it.
+/// Time after which Aeron drops a stopped subscriber if others on its host read on, and again until it gives up its position. They
+/// and the publisher wait for both.
 const DROP_SUBSCRIBER_AFTER: &str = "50ms";
-/// Time for which Aeron keeps the position of a dropped subscriber, since it may still read before it
-/// notices.
-const KEEP_POSITION_FOR: &str = "5s";
 
 /// The channel of a multicast group's subscription.
 fn multicast_channel(group: SocketAddrV4, options: &SocketOptions) -> String {
@@ -244,6 +241,9 @@ pub struct AeronSubscriber {
     channel: String,
     /// Number of publications at the last run of the conductor.
     images: usize,
+    /// A copy of the message that is being read. If this process is stopped meanwhile, Aeron drops it and overwrites the original,
+    /// whose checksums would then have been checked for other bytes.
+    message: Vec<u8>,
     has_wakeups: bool,
     faults: Option<Box<FaultInjector>>,
     _announced: Option<AnnouncedMembership>,
@@ -265,7 +265,7 @@ impl AeronSubscriber {
         };
         // Not `rejoin=false`: after a silence the driver would ignore a publication for as long as its host has any subscriber.
         let channel = format!(
-            "{way}|tether=false|untethered-window-limit-timeout={DROP_SUBSCRIBER_AFTER}|untethered-linger-timeout={KEEP_POSITION_FOR}"
+            "{way}|tether=false|untethered-window-limit-timeout={DROP_SUBSCRIBER_AFTER}|untethered-linger-timeout={DROP_SUBSCRIBER_AFTER}"
         );
         let mut client = Client::connect(options).map_err(aeron_error(group))?;
         let subscription = client.subscribe(&channel).map_err(aeron_error(group))?;
@@ -277,6 +277,7 @@ impl AeronSubscriber {
             options,
             channel,
             images: 0,
+            message: Vec::new(),
             has_wakeups: true,
             faults: None,
             _announced: announced,
@@ -329,12 +330,17 @@ impl AeronSubscriber {
 impl Socket for AeronSubscriber {
     fn recv(&mut self, show: &mut dyn FnMut(SocketAddr, &[u8])) -> io::Result<usize> {
         self.run_client()?;
-        let faults = &mut self.faults;
+        let (faults, bytes) = (&mut self.faults, &mut self.message);
         let mut subscription = lock(&self.subscription);
         let mut read = || {
             let mut take = |buffer: &AtomicBuffer, offset: Index, length: Index, header: &Header| {
                 let from = from_reserved(header.reserved_value());
-                let bytes = buffer.as_sub_slice(offset, length);
+                // An overwritten header can have any length.
+                let rest = &buffer.as_slice()[offset as usize..];
+                let Some(message) = usize::try_from(length).ok().and_then(|length| rest.get(..length)) else {
+                    return;
+                };
+                message.clone_into(bytes);
                 match faults {
                     None => show(from, bytes),
                     Some(faults) => faults.pass(from, bytes, &mut |from, bytes| show(from, bytes)),

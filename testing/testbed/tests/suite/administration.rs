@@ -201,6 +201,34 @@ fn a_new_customer_buys_at_one_web_node_sells_in_another_pair_at_the_other_and_ev
 }
 
 #[test]
+fn one_order_moves_most_of_all_doge_or_a_million_eth_and_no_smallest_unit_is_lost() {
+    let venue = Venue::with_pairs();
+    // Both balances are beyond 2⁶³ of the asset's smallest units.
+    for (asset, decimals, [tick, lot, price], whole, value) in [
+        ("DOGE", 8, ["0.00001", "0.1", "0.12345"], "100000000000", "12345000000"),
+        ("ETH", 18, ["0.01", "0.0001", "3120.41"], "1000000", "3120410000"),
+    ] {
+        let symbol = format!("{asset}-EUR");
+        venue.done("assets", json!({ "code": asset, "decimals": decimals }));
+        venue.done(
+            "instruments",
+            json!({ "symbol": symbol, "base": asset, "quote": "EUR", "tick": tick, "lot": lot }),
+        );
+        let amount = |whole: &str, units: u8| format!("{whole}.{units:0decimals$}");
+        let seller = venue.create(&format!("sells {asset}"), &[(asset, &amount(whole, 1))]).1;
+        let buyer = venue.create(&format!("buys {asset}"), &[("EUR", value)]).1;
+        let (seller, buyer) = (venue.customer(1, &seller), venue.customer(1, &buyer));
+
+        place(&seller, &order(&symbol, "sell", whole, price));
+        venue.wait_for_balance(&seller, asset, [&amount("0", 1), &amount(whole, 0)]);
+        assert_eq!(place(&buyer, &order(&symbol, "buy", whole, price))["status"], "filled");
+        venue.wait_for_balance(&buyer, asset, [&amount(whole, 0), &amount("0", 0)]);
+        venue.wait_for_balance(&seller, asset, [&amount("0", 1), &amount("0", 0)]);
+        venue.wait_for_balance(&seller, "EUR", [&format!("{value}.000000"), "0.000000"]);
+    }
+}
+
+#[test]
 fn ids_and_names_of_other_systems_come_back_unchanged_from_another_web_node_after_its_restart() {
     let mut venue = Venue::with_pairs();
     let (participant, token) = venue.create("main", &[("USD", "1000")]);

@@ -49,6 +49,7 @@ mod payments;
 mod payments_over_days;
 mod payments_under_kills;
 mod power_cut;
+mod public_benchmark;
 mod quick_starts;
 mod quickfix;
 mod relay;

@@ -166,6 +166,23 @@ fn restored_clusters_stop_their_transfers_until_one_command_has_repaired_them() 
     let posting = &paris.get("/accounts/o'brien/history")["postings"][0];
     assert_eq!((&posting["code"], &posting["reference"]), (&json!(7), &json!("ab".repeat(16))));
 
+    // So do names and ids that no key of 20 bytes holds.
+    let (payer, receiver) =
+        ("users:3f2b8c1e-e88f-4f4e-8d3b-2f1c0a9d6e55", "Familie Müller-Lüdenscheidt & Söhne");
+    let id = "pi_3MtwBwLkdIwHu7ix28a3tqPa_secret_YrKJUKribcBjcG8HVhfZluoGH";
+    london.open(&token_of(1), payer);
+    paris.open(&token_of(1), receiver);
+    london.pay("for the long names", [TREASURY, payer], 3, None);
+    let answer = london.pay(id, [payer, receiver], 3, Some(&paris));
+    assert_eq!((&answer["Transaction_id"], &answer["balances"][0]["account"]), (&json!(id), &json!(payer)));
+    london.wait_until_carried();
+    let sent = london.get(&format!("/transfers/{id}"));
+    let strings = [&sent["transaction_id"], &sent["legs"][0]["account"], &sent["legs"][1]["account"]];
+    assert_eq!(strings, [id, payer, receiver], "{sent}");
+    let history = paris.get("/accounts/Familie%20M%C3%BCller-L%C3%BCdenscheidt%20%26%20S%C3%B6hne/history");
+    assert_eq!(history["postings"][0]["account"], receiver, "{history}");
+    assert_eq!(history["postings"][0]["amount"].as_str().unwrap().parse(), Ok(3.0), "{history}");
+
     // A restart without a loss needs nothing.
     paris.restart(false);
     london.pay("refused", ["alice", "nobody"], 5, Some(&paris));

@@ -282,7 +282,7 @@ fn warn_of_open_dispute(why: &DisputeBlocker, core: &Supervisor) {
             tracing::warn!(
                 dispute = number,
                 waits_for = engines,
-                "the dispute is open until these engines have executed the log anew and said what they found: see their logs; one that cannot can be stopped, and is not waited for then"
+                "the dispute is open until these engines have replayed the log and reported the result: see their logs. Stop one that cannot, and it is no longer waited for"
             );
         }
         DisputeBlocker::ConflictingFindings([(one, found), (other, also_found)]) => {

@@ -66,11 +66,7 @@ async fn carry(clusters: &[Arc<WebNodes>], shutdown: &Shutdown) {
             looked = now;
             if let Some(oldest) = coordinator.oldest().filter(|oldest| now.since(*oldest) >= LATE) {
                 let (transfers, seconds) = (coordinator.open(), now.since(oldest).0 / Nanos::SECOND.0);
-                tracing::warn!(
-                    transfers,
-                    seconds,
-                    "transfers are on their way, the oldest for so many seconds"
-                );
+                tracing::warn!(transfers, seconds, "transfers are in flight, the oldest for so many seconds");
             }
         }
         let next = coordinator.next_deadline().map_or(STOP_INTERVAL, |at| at.since(now)).min(STOP_INTERVAL);

@@ -71,11 +71,14 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) {
         let matched = Match { trade: self.trades.next(), price, qty };
-        let id = |slot| -> OrderId { self.orders.order(slot).id() };
+        let id = |slot| -> OrderId { self.orders.record(slot).id() };
         let contras = [(buy, id(sell)), (sell, id(buy))];
         let [buyer, seller] = contras.map(|(slot, contra)| {
-            let side =
-                MatchSide { contra, liquidity: Liquidity::Auction, rate: self.orders.order(slot).fees.taker };
+            let side = MatchSide {
+                contra,
+                liquidity: Liquidity::Auction,
+                rate: self.orders.record(slot).fees.taker,
+            };
             let (party, stays) = self.fill_resting(slot, &matched, &side, market, context);
             if stays {
                 let display_qty = self.orders.order(slot).display_qty();

@@ -195,7 +195,9 @@ pub(crate) fn audit_state(exchange: &Exchange) -> Result<(), Violation> {
     audit_cl_ord_ids(exchange)?;
     audit_session_orders(exchange)?;
     let parties = exchange.trades.iter().flat_map(|trade| [trade.buyer.echo, trade.seller.echo]);
-    if !exchange.echoes.has_users(exchange.orders.slots().map(|(_, order)| order.echo).chain(parties)) {
+    if !exchange.echoes.has_users(exchange.orders.slots().map(|(_, order)| order.echo).chain(parties))
+        || !exchange.orders.has_consistent_rare_terms()
+    {
         return Err(Violation::Indexes);
     }
     audit_orders(exchange)
@@ -265,7 +267,7 @@ fn audit_order(
     ladder: LadderId,
     key: i64,
 ) -> Result<(), Violation> {
-    let (orders, order) = (&exchange.orders, exchange.orders.order(slot));
+    let (orders, order) = (&exchange.orders, &exchange.orders.order(slot));
     let terms = order.terms();
     let in_place = order.instrument() == market.id
         && exchange.place(order, market) == (ladder, key)
@@ -282,7 +284,7 @@ fn audit_order(
 
 fn audit_cl_ord_ids(exchange: &Exchange) -> Result<(), Violation> {
     let (names, orders, open) = (&exchange.cl_ord_ids, &exchange.orders, exchange.orders.len());
-    let named = names.iter_open().filter(|(name, slot)| orders.order(*slot).cl_ord_id_ref == *name).count();
+    let named = names.iter_open().filter(|(name, slot)| orders.record(*slot).cl_ord_id_ref == *name).count();
     if named != open || names.iter_open().count() != open {
         return Err(Violation::Lost { open, named });
     }

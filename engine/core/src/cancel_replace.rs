@@ -72,11 +72,11 @@ impl Exchange {
         };
         match found {
             Ok(slot) => {
-                let id = self.orders.order(slot).cl_ord_id_ref;
+                let id = self.orders.record(slot).cl_ord_id_ref;
                 self.cl_ord_ids.insert(&key, target.order, ClOrdIdState::Redirect(id), context.seq);
                 if request.is_hashed() {
                     // The order's last event names the request too.
-                    let order = self.orders.order_mut(slot);
+                    let order = self.orders.record_mut(slot);
                     let echo = self.echoes.with_strings(
                         order.echo,
                         [request],
@@ -139,7 +139,7 @@ impl Exchange {
         self.cl_ord_ids.set_state(old, ClOrdIdState::Redirect(id));
         // A replace states the whole order again, also what is attached to it.
         let echo = self.request_attachments(orig_cl_ord_id, order_echo, context);
-        self.echoes.release(std::mem::replace(&mut self.orders.order_mut(slot).echo, echo));
+        self.echoes.release(std::mem::replace(&mut self.orders.record_mut(slot).echo, echo));
         let (addressee, subject) = ((session, echo), self.orders.order(slot).subject());
         if change.leaves == Qty(0) {
             let mut order = self.remove_order(slot);
@@ -156,11 +156,14 @@ impl Exchange {
             );
             self.echoes.release(echo);
         } else if change.keeps_priority {
-            let order = self.orders.order_mut(slot);
+            let order = self.orders.order(slot);
             let (was, before) = (order.exposure(), order.leaves());
             let timed = { order.terms().expire } != { change.terms.expire };
-            order.set_cl_ord_id(id, request);
-            order.apply_replacement(&change);
+            let order = self.orders.change(slot, |order| {
+                order.set_cl_ord_id(id, request);
+                order.apply_replacement(&change);
+                order.clone()
+            });
             let (is, view, ladder) = (order.exposure(), order.view, order.ladder);
             let display_qty = order.display_qty();
             self.orders.reduce(slot, Qty(before.0 - change.leaves.0));
@@ -254,7 +257,7 @@ impl Exchange {
             let found = self
                 .session_orders
                 .of(session, &self.orders)
-                .find(|slot| self.orders.order(*slot).id() == order);
+                .find(|slot| self.orders.record(*slot).id() == order);
             found.map_or(named, |slot| self.target(KnownOrder::Open(slot)))
         } else if named.order == OrderId(0) || named.order == order {
             named
@@ -457,7 +460,7 @@ impl Exchange {
         let order = self.orders.order(slot);
         let (timer, at, id) = (order.timer, order.terms().expire, order.id());
         let orders = &mut self.orders;
-        let mut moved = |slot, timer| orders.order_mut(slot).timer = timer;
+        let mut moved = |slot, timer| orders.set_timer(slot, timer);
         if timer != Timer::NONE {
             self.expiries.remove(timer, &mut moved);
         }
@@ -488,7 +491,7 @@ impl Exchange {
             request,
             orig_cl_ord_id,
         };
-        let order = target.slot.map_or(EchoId::NONE, |slot| self.orders.order(slot).echo);
+        let order = target.slot.map_or(EchoId::NONE, |slot| self.orders.record(slot).echo);
         let echo = self.request_attachments(orig_cl_ord_id, order, context);
         match text {
             Some(extension) => self.report_order(context, (session, echo), &Extended { body, extension }),

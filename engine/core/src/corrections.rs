@@ -154,15 +154,15 @@ impl Exchange {
         is: PriceQty,
     ) -> (OrderState, ClOrdId) {
         match self.find_order_of(party) {
-            Some(KnownOrder::Open(slot)) => {
-                let view = &mut self.orders.order_mut(slot).view;
+            Some(KnownOrder::Open(slot)) => self.orders.change(slot, |order| {
+                let view = &mut order.view;
                 let before = FilledAmount { cum: view.cum, notional: view.notional };
                 let FilledAmount { cum, notional } = amended(before, was, is);
                 (view.cum, view.notional) = (cum, notional);
                 view.terms.qty = Qty(cum.0 + { view.leaves }.0);
                 view.status = if cum == Qty(0) { OrderStatus::New } else { OrderStatus::PartiallyFilled };
                 (open_order_state(view), view.cl_ord_id)
-            }
+            }),
             Some(order @ KnownOrder::Closed(id)) => {
                 let closed = *self.cl_ord_ids.get(id);
                 let filled = amended(closed.filled(), was, is);

@@ -11,6 +11,7 @@ use crate::ledger::Ledger;
 use crate::limits::{Limits, LimitsError, MAX_RESTING_ORDERS};
 use crate::lookahead::Lookahead;
 use crate::machine::{Sequenced, StateMachine, UnknownRules};
+use crate::open_orders::{OpenOrders, OrderRecord};
 use crate::orders::{LadderKind, Order, SessionOrders};
 use crate::phases::refuse_command;
 use crate::protection::Protections;
@@ -19,7 +20,7 @@ use crate::sink::EventSink;
 use crate::snapshot::{SNAPSHOT_VERSION, SnapshotError};
 use crate::trades::Trades;
 use book::auction::MarketOrders;
-use book::{LadderId, OrderStore, Room, Slot};
+use book::{LadderId, Room, Slot};
 use std::io::{self, Read, Write};
 use wire::attachment::Renumber;
 use wire::command::{
@@ -57,7 +58,7 @@ pub struct Exchange {
     pub(crate) accounts: Accounts,
     pub(crate) ledger: Ledger,
     /// All open orders, each on one ladder of its instrument.
-    pub(crate) orders: OrderStore<Order>,
+    pub(crate) orders: OpenOrders,
     /// The same orders by session.
     pub(crate) session_orders: SessionOrders,
     /// Always has room for one more ClOrdID per open order, so that each can be cancelled; under rules 3 for one, since it forgets.
@@ -167,7 +168,7 @@ impl Exchange {
             disconnects: Disconnects::new(limits.sessions),
             accounts: Accounts::new(&limits),
             ledger: Ledger::new(&limits),
-            orders: OrderStore::new(room),
+            orders: OpenOrders::new(room),
             session_orders: SessionOrders::new(&limits),
             cl_ord_ids: ClOrdIdIndex::new(limits.names, forgetting::reserve(limits.most_open_orders())),
             expiries: Expiries::new(limits.resting_orders, MAX_RESTING_ORDERS),
@@ -193,7 +194,7 @@ impl Exchange {
     pub fn prefault(&mut self) {
         self.cl_ord_ids.prefault();
         self.trades.prefault();
-        self.orders.prefault(&Order::filler());
+        self.orders.prefault(&OrderRecord::plain(&Order::filler()));
     }
 
     /// Answers a request with an event that is about no open order. What is attached to the request comes back.
@@ -248,8 +249,8 @@ impl Exchange {
     /// Moves an open order behind all others at the place where it belongs now.
     pub(crate) fn move_order(&mut self, slot: Slot, to: LadderKind, market: &MatchingTerms) {
         self.orders.leave(slot);
-        self.orders.order_mut(slot).ladder = to;
-        let (ladder, key) = self.place(self.orders.order(slot), market);
+        self.orders.change(slot, |order| order.ladder = to);
+        let (ladder, key) = self.place(&self.orders.order(slot), market);
         self.orders.join(slot, ladder, key);
     }
 
@@ -262,15 +263,14 @@ impl Exchange {
     /// Like [`Exchange::rest_order`], but leaves the state of its ClOrdID to the caller.
     pub(crate) fn insert_order(&mut self, order: &Order, market: &MatchingTerms) -> Slot {
         let (id, at, (ladder, key)) = (order.id(), order.terms().expire, self.place(order, market));
-        let slot =
-            self.orders.insert(order.clone(), order.leaves(), order.display_qty(), order.participant.0);
+        let slot = self.orders.insert(order);
         self.orders.prefetch_vacant();
         self.session_orders.insert(slot, &mut self.orders);
         self.orders.join(slot, ladder, key);
         if at != Nanos(0) {
             let expiry = Expiry { at, order: id, slot };
             let orders = &mut self.orders;
-            self.expiries.insert(expiry, |slot, timer| orders.order_mut(slot).timer = timer);
+            self.expiries.insert(expiry, |slot, timer| orders.set_timer(slot, timer));
         }
         slot
     }
@@ -278,7 +278,7 @@ impl Exchange {
     /// Takes an open order off its ladder and out of the order store.
     pub(crate) fn remove_order(&mut self, slot: Slot) -> Order {
         self.discard_order(slot);
-        self.orders.order(slot).clone()
+        self.orders.order(slot)
     }
 
     /// The same without a copy of it.
@@ -292,10 +292,10 @@ impl Exchange {
     /// Must be called before an order is removed.
     #[inline(always)]
     pub(crate) fn cancel_expiry(&mut self, slot: Slot) {
-        let timer = self.orders.order(slot).timer;
+        let timer = self.orders.timer(slot);
         if timer != Timer::NONE {
             let orders = &mut self.orders;
-            self.expiries.remove(timer, |slot, timer| orders.order_mut(slot).timer = timer);
+            self.expiries.remove(timer, |slot, timer| orders.set_timer(slot, timer));
         }
     }
 

@@ -85,7 +85,7 @@ impl Exchange {
         // An open order keeps all its ClOrdIDs, also from earlier days.
         if known != OrderId(0)
             && let Some(slot) = self.session_orders.find_by_number(known, &self.orders)
-            && self.orders.order(slot).session == key.session()
+            && self.orders.record(slot).session == key.session()
         {
             return ClOrdIdUse::Order(KnownOrder::Open(slot));
         }
@@ -120,7 +120,7 @@ impl Exchange {
     /// The number of an order.
     pub(crate) fn number_of(&self, order: KnownOrder) -> OrderId {
         match order {
-            KnownOrder::Open(slot) => self.orders.order(slot).id(),
+            KnownOrder::Open(slot) => self.orders.record(slot).id(),
             KnownOrder::Closed(id) => self.cl_ord_ids.get(id).order,
         }
     }

@@ -7,7 +7,7 @@
 //! 2. [`Replica::finish_events`] sets the publishing engine in each event, and passes it on to be published.
 //! 3. Now and then: compare `replica.marks()` with those of the other engines at equal positions.
 //!
-//! The way of a new order: `exchange` (dispatch), `new_order` (acceptance), `checks`, `settlement` (funds), `matching`, `orders` (the resting
+//! The way of a new order: `exchange` (dispatch), `new_order` (acceptance), `checks`, `settlement` (funds), `matching`, `open_orders` (the resting
 //! order), `sessions` (reports). Plain limit orders take the short path in `plain`, with the same result. Duplicate ClOrdIDs are
 //! recognised in `cl_ord_ids` and `forgetting`. Transfers of money are in `ledger` (docs/internals/ledger.md). Requests that one session sends for
 //! another, or for an API key, are admitted in `keys`.
@@ -96,6 +96,7 @@ mod market_orders;
 mod mass_cancel;
 mod matching;
 mod new_order;
+mod open_orders;
 mod opened_trading;
 mod orders;
 mod participant_orders;

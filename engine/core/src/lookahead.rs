@@ -159,7 +159,7 @@ impl Exchange {
         self.accounts.holdings_len() > CACHED_HOLDINGS || self.instruments.used() > CACHED_INSTRUMENTS
     }
 
-    #[inline(never)]
+    #[inline(always)]
     fn announce_change(&mut self, seq: u64, session: SessionId, own: &ClOrdId, named: &ClOrdId) {
         let ids = &self.cl_ord_ids;
         let hash = ids.key(session, *named).hash();

@@ -55,7 +55,7 @@ impl Exchange {
         self.instruments.set_market_terms(id, terms, before.base_digits);
         let market = self.instruments.existing(id).market;
         for slot in slots {
-            let (ladder, key) = self.place(self.orders.order(slot), &market);
+            let (ladder, key) = self.place(&self.orders.order(slot), &market);
             self.orders.join(slot, ladder, key);
         }
     }

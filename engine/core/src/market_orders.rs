@@ -222,7 +222,7 @@ impl Exchange {
             let more = required_funds(market, order.fees, price, order.leaves())
                 - required_funds(market, order.fees, order.funded_at, order.leaves());
             if more <= self.available(order.view.account, market) {
-                self.accounts.fund_at(self.orders.order_mut(slot), price, market);
+                self.orders.change(slot, |order| self.accounts.fund_at(order, price, market));
             } else {
                 self.cancel_resting(slot, CancelReason::NoLiquidity, ClOrdId::default(), context);
                 has_cancelled = true;

@@ -60,14 +60,14 @@ impl Exchange {
                 selected.push((order.id(), slot));
             }
         };
-        let select_slot = |slot| select(slot, self.orders.order(slot));
+        let select_slot = |slot| select(slot, &self.orders.order(slot));
         let of_session = |session: &SessionId| self.session_orders.of(*session, &self.orders);
         let of_market = |market: &MatchingTerms| {
             let levels = market.ladders().flat_map(|ladder| self.orders.levels(ladder));
             levels.flat_map(|level| self.orders.queue(level))
         };
         match scope {
-            OrderScope::All => self.orders.slots().for_each(|(slot, order)| select(slot, order)),
+            OrderScope::All => self.orders.slots().for_each(|(slot, order)| select(slot, &order)),
             OrderScope::Session(session) => of_session(&session).for_each(select_slot),
             OrderScope::Sessions(sessions) => sessions.iter().flat_map(of_session).for_each(select_slot),
             OrderScope::SessionsOrUnchecked(sessions) => {
@@ -106,7 +106,7 @@ impl Exchange {
             scope,
             |order| choice(order).is_some(),
             |exchange, slot, _| {
-                let reason = choice(exchange.orders.order(slot)).expect("selected for a reason");
+                let reason = choice(&exchange.orders.order(slot)).expect("selected for a reason");
                 exchange.cancel_resting(slot, reason, ClOrdId::default(), context);
             },
         )

@@ -307,7 +307,7 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) -> bool {
         let matched = Match { trade: self.trades.next(), price, qty };
-        let rate = self.orders.order(slot).fees.maker_against(taker.fees);
+        let rate = self.orders.record(slot).fees.maker_against(taker.fees);
         let side = MatchSide { contra: taker.id(), liquidity: Liquidity::Maker, rate };
         let (maker, stays) = self.fill_resting(slot, &matched, &side, market, context);
 
@@ -346,17 +346,16 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) -> (TradeParty, bool) {
         let left = self.orders.fill(slot, matched.qty);
-        let order = self.orders.order_mut(slot);
+        let mut order = self.orders.order(slot);
         let before = order.leaves();
         order.fill(matched.price, matched.qty);
+        self.orders.record_mut(slot).set_filled(&order.view);
         let exposure = order.exposure();
         let fee =
             self.accounts.settle_fill(market, exposure, before, (matched.price, matched.qty), side.rate);
-        let order = self.orders.order(slot);
-        let party = self.party(order, side.rate, fee, context);
-        let report = fill_report(order, matched, side, fee);
+        let party = self.party(&order, side.rate, fee, context);
+        let report = fill_report(&order, matched, side, fee);
         self.report_change(context, order.addressee(), order.subject(), &report);
-        let order = self.orders.order(slot);
         // The trade becomes a user of the attachments, and a filled order ceases to be one.
         if left > Qty(0) {
             self.echoes.share(order.echo);
@@ -477,9 +476,9 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) {
         self.orders.reduce(slot, by);
-        let order = self.orders.order_mut(slot);
-        let before = order.leaves();
-        order.reduce(by);
+        let before = self.orders.order(slot).leaves();
+        self.orders.change(slot, |order| order.reduce(by));
+        let order = self.orders.order(slot);
         let (addressee, exposure, view) = (order.addressee(), order.exposure(), order.view);
         self.accounts.change_open_qty(market, exposure, before, Qty(before.0 - by.0));
         self.report_change(context, addressee, (view.account, market.id), &Restated { order: view });
@@ -518,7 +517,7 @@ impl Exchange {
             let buy = first(Side::Buy).filter(|level| market.price(level.key()) <= high);
             let sell = first(Side::Sell).filter(|level| market.price(level.key()) >= low);
             let slots = [buy, sell].into_iter().flatten().map(|level| level.first());
-            let Some(slot) = slots.min_by_key(|slot| self.orders.order(*slot).id()) else { break };
+            let Some(slot) = slots.min_by_key(|slot| self.orders.record(*slot).id()) else { break };
             let mut order = self.remove_order(slot);
             order.ladder = LadderKind::Book;
             self.report_order(context, order.addressee(), &wire::event::Triggered { order: order.view });

@@ -503,9 +503,9 @@ impl Exchange {
     ) {
         self.orders.leave(slot);
         self.cancel_expiry(slot);
-        let order = self.orders.order_mut(slot);
+        let mut order = self.orders.order(slot);
         let market = &self.instruments.existing(order.instrument()).market;
-        close_order(order, market, reason, &mut self.accounts, &mut self.cl_ord_ids);
+        close_order(&mut order, market, reason, &mut self.accounts, &mut self.cl_ord_ids);
         let body = Cancelled { order: order.view, request, reason, reserved: [0; 3] };
         let (addressee, subject) = (order.addressee(), order.subject());
         self.report_change(context, addressee, subject, &body);

@@ -8,6 +8,7 @@ use crate::echoes::EchoId;
 use crate::expiry::Timer;
 use crate::index::HashIndex;
 use crate::limits::Limits;
+use crate::open_orders::OrderRecord;
 use crate::registry::Registry;
 use book::{OrderStore, Slot};
 use std::collections::BTreeMap;
@@ -34,9 +35,8 @@ pub(crate) enum LadderKind {
     AtClose,
 }
 
-/// One open order. The view fills the first two cache lines, the rest the third.
+/// One order, while a command works on it. [`crate::open_orders`] keeps the open ones.
 #[derive(Clone, Debug)]
-#[repr(C, align(64))]
 pub(crate) struct Order {
     /// The order as reports show it; always up to date.
     pub(crate) view: OrderView,
@@ -60,8 +60,6 @@ pub(crate) struct Order {
     /// An earlier ClOrdID of it is forgotten, so it is found by its number too.
     pub(crate) lost_cl_ord_id: bool,
 }
-
-const _: () = assert!(size_of::<Order>() == 192);
 
 impl Order {
     /// A placeholder, to touch memory with.
@@ -121,10 +119,6 @@ impl Order {
         self.view.terms.side
     }
 
-    fn quote_key(&self) -> QuoteKey {
-        (self.session, self.instrument(), self.side())
-    }
-
     /// The open quantity.
     pub(crate) fn leaves(&self) -> Qty {
         self.view.leaves
@@ -180,7 +174,7 @@ impl SessionLinks {
 
     /// Prefetches what [`SessionOrders::remove`] changes in the neighbours.
     #[inline]
-    pub(crate) fn prefetch_neighbours(self, orders: &OrderStore<Order>) {
+    pub(crate) fn prefetch_neighbours(self, orders: &OrderStore<OrderRecord>) {
         for order in [self.later, self.earlier].into_iter().filter_map(|slot| orders.get(slot)) {
             memory::prefetch(std::slice::from_ref(&order.session_links), 0);
         }
@@ -252,14 +246,14 @@ impl SessionOrders {
     }
 
     /// Moves a few entries of the index if it has grown. Returns whether there are more.
-    pub(crate) fn move_index_entries(&mut self, orders: &OrderStore<Order>) -> bool {
+    pub(crate) fn move_index_entries(&mut self, orders: &OrderStore<OrderRecord>) -> bool {
         let hash_of = |slot| number_hash(orders.order(Slot::at(slot)).id());
         self.by_number.move_entries(hash_of, |slot| orders.prefetch(Slot::at(slot)));
         self.by_number.is_moving()
     }
 
     #[inline(always)]
-    pub(crate) fn insert(&mut self, slot: Slot, orders: &mut OrderStore<Order>) {
+    pub(crate) fn insert(&mut self, slot: Slot, orders: &mut OrderStore<OrderRecord>) {
         let order = orders.order_mut(slot);
         if let Some(count) = self.participants.get_mut(order.participant.0 as usize) {
             *count += 1;
@@ -277,7 +271,7 @@ impl SessionOrders {
 
     /// Must be called before the order leaves the order store.
     #[inline(always)]
-    pub(crate) fn remove(&mut self, slot: Slot, orders: &mut OrderStore<Order>) {
+    pub(crate) fn remove(&mut self, slot: Slot, orders: &mut OrderStore<OrderRecord>) {
         let order = orders.order(slot);
         let (session, SessionLinks { later, earlier }) = (order.session, order.session_links);
         if let Some(count) = self.participants.get_mut(order.participant.0 as usize) {
@@ -298,7 +292,7 @@ impl SessionOrders {
     }
 
     #[inline(never)]
-    fn add_to_maps(&mut self, order: &Order, slot: Slot) {
+    fn add_to_maps(&mut self, order: &OrderRecord, slot: Slot) {
         if order.lost_cl_ord_id {
             self.by_number.insert(number_hash(order.id()), slot_number(slot));
         }
@@ -308,7 +302,7 @@ impl SessionOrders {
     }
 
     #[inline(never)]
-    fn remove_from_maps(&mut self, order: &Order, slot: Slot) {
+    fn remove_from_maps(&mut self, order: &OrderRecord, slot: Slot) {
         if order.lost_cl_ord_id {
             self.by_number.remove(number_hash(order.id()), slot_number(slot));
         }
@@ -346,7 +340,11 @@ impl SessionOrders {
     }
 
     /// The session's open orders, the latest first.
-    pub(crate) fn of(&self, session: SessionId, orders: &OrderStore<Order>) -> impl Iterator<Item = Slot> {
+    pub(crate) fn of(
+        &self,
+        session: SessionId,
+        orders: &OrderStore<OrderRecord>,
+    ) -> impl Iterator<Item = Slot> {
         let latest = self.list(session).map_or(Slot::NONE, |list| list.latest);
         let is_one = |slot: &Slot| *slot != Slot::NONE;
         std::iter::successors(Some(latest).filter(is_one), move |slot| {
@@ -355,7 +353,7 @@ impl SessionOrders {
     }
 
     /// An earlier ClOrdID of the order is forgotten: from here on, the order is found by its number.
-    pub(crate) fn lose_cl_ord_id(&mut self, slot: Slot, orders: &mut OrderStore<Order>) {
+    pub(crate) fn lose_cl_ord_id(&mut self, slot: Slot, orders: &mut OrderStore<OrderRecord>) {
         let order = orders.order_mut(slot);
         if !order.lost_cl_ord_id {
             order.lost_cl_ord_id = true;
@@ -364,13 +362,13 @@ impl SessionOrders {
     }
 
     /// The open order with this number, if it has lost a ClOrdID.
-    pub(crate) fn find_by_number(&self, number: OrderId, orders: &OrderStore<Order>) -> Option<Slot> {
+    pub(crate) fn find_by_number(&self, number: OrderId, orders: &OrderStore<OrderRecord>) -> Option<Slot> {
         let same = |slot| orders.order(Slot::at(slot)).id() == number;
         self.by_number.find(number_hash(number), same).map(Slot::at)
     }
 
     /// Whether counts and numbers are those of the open orders.
-    pub(crate) fn is_consistent(&self, orders: &OrderStore<Order>) -> bool {
+    pub(crate) fn is_consistent(&self, orders: &OrderStore<OrderRecord>) -> bool {
         let mut participants: BTreeMap<usize, u32> = BTreeMap::new();
         let mut lost = 0;
         for (slot, order) in orders.slots() {

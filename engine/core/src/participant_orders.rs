@@ -47,7 +47,7 @@ impl Exchange {
     /// without a participant stay so when their session gets one.
     pub(crate) fn have_all_orders(&self, owners: &[SessionId], participant: ParticipantId) -> bool {
         let slots = owners.iter().flat_map(|owner| self.session_orders.of(*owner, &self.orders));
-        let found = slots.filter(|slot| self.orders.order(*slot).participant == participant).count();
+        let found = slots.filter(|slot| self.orders.record(*slot).participant == participant).count();
         found == self.session_orders.count_of_participant(participant) as usize
     }
 
@@ -96,7 +96,7 @@ impl Exchange {
         let (mut attached, mut nth) = (AttachmentBuffer::default(), 0);
         let report = |exchange: &mut Self, slot: Slot, total| {
             nth += 1;
-            let Order { view: order, echo, .. } = *exchange.orders.order(slot);
+            let Order { view: order, echo, .. } = exchange.orders.order(slot);
             // The route and the broker's fields of an order are for the client that has entered it.
             let of_order = exchange.echoes.get(echo);
             attached.set(context.attachments.returned());

@@ -119,7 +119,7 @@ impl Exchange {
                 let order = self.orders.order(*slot);
                 order.ladder == LadderKind::Book && order.terms().time_in_force == TimeInForce::AtTheClose
             })
-            .map(|slot| (self.orders.order(slot).id(), slot))
+            .map(|slot| (self.orders.record(slot).id(), slot))
             .collect();
         leaving.sort_unstable();
         for (_, slot) in leaving {

@@ -148,20 +148,20 @@ impl Exchange {
             return false;
         }
         let echo = self.keep_attachments(entry, context);
-        self.echoes.release(std::mem::replace(&mut self.orders.order_mut(slot).echo, echo));
+        self.echoes.release(std::mem::replace(&mut self.orders.record_mut(slot).echo, echo));
         if qty < leaves {
             let unreported = self.unreported(echo);
-            self.orders.order_mut(slot).echo = unreported;
+            self.orders.record_mut(slot).echo = unreported;
             self.reduce_resting(slot, Qty(leaves.0 - qty.0), &market, context);
-            self.orders.order_mut(slot).echo = echo;
+            self.orders.record_mut(slot).echo = echo;
             self.echoes.release(unreported);
         }
         true
     }
 
     fn withdraw_quote(&mut self, slot: Slot, outcome: &mut Outcome, context: &mut CommandContext<'_>) {
-        let unreported = self.unreported(self.orders.order(slot).echo);
-        self.echoes.release(std::mem::replace(&mut self.orders.order_mut(slot).echo, unreported));
+        let unreported = self.unreported(self.orders.record(slot).echo);
+        self.echoes.release(std::mem::replace(&mut self.orders.record_mut(slot).echo, unreported));
         self.cancel_resting(slot, CancelReason::MassCancel, ClOrdId::default(), context);
         outcome.cancelled += 1;
     }

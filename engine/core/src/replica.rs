@@ -156,7 +156,7 @@ impl<S: StateMachine> Replica<S> {
     /// # Panics
     /// If the state machine panics. The replica is inconsistent then, and must not be used again.
     pub fn apply(&mut self, frame: &Frame<'_>) -> Result<(), Divergence> {
-        self.apply_decoded(None, &DecodedFrame::new(*frame))
+        self.decode_and_apply(None, frame)
     }
 
     /// Like [`Replica::apply`], for a frame of which the caller has checked that it follows `before` ([`Frame::follows`]): the chain is
@@ -165,14 +165,19 @@ impl<S: StateMachine> Replica<S> {
     /// # Panics
     /// As [`Replica::apply`].
     pub fn apply_behind(&mut self, before: Position, frame: &Frame<'_>) -> Result<(), Divergence> {
-        self.apply_decoded(Some(before), &DecodedFrame::new(*frame))
+        self.decode_and_apply(Some(before), frame)
+    }
+
+    #[inline(never)]
+    fn decode_and_apply(&mut self, before: Option<Position>, frame: &Frame<'_>) -> Result<(), Divergence> {
+        self.apply_decoded(before, &DecodedFrame::new(*frame))
     }
 
     /// [`Replica::apply_behind`] with a position, else [`Replica::apply`].
     ///
     /// # Panics
     /// As [`Replica::apply`].
-    #[inline]
+    #[inline(always)]
     pub fn apply_decoded(
         &mut self,
         before: Option<Position>,
@@ -231,7 +236,11 @@ impl<S: StateMachine> Replica<S> {
     fn record_applied(&mut self, frame: &Frame<'_>) {
         let at = frame.position();
         self.position = at;
-        self.digest = fold(self.digest, at, &self.events);
+        self.digest = if self.stream_state.rules().has_short_digest() && !self.events.is_empty() {
+            fold_events(self.digest, &self.events)
+        } else {
+            fold(self.digest, at, &self.events)
+        };
         self.stream_state.apply_frame(frame);
         if at.seq.0.is_multiple_of(MARK_EVERY) || self.stream_state.last_snapshot().seq == at.seq {
             self.set_mark();
@@ -341,6 +350,7 @@ impl Replica<Exchange> {
 }
 
 /// XXH3-64 over the position, then over each event's content, each seeded with the hash before.
+#[inline(never)]
 fn fold(before: Digest, at: Position, events: &EventSink) -> Digest {
     let mut place = [0; 20];
     place[..4].copy_from_slice(&at.epoch.0.to_le_bytes());
@@ -353,4 +363,22 @@ fn fold(before: Digest, at: Position, events: &EventSink) -> Digest {
         digest = XxHash3_64::oneshot_with_seed(digest, body);
     }
     Digest(digest)
+}
+
+/// The same with one hash for each event, whose content has the position. A hash without a seed takes a quarter less.
+#[inline(always)]
+fn fold_events(before: Digest, events: &EventSink) -> Digest {
+    match events.only() {
+        Some(bytes) => fold_event(before, bytes),
+        None => events.iter().fold(before, fold_event),
+    }
+}
+
+#[inline(always)]
+fn fold_event(Digest(before): Digest, bytes: &[u8]) -> Digest {
+    let (head, body) = event::content(bytes);
+    let head = head.first_chunk().expect("length, kind, version and the low half of the number");
+    // Each step can be undone, so digests that differ stay different while the events are equal.
+    let mixed = (before ^ u64::from_le_bytes(*head)).wrapping_mul(0x9E37_79B9_7F4A_7C15).rotate_left(32);
+    Digest(mixed ^ XxHash3_64::oneshot(body))
 }

@@ -258,6 +258,13 @@ impl EventSink {
 
     /// The event, if the command caused exactly one.
     #[inline]
+    pub(crate) fn only(&self) -> Option<&[u8]> {
+        let length = self.buffers.first().filter(|_| self.count == 1)?.event_len();
+        self.buffers.as_bytes().get(..length)
+    }
+
+    /// See [`EventSink::only`].
+    #[inline]
     pub(crate) fn only_mut(&mut self) -> Option<&mut [u8]> {
         let length = self.buffers.first().filter(|_| self.count == 1)?.event_len();
         self.buffers.as_mut_bytes().get_mut(..length)

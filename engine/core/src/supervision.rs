@@ -160,7 +160,7 @@ impl Exchange {
         self.accounts.end_day();
         self.trades.end_day();
         let orders = &mut self.orders;
-        self.cl_ord_ids.end_day(|slot, id| orders.order_mut(slot).cl_ord_id_ref = id);
+        self.cl_ord_ids.end_day(|slot, id| orders.record_mut(slot).cl_ord_id_ref = id);
         if self.rules.forgets_old_ids() {
             self.begin_forgetting(context.seq);
         }

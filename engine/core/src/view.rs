@@ -6,9 +6,9 @@ use crate::disconnects::CancelOnDisconnectState;
 use crate::exchange::Exchange;
 use crate::instruments::{Instrument, MatchingTerms};
 use crate::limits::Limits;
-use crate::orders::Order;
+use crate::open_orders::OpenOrders;
 use crate::sessions::Session;
-use book::{LadderId, Level, OrderStore};
+use book::{LadderId, Level};
 use wire::command::{AccountStatus, Overdraft, Side};
 use wire::event::OrderView;
 use wire::{
@@ -32,7 +32,7 @@ pub struct LevelView {
 /// The book of one instrument.
 #[derive(Clone, Copy, Debug)]
 pub struct BookView<'a> {
-    pub(crate) orders: &'a OrderStore<Order>,
+    pub(crate) orders: &'a OpenOrders,
     pub(crate) market: &'a MatchingTerms,
 }
 

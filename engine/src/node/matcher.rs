@@ -236,6 +236,7 @@ impl<T: Transport> MatcherAgent<T> {
         self.ring.give_back(waiting);
         let done = done?;
         if done > 0 {
+            self.events.set_rules(self.replica.stream_state().rules());
             self.report_progress();
         }
         // An event's number must be that of its datagram, or a repair would send another event.
@@ -250,7 +251,7 @@ impl<T: Transport> MatcherAgent<T> {
     fn execute_frames(&mut self, waiting: &mut Waiting) -> anyhow::Result<usize> {
         let mut frames = SmallVec::<[_; MAX_FRAMES_PER_CYCLE]>::new();
         for (bytes, reception) in waiting.take(MAX_FRAMES_PER_CYCLE) {
-            let frame = Frame::read_verified(bytes)
+            let frame = Frame::of_bytes(bytes)
                 .with_context(|| format!("a frame after {} cannot be read", self.replica.position()))?;
             frames.push((DecodedFrame::new(frame), reception));
         }

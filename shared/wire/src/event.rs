@@ -11,7 +11,7 @@ use crate::{
     Attachments, Chain, Epoch, FrameError, MAX_FRAME_LEN, Nanos, NodeId, Outbound, Position, ReportSeq, Seq,
     SessionId, Term,
 };
-use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
+use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// Bytes of an [`EventHeader`].
 pub const EVENT_HEADER_LEN: usize = size_of::<EventHeader>();
@@ -204,6 +204,14 @@ impl<'a> Event<'a> {
     /// The body, read in place.
     pub fn data(&self) -> Result<EventData<'a>, FrameError> {
         EventData::read(self.header.kind, self.parts().0)
+    }
+
+    /// The body, if the event is of this kind and its values are valid. What follows the body is not read.
+    #[inline]
+    #[must_use]
+    pub fn body<B: EventBody + TryFromBytes + KnownLayout>(&self) -> Option<&'a B> {
+        let bytes = self.bytes.get(EVENT_HEADER_LEN..).filter(|_| self.header.kind == B::KIND as u8)?;
+        B::try_ref_from_prefix(bytes).ok().map(|(body, _)| body)
     }
 
     /// The former name of [`Event::data`].

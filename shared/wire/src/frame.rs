@@ -7,6 +7,7 @@ use crate::prelude::{self, PRELUDE_LEN, Prelude, VERSION};
 use crate::{
     Attachments, Chain, Epoch, FrameError, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, Seq, SourceSeq,
 };
+use std::num::NonZeroU64;
 use twox_hash::XxHash3_64;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
@@ -50,11 +51,21 @@ pub struct FrameHeader {
 }
 
 /// A frame, checked and read in place.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub struct Frame<'a> {
     bytes: &'a [u8],
     header: &'a FrameHeader,
+    /// The chain that it is known to continue.
+    continues: Option<NonZeroU64>,
 }
+
+impl PartialEq for Frame<'_> {
+    fn eq(&self, other: &Self) -> bool {
+        self.bytes == other.bytes
+    }
+}
+
+impl Eq for Frame<'_> {}
 
 /// The source of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -82,13 +93,21 @@ impl<'a> Frame<'a> {
         Self::with_prelude(prelude::check_verified(bytes)?, bytes)
     }
 
+    /// The frame whose [`Frame::bytes`] these are. Nothing is checked again; `None` if they are shorter than a header.
+    #[inline]
+    #[must_use]
+    pub fn of_bytes(bytes: &'a [u8]) -> Option<Self> {
+        let (header, _) = FrameHeader::ref_from_prefix(bytes).ok()?;
+        Some(Self { bytes, header, continues: None })
+    }
+
     #[inline]
     fn with_prelude(prelude: &Prelude, bytes: &'a [u8]) -> Result<Self, FrameError> {
         if prelude.kind >= prelude::FIRST_EVENT_KIND {
             return Err(FrameError::UnknownKind { kind: prelude.kind });
         }
         match FrameHeader::ref_from_prefix(bytes) {
-            Ok((header, _)) => Ok(Self { bytes, header }),
+            Ok((header, _)) => Ok(Self { bytes, header, continues: None }),
             Err(_) => Err(FrameError::Truncated { have: bytes.len(), need: FRAME_HEADER_LEN }),
         }
     }
@@ -171,7 +190,16 @@ impl<'a> Frame<'a> {
         let here = self.position();
         here.seq == previous.seq.next()
             && here.epoch >= previous.epoch
-            && here.chain == chain_of(previous.chain, self.bytes)
+            && (self.continues.is_some_and(|known| known.get() == previous.chain.0)
+                || here.chain == chain_of(previous.chain, self.bytes))
+    }
+
+    /// The same frame, of which this process has checked or computed before that it continues this chain. [`Frame::follows`] does not
+    /// compute that again.
+    #[must_use]
+    #[inline]
+    pub fn verified_behind(self, previous: Chain) -> Self {
+        Self { continues: NonZeroU64::new(previous.0), ..self }
     }
 }
 

@@ -70,6 +70,10 @@ behaviours! {
 
     /// Messages can have attachments, and an order's come back in its events.
     has_attachments since Self::ATTACHMENTS_SINCE.0;
+    /// The running digest takes one hash for each event.
+    has_short_digest since 6;
+    /// Nodes fill up datagrams with zeros, which earlier releases cannot read.
+    pads_datagrams since 6;
     /// In an auction a market order adds quantity at every price and names none, and the reference price is a candidate.
     market_orders_name_no_price since 6;
     /// A market buy needs the money that it costs, not that of its protection price.

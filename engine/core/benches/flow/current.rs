@@ -23,8 +23,7 @@ pub(crate) fn execute_cycle<'a>(
     mut publish: impl FnMut(&[u8]),
 ) {
     let mut decoded = SmallVec::<[_; 128]>::new();
-    decoded
-        .extend(frames.map(|bytes| DecodedFrame::new(Frame::read_verified(bytes).expect("it was stamped"))));
+    decoded.extend(frames.map(|bytes| DecodedFrame::new(Frame::of_bytes(bytes).expect("it was stamped"))));
     for (at, frame) in decoded.iter().enumerate() {
         to_announce(&decoded, at).iter().for_each(|next| replica.announce_decoded(next));
         replica.apply_decoded(Some(replica.position()), frame).expect("it follows");

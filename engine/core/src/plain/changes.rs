@@ -6,7 +6,6 @@ use crate::cl_ord_ids::ClOrdIdState;
 use crate::echoes::EchoId;
 use crate::exchange::Exchange;
 use crate::machine::Sequenced;
-use crate::orders::LadderKind;
 use crate::settlement::small_value;
 use crate::sink::EventSink;
 use book::Slot;
@@ -48,25 +47,32 @@ impl Exchange {
         self.sessions.owned(session, input.sender())?;
         let vacancy = self.vacancy_for(session, &command.cl_ord_id, check)?;
         let slot = self.named_order(input.at.seq, session, &command.orig_cl_ord_id, (instrument, side))?;
-        let order = self.orders.order(slot);
+        let order = self.orders.record(slot);
         let (market, leaves) = (&self.instruments.near(instrument)?.market, order.leaves());
         require!(market.is_funded());
-        let funds = funds(market, order.fees, order.funded_at, leaves)?;
-        let withheld = self.accounts.withheld(market, (order.view.account, side), funds, leaves)?;
+        let funds = funds(market, order.fees, self.orders.funded_at(slot), leaves)?;
+        let withheld = self.accounts.withheld(market, (order.account, side), funds, leaves)?;
 
         let released = Withheld { amount: withheld.amount.wrapping_neg(), ..withheld };
         self.accounts.change_open(order.holding, side, (leaves.0.cast_signed().wrapping_neg(), -1), released);
-        let order = self.orders.order_mut(slot);
-        (order.view.status, order.view.leaves) = (OrderStatus::Cancelled, Qty(0));
         let report = self.sessions.answer(session, command.client_seq);
-        events.emit_about((session, report), &order.view, |order| Cancelled {
-            order,
-            request: command.cl_ord_id,
-            reason: CancelReason::Requested,
-            reserved: [0; 3],
-        });
+        events.emit_with(
+            session,
+            report,
+            #[inline(always)]
+            || Cancelled {
+                order: OrderView {
+                    status: OrderStatus::Cancelled,
+                    leaves: Qty(0),
+                    ..self.orders.order(slot).view
+                },
+                request: command.cl_ord_id,
+                reason: CancelReason::Requested,
+                reserved: [0; 3],
+            },
+        );
         self.sessions.copy_last(events, session);
-        self.cl_ord_ids.close(order.cl_ord_id_ref, OrderStatus::Cancelled, &order.view);
+        self.cl_ord_ids.close(order.cl_ord_id_ref, OrderStatus::Cancelled, &order.without_rare_terms().view);
         let state = ClOrdIdState::Redirect(order.cl_ord_id_ref);
         self.cl_ord_ids.insert_at(vacancy, (session, &command.cl_ord_id), order.id(), state, input.at.seq);
         self.discard_order(slot);
@@ -89,10 +95,12 @@ impl Exchange {
         let vacancy = self.vacancy_for(session, &command.cl_ord_id, check)?;
         let slot =
             self.named_order(input.at.seq, session, &command.orig_cl_ord_id, (terms.instrument, side))?;
-        let order = self.orders.order(slot);
+        let record = self.orders.record(slot);
+        require!(!record.has_rare_terms());
+        let order = record.without_rare_terms();
         let own = order.terms();
         require!(is_plain(terms) && stays(terms) && is_plain(own) && stays(own));
-        require!(order.ladder == LadderKind::Book && !order.id().is_quote() && qty > { order.view.cum });
+        require!(!order.id().is_quote() && qty > { order.view.cum });
         let (instrument, level) = self.allowed_terms(terms)?;
         let market = &instrument.market;
         require!(!self.orders.reaches(market.book(side.opposite()), level));
@@ -114,31 +122,35 @@ impl Exchange {
         self.accounts.allows(market, (account, order.holding), request, more)?;
         let (ladder, keeps_priority) = (market.book(side), price == { own.price } && qty < { own.qty });
 
-        let order = self.orders.order_mut(slot);
         self.accounts.change_open(
             order.holding,
             side,
             (leaves.0.wrapping_sub(before.0).cast_signed(), 0),
             more,
         );
-        events.emit_with(session, self.sessions.answer(session, command.client_seq), || Replaced {
-            order: OrderView { terms: command.terms, leaves, cl_ord_id: command.cl_ord_id, ..order.view },
-            orig_cl_ord_id: command.orig_cl_ord_id,
-            reserved: [0; 4],
-        });
+        let (former_id, record) = (record.cl_ord_id_ref, self.orders.record_mut(slot));
+        record.replace(terms, leaves, command.cl_ord_id);
+        events.emit_with(
+            session,
+            self.sessions.answer(session, command.client_seq),
+            #[inline(always)]
+            || Replaced {
+                order: record.without_rare_terms().view,
+                orig_cl_ord_id: command.orig_cl_ord_id,
+                reserved: [0; 4],
+            },
+        );
         self.sessions.copy_last(events, session);
         let state = ClOrdIdState::Open(slot);
         let used = self.cl_ord_ids.insert_at(
             vacancy,
             (session, &command.cl_ord_id),
-            order.id(),
+            record.id(),
             state,
             input.at.seq,
         );
-        self.cl_ord_ids.set_state(order.cl_ord_id_ref, ClOrdIdState::Redirect(used));
-        (order.view.terms, order.view.leaves, order.view.cl_ord_id) =
-            (command.terms, leaves, command.cl_ord_id);
-        (order.limit, order.funded_at, order.cl_ord_id_ref) = (price, price, used);
+        self.cl_ord_ids.set_state(former_id, ClOrdIdState::Redirect(used));
+        record.cl_ord_id_ref = used;
         if keeps_priority {
             self.orders.reduce(slot, Qty(before.0 - leaves.0));
         } else {

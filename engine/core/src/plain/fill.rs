@@ -62,7 +62,7 @@ impl Exchange {
         market: &MatchingTerms,
         events: &mut EventSink,
     ) -> Option<bool> {
-        let maker = self.orders.order(slot);
+        let maker = &mut self.orders.order(slot);
         require!(self.is_filled_plainly(maker));
         let value = small_value(market, price, qty)?;
         let own = |order: &Order, contra: &Order, liquidity, rate| {
@@ -71,7 +71,7 @@ impl Exchange {
         };
         let made = own(maker, taker, Liquidity::Maker, maker.fees.maker_against(taker.fees))?;
         let taken = own(taker, maker, Liquidity::Taker, taker.fees.taker)?;
-        let (buyer, fee) = if BUYS { (&*taker, taken.fee) } else { (maker, made.fee) };
+        let (buyer, fee) = if BUYS { (&*taker, taken.fee) } else { (&*maker, made.fee) };
         let withheld = |qty| funds(market, buyer.fees, buyer.funded_at, qty);
         let released = withheld(buyer.leaves())? - withheld(Qty(buyer.leaves().0 - qty.0))?;
         // A market buy that pays as it trades withholds nothing, and the general path looks at its balance.
@@ -80,7 +80,6 @@ impl Exchange {
         let common = Common { trade: self.trades.next(), price, qty, value, released };
         self.settle_oldest_trade();
         let Self { accounts, sessions, orders, trades, .. } = self;
-        let maker = orders.order_mut(slot);
         let made_by = fill(maker, (common, made, !BUYS), market, accounts, sessions, events);
         let taken_by = fill(taker, (common, taken, BUYS), market, accounts, sessions, events);
         accounts.collect_fee(market, i128::from(made.fee) + i128::from(taken.fee));
@@ -110,6 +109,7 @@ impl Exchange {
             seller: party(!BUYS),
         });
         if maker.leaves() > Qty(0) {
+            orders.record_mut(slot).set_filled(&maker.view);
             orders.fill(slot, qty);
             return Some(true);
         }

@@ -1,6 +1,7 @@
 //! New orders on the short path; see [`crate::new_order`] for the rules.
 
 use super::{funds, is_plain, require, stays};
+use crate::accounts::HoldingId;
 use crate::checks::RiskRequest;
 use crate::cl_ord_ids::{ClOrdIdRef, ClOrdIdState};
 use crate::echoes::EchoId;
@@ -8,13 +9,15 @@ use crate::exchange::{CommandContext, Exchange};
 use crate::expiry::Timer;
 use crate::machine::Sequenced;
 use crate::new_order::{Arrival, new_view};
+use crate::open_orders::OrderRecord;
 use crate::orders::{LadderKind, Order, SessionLinks};
 use crate::settlement::small_value;
 use crate::sink::EventSink;
-use wire::OrderId;
 use wire::command::{NewOrder, PostOnly, TimeInForce};
 use wire::event::Accepted;
 use wire::extension::IdCheck;
+use wire::market::Fees;
+use wire::{OrderId, ParticipantId};
 
 impl Exchange {
     #[inline(never)]
@@ -56,26 +59,10 @@ impl Exchange {
         self.accounts.set_recent(account, terms.instrument, holding);
         self.accounts.change_open(holding, side, (qty.0.cast_signed(), 1), withheld);
         let id = OrderId(input.at.seq.0);
-        let view = || new_view(id, command.terms, command.cl_ord_id, command.account);
         events.emit_with(session, self.sessions.answer(session, command.client_seq), || Accepted {
-            order: view(),
+            order: new_view(id, command.terms, command.cl_ord_id, command.account),
         });
         self.sessions.copy_last(events, session);
-        let order = |cl_ord_id_ref| Order {
-            view: view(),
-            limit: price,
-            funded_at: price,
-            fees,
-            echo: EchoId::NONE,
-            session,
-            participant,
-            cl_ord_id_ref,
-            holding,
-            timer: Timer::NONE,
-            session_links: SessionLinks::NONE,
-            ladder: LadderKind::Book,
-            lost_cl_ord_id: false,
-        };
         let state = if only_rests {
             ClOrdIdState::Open(self.orders.next_slot())
         } else {
@@ -83,19 +70,50 @@ impl Exchange {
         };
         let used = self.cl_ord_ids.insert_at(vacancy, (session, &command.cl_ord_id), id, state, input.at.seq);
         if only_rests {
-            let slot = self.orders.insert_with(|| order(used), qty, qty, participant.0);
+            let slot = self.orders.insert_with(
+                #[inline(always)]
+                move || OrderRecord::plain(&limit_order(command, id, (participant, fees), holding, used)),
+                qty,
+                qty,
+                participant.0,
+            );
             self.orders.prefetch_vacant();
             self.session_orders.insert(slot, &mut self.orders);
             self.orders.join(slot, ladder, level);
         } else {
             let market = self.instruments.existing(terms.instrument).market;
             self.route_order(
-                &mut order(used),
+                &mut limit_order(command, id, (participant, fees), holding, used),
                 &market,
                 Arrival::New,
                 &mut CommandContext::new(input, events),
             );
         }
         Some(())
+    }
+}
+
+#[inline(always)]
+fn limit_order(
+    command: &NewOrder,
+    id: OrderId,
+    (participant, fees): (ParticipantId, Fees),
+    holding: HoldingId,
+    cl_ord_id_ref: ClOrdIdRef,
+) -> Order {
+    Order {
+        view: new_view(id, command.terms, command.cl_ord_id, command.account),
+        limit: command.terms.price,
+        funded_at: command.terms.price,
+        fees,
+        echo: EchoId::NONE,
+        session: command.session,
+        participant,
+        cl_ord_id_ref,
+        holding,
+        timer: Timer::NONE,
+        session_links: SessionLinks::NONE,
+        ladder: LadderKind::Book,
+        lost_cl_ord_id: false,
     }
 }

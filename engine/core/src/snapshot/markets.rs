@@ -97,7 +97,7 @@ impl Exchange {
             (is_valid && own_fees.insert(order, fees).is_none()).then_some(())
         })?;
         for slot in self.slots_in_queue_order().collect::<Vec<_>>() {
-            let order = self.orders.order_mut(slot);
+            let order = self.orders.record_mut(slot);
             order.fees = own_fees
                 .remove(&order.id())
                 .unwrap_or(self.instruments.existing(order.instrument()).market.fees);

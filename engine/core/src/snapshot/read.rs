@@ -307,7 +307,7 @@ impl Exchange {
             };
             let id = self.cl_ord_ids.insert(&key, order, state, Seq(0));
             if let ClOrdIdState::Open(slot) = state {
-                self.orders.order_mut(slot).cl_ord_id_ref = id;
+                self.orders.record_mut(slot).cl_ord_id_ref = id;
             }
             Some(())
         })?;

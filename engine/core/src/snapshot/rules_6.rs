@@ -235,11 +235,13 @@ impl Exchange {
         let slots: BTreeMap<OrderId, Slot> =
             self.orders.slots().map(|(slot, order)| (order.id(), slot)).collect();
         read_section(from, "market buys", |FundingRecord { order, funded_at }| {
-            self.orders.order_mut(*slots.get(&order).filter(|_| is_price(funded_at))?).funded_at = funded_at;
+            self.orders.change(*slots.get(&order).filter(|_| is_price(funded_at))?, |order| {
+                order.funded_at = funded_at;
+            });
             Some(())
         })?;
         read_echoes(from, &mut self.echoes, |order, _, echo| {
-            self.orders.order_mut(*slots.get(&OrderId(order))?).echo = echo;
+            self.orders.record_mut(*slots.get(&OrderId(order))?).echo = echo;
             Some(())
         })?;
         read_echoes(from, &mut self.echoes, |trade, side, echo| {

@@ -8,7 +8,7 @@ use crate::frame_log::CauseStatus;
 use crate::log::Log;
 use crate::log_rate_limit::LogRateLimit;
 use archive::{EventSource, FetchedEvent};
-use bus::{Delivery, StreamKind, Subscription};
+use bus::{StreamKind, Subscription};
 use cluster::Message;
 use journal::JournalError;
 use node::SessionNames;
@@ -138,6 +138,16 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
         now: Nanos,
         status_of: &dyn Fn(Position) -> CauseStatus,
     ) -> anyhow::Result<usize> {
+        let work = self.stage_received(now, status_of);
+        self.journal.write_staged();
+        work
+    }
+
+    fn stage_received(
+        &mut self,
+        now: Nanos,
+        status_of: &dyn Fn(Position) -> CauseStatus,
+    ) -> anyhow::Result<usize> {
         if !self.is_verified && self.epoch != Epoch(0) && self.verify_tail(status_of)? == 0 {
             return Ok(0);
         }
@@ -146,17 +156,14 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
         }
         let Self { journal, stream, .. } = self;
         let (mut failed, first) = (None, journal.next());
-        let work = stream.poll(now, &mut |_, message| {
-            if failed.is_some() {
-                return Delivery::Refused;
+        let work = stream.poll_batches(now, &mut |batch| {
+            let mut taken = 0;
+            if failed.is_none() {
+                let append =
+                    |bytes| append(journal, Event::read_verified(bytes), status_of).map(|()| taken += 1);
+                failed = batch.iter().try_for_each(append).err();
             }
-            match append(journal, Event::read_verified(message), status_of) {
-                Ok(()) => Delivery::Accepted,
-                Err(error) => {
-                    failed = Some(error);
-                    Delivery::Refused
-                }
-            }
+            taken
         })?;
         if journal.next() > first && stream.missing_since().is_none() && self.sources.set_last_resort(false) {
             self.sources.apply(&mut self.stream);
@@ -267,6 +274,7 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
     }
 }
 
+#[inline]
 fn append<L: Log>(
     journal: &mut L,
     event: Result<Event<'_>, FrameError>,
@@ -283,7 +291,7 @@ fn append<L: Log>(
             )));
         }
     }
-    journal.append_event(&event).map_err(|error| match error {
+    journal.stage_event(&event).map_err(|error| match error {
         JournalError::NoSpace { .. } => AppendError::NoRoom(error),
         JournalError::Refused { .. } => AppendError::Void(error.to_string()),
         other => AppendError::Failed(other),

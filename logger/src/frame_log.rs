@@ -4,7 +4,7 @@ use crate::log::{AsHistory, Log};
 use crate::log_rate_limit::LogRateLimit;
 use anyhow::Context;
 use archive::{Action, CatchUp, Held, MAX_ACTIONS_PER_CYCLE, Progress};
-use bus::{Delivery, StreamKind, Subscription};
+use bus::{StreamKind, Subscription};
 use cluster::acceptor::{FrameAction, PrepareOutcome, SessionStart};
 use cluster::planted::{Fault, planted};
 use cluster::{Acceptor, LeaderHeartbeat, Promise};
@@ -184,20 +184,26 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
         now: Nanos,
         before_first: &mut dyn FnMut() -> io::Result<()>,
     ) -> anyhow::Result<usize> {
+        let work = self.stage_received(now, before_first);
+        self.log.write_staged();
+        work
+    }
+
+    fn stage_received(
+        &mut self,
+        now: Nanos,
+        before_first: &mut dyn FnMut() -> io::Result<()>,
+    ) -> anyhow::Result<usize> {
         let fetched = self.poll_catch_up(now, before_first)?;
         let Self { log, stream, acceptor, .. } = self;
         let mut failed = None;
-        let received = stream.poll(now, &mut |_, message| {
-            if failed.is_some() {
-                return Delivery::Refused;
+        let received = stream.poll_batches(now, &mut |batch| {
+            let mut taken = 0;
+            if failed.is_none() {
+                let append = |frame| append_frame(acceptor, log, frame, before_first).map(|()| taken += 1);
+                failed = batch.sequenced().try_for_each(append).err();
             }
-            match append_frame(acceptor, log, Frame::read_verified(message), before_first) {
-                Ok(()) => Delivery::Accepted,
-                Err(error) => {
-                    failed = Some(error);
-                    Delivery::Refused
-                }
-            }
+            taken
         })?;
         let diverged = matches!(failed, Some(AppendError::Diverged { .. }));
         if let Some(error) = failed {
@@ -318,6 +324,7 @@ fn sample_positions(log: &impl Log, next: Seq, upto: Position) -> Vec<Position> 
 }
 
 /// Appends the next frame of the session, after truncating the log where it differs.
+#[inline]
 fn append_frame<L: Log>(
     acceptor: &mut Acceptor,
     log: &mut L,
@@ -342,7 +349,7 @@ fn append_frame<L: Log>(
     if log.next() == 1 {
         before_first().map_err(|error| AppendError::Failed(error.into()))?;
     }
-    log.append_frame(&frame).map_err(|error| match error {
+    log.stage_frame(&frame).map_err(|error| match error {
         JournalError::NoSpace { .. } => {
             acceptor.expect_again(at.seq);
             AppendError::NoRoom(error)

@@ -12,11 +12,11 @@ pub trait Log {
     /// Nothing was written. [`JournalError::NoSpace`] may be tried again; [`JournalError::Failed`] is final.
     fn append(&mut self, message: &[u8]) -> Result<(), JournalError>;
 
-    /// The same for a frame that was read, and need not be checked again.
+    /// The same for a frame that was read, and need not be checked again. It may be written only by [`Log::write_staged`].
     ///
     /// # Errors
     /// As there.
-    fn append_frame(&mut self, frame: &Frame<'_>) -> Result<(), JournalError> {
+    fn stage_frame(&mut self, frame: &Frame<'_>) -> Result<(), JournalError> {
         self.append(frame.bytes())
     }
 
@@ -24,9 +24,12 @@ pub trait Log {
     ///
     /// # Errors
     /// As there.
-    fn append_event(&mut self, event: &Event<'_>) -> Result<(), JournalError> {
+    fn stage_event(&mut self, event: &Event<'_>) -> Result<(), JournalError> {
         self.append(event.bytes())
     }
+
+    /// Writes the staged messages in one step. None may be acknowledged before.
+    fn write_staged(&mut self) {}
 
     /// The message of this number.
     fn get(&self, number: u64) -> Option<&[u8]>;
@@ -86,12 +89,16 @@ impl Log for Journal {
         Journal::append(self, message)
     }
 
-    fn append_frame(&mut self, frame: &Frame<'_>) -> Result<(), JournalError> {
-        Journal::append_frame(self, frame)
+    fn stage_frame(&mut self, frame: &Frame<'_>) -> Result<(), JournalError> {
+        Journal::stage_frame(self, frame)
     }
 
-    fn append_event(&mut self, event: &Event<'_>) -> Result<(), JournalError> {
-        Journal::append_event(self, event)
+    fn stage_event(&mut self, event: &Event<'_>) -> Result<(), JournalError> {
+        Journal::stage_event(self, event)
+    }
+
+    fn write_staged(&mut self) {
+        Journal::write_staged(self);
     }
 
     fn get(&self, number: u64) -> Option<&[u8]> {

@@ -529,6 +529,7 @@ impl<T: Transport> SequencerNode<T> {
     }
 
     fn publish(&mut self, now: Nanos) -> anyhow::Result<usize> {
+        self.ports.publication.set_rules(self.committed_state.ledger.rules());
         self.ports.publication.do_work(now).context("cannot publish the sequenced stream")
     }
 
@@ -822,6 +823,7 @@ fn follow_own(
     bytes: &[u8],
 ) -> Option<cluster::HistoryMismatch> {
     let frame = Frame::read_verified(bytes).expect("it was stamped a moment ago");
+    let frame = frame.verified_behind(following.last().chain);
     following.handle_frame(&frame, FrameUpdate::from_frame(&frame)).err()
 }
 

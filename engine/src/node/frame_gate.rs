@@ -117,6 +117,10 @@ impl FrameGate {
 
     /// The last checked frame was executed, now or before.
     pub fn handle_taken(&mut self, here: Position) {
+        if self.tail.is_empty() && here.seq <= self.committed.seq {
+            self.last_committed = here;
+            return;
+        }
         if self.compared == self.tail.len() {
             self.tail.push_back(here);
         }

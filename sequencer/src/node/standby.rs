@@ -4,7 +4,7 @@ use super::{REMEMBERED_POSITIONS, SequencerNode, SequencerPorts};
 use crate::committed_state::{CommittedState, FrameUpdate};
 use anyhow::Context;
 use archive::{Action, MAX_ACTIONS_PER_CYCLE, Progress, SnapshotMetadata};
-use bus::{Delivery, StreamKind, Subscription, Transport};
+use bus::{StreamKind, Subscription, Transport};
 use cluster::{CommittedStream, LeaderHeartbeat};
 use wire::{Epoch, Frame, Nanos, NodeId};
 
@@ -75,15 +75,14 @@ impl<T: Transport> SequencerNode<T> {
     pub(super) fn receive_from_leader(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let Self { following, ports, .. } = self;
         let mut mismatch = None;
-        let work = ports.subscription.poll(now, &mut |_, bytes| {
-            let Ok(frame) = Frame::read_verified(bytes) else { return Delivery::Refused };
-            match following.handle_frame(&frame, FrameUpdate::from_frame(&frame)) {
-                Ok(()) => Delivery::Accepted,
-                Err(error) => {
-                    mismatch = Some(error);
-                    Delivery::Refused
-                }
+        let work = ports.subscription.poll_batches(now, &mut |batch| {
+            if mismatch.is_some() {
+                return 0;
             }
+            let mut taken = 0;
+            let frames = batch.sequenced().map_while(Result::ok).inspect(|_| taken += 1);
+            mismatch = following.handle_frames(frames, FrameUpdate::from_frame).err();
+            taken
         });
         let work = work.context("cannot receive the sequenced stream")?;
         match mismatch {

@@ -23,7 +23,7 @@
 //! Invariants:
 //!
 //! - A frame is delivered once and in order, or not at all.
-//! - A process reads a group from the kernel once, checks a datagram once ([`Verdict`]), and its nodes borrow the same bytes.
+//! - A process reads a group from the kernel once, checks a datagram once ([`Verdict`]), and its nodes borrow the same bytes and take them as one [`FrameBatch`].
 //! - The protocol cores are pure and `Clone`: time and datagrams are inputs.
 //! - After start-up nothing is allocated for a frame of up to [`wire::MAX_FRAME_LEN`] bytes. Longer ones need memory of their own,
 //!   and travel in fragments if they do not fit a datagram.
@@ -48,7 +48,7 @@ mod protocol;
 mod sockets;
 pub mod transport;
 
-pub(crate) use protocol::{batch, buffers, directory, fragments, verdict};
+pub(crate) use protocol::{batch, buffers, directory, fragments, frame_batch, verdict};
 pub use protocol::{gap, mold, publisher, receiver, repair, session};
 #[cfg(feature = "aeron")]
 pub use sockets::aeron;
@@ -58,6 +58,7 @@ pub use sockets::{fault, in_process, interfaces, readiness, shared_memory, socke
 pub use batch::{DEFAULT_MAX_DATAGRAM, Destination, MAX_BATCH_SEGMENTS, Transmit};
 pub use buffers::FrameRing;
 pub use fault::Faults;
+pub use frame_batch::{FrameBatch, TakeBatch};
 pub use gap::{Delivery, GapConfig, GapRepair, GapRequest, GapStats};
 pub use group_socket::{AeronOptions, GroupSocket, GroupTransport};
 pub use multicast::{Multicast, MulticastPublication, MulticastSubscription, PublicationConfig};

@@ -3,6 +3,7 @@
 
 use crate::batch::{MAX_BATCH_BYTES, MIN_MAX_DATAGRAM};
 use crate::fault::Faults;
+use crate::frame_batch::{TakeBatch, singly};
 use crate::gap::{Delivery, GapConfig};
 use crate::group_socket::{GroupSocket, GroupTransport};
 use crate::mold::{self, MAX_COUNT, RequestPacket};
@@ -16,7 +17,7 @@ use std::io;
 use std::net::{SocketAddr, SocketAddrV4};
 use std::os::fd::RawFd;
 use wire::event::EventHeader;
-use wire::{Nanos, NodeId};
+use wire::{Nanos, NodeId, Rules};
 
 /// The most batches that one call reads from a socket, so that other sockets have their turn.
 const MAX_BATCHES_PER_POLL: usize = 8;
@@ -185,6 +186,10 @@ impl<S: Socket> Publication for MulticastPublication<S> {
 
     fn set_muted(&mut self, muted: bool) {
         self.publisher.set_muted(muted);
+    }
+
+    fn set_rules(&mut self, rules: Rules) {
+        self.publisher.set_padding(rules.pads_datagrams());
     }
 
     fn resend_from(&mut self, number: u64) {
@@ -386,10 +391,14 @@ fn engine_of(datagram: &[u8]) -> Option<NodeId> {
 
 impl<S: Socket> Subscription for MulticastSubscription<S> {
     fn poll(&mut self, now: Nanos, deliver: &mut dyn FnMut(u64, &[u8]) -> Delivery) -> io::Result<usize> {
+        self.poll_batches(now, &mut |batch| batch.take_each(&mut *deliver))
+    }
+
+    fn poll_batches(&mut self, now: Nanos, take: TakeBatch<'_>) -> io::Result<usize> {
         self.last_poll = now;
         let (receiver, live_source, only_engine) =
             (&mut self.receiver, &mut self.live_source, self.only_engine);
-        let mut work = receiver.drain(now, deliver);
+        let mut work = receiver.drain(now, &mut singly(take));
         for (socket, is_group) in [(&mut self.group, true), (&mut self.unicast, false)] {
             for _ in 0..MAX_BATCHES_PER_POLL {
                 let received = socket.recv_shared(&mut |from, bytes, verdict| {
@@ -398,7 +407,7 @@ impl<S: Socket> Subscription for MulticastSubscription<S> {
                     {
                         return;
                     }
-                    let kind = receiver.handle_shared(now, (bytes, verdict), deliver);
+                    let kind = receiver.handle_shared(now, (bytes, verdict), take);
                     let is_of_session = !matches!(kind, DatagramKind::Foreign | DatagramKind::Malformed);
                     // A heartbeat does not say which engine has sent it.
                     if is_group && is_of_session && only_engine.is_none() {

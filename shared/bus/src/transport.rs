@@ -2,6 +2,7 @@
 //! The binaries use sockets, the simulator a transport of its own.
 
 use crate::batch::Transmit;
+use crate::frame_batch::{TakeBatch, singly};
 use crate::gap::Delivery;
 use crate::publisher::PublisherStats;
 use crate::receiver::ReceiverStats;
@@ -12,7 +13,7 @@ use std::fmt::Debug;
 use std::io;
 use std::net::{SocketAddr, SocketAddrV4};
 use std::os::fd::RawFd;
-use wire::{Nanos, NodeId};
+use wire::{Nanos, NodeId, Rules};
 
 /// The types of one transport.
 pub trait Transport {
@@ -64,6 +65,9 @@ pub trait Publication {
     /// Mutes or unmutes the publication. While muted it sends nothing but answers to repair requests.
     fn set_muted(&mut self, muted: bool);
 
+    /// Sets the active rules of the exchange. From rules 6 on no receiver is of an earlier release, so full datagrams are padded.
+    fn set_rules(&mut self, _rules: Rules) {}
+
     /// Sends the frames from this number on again, as far as they are kept.
     fn resend_from(&mut self, number: u64);
 
@@ -104,6 +108,14 @@ pub trait Subscription {
     /// # Errors
     /// A permanent fault.
     fn poll(&mut self, now: Nanos, deliver: &mut dyn FnMut(u64, &[u8]) -> Delivery) -> io::Result<usize>;
+
+    /// Like [`Subscription::poll`], and delivers the frames of a datagram together.
+    ///
+    /// # Errors
+    /// A permanent fault.
+    fn poll_batches(&mut self, now: Nanos, take: TakeBatch<'_>) -> io::Result<usize> {
+        self.poll(now, &mut singly(take))
+    }
 
     /// Switches to another session, from frame `expected` on, and drops buffered frames of the previous one.
     fn begin_session(&mut self, session: Session, expected: u64);

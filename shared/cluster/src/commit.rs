@@ -73,6 +73,7 @@ impl CommitTracker {
     }
 
     /// Handles a frame of the epoch's history. Must be called for each frame, in order.
+    #[inline]
     pub fn handle_frame(&mut self, frame: &Frame<'_>) {
         let header = frame.header();
         if { header.epoch } != self.epoch || header.kind > Self::LAST_EPOCH_KIND {

@@ -1,6 +1,7 @@
 //! A follower of the sequenced stream that only acts on committed frames. It buffers uncommitted ones, and
 //! discards them if an epoch change voids them.
 
+use crate::StreamUpdate;
 use crate::commit::{CommitTracker, EpochInfo};
 use crate::planted::{Fault, planted};
 use std::collections::VecDeque;
@@ -90,15 +91,41 @@ impl<T> CommittedStream<T> {
     /// # Errors
     /// The frame does not follow the last one.
     pub fn handle_frame(&mut self, frame: &Frame<'_>, item: T) -> Result<(), HistoryMismatch> {
-        let last = self.last();
-        let position = frame.position();
+        self.receive(frame, self.last())?;
+        self.pending.push_back((frame.position(), item));
+        Ok(())
+    }
+
+    /// Handles the next frames of the session. Requests of one gateway that follow each other are committed together, and only the last
+    /// of them has an item: it [supersedes](StreamUpdate::is_superseded) the others.
+    ///
+    /// # Errors
+    /// A frame does not follow the one before. The stream must not be used any more.
+    #[inline]
+    pub fn handle_frames<'f>(
+        &mut self,
+        mut frames: impl Iterator<Item = Frame<'f>>,
+        mut item_of: impl FnMut(&Frame<'f>) -> T,
+    ) -> Result<(), HistoryMismatch> {
+        let (mut last, mut next) = (self.last(), frames.next());
+        while let Some(frame) = next {
+            self.receive(&frame, last)?;
+            (last, next) = (frame.position(), frames.next());
+            if !next.is_some_and(|next| StreamUpdate::is_superseded(&frame, &next)) {
+                self.pending.push_back((last, item_of(&frame)));
+            }
+        }
+        Ok(())
+    }
+
+    #[inline]
+    fn receive(&mut self, frame: &Frame<'_>, last: Position) -> Result<(), HistoryMismatch> {
         if !frame.follows(last) && !planted(Fault::CompareSeqOnly) {
-            let committed = self.pending.is_empty();
-            return Err(HistoryMismatch { last, committed, frame: position });
+            let committed = last == self.committed;
+            return Err(HistoryMismatch { last, committed, frame: frame.position() });
         }
         self.tracker.handle_frame(frame);
-        self.pending.push_back((position, item));
-        self.recent_chains.push(position);
+        self.recent_chains.push(frame.position());
         Ok(())
     }
 
@@ -122,7 +149,7 @@ impl<T> CommittedStream<T> {
         self.tracker.handle_leader_commit(epoch, committed.seq)
     }
 
-    /// The next committed frame, in order.
+    /// The next committed frame that has an item, in order.
     pub fn poll_committed(&mut self) -> Option<(Position, T)> {
         let (position, _) = self.pending.front()?;
         if position.seq > self.tracker.committed() && !planted(Fault::ReleaseBeforeCommit) {
@@ -148,7 +175,8 @@ impl<T> CommittedStream<T> {
     /// The number of buffered uncommitted frames.
     #[must_use]
     pub fn uncommitted(&self) -> usize {
-        self.pending.len()
+        // No more than fit into the memory.
+        self.last().seq.0.saturating_sub(self.committed.seq.0) as usize
     }
 
     /// The state of the commit rule.
@@ -179,6 +207,7 @@ impl RecentChains {
         Self { chains: VecDeque::new(), last: Seq(0), limit: limit.max(1) }
     }
 
+    #[inline]
     fn push(&mut self, position: Position) {
         if self.chains.len() == self.limit {
             self.chains.pop_front();
@@ -193,6 +222,7 @@ impl RecentChains {
         }
     }
 
+    #[inline]
     fn chain_at(&self, seq: Seq) -> Option<Chain> {
         let back = usize::try_from(self.last.0.checked_sub(seq.0)?).ok()?;
         self.chains.get(self.chains.len().checked_sub(back + 1)?).copied()

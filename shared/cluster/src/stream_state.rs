@@ -6,11 +6,23 @@ use crate::{EpochInfo, GatewayInstance};
 use std::collections::BTreeMap;
 use wire::command::MAX_LOGGERS;
 use wire::{
-    Chain, Command, CommandKind, Epoch, Frame, Incarnation, Nanos, NodeId, OPERATORS, Position, Rules, Seq,
+    Chain, Command, CommandKind, Epoch, Frame, FrameHeader, Incarnation, Nanos, NodeId, OPERATORS, Position,
+    Rules, Seq,
 };
 
 /// The first of the administrative command kinds.
 const FIRST_ADMINISTRATIVE_KIND: u8 = 0x40;
+
+/// Whether a frame is one of those that change nothing but the time and the progress of their gateway. Nearly all are.
+#[inline]
+fn is_usual_request(header: &FrameHeader) -> bool {
+    use CommandKind::{CancelOrder, NewOrder, ReplaceOrder, TransferMoney};
+    [NewOrder, CancelOrder, ReplaceOrder, TransferMoney].iter().any(|kind| *kind as u8 == header.kind) && {
+        header.source_seq
+    }
+    .0
+        > 0
+}
 
 /// The changes that one frame makes to the [`StreamState`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -42,6 +54,18 @@ enum Change {
 }
 
 impl StreamUpdate {
+    /// Whether the update of the next frame makes that of this one needless: both are usual requests, and their gateway has numbered
+    /// them one after the other.
+    #[inline]
+    #[must_use]
+    pub fn is_superseded(frame: &Frame<'_>, next: &Frame<'_>) -> bool {
+        let (one, next) = (frame.header(), next.header());
+        is_usual_request(one)
+            && is_usual_request(next)
+            && (one.source, one.incarnation) == (next.source, next.incarnation)
+            && { next.source_seq }.0 - 1 == { one.source_seq }.0
+    }
+
     /// The changes that this frame makes.
     #[must_use]
     pub fn from_frame(frame: &Frame<'_>) -> Self {
@@ -132,13 +156,10 @@ impl StreamState {
     #[inline]
     pub fn apply_frame(&mut self, frame: &Frame<'_>) {
         let header = frame.header();
-        let (is, last) = (|kind: CommandKind| header.kind == kind as u8, { header.source_seq }.0);
-        // Nearly all frames are these, and change nothing but the progress of their gateway.
-        if (is(CommandKind::NewOrder) || is(CommandKind::CancelOrder) || is(CommandKind::ReplaceOrder))
-            && last > 0
+        if is_usual_request(header)
             && let Some(progress) = self.gateways.get_mut(&{ header.source })
         {
-            *progress = GatewayProgress { incarnation: header.incarnation, last };
+            *progress = GatewayProgress { incarnation: header.incarnation, last: { header.source_seq }.0 };
             (self.timestamp, self.founding) = (header.timestamp, Founding::Complete);
         } else {
             self.apply(StreamUpdate::from_frame(frame));

@@ -4,11 +4,11 @@
 //! - A file is allocated in full before it is mapped, and this crate never shortens one. So each mapped page
 //!   has its place on the disk, and a full disk cannot raise SIGBUS.
 //! - Only one process writes here: it holds the directory's lock. Within it the map has one owner, the
-//!   journal, and Rust's borrows order writes (`&mut`) and reads (`&`). The syncing thread has the file,
+//!   journal, and Rust's borrows order writes (`&mut`), also those by system calls, and reads (`&`). The syncing thread has the file,
 //!   never the map.
 //! - Other processes that follow a live directory read with `pread`; they do not map.
 
-use crate::segment::padded_len;
+use crate::segment::{messages, padded_len};
 use memmap2::{Mmap, MmapMut};
 use rustix::fs::fadvise;
 use std::fs::File;
@@ -21,6 +21,10 @@ const PAGE_LEN: usize = 4096;
 /// The least and the most bytes that are prepared at once.
 const PREPARE_LEN: std::ops::RangeInclusive<usize> = 2 * PAGE_LEN..=64 << 10;
 
+/// Records of so many bytes together are written by one system call. Pages that are written through the map cost more: each faults, and
+/// each sync has to interrupt the other cores to protect it again.
+const MIN_CALL_LEN: usize = 1 << 10;
+
 /// The map of one whole segment.
 #[derive(Debug)]
 pub(crate) enum SegmentMap {
@@ -31,16 +35,18 @@ pub(crate) enum SegmentMap {
     Write(MmapMut, PagesAhead),
 }
 
-/// Prepares pages behind the last record, so that appends do not fault on them.
+/// Prepares pages behind the last record, so that appends through the map do not fault on them.
 ///
 /// A page that faults when a record reaches it costs the kernel four times as much as one of many that are
 /// written together, which it keeps as one unit. But a sync writes such a unit as a whole, again and again
 /// until it is full. So many pages are prepared together only if much is written between two syncs.
 #[derive(Debug)]
 pub(crate) struct PagesAhead {
-    /// `None` once the whole segment is prepared.
+    /// `None` once the segment is full.
     file: Option<File>,
     prepared_end: usize,
+    /// The records from here on were written through the map.
+    mapped_from: usize,
 }
 
 impl PagesAhead {
@@ -49,6 +55,7 @@ impl PagesAhead {
         static ZEROS: [u8; *PREPARE_LEN.end()] = [0; *PREPARE_LEN.end()];
         // The page in which the previous record or the header ends is left as it is.
         let from = self.prepared_end.max(record.start.next_multiple_of(PAGE_LEN));
+        let more = more.min(record.start.saturating_sub(self.mapped_from));
         let piece =
             if more < *PREPARE_LEN.start() { PAGE_LEN } else { 1 << more.min(*PREPARE_LEN.end()).ilog2() };
         self.prepared_end = record.end.next_multiple_of(piece).min(segment);
@@ -58,9 +65,6 @@ impl PagesAhead {
         {
             // These bytes are zero already. If the write fails, each page faults when a record reaches it.
             let _ = file.write_all_at(&ZEROS[..self.prepared_end - from], from as u64);
-        }
-        if self.prepared_end == segment {
-            self.file = None;
         }
     }
 }
@@ -81,7 +85,7 @@ impl SegmentMap {
         // SAFETY: allocated in full, never made shorter, and we are the only writer (see above).
         let map = unsafe { MmapMut::map_mut(file) }?;
         let _ = map.advise(memmap2::Advice::Random);
-        Ok(Self::Write(map, PagesAhead { file: Some(file.try_clone()?), prepared_end: 0 }))
+        Ok(Self::Write(map, PagesAhead { file: Some(file.try_clone()?), prepared_end: 0, mapped_from: 0 }))
     }
 
     /// Whether [`SegmentMap::write_record`] and [`SegmentMap::zero`] are allowed.
@@ -105,6 +109,31 @@ impl SegmentMap {
     /// Sets a range to zero.
     pub(crate) fn zero(&mut self, range: Range<usize>) {
         self.writable()[range].fill(0);
+    }
+
+    /// No further record follows.
+    pub(crate) fn finish(&mut self) {
+        if let Self::Write(_, pages) = self {
+            pages.file = None;
+        }
+    }
+
+    /// Writes padded records that lie end to end. A process that is killed meanwhile leaves their beginning, so at most the last record is
+    /// torn. See [`SegmentMap::write_record`].
+    pub(crate) fn write_records(&mut self, mut offset: usize, records: &[u8], unsynced: u64) {
+        if records.len() >= MIN_CALL_LEN
+            && let Self::Write(_, pages) = self
+            // If the call fails, the map takes the same bytes.
+            && pages.file.as_ref().is_some_and(|file| file.write_all_at(records, offset as u64).is_ok())
+        {
+            pages.mapped_from = offset + records.len();
+            pages.prepared_end = pages.prepared_end.max(pages.mapped_from);
+            return;
+        }
+        for message in messages(records) {
+            self.write_record(offset, message, || unsynced);
+            offset += padded_len(message.len());
+        }
     }
 
     /// Writes a record atomically: first everything behind its first eight bytes, then those (checksum,

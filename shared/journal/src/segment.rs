@@ -26,6 +26,16 @@ pub(crate) fn message_len(bytes: &[u8]) -> usize {
     usize::from(u16::from_le_bytes([bytes[4], bytes[5]]))
 }
 
+/// The messages of valid records that lie end to end.
+pub(crate) fn messages(mut records: &[u8]) -> impl Iterator<Item = &[u8]> {
+    std::iter::from_fn(move || {
+        let length = (!records.is_empty()).then(|| message_len(records))?;
+        let (record, rest) = records.split_at(padded_len(length));
+        records = rest;
+        Some(&record[..length])
+    })
+}
+
 /// Checks that these bytes are one valid message that follows `previous`, and returns its position. An
 /// event's position has only a number.
 pub(crate) fn check_record(

@@ -5,7 +5,9 @@ use crate::files::{open_to_write, sync_dir};
 use crate::header::{HEADER_LEN, Header, Stream};
 use crate::map::SegmentMap;
 use crate::opening::{self, Opened, Options, Progress, begin_segment};
-use crate::segment::{RecordIndex, check_event, check_frame, check_record, message_len, padded_len};
+use crate::segment::{
+    RecordIndex, check_event, check_frame, check_record, message_len, messages, padded_len,
+};
 use crate::sync::{Shared, Syncer};
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -21,9 +23,17 @@ pub struct Journal {
     cluster: u64,
     /// Ascending, without gaps, never empty. The last one is being written.
     segments: Vec<MappedSegment>,
+    /// Position of the last record, which may be staged.
     last: Position,
+    /// Records behind the end of the last segment, which has room for them and has them in its index.
+    staged: Vec<u8>,
+    /// The number of these records.
+    staged_count: u64,
     stats: Stats,
 }
+
+/// Staged records are written when they have so many bytes, while they are still in the caches.
+const MAX_STAGED_BYTES: usize = 128 << 10;
 
 /// A mapped segment.
 #[derive(Debug)]
@@ -83,6 +93,8 @@ impl Journal {
             cluster: options.cluster,
             segments: parts.segments,
             last: parts.last,
+            staged: Vec::with_capacity(MAX_STAGED_BYTES + wire::MAX_MESSAGE_LEN.next_multiple_of(8)),
+            staged_count: 0,
             stats: Stats::default(),
         };
         Ok((journal, opened))
@@ -97,7 +109,7 @@ impl Journal {
     /// further segment can be allocated (the call may be repeated), [`JournalError::Failed`] after a failed
     /// sync (final).
     pub fn append(&mut self, message: &[u8]) -> Result<(), JournalError> {
-        self.append_checked(message, check_record(self.stream, self.last, message))
+        self.stage(message, check_record(self.stream, self.last, message)).map(|()| self.write_staged())
     }
 
     /// Like [`Journal::append`], for a frame that was read: its checksum is not computed again.
@@ -105,11 +117,7 @@ impl Journal {
     /// # Errors
     /// As there.
     pub fn append_frame(&mut self, frame: &Frame<'_>) -> Result<(), JournalError> {
-        let checked = match self.stream {
-            Stream::Frames => check_frame(self.last, frame),
-            Stream::Events => Err(FrameError::UnknownKind { kind: frame.header().kind }.into()),
-        };
-        self.append_checked(frame.bytes(), checked)
+        self.stage_frame(frame).map(|()| self.write_staged())
     }
 
     /// Like [`Journal::append`], for an event that was read: its checksum is not computed again.
@@ -117,42 +125,86 @@ impl Journal {
     /// # Errors
     /// As there.
     pub fn append_event(&mut self, event: &Event<'_>) -> Result<(), JournalError> {
+        self.stage_event(event).map(|()| self.write_staged())
+    }
+
+    /// Like [`Journal::append_frame`], but the frame is only *written* by [`Journal::write_staged`], in one step with the others. Until then
+    /// it is lost with the process, and [`Journal::iter_from`], [`Journal::bytes`] and the [`Syncer`] do not see it.
+    ///
+    /// # Errors
+    /// As there.
+    #[inline]
+    pub fn stage_frame(&mut self, frame: &Frame<'_>) -> Result<(), JournalError> {
+        let checked = match self.stream {
+            Stream::Frames => check_frame(self.last, frame),
+            Stream::Events => Err(FrameError::UnknownKind { kind: frame.header().kind }.into()),
+        };
+        self.stage(frame.bytes(), checked)
+    }
+
+    /// The same for an event.
+    ///
+    /// # Errors
+    /// As there.
+    #[inline]
+    pub fn stage_event(&mut self, event: &Event<'_>) -> Result<(), JournalError> {
         let checked = match self.stream {
             Stream::Events => check_event(self.last, event),
             Stream::Frames => Err(FrameError::UnknownKind { kind: event.header().kind }.into()),
         };
-        self.append_checked(event.bytes(), checked)
+        self.stage(event.bytes(), checked)
     }
 
-    fn append_checked(
-        &mut self,
-        message: &[u8],
-        checked: Result<Position, RecordFault>,
-    ) -> Result<(), JournalError> {
+    #[inline]
+    fn stage(&mut self, message: &[u8], checked: Result<Position, RecordFault>) -> Result<(), JournalError> {
         self.shared.healthy()?;
         let position = checked.map_err(|fault| JournalError::Refused { number: self.next(), fault })?;
         let need = padded_len(message.len());
-        if self.active().end + need > self.active().map.bytes().len() {
+        if self.active().end + self.staged.len() + need > self.active().map.bytes().len() {
             if HEADER_LEN + need > self.active().map.bytes().len() {
                 return Err(JournalError::Refused { number: self.next(), fault: RecordFault::Overrun });
             }
+            self.write_staged();
             self.begin_next_segment()?;
         }
-        let active = self.segments.last_mut().expect("there is always one");
-        let unsynced = || position.seq.0.saturating_sub(self.shared.synced()) * need as u64;
-        active.map.write_record(active.end, message, unsynced);
-        active.index.push(active.end as u64);
-        active.end += need;
-        self.last = position;
-        self.stats.records += 1;
-        self.stats.bytes += need as u64;
-        self.shared.appended.store(position.seq.0, Ordering::Release);
+        let (active, at) = (self.segments.last_mut().expect("there is always one"), self.staged.len());
+        active.index.push((active.end + at) as u64);
+        self.staged.extend_from_slice(message);
+        self.staged.resize(at + need, 0);
+        (self.last, self.staged_count) = (position, self.staged_count + 1);
+        if self.staged.len() >= MAX_STAGED_BYTES {
+            self.write_staged();
+        }
         Ok(())
+    }
+
+    /// Writes the staged messages.
+    pub fn write_staged(&mut self) {
+        let Some(mean_len) = (self.staged.len() as u64).checked_div(self.staged_count) else { return };
+        let active = self.segments.last_mut().expect("there is always one");
+        let unsynced = self.last.seq.0.saturating_sub(self.shared.synced()) * mean_len;
+        active.map.write_records(active.end, &self.staged, unsynced);
+        active.end += self.staged.len();
+        self.stats.records += std::mem::take(&mut self.staged_count);
+        self.stats.bytes += self.staged.len() as u64;
+        self.staged.clear();
+        self.shared.appended.store(self.last.seq.0, Ordering::Release);
+    }
+
+    /// The number of the last message that is written.
+    fn written(&self) -> u64 {
+        self.last.seq.0 - self.staged_count
     }
 
     /// The message with this number, read in place.
     #[must_use]
     pub fn get(&self, number: u64) -> Option<&[u8]> {
+        if number > self.last.seq.0 {
+            return None;
+        }
+        if let Some(nth) = number.checked_sub(self.written() + 1) {
+            return messages(&self.staged).nth(nth as usize);
+        }
         let segment = self.segments[..self.segments_up_to(number)].last()?;
         if number > segment.last() || number <= self.shared.archived() {
             return None;
@@ -165,7 +217,7 @@ impl Journal {
     #[must_use]
     pub fn iter_from(&self, number: u64) -> Records<'_> {
         let number = number.max(self.first());
-        if number > self.last.seq.0 {
+        if number > self.written() {
             return Records { segments: &[], offset: HEADER_LEN };
         }
         let segments = &self.segments[self.segments_up_to(number) - 1..];
@@ -196,8 +248,8 @@ impl Journal {
     /// Position of a message held, or of the one before the first; for events only the number.
     #[must_use]
     pub fn position_of(&self, number: u64) -> Option<Position> {
-        if number == self.last.seq.0 {
-            return Some(self.last);
+        if number >= self.last.seq.0 {
+            return (number == self.last.seq.0).then_some(self.last);
         }
         let before = self.held()[0].before;
         if number == before.seq.0 {
@@ -266,6 +318,7 @@ impl Journal {
     /// Syncs all appended records and the watermark in the calling thread: for an orderly end, or if there is
     /// no syncing thread.
     pub fn sync_now(&mut self) -> Result<u64, JournalError> {
+        self.write_staged();
         let synced = self.syncer().sync_once()?;
         self.shared.sync_watermark()?;
         Ok(synced)
@@ -279,6 +332,7 @@ impl Journal {
     /// error is final.
     pub fn truncate_after(&mut self, number: u64) -> Result<(), JournalError> {
         self.shared.healthy()?;
+        self.write_staged();
         let (first, last) = (self.first(), self.last.seq.0);
         let held = self.position_of(number).filter(|_| number == 0 || number >= first);
         let position = held.ok_or(JournalError::Truncation { number, first, last })?;
@@ -348,7 +402,8 @@ impl Journal {
             self.shared.put_spare(*spare);
             error
         })?;
-        let ended = self.active();
+        let ended = self.segments.last_mut().expect("there is always one");
+        ended.map.finish();
         self.shared.segment_begun((ended.first(), ended.last()), segment.first(), file);
         self.segments.push(segment);
         self.stats.segments_begun += 1;

@@ -107,41 +107,44 @@ impl<T: Transport> ReceiverAgent<T> {
     pub(super) fn receive(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let Self { sequenced, gate, ring, quarantine, generation, .. } = self;
         let (mut stop_reason, mut must_rebuild) = (None, false);
-        let work = sequenced
-            .poll(now, &mut |_, bytes| {
-                if stop_reason.is_some() || must_rebuild {
+        let mut take = |frame: Result<Frame<'_>, FrameError>| {
+            if stop_reason.is_some() || must_rebuild {
+                return Delivery::Refused;
+            }
+            let frame = match frame {
+                Ok(frame) => frame,
+                Err(error) => {
+                    stop_reason = Some(StopReason::Unreadable(error));
                     return Delivery::Refused;
                 }
-                let frame = match Frame::read_verified(bytes) {
-                    Ok(frame) => frame,
-                    Err(error) => {
-                        stop_reason = Some(StopReason::Unreadable(error));
+            };
+            match gate.check(&frame) {
+                GateDecision::Execute => {
+                    // A frame that has to wait stays in the subscription.
+                    let Some(disposition) = quarantine.check(frame.position()) else {
                         return Delivery::Refused;
-                    }
-                };
-                match gate.check(&frame) {
-                    GateDecision::Execute => {
-                        // A frame that has to wait stays in the subscription.
-                        let Some(disposition) = quarantine.check(frame.position()) else {
-                            return Delivery::Refused;
-                        };
-                        let follows = Some(gate.last_taken());
-                        if ring.push(bytes, Reception { generation: *generation, disposition, follows }) {
-                            must_rebuild = quarantine.handle_taken(*generation, &frame, disposition);
-                            gate.handle_taken(frame.position());
-                            return Delivery::Accepted;
-                        }
-                        stop_reason = Some(StopReason::Full);
-                    }
-                    GateDecision::Skip => {
+                    };
+                    let follows = Some(gate.last_taken());
+                    if ring.push(frame.bytes(), Reception { generation: *generation, disposition, follows }) {
+                        must_rebuild = quarantine.handle_taken(*generation, &frame, disposition);
                         gate.handle_taken(frame.position());
                         return Delivery::Accepted;
                     }
-                    GateDecision::Wait => {}
-                    GateDecision::Void(void) => stop_reason = Some(StopReason::Void(void)),
-                    GateDecision::Diverged(mismatch) => stop_reason = Some(StopReason::Diverged(mismatch)),
+                    stop_reason = Some(StopReason::Full);
                 }
-                Delivery::Refused
+                GateDecision::Skip => {
+                    gate.handle_taken(frame.position());
+                    return Delivery::Accepted;
+                }
+                GateDecision::Wait => {}
+                GateDecision::Void(void) => stop_reason = Some(StopReason::Void(void)),
+                GateDecision::Diverged(mismatch) => stop_reason = Some(StopReason::Diverged(mismatch)),
+            }
+            Delivery::Refused
+        };
+        let work = sequenced
+            .poll_batches(now, &mut |batch| {
+                batch.sequenced().map(&mut take).take_while(Delivery::is_accepted).count()
             })
             .context("cannot receive the sequenced stream")?;
         self.retry_at = None;

@@ -20,6 +20,9 @@ pub(crate) const MAX_BATCH_BYTES: usize = 63_000;
 const _: () = assert!(MAX_BATCH_BYTES <= MAX_UDP_PAYLOAD);
 const _: () = assert!(MIN_MAX_DATAGRAM <= DEFAULT_MAX_DATAGRAM && DEFAULT_MAX_DATAGRAM <= MAX_BATCH_BYTES);
 
+/// Padding takes at most one of so many parts of a datagram.
+const MAX_PADDING_SHARE: usize = 4;
+
 /// Where the bytes of a fragment begin in its datagram.
 const FRAGMENT_AT: usize = HEADER_LEN + BLOCK_HEADER_LEN + FRAGMENT_HEADER_LEN;
 /// The most fragments of one frame.
@@ -59,6 +62,9 @@ pub(crate) struct BatchLimits {
     pub(crate) max_datagram: usize,
     /// 1 to [`MAX_BATCH_SEGMENTS`].
     pub(crate) max_segments: usize,
+    /// Whether a nearly full datagram is filled up with zeros if another follows. Frames differ in length, so without that a batch ends
+    /// after about two datagrams.
+    pub(crate) pads: bool,
 }
 
 impl BatchLimits {
@@ -69,7 +75,7 @@ impl BatchLimits {
             (MIN_MAX_DATAGRAM..=MAX_BATCH_BYTES).contains(&max_datagram),
             "max_datagram is {max_datagram}; it must be {MIN_MAX_DATAGRAM} to {MAX_BATCH_BYTES} bytes"
         );
-        Self { max_datagram, max_segments: max_segments.clamp(1, MAX_BATCH_SEGMENTS) }
+        Self { max_datagram, max_segments: max_segments.clamp(1, MAX_BATCH_SEGMENTS), pads: false }
     }
 }
 
@@ -122,8 +128,15 @@ impl DatagramBatch {
             let offset = if long.is_some_and(|frame| offset < frame.len()) { offset } else { 0 };
             if let Some(frame) = long {
                 len = limits.max_datagram.min(FRAGMENT_AT + frame.len() - offset);
+            } else if limits.pads
+                && limits.max_segments > 1
+                && filled.next + u64::from(count) < until
+                && len >= limits.max_datagram - limits.max_datagram / MAX_PADDING_SHARE
+            {
+                len = limits.max_datagram;
             }
-            let room = self.bytes.len() + len <= MAX_BATCH_BYTES;
+            let datagram_end = self.bytes.len() + len;
+            let room = datagram_end <= MAX_BATCH_BYTES;
             // Segments must have equal length. A shorter one can only be the last; a longer one begins the
             // next batch.
             if (count == 0 && long.is_none()) || !room || (filled.datagrams > 0 && len > self.segment) {
@@ -145,6 +158,7 @@ impl DatagramBatch {
                     self.bytes.extend_from_slice(&(frame.len() as u16).to_be_bytes());
                     self.bytes.extend_from_slice(frame);
                 }
+                self.bytes.resize(datagram_end, 0);
                 filled.next = end;
             }
             filled.datagrams += 1;
@@ -219,8 +233,9 @@ mod tests {
             frames in prop::collection::vec(prop::collection::vec(any::<u8>(), 1..=MAX_FRAME_LEN), 1..200),
             max_datagram in MIN_MAX_DATAGRAM..3000_usize,
             max_segments in 1..70_usize,
+            pads: bool,
         ) {
-            let limits = BatchLimits::new(max_datagram, max_segments);
+            let limits = BatchLimits { pads, ..BatchLimits::new(max_datagram, max_segments) };
             let lookup = |n: u64| frames.get(n.checked_sub(5)? as usize).map(Vec::as_slice);
             let until = 5 + frames.len() as u64;
             let mut batch = DatagramBatch::new();
@@ -250,6 +265,18 @@ mod tests {
                 prop_assert_eq!(filled.next, next);
             }
         }
+    }
+
+    #[test]
+    fn frames_of_different_lengths_share_one_batch_if_datagrams_are_padded() {
+        let bytes = [7; MAX_FRAME_LEN];
+        let packed = |pads| {
+            let limits = BatchLimits { pads, ..BatchLimits::new(DEFAULT_MAX_DATAGRAM, MAX_BATCH_SEGMENTS) };
+            let lookup = |number: u64| Some(&bytes[..200 + (number * number % 7 * 8) as usize]);
+            DatagramBatch::new().fill(b"DEMS000001", 1, 201, limits, lookup).next - 1
+        };
+        assert!(packed(false) < 20);
+        assert_eq!(packed(true), 200);
     }
 
     #[test]

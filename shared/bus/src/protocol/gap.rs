@@ -3,6 +3,7 @@
 
 use crate::buffers::{FrameSlots, assert_frame};
 use crate::fragments::PartialFrames;
+use crate::frame_batch::{FrameBatch, TakeBatch, singly};
 use crate::mold::{Fragment, MAX_COUNT};
 use std::hash::{Hash, Hasher};
 use wire::Nanos;
@@ -21,6 +22,15 @@ pub enum Delivery {
     Accepted,
     /// The consumer has no room. The frame counts as not received, and no later one is delivered before it.
     Refused,
+}
+
+impl Delivery {
+    /// Whether the frame was taken.
+    #[inline]
+    #[must_use]
+    pub fn is_accepted(&self) -> bool {
+        *self == Self::Accepted
+    }
 }
 
 /// Size of the receive window, and timing of repair requests.
@@ -227,6 +237,31 @@ impl GapRepair {
         self.start_reorder_timer(now);
     }
 
+    /// Like [`GapRepair::handle_packet`]. While no frame waits or is requested, the new ones are delivered as one batch.
+    pub(crate) fn handle_batch(&mut self, now: Nanos, batch: FrameBatch<'_>, take: TakeBatch<'_>) {
+        let (first, end) = (batch.first(), batch.end());
+        if first > self.expected || self.buffered > 0 || !self.outstanding.is_empty() {
+            return self.handle_packet(now, first, batch.iter(), &mut singly(take));
+        }
+        self.history_end.get_or_insert(first);
+        let duplicates = self.expected.min(end) - first;
+        self.stats.duplicates += duplicates;
+        let Some(batch) = batch.skip(duplicates as usize) else { return self.start_reorder_timer(now) };
+        let taken = take(&batch);
+        if taken > 0 {
+            self.advance_by(taken as u64);
+        }
+        self.known_end = self.known_end.max(end);
+        if let Some(refused) = batch.skip(taken) {
+            self.stats.refused += 1;
+            let lost = usize::from(self.window.is_none());
+            for (frame, number) in refused.iter().zip(refused.first()..).skip(lost) {
+                self.buffer(now, number, frame);
+            }
+        }
+        self.start_reorder_timer(now);
+    }
+
     /// Counts the frames `first..next` as duplicates, if all of them were received before. Returns whether they were.
     pub fn skip_duplicates(&mut self, first: u64, next: u64) -> bool {
         // The frames of a window without a hole wait for the consumer.
@@ -274,7 +309,7 @@ impl GapRepair {
                 Delivery::Accepted => {
                     window.clear(self.expected);
                     self.buffered -= 1;
-                    self.advance();
+                    self.advance_by(1);
                 }
                 Delivery::Refused => {
                     self.stats.refused += 1;
@@ -373,7 +408,7 @@ impl GapRepair {
                 } else {
                     self.note_received(now, number);
                 }
-                self.advance();
+                self.advance_by(1);
                 false
             }
             Delivery::Refused => {
@@ -413,9 +448,9 @@ impl GapRepair {
             && self.window.as_ref().is_some_and(|window| window.holds(number))
     }
 
-    fn advance(&mut self) {
-        self.expected += 1;
-        self.stats.delivered += 1;
+    fn advance_by(&mut self, frames: u64) {
+        self.expected += frames;
+        self.stats.delivered += frames;
         if self.expected >= self.known_end {
             assert!(self.buffered == 0, "frame {} is in the window beyond the known end", self.expected);
             self.known_end = self.expected;

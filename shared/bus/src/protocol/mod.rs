@@ -5,6 +5,7 @@ pub(crate) mod batch;
 pub(crate) mod buffers;
 pub(crate) mod directory;
 pub(crate) mod fragments;
+pub(crate) mod frame_batch;
 pub mod gap;
 pub mod mold;
 pub mod publisher;

@@ -11,7 +11,7 @@
 //! A message count of 0 is a heartbeat and 0xFFFF the end of the session. Both carry the next sequence
 //! number.
 //!
-//! One addition: a message that does not fit a datagram travels in fragments, a packet for each. Such a packet has the message's number
+//! Two additions. Zeros may follow the last block, so that datagrams have equal lengths and the kernel takes many in one call. And a message that does not fit a datagram travels in fragments, a packet for each. Such a packet has the message's number
 //! and one block, whose length has its highest bit set. The block begins with the message's length and the fragment's offset, a u16 each.
 
 use crate::session::SESSION_LEN;
@@ -55,7 +55,7 @@ pub enum MoldError {
     /// A fragment is empty, or does not lie within its message.
     #[error("the fragment does not lie within a message of at most {MAX_MESSAGE_LEN} bytes")]
     Fragment,
-    /// Bytes follow the last block.
+    /// Bytes other than zeros follow the last block.
     #[error("{0} bytes follow the last block")]
     Trailing(usize),
     /// The sequence numbers of the blocks would exceed a u64.
@@ -94,6 +94,18 @@ impl<'a> Packet<'a> {
     /// # Errors
     /// The first fault found.
     pub fn parse(bytes: &'a [u8]) -> Result<Self, MoldError> {
+        let packet = Self::parse_verified(bytes)?;
+        if let PacketKind::Blocks(count) = packet.kind {
+            let rest = check_blocks(packet.body, count)?;
+            if rest.iter().fold(0, |all, byte| all | byte) != 0 {
+                return Err(MoldError::Trailing(rest.len()));
+            }
+        }
+        Ok(packet)
+    }
+
+    /// The same for a packet whose blocks this process has checked or written before.
+    pub(crate) fn parse_verified(bytes: &'a [u8]) -> Result<Self, MoldError> {
         let Header { session, sequence, count, body } = Header::parse(bytes)?;
         let kind = match count {
             0 => PacketKind::Heartbeat,
@@ -103,10 +115,6 @@ impl<'a> Packet<'a> {
                 if count == 1 && body.first().is_some_and(|high| u16::from(*high) << 8 & FRAGMENT_FLAG != 0) {
                     Fragment::parse(body).ok_or(MoldError::Fragment)?;
                     return Ok(Self { session, first: sequence, kind: PacketKind::Fragment, body });
-                }
-                let rest = check_blocks(body, count)?;
-                if rest > 0 {
-                    return Err(MoldError::Trailing(rest));
                 }
                 return Ok(Self { session, first: sequence, kind: PacketKind::Blocks(count), body });
             }
@@ -188,18 +196,23 @@ impl<'a> Fragment<'a> {
 /// Iterator over the message blocks of a [`Packet`].
 #[derive(Clone, Debug)]
 pub struct Blocks<'a> {
-    /// Complete blocks only, as [`Packet::parse`] has checked.
+    /// Complete blocks and then zeros, as [`Packet::parse`] has checked.
     rest: &'a [u8],
+}
+
+impl Blocks<'_> {
+    pub(crate) const NONE: Self = Self { rest: &[] };
 }
 
 impl<'a> Iterator for Blocks<'a> {
     type Item = &'a [u8];
 
+    #[inline]
     fn next(&mut self) -> Option<&'a [u8]> {
         let (len, rest) = self.rest.split_first_chunk::<BLOCK_HEADER_LEN>()?;
         let (block, rest) = rest.split_at_checked(usize::from(u16::from_be_bytes(*len)))?;
         self.rest = rest;
-        Some(block)
+        Some(block).filter(|block| !block.is_empty())
     }
 }
 
@@ -268,8 +281,8 @@ impl<'a> Header<'a> {
     }
 }
 
-/// Checks `count` blocks and returns the number of bytes behind them.
-fn check_blocks(mut body: &[u8], count: u16) -> Result<usize, MoldError> {
+/// Checks `count` blocks and returns the bytes behind them.
+fn check_blocks(mut body: &[u8], count: u16) -> Result<&[u8], MoldError> {
     // Each length tells where the next one is. If another core wrote the datagram, they would be loaded one after the other.
     memory::prefetch_bytes(body);
     for block in 0..count {
@@ -280,7 +293,7 @@ fn check_blocks(mut body: &[u8], count: u16) -> Result<usize, MoldError> {
         }
         body = rest.get(len..).ok_or(MoldError::Truncated(block))?;
     }
-    Ok(body.len())
+    Ok(body)
 }
 
 #[cfg(test)]

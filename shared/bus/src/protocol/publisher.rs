@@ -238,8 +238,13 @@ impl Publisher {
 
     /// Limits a batch to this many datagrams: 1 where the kernel cannot split batches.
     pub fn set_max_segments(&mut self, max_segments: usize) {
-        self.limits = BatchLimits::new(self.limits.max_datagram, max_segments);
+        self.limits.max_segments = max_segments.clamp(1, MAX_BATCH_SEGMENTS);
         self.repairs.set_max_segments(max_segments);
+    }
+
+    /// Sets whether full datagrams are padded to equal lengths, so that one batch takes many. Earlier releases cannot read them.
+    pub fn set_padding(&mut self, pads: bool) {
+        self.limits.pads = pads;
     }
 
     /// The session as it stands in the packets.

@@ -1,5 +1,6 @@
 //! The MoldUDP64 receiver without I/O: parses datagrams, ignores other sessions, and repairs gaps.
 
+use crate::frame_batch::{FrameBatch, TakeBatch, singly};
 use crate::gap::{Delivery, GapConfig, GapRepair, GapStats};
 use crate::mold::{self, HEADER_LEN, MAX_COUNT, Packet, PacketKind, RequestPacket};
 use crate::session::{SESSION_LEN, Session};
@@ -80,15 +81,15 @@ impl Receiver {
         bytes: &[u8],
         deliver: &mut dyn FnMut(u64, &[u8]) -> Delivery,
     ) -> DatagramKind {
-        self.handle_shared(now, (bytes, &Verdict::default()), deliver)
+        self.handle_shared(now, (bytes, &Verdict::default()), &mut |batch| batch.take_each(&mut *deliver))
     }
 
-    /// The same for a datagram that other receivers of this process get too.
+    /// The same in batches, for a datagram that other receivers of this process get too.
     pub fn handle_shared(
         &mut self,
         now: Nanos,
         (bytes, verdict): (&[u8], &Verdict),
-        deliver: &mut dyn FnMut(u64, &[u8]) -> Delivery,
+        take: TakeBatch<'_>,
     ) -> DatagramKind {
         // Two engines send each event, and a leader receives its own frames. Bytes that are not needed are not even read.
         match mold::peek(bytes) {
@@ -105,7 +106,15 @@ impl Receiver {
             }
             _ => {}
         }
-        let Ok(packet) = Packet::parse(bytes) else {
+        let is_damaged = self.is_damaged;
+        let is_unusable = || {
+            Packet::parse(bytes)
+                .ok()
+                .is_none_or(|packet| is_damaged.is_some_and(|check| packet.blocks().any(check)))
+        };
+        // What a receiver without the check has found says nothing to the others.
+        let is_unusable = if is_damaged.is_some() { verdict.is_damaged(is_unusable) } else { is_unusable() };
+        let Some(packet) = Packet::parse_verified(bytes).ok().filter(|_| !is_unusable) else {
             self.stats.malformed += 1;
             return DatagramKind::Malformed;
         };
@@ -114,21 +123,18 @@ impl Receiver {
             PacketKind::Fragment => 1,
             PacketKind::Heartbeat | PacketKind::EndOfSession => 0,
         };
-        if let Some(is_damaged) = self.is_damaged
-            && verdict.is_damaged(|| packet.blocks().any(is_damaged))
-        {
-            self.stats.malformed += 1;
-            return DatagramKind::Malformed;
-        }
         self.note_packet(now, packet.first() + count); // a packet whose numbers overflow is not parsed
         match packet.kind() {
             PacketKind::Blocks(_) | PacketKind::Fragment => {
                 match packet.fragment() {
                     Some(part) => {
                         let is_damaged = self.is_damaged.unwrap_or(|_| false);
-                        self.gap.handle_fragment(now, (packet.first(), &part), is_damaged, deliver);
+                        self.gap.handle_fragment(now, (packet.first(), &part), is_damaged, &mut singly(take));
                     }
-                    None => self.gap.handle_packet(now, packet.first(), packet.blocks(), deliver),
+                    None => {
+                        let batch = FrameBatch::of(packet.first(), count as usize, packet.blocks(), verdict);
+                        self.gap.handle_batch(now, batch, take);
+                    }
                 }
                 DatagramKind::Frames
             }

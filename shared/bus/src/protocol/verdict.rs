@@ -1,31 +1,51 @@
-//! The result of checking a datagram's checksums, which all nodes of a process share.
+//! The results of checking a datagram, which all nodes of a process share.
 
 use std::sync::atomic::{AtomicU8, Ordering};
 
-const UNKNOWN: u8 = 0;
-const INTACT: u8 = 1;
-const DAMAGED: u8 = 2;
-
-/// Whether a datagram has a damaged frame. It travels with the bytes: the first reader that needs to know checks them, and no other.
+/// What is known of a datagram. It travels with the bytes: the first reader that needs to know something checks it, and no other.
 #[derive(Debug, Default)]
-pub struct Verdict(AtomicU8);
+pub struct Verdict {
+    is_damaged: Finding,
+    is_chained: Finding,
+}
 
-impl Verdict {
-    /// For bytes whose checksums this process has computed.
-    pub(crate) const fn intact() -> Self {
-        Self(AtomicU8::new(INTACT))
-    }
+#[derive(Debug, Default)]
+struct Finding(AtomicU8);
 
-    /// The verdict. `check` is called if there is none yet.
-    pub fn is_damaged(&self, check: impl FnOnce() -> bool) -> bool {
+impl Finding {
+    const UNKNOWN: u8 = 0;
+    const NO: u8 = 1;
+    const YES: u8 = 2;
+
+    fn get_or(&self, check: impl FnOnce() -> bool) -> bool {
         // Two threads that check at once find the same.
         match self.0.load(Ordering::Relaxed) {
-            UNKNOWN => {
-                let is_damaged = check();
-                self.0.store(if is_damaged { DAMAGED } else { INTACT }, Ordering::Relaxed);
-                is_damaged
+            Self::UNKNOWN => {
+                let found = check();
+                self.0.store(if found { Self::YES } else { Self::NO }, Ordering::Relaxed);
+                found
             }
-            known => known == DAMAGED,
+            known => known == Self::YES,
         }
+    }
+}
+
+impl Verdict {
+    /// For a packet that this process has written, with its checksums.
+    pub(crate) const fn intact() -> Self {
+        Self {
+            is_damaged: Finding(AtomicU8::new(Finding::NO)),
+            is_chained: Finding(AtomicU8::new(Finding::UNKNOWN)),
+        }
+    }
+
+    /// Whether the packet is malformed or has a damaged frame. `check` is called if that is not known yet.
+    pub fn is_damaged(&self, check: impl FnOnce() -> bool) -> bool {
+        self.is_damaged.get_or(check)
+    }
+
+    /// Whether each of its frames follows the one before. `check` is called if that is not known yet.
+    pub(crate) fn is_chained(&self, check: impl FnOnce() -> bool) -> bool {
+        self.is_chained.get_or(check)
     }
 }

@@ -2,9 +2,11 @@
 
 use crate::support::{Log, ack, voters};
 use cluster::acceptor::LogView;
-use cluster::{CommitTracker, CommittedStream, EpochInfo};
+use cluster::{CommitTracker, CommittedStream, EpochInfo, StreamState, StreamUpdate};
+use proptest::prelude::*;
 use wire::command::CommitStart;
-use wire::{Ack, Command, Epoch, Incarnation, Position, Seq};
+use wire::frame::Origin;
+use wire::{Ack, Command, CommandKind, Epoch, Incarnation, Nanos, NodeId, Position, Seq, SourceSeq};
 
 /// A log of one epoch with three loggers, and a tracker that has received all of it.
 fn one_epoch(opening: CommitStart, ticks: usize) -> (Log, CommitTracker) {
@@ -177,6 +179,49 @@ fn a_follower_returns_committed_frames_in_order_and_drops_the_others_at_an_epoch
     stream.handle_ack(&ack(8, new));
     let out: Vec<_> = std::iter::from_fn(|| stream.poll_committed()).map(|(_, item)| item).collect();
     assert_eq!(out, [4, 15, 16]);
+}
+
+proptest! {
+    #[test]
+    fn frames_that_are_committed_together_give_the_state_of_single_ones(
+        commands in prop::collection::vec((2_u16..4, 0_usize..8), 1..60),
+        batch: prop::sample::Index,
+        acknowledged: prop::sample::Index,
+    ) {
+        use CommandKind::{CancelOrder, NewOrder, SessionLogon, Snapshot, TransferMoney};
+        let (mut log, _) = one_epoch(CommitStart::AtStart, 0);
+        let mut numbers = [0; 4];
+        for (gateway, kind) in commands {
+            let number = &mut numbers[usize::from(gateway)];
+            *number += 1;
+            let (source, source_seq) = (NodeId(gateway), SourceSeq(*number));
+            let origin = Origin { source, incarnation: Incarnation(1), source_seq, received: Nanos(0) };
+            let kind = *[CancelOrder, TransferMoney, SessionLogon, Snapshot].get(kind).unwrap_or(&NewOrder);
+            log.stamp_from(origin, 1, kind, &[]);
+        }
+        let frames: Vec<_> = (1..=log.last().seq.0).map(|seq| log.frame(seq)).collect();
+        let mut stream = CommittedStream::new(Position::GENESIS, 100);
+        stream.handle_epoch(Epoch(1), Position::GENESIS);
+        for batch in frames.chunks(1 + batch.index(frames.len())) {
+            stream.handle_frames(batch.iter().copied(), StreamUpdate::from_frame).unwrap();
+        }
+        prop_assert!(frames.iter().all(|frame| stream.holds(frame.position()) == Some(true)));
+        let mut state = StreamState::default();
+        for upto in [acknowledged.get(&frames).position(), log.last()] {
+            stream.handle_ack(&ack(4, upto));
+            stream.handle_ack(&ack(7, upto));
+            while let Some((_, update)) = stream.poll_committed() {
+                state.apply(update);
+            }
+            let committed = stream.committed().seq.0 as usize;
+            prop_assert!(committed as u64 <= upto.seq.0, "more is committed than a majority holds");
+            prop_assert_eq!(stream.uncommitted(), frames.len() - committed);
+            let mut single = StreamState::default();
+            frames[..committed].iter().for_each(|frame| single.apply(StreamUpdate::from_frame(frame)));
+            prop_assert_eq!(&state, &single);
+        }
+        prop_assert_eq!(stream.committed(), log.last());
+    }
 }
 
 #[test]

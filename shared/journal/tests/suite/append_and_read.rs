@@ -40,6 +40,48 @@ fn messages_with_attachments_are_read_back_whole_after_a_restart() {
 }
 
 #[test]
+fn staged_frames_can_be_read_and_are_synced_only_once_they_are_written() {
+    let dir = tempfile::tempdir().unwrap();
+    let messages = Stamper::new().many(8);
+    let (mut journal, _) = open(dir.path(), Stream::Frames);
+    append_all(&mut journal, &messages[..3]);
+    for message in &messages[3..] {
+        journal.stage_frame(&wire::Frame::read(message).unwrap()).unwrap();
+    }
+    assert!((1..=8).all(|number| journal.get(number) == Some(&messages[number as usize - 1][..])));
+    assert_eq!((journal.next(), journal.get(9)), (9, None));
+    assert_eq!((journal.syncer().sync_once().unwrap(), journal.iter_from(4).count()), (3, 0));
+    journal.write_staged();
+    assert_eq!(journal.syncer().sync_once().unwrap(), 8);
+    assert_eq!(contents(&journal), messages);
+}
+
+#[test]
+fn batches_of_any_size_leave_the_same_files_as_single_appends() {
+    let messages = Stamper::new().many(3_000);
+    let segments = |batches: &[usize]| {
+        let dir = tempfile::tempdir().unwrap();
+        let options = journal::Options { segment_len: 256 << 10, ..options(Stream::Frames) };
+        let (mut journal, mut rest) = (try_open(dir.path(), options).unwrap().0, messages.iter());
+        for size in batches.iter().cycle().take(messages.len()) {
+            for message in rest.by_ref().take(*size) {
+                journal.stage_frame(&wire::Frame::read(message).unwrap()).unwrap();
+            }
+            journal.write_staged();
+        }
+        assert_eq!(contents(&journal), messages);
+        drop(journal);
+        let (journal, opened) = try_open(dir.path(), options).unwrap();
+        assert_eq!((opened.cut_bytes, opened.records), (0, 3_000));
+        (journal.segments(), journal.bytes(), contents(&journal))
+    };
+    let single = segments(&[1]);
+    for batches in [&[3_000][..], &[40], &[1, 300, 2, 2, 2, 17, 1_500]] {
+        assert!(segments(batches) == single, "{batches:?}");
+    }
+}
+
+#[test]
 fn events_are_stored_like_frames_but_without_a_chain() {
     let dir = tempfile::tempdir().unwrap();
     let messages: Vec<_> = (1..=150).map(event).collect();

@@ -7,7 +7,8 @@ use cluster::{Electorate, Voter};
 use wire::command::{CommitStart, EpochOpen, EpochStart, Tick};
 use wire::frame::{self, Origin};
 use wire::{
-    Ack, CommandBody, Epoch, Frame, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, Position, Seq, SourceSeq,
+    Ack, CommandBody, CommandKind, Epoch, Frame, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, Position, Seq,
+    SourceSeq,
 };
 
 /// The first incarnation of a logger.
@@ -41,8 +42,18 @@ impl Log {
             source_seq: SourceSeq(0),
             received: Nanos(0),
         };
+        self.stamp_from(origin, epoch, B::KIND, body.as_bytes())
+    }
+
+    pub(crate) fn stamp_from(
+        &mut self,
+        origin: Origin,
+        epoch: u32,
+        kind: CommandKind,
+        body: &[u8],
+    ) -> Position {
         let mut buffer = [0; MAX_FRAME_LEN];
-        let length = frame::write(&mut buffer, origin, body);
+        let length = frame::write_body(&mut buffer, origin, kind, body);
         let last = self.last();
         let at = frame::stamp(&mut buffer[..length], last, Epoch(epoch), Nanos(self.salt));
         self.frames.push(buffer[..length].to_vec());

@@ -1,0 +1,167 @@
+//! Consecutive frames that a node takes in one step, in the datagram that has brought them.
+
+use crate::gap::Delivery;
+use crate::mold::Blocks;
+use crate::verdict::Verdict;
+use wire::{Frame, FrameError};
+
+/// Takes frames from the beginning of a batch, and returns how many. The others count as [refused](Delivery::Refused).
+pub type TakeBatch<'a> = &'a mut dyn FnMut(&FrameBatch<'_>) -> usize;
+
+/// Offers each frame as a batch of its own.
+pub(crate) fn singly(take: TakeBatch<'_>) -> impl FnMut(u64, &[u8]) -> Delivery {
+    |number, frame| match take(&FrameBatch::single(number, frame)) {
+        0 => Delivery::Refused,
+        _ => Delivery::Accepted,
+    }
+}
+
+/// One or more frames with consecutive numbers.
+#[derive(Clone, Debug)]
+pub struct FrameBatch<'a> {
+    first: u64,
+    count: usize,
+    head: &'a [u8],
+    tail: Blocks<'a>,
+    /// All frames of their datagram, and what this process knows of them.
+    datagram: Option<(Blocks<'a>, &'a Verdict)>,
+}
+
+impl<'a> FrameBatch<'a> {
+    /// A batch of one frame.
+    #[inline]
+    #[must_use]
+    pub fn single(number: u64, frame: &'a [u8]) -> Self {
+        Self { first: number, count: 1, head: frame, tail: Blocks::NONE, datagram: None }
+    }
+
+    /// The `count` frames of a datagram.
+    pub(crate) fn of(first: u64, count: usize, blocks: Blocks<'a>, verdict: &'a Verdict) -> Self {
+        let mut tail = blocks.clone();
+        let head = tail.next().unwrap_or_default();
+        Self { first, count, head, tail, datagram: Some((blocks, verdict)) }
+    }
+
+    /// The number of its first frame.
+    #[must_use]
+    pub const fn first(&self) -> u64 {
+        self.first
+    }
+
+    /// The number behind its last frame.
+    #[must_use]
+    pub const fn end(&self) -> u64 {
+        self.first + self.count as u64
+    }
+
+    /// The same without so many of its first frames; `None` if no frame is left.
+    pub(crate) fn skip(mut self, count: usize) -> Option<Self> {
+        if count >= self.count {
+            return None;
+        }
+        if let Some(before) = count.checked_sub(1) {
+            self.head = self.tail.nth(before)?;
+        }
+        Some(Self { first: self.first + count as u64, count: self.count - count, ..self })
+    }
+
+    /// The bytes of each frame.
+    #[inline]
+    pub fn iter(&self) -> impl Iterator<Item = &'a [u8]> + use<'a> {
+        let (mut next, mut tail) = (Some(self.head), self.tail.clone());
+        std::iter::from_fn(move || next.take().or_else(|| tail.next()))
+    }
+
+    /// Offers one frame after the other, until one is refused. Returns the number of accepted ones.
+    #[inline]
+    pub fn take_each(&self, mut take: impl FnMut(u64, &[u8]) -> Delivery) -> usize {
+        let numbered = self.iter().zip(self.first..);
+        numbered.take_while(|(frame, number)| take(*number, frame).is_accepted()).count()
+    }
+
+    /// The frames of a batch of the sequenced stream, whose checksums the subscription has checked.
+    ///
+    /// The first node of a process that asks for them checks the chain within the datagram. So [`Frame::follows`] computes it only for
+    /// the first frame, in each node.
+    #[inline]
+    pub fn sequenced(&self) -> impl Iterator<Item = Result<Frame<'a>, FrameError>> + use<'a> {
+        let is_chained = self.count > 1
+            && self
+                .datagram
+                .as_ref()
+                .is_some_and(|(all, verdict)| verdict.is_chained(|| is_chained(all.clone())));
+        let mut previous = None;
+        self.iter().map(move |bytes| {
+            let frame = Frame::read_verified(bytes)?;
+            let behind = previous.replace(frame.position().chain).filter(|_| is_chained);
+            Ok(behind.map_or(frame, |chain| frame.verified_behind(chain)))
+        })
+    }
+}
+
+/// Whether each frame follows the one before.
+fn is_chained(mut frames: Blocks<'_>) -> bool {
+    let mut previous = None;
+    frames.all(|bytes| {
+        Frame::read_verified(bytes).is_ok_and(|frame| {
+            previous.replace(frame.position()).is_none_or(|previous| frame.follows(previous))
+        })
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::mold::{Packet, header};
+    use wire::frame::{self, Origin};
+    use wire::{Chain, Epoch, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, Position, SourceSeq};
+
+    /// A datagram of four frames. The one with the number `foreign` is of another history.
+    fn datagram(foreign: u64) -> Vec<u8> {
+        let (mut datagram, mut last) = (header(b"DEMS000001", 1, 4).to_vec(), Position::GENESIS);
+        for number in 1..=4 {
+            let origin = Origin {
+                source: NodeId(1),
+                incarnation: Incarnation(0),
+                source_seq: SourceSeq(0),
+                received: Nanos(0),
+            };
+            let mut bytes = [0; MAX_FRAME_LEN];
+            let length = frame::write(&mut bytes, origin, &wire::command::Tick {});
+            if number == foreign {
+                last.chain = Chain(7);
+            }
+            last = frame::stamp(&mut bytes[..length], last, Epoch(1), Nanos(number));
+            datagram.extend((length as u16).to_be_bytes());
+            datagram.extend(&bytes[..length]);
+        }
+        datagram
+    }
+
+    /// For each frame, whether it follows the one before.
+    fn links(datagram: &[u8], verdict: &Verdict) -> Vec<bool> {
+        let batch = FrameBatch::of(1, 4, Packet::parse(datagram).unwrap().blocks(), verdict);
+        let mut last = Position::GENESIS;
+        let frames = batch.sequenced().map(Result::unwrap);
+        frames.map(|frame| frame.follows(std::mem::replace(&mut last, frame.position()))).collect()
+    }
+
+    #[test]
+    fn every_node_finds_a_frame_of_another_history_wherever_it_stands() {
+        for foreign in 0..=4 {
+            let (datagram, verdict) = (datagram(foreign), Verdict::default());
+            let expected: Vec<_> = (1..=4).map(|number| number != foreign).collect();
+            for _node in 0..2 {
+                assert_eq!(links(&datagram, &verdict), expected);
+            }
+        }
+    }
+
+    #[test]
+    fn only_the_first_node_computes_the_chain_within_a_datagram() {
+        let verdict = Verdict::default();
+        links(&datagram(0), &verdict);
+        assert_eq!(links(&datagram(3), &verdict), [true; 4], "the verdict is believed");
+        assert_eq!(links(&datagram(1), &verdict), [false, true, true, true], "the first frame is not");
+    }
+}

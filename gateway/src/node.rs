@@ -123,7 +123,9 @@ impl<T: Transport> GatewayNode<T> {
         })?;
         superseded?;
         link.release_commands(sessions.admission().committed());
-        work += link.receive_events(now, &mut |event| sessions.handle_event(now, event))?;
+        work += link.receive_events(now, |event| sessions.handle_event(now, event))?;
+        sessions.end_events();
+        link.set_rules(sessions.rules());
         work += link.receive_reports(now, &mut |reports| sessions.handle_fetched(now, reports))?;
         sessions.handle_answered(link.answered());
         sessions.set_exchange_overload(link.overload(now));

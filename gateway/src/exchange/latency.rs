@@ -116,7 +116,7 @@ impl LatencyTracker {
 
     fn record(&self, stage: LatencyStage, arrived: Nanos, now: Nanos) {
         if arrived != Nanos(0) {
-            self.histograms.of(stage).record(now.since(arrived));
+            self.histograms.of(stage).record_alone(now.since(arrived));
         }
     }
 

@@ -23,7 +23,9 @@ use cluster::{CommittedStream, GatewayInstance, HotEngine, LeaderHeartbeat, Mess
 use node::status::{StatusReport, traffic_of};
 use node::{ControlGroup, StatusPublisher};
 use std::collections::VecDeque;
-use wire::{Ack, Epoch, Event, Frame, FrameError, Incarnation, Nanos, NodeId, Outbound, Position, Seq, Term};
+use wire::{
+    Ack, Epoch, Event, Frame, FrameError, Incarnation, Nanos, NodeId, Outbound, Position, Rules, Seq, Term,
+};
 
 /// The interval in which fetched reports are polled.
 const REPORT_POLL_INTERVAL: Nanos = Nanos::from_micros(500);
@@ -299,9 +301,13 @@ impl<T: Transport> GatewayLink<T> {
             }
             work += 1;
         }
-        while let Some((position, own)) = self.following.poll_committed() {
-            await_answer(&mut self.unanswered, self.incarnation, position, own);
-            own.into_iter().try_for_each(&mut *tell)?;
+        while let Some(commands) = poll_committed(&mut self.following) {
+            for (seq, own) in commands {
+                if Some(own.incarnation) == self.incarnation {
+                    self.unanswered.push_back((seq, own.number));
+                }
+                tell(own)?;
+            }
         }
         Ok((work, None))
     }
@@ -371,40 +377,45 @@ impl<T: Transport> GatewayLink<T> {
         let mut trouble = None;
         let work = ports
             .sequenced
-            .poll(now, &mut |_, bytes| {
+            .poll_batches(now, &mut |batch| {
+                if trouble.is_some() {
+                    return 0;
+                }
                 // The sequencer limits uncommitted frames. More than that are older frames before the epoch's
                 // first one, which its leader reports as committed.
-                if following.uncommitted() >= settings.remembered {
-                    return Delivery::Refused;
-                }
-                let handled = Frame::read_verified(bytes).map_err(anyhow::Error::from).and_then(|frame| {
-                    let own = numbered(&frame, settings.node);
-                    if let Some(own) = own.filter(|own| Some(own.incarnation) == *incarnation) {
+                let (room, mut taken) = (settings.remembered.saturating_sub(following.uncommitted()), 0);
+                let readable = batch
+                    .sequenced()
+                    .take(room)
+                    .map_while(|frame| frame.map_err(|error| trouble = Some(error.into())).ok());
+                let frames = readable.inspect(|frame| {
+                    taken += 1;
+                    let Some(own) = numbered(frame, settings.node) else { return };
+                    if Some(own.incarnation) == *incarnation {
                         latency.handle_sequenced(own.number, frame.header());
                     }
                     if planted(Fault::ReleaseWhenSequenced) {
-                        own.into_iter().for_each(&mut *tell);
+                        tell(own);
                     }
-                    following.handle_frame(&frame, own).map_err(anyhow::Error::from)
                 });
-                match handled {
-                    Ok(()) => Delivery::Accepted,
-                    Err(error) => {
-                        trouble = Some(error);
-                        Delivery::Refused
-                    }
+                if let Err(mismatch) = following.handle_frames(frames, |frame| numbered(frame, settings.node))
+                {
+                    trouble = Some(anyhow::Error::from(mismatch));
                 }
+                taken
             })
             .context("cannot receive the sequenced stream")?;
         if let Some(error) = trouble {
             return Err(error.context("the sequenced stream holds an invalid frame"));
         }
-        while let Some((position, own)) = following.poll_committed() {
-            if let Some(own) = own.filter(|own| Some(own.incarnation) == *incarnation) {
-                latency.handle_committed(now, own.number);
+        while let Some(commands) = poll_committed(following) {
+            for (seq, own) in commands {
+                if Some(own.incarnation) == *incarnation {
+                    latency.handle_committed(now, own.number);
+                    unanswered.push_back((seq, own.number));
+                }
+                tell(own);
             }
-            await_answer(unanswered, *incarnation, position, own);
-            own.into_iter().for_each(&mut *tell);
         }
         Ok(work)
     }
@@ -413,7 +424,7 @@ impl<T: Transport> GatewayLink<T> {
     pub(crate) fn receive_events(
         &mut self,
         now: Nanos,
-        tell: &mut dyn FnMut(&Event<'_>) -> Result<(), FrameError>,
+        mut tell: impl FnMut(&Event<'_>) -> Result<(), FrameError>,
     ) -> anyhow::Result<usize> {
         let Self { following, ports, commit_gate, latency, .. } = self;
         let (mut unreadable, mut void, mut delivered, mut is_waiting) = (None, false, None, false);
@@ -449,7 +460,10 @@ impl<T: Transport> GatewayLink<T> {
                 }
             }
         };
-        let work = ports.events.poll(now, &mut deliver).context("cannot receive events")?;
+        let work = ports
+            .events
+            .poll_batches(now, &mut |batch| batch.take_each(&mut deliver))
+            .context("cannot receive events")?;
         self.set_awaiting(is_waiting);
         let Self { following, backpressure, .. } = self;
         if let Some((engine, cause)) = delivered {
@@ -525,6 +539,11 @@ impl<T: Transport> GatewayLink<T> {
     /// Releases committed commands, which are not requested again.
     pub(crate) fn release_commands(&mut self, committed: u64) {
         self.ports.commands.release_below(committed + 1);
+    }
+
+    /// Sets the active rules of the exchange.
+    pub(crate) fn set_rules(&mut self, rules: Rules) {
+        self.ports.commands.set_rules(rules);
     }
 
     pub(crate) fn send_commands(&mut self, now: Nanos) -> anyhow::Result<usize> {
@@ -613,15 +632,17 @@ impl<T: Transport> GatewayLink<T> {
     }
 }
 
-/// Notes a committed command of this incarnation until it is answered.
-fn await_answer(
-    unanswered: &mut VecDeque<(Seq, u64)>,
-    incarnation: Option<Incarnation>,
-    position: Position,
-    own: Option<CommandId>,
-) {
-    let own = own.filter(|own| Some(own.incarnation) == incarnation);
-    unanswered.extend(own.map(|own| (position.seq, own.number)));
+/// The gateway's own commands among the next frames that are committed together, each with the number of its frame.
+fn poll_committed(
+    following: &mut CommittedStream<Option<CommandId>>,
+) -> Option<impl Iterator<Item = (Seq, CommandId)> + use<>> {
+    let before = following.committed().seq;
+    let (last, own) = following.poll_committed()?;
+    // They have consecutive numbers, and the item is that of the last one.
+    Some(own.into_iter().flat_map(move |own| {
+        let earlier = move |back| (Seq(last.seq.0 - back), CommandId { number: own.number - back, ..own });
+        (0..last.seq.0 - before.0).rev().map(earlier)
+    }))
 }
 
 /// The number of a frame's command, if it belongs to this gateway.

@@ -5,7 +5,6 @@ use crate::exchange::admission::CommandSender;
 use crate::exchange::reference_data::DefaultAccounts;
 use crate::fix::requests::{LedgerRequest, PossResendRequest, Request};
 use crate::session::Out;
-use fix::{Message, tags};
 use identifiers::{IdFile, IdLookup, IdOwner, IdReader};
 use wire::batch::{Operation, Operations};
 use wire::command::{
@@ -14,8 +13,8 @@ use wire::command::{
 };
 use wire::extension::{ChangeIdCheck, Extended, IdCheck, LedgerIdCheck, PossibleResend, Resent};
 use wire::{
-    AttachmentBuffer, AttachmentKind, ClOrdId, CommandBody, Event, EventData, Nanos, NodeId, OrderId, Rules,
-    Seq, SessionId,
+    AttachmentBuffer, AttachmentKind, ClOrdId, CommandBody, Event, FrameError, Nanos, NodeId, OrderId, Rules,
+    Seq,
 };
 use zerocopy::{Immutable, IntoBytes};
 
@@ -38,7 +37,15 @@ pub trait UsedIdIndex: Send {
     }
 
     /// Gets the committed events that the gateway receives, in their order.
-    fn handle_event(&mut self, _event: &Event<'_>, _data: &EventData<'_>) {}
+    ///
+    /// # Errors
+    /// The event cannot be read.
+    fn handle_event(&mut self, _event: &Event<'_>) -> Result<(), FrameError> {
+        Ok(())
+    }
+
+    /// No further event has arrived for now.
+    fn end_events(&mut self) {}
 
     /// Gets the messages of the control group, which tell whose events count.
     fn handle_control(&mut self, _now: Nanos, _from: NodeId, _message: &cluster::Message) {}
@@ -143,11 +150,15 @@ impl UsedIds {
     }
 
     /// Takes the next committed event.
-    pub(crate) fn handle_event(&mut self, event: &Event<'_>, data: &EventData<'_>) {
+    #[inline]
+    pub(crate) fn handle_event(&mut self, event: &Event<'_>) -> Result<(), FrameError> {
         self.known_owners = event.cause().seq;
-        if let Some(index) = &mut self.index {
-            index.handle_event(event, data);
-        }
+        self.index.as_mut().map_or(Ok(()), |index| index.handle_event(event))
+    }
+
+    /// No further event has arrived for now.
+    pub(crate) fn end_events(&mut self) {
+        self.index.iter_mut().for_each(|index| index.end_events());
     }
 
     /// Takes a message of the control group.
@@ -161,16 +172,6 @@ impl UsedIds {
     pub(crate) fn must_wait(&self, request: &Request) -> bool {
         matches!(request, Request::Ledger(LedgerRequest::Batch(_)))
             && self.index.as_ref().is_some_and(|index| index.is_behind())
-    }
-
-    /// Starts to load what the look-up of a message's client order ids reads, so that this arrives while the message is read.
-    pub(crate) fn prefetch(&self, session: SessionId, message: &Message<'_>) {
-        let Some(index) = &self.index else { return };
-        // Longer ids take as long to encode as memory takes to answer.
-        let texts = [tags::CL_ORD_ID, tags::ORIG_CL_ORD_ID].into_iter().filter_map(|tag| message.get(tag));
-        for id in texts.filter_map(|text| ClOrdId::new(text).ok()) {
-            index.prefetch(IdOwner::Session(session), id);
-        }
     }
 
     /// Looks up the ids of a request. For a batch the results are written into its operations, which are `attached`.
@@ -200,6 +201,7 @@ impl UsedIds {
             let ids = check_batch((index.as_ref(), accounts), (owner, checked), attached, &mut self.batch);
             return if index.is_behind() { RequestIds::Loading } else { ids };
         }
+        original.into_iter().for_each(|id| index.prefetch(owner, id));
         let mut is_loading = false;
         let mut find = |id| match index.find(owner, id) {
             IdLookup::Unused => Some(OrderId(0)),

@@ -3,21 +3,31 @@
 //! start, those that found the queue full, and those of an engine that was never confirmed.
 
 use identifiers::{AppliedEvents, IdEvent};
-use rtrb::{Consumer, Producer, RingBuffer};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use wire::Seq;
 
-/// A queue with room for so many events.
-pub(super) fn event_queue(events: usize) -> (EventSender, EventReceiver) {
-    let (producer, consumer) = RingBuffer::new(events);
-    let marks = Arc::new(Marks { last_dropped: 0.into(), last_revoked: 0.into(), limit: u64::MAX.into() });
-    let sender = EventSender { queue: producer, marks: Arc::clone(&marks), last: 0 };
-    (sender, EventReceiver { queue: consumer, marks, continues: None })
+/// The most events that are sent together.
+const BATCH_EVENTS: usize = 256;
+
+/// A queue with room for so many events, beside those that the index is taking.
+///
+/// The index exchanges the whole list for its empty one. So while it keeps up, both use the same little memory, which stays in the caches.
+pub(super) fn event_queue(room: usize) -> (EventSender, EventReceiver) {
+    let shared = Arc::new(Shared {
+        events: Mutex::new(Vec::with_capacity(room)),
+        last_dropped: 0.into(),
+        last_revoked: 0.into(),
+        limit: u64::MAX.into(),
+    });
+    let sender =
+        EventSender { batch: Vec::with_capacity(BATCH_EVENTS), room, shared: Arc::clone(&shared), last: 0 };
+    (sender, EventReceiver { events: Vec::with_capacity(room), next: 0, shared, continues: None })
 }
 
-/// The gateway's marks on the queued events: which are dropped, revoked, or must wait.
-struct Marks {
+/// The queued events, and the gateway's marks on them: which are dropped, revoked, or must wait.
+struct Shared {
+    events: Mutex<Vec<IdEvent>>,
     /// The number of the last event that found no room. No later one may come to show the gap.
     last_dropped: AtomicU64,
     /// Events up to this number must not be applied.
@@ -28,37 +38,57 @@ struct Marks {
 
 /// The gateway's end.
 pub(super) struct EventSender {
-    queue: Producer<IdEvent>,
-    marks: Arc<Marks>,
+    /// Events that are not sent yet.
+    batch: Vec<IdEvent>,
+    room: usize,
+    shared: Arc<Shared>,
     /// The number of the last event.
     last: u64,
 }
 
 impl EventSender {
-    /// Never waits: an event for which there is no room is dropped.
-    pub(super) fn send(&mut self, event: IdEvent) {
+    /// Adds an event to those of the next [`EventSender::send`].
+    #[inline]
+    pub(super) fn add(&mut self, event: IdEvent) {
         self.last = event.position.last.0;
-        if self.queue.push(event).is_err() {
-            self.marks.last_dropped.store(self.last, Ordering::Relaxed);
+        self.batch.push(event);
+        if self.batch.len().is_multiple_of(BATCH_EVENTS) {
+            self.send();
         }
     }
 
-    /// Events of later causes wait in the queue. Call it before such an event is sent.
-    pub(super) fn set_limit(&mut self, cause: Seq) {
-        self.marks.limit.store(cause.0, Ordering::Release);
+    /// Never waits: events for which there is no room are dropped. If the index is just taking events, these stay for the next call.
+    pub(super) fn send(&mut self) {
+        if !self.batch.is_empty()
+            && let Ok(mut queued) = self.shared.events.try_lock()
+        {
+            let fitting = self.batch.len().min(self.room - queued.len());
+            queued.extend_from_slice(&self.batch[..fitting]);
+            if fitting < self.batch.len() {
+                self.shared.last_dropped.store(self.last, Ordering::Relaxed);
+            }
+            self.batch.clear();
+        }
     }
 
-    /// The index must take what is queued from a logger instead. Call it before the limit is raised.
+    /// Events of later causes wait in the queue. Call it before such an event is added.
+    pub(super) fn set_limit(&mut self, cause: Seq) {
+        self.shared.limit.store(cause.0, Ordering::Release);
+    }
+
+    /// The index must take what was added from a logger instead. Call it before the limit is raised.
     pub(super) fn revoke(&mut self) {
-        self.marks.last_revoked.store(self.last, Ordering::Relaxed);
+        self.shared.last_revoked.store(self.last, Ordering::Relaxed);
     }
 }
 
 /// The index's end.
 pub(super) struct EventReceiver {
-    queue: Consumer<IdEvent>,
-    marks: Arc<Marks>,
-    /// The last event that was taken from the queue.
+    /// The events that it has taken from the queue, and the place of the first one that is not handled.
+    events: Vec<IdEvent>,
+    next: usize,
+    shared: Arc<Shared>,
+    /// The last event that was handled.
     continues: Option<AppliedEvents>,
 }
 
@@ -73,28 +103,34 @@ impl EventReceiver {
         mut apply: impl FnMut(&IdEvent),
     ) -> Option<usize> {
         let mut count = 0;
-        // In this order: the limit is lowered before an event is queued, and raised after a revocation.
-        let queued = self.queue.slots();
-        let limit = self.marks.limit.load(Ordering::Acquire);
-        let last_revoked = self.marks.last_revoked.load(Ordering::Relaxed);
-        for _ in 0..queued {
-            let Ok(event) = self.queue.peek() else { break };
-            let position = event.position;
-            if position.last > applied.last {
-                let is_next = self.continues == Some(applied) && position.last == applied.last.next();
-                if !is_next || position.last.0 <= last_revoked {
-                    return (count > 0).then_some(count);
-                }
-                if position.cause.seq.0 > limit {
-                    return Some(count);
-                }
-                apply(event);
-                (applied, count) = (position, count + 1);
+        // First the events that have waited here, then those of the queue.
+        for is_refilled in [false, true] {
+            if is_refilled {
+                self.events.clear();
+                self.next = 0;
+                let mut queued = self.shared.events.lock().unwrap_or_else(PoisonError::into_inner);
+                std::mem::swap(&mut self.events, &mut queued);
             }
-            self.continues = Some(position);
-            let _ = self.queue.pop();
+            // In this order: the limit is lowered before an event is queued, and raised after a revocation.
+            let limit = self.shared.limit.load(Ordering::Acquire);
+            let last_revoked = self.shared.last_revoked.load(Ordering::Relaxed);
+            while let Some(event) = self.events.get(self.next) {
+                let position = event.position;
+                if position.last > applied.last {
+                    let is_next = self.continues == Some(applied) && position.last == applied.last.next();
+                    if !is_next || position.last.0 <= last_revoked {
+                        return (count > 0).then_some(count);
+                    }
+                    if position.cause.seq.0 > limit {
+                        return Some(count);
+                    }
+                    apply(event);
+                    (applied, count) = (position, count + 1);
+                }
+                (self.continues, self.next) = (Some(position), self.next + 1);
+            }
         }
-        let lacks_events = self.marks.last_dropped.load(Ordering::Relaxed) > applied.last.0;
+        let lacks_events = self.shared.last_dropped.load(Ordering::Relaxed) > applied.last.0;
         (count > 0 || self.continues == Some(applied) && !lacks_events).then_some(count)
     }
 }
@@ -114,8 +150,9 @@ mod tests {
         for number in numbers {
             let mut event = IdEvent::default();
             event.position = position(number, history);
-            sender.send(event);
+            sender.add(event);
         }
+        sender.send();
     }
 
     fn take(receiver: &mut EventReceiver, applied: u64) -> Option<Vec<u64>> {

@@ -22,7 +22,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
-use wire::{ClOrdId, Event, EventData, FrameError, Nanos, NodeId, Outbound, Seq};
+use wire::{ClOrdId, Event, FrameError, Nanos, NodeId, Outbound, Seq};
 
 /// The subject under which a missing index makes the gateway not ready.
 const PROBLEM: &str = "ids";
@@ -81,15 +81,20 @@ impl UsedIdIndex for GatewayIds {
         self.backlog.is_too_long(Outbound(self.indexed.load(Ordering::Relaxed)))
     }
 
-    fn handle_event(&mut self, event: &Event<'_>, data: &EventData<'_>) {
+    fn handle_event(&mut self, event: &Event<'_>) -> Result<(), FrameError> {
         self.backlog.handle_event(event.header().outbound);
         if let Some(events) = &mut self.events {
             let header = event.header();
             if self.confirmations.handle_event(header.speaker, header.term, event.cause().seq) {
                 events.set_limit(self.confirmations.limit());
             }
-            events.send(IdEvent::new(event, data));
+            events.add(IdEvent::read(event)?);
         }
+        Ok(())
+    }
+
+    fn end_events(&mut self) {
+        self.events.iter_mut().for_each(EventSender::send);
     }
 
     fn handle_control(&mut self, now: Nanos, from: NodeId, message: &cluster::Message) {

@@ -9,7 +9,9 @@ use archive::FetchedReports;
 use cluster::GatewayInstance;
 use wire::auction::Call;
 use wire::command::{GatewayOpen, OperatorAction};
-use wire::{Event, EventData, FrameError, Incarnation, InstrumentId, Nanos, NodeId, ReportSeq, Seq};
+use wire::{
+    Event, EventData, EventKind, FrameError, Incarnation, InstrumentId, Nanos, NodeId, ReportSeq, Rules, Seq,
+};
 
 impl ClientSessions {
     // -- this gateway's instance ----------------------------------------------------------------------------
@@ -117,30 +119,65 @@ impl ClientSessions {
     /// # Errors
     /// The event cannot be read.
     pub fn handle_event(&mut self, now: Nanos, event: &Event<'_>) -> Result<(), FrameError> {
-        let header = *event.header();
+        let header = event.header();
         self.last_event = header.outbound;
-        let data = event.data()?;
-        self.used_ids.handle_event(event, &data);
+        self.used_ids.handle_event(event)?;
         let index = self.by_session.get(&header.recipient()).copied();
         if let Some(index) = index {
             self.clients[index].note_event(event);
         }
         // Most events are about the orders and transfers of other gateways' clients.
         let is_only_report = matches!(
-            data,
-            EventData::Accepted(_)
-                | EventData::Filled(_)
-                | EventData::Cancelled(_)
-                | EventData::Replaced(_)
-                | EventData::MoneyTransferred(_)
+            EventKind::of(header.kind),
+            Some(
+                EventKind::Accepted
+                    | EventKind::Filled
+                    | EventKind::Cancelled
+                    | EventKind::Replaced
+                    | EventKind::MoneyTransferred
+            )
         );
         if is_only_report && index.is_none_or(|index| !self.clients[index].is_owned) {
             return Ok(());
         }
         if !is_only_report {
-            apply_definition(&data, event.attachments(), &mut self.instruments, &mut self.accounts);
-            self.definitions.handle_attached(&data, event.attachments());
+            self.handle_change(now, event, index)?;
         }
+        let Some(index) = index else { return Ok(()) };
+        let context = ReportContext {
+            instruments: &self.instruments,
+            comp_ids: &self.comp_ids,
+            instance: self.commands.instance,
+        };
+        let missing = self.clients[index].handle_event(now, event, context)?;
+        self.missing_events.extend(missing.map(|reports| (reports, header.outbound)));
+        self.enforce_report_limit(now, index);
+        self.refuse_unknown_poss_dups(now, index);
+        self.enqueue(index);
+        Ok(())
+    }
+
+    /// The events that have arrived are all handled.
+    pub(crate) fn end_events(&mut self) {
+        self.used_ids.end_events();
+    }
+
+    /// The active rules, as far as the events tell.
+    pub(crate) fn rules(&self) -> Rules {
+        self.instruments.rules
+    }
+
+    /// Takes an event that may change what the gateway knows. `index` is that of its recipient.
+    #[inline(never)]
+    fn handle_change(
+        &mut self,
+        now: Nanos,
+        event: &Event<'_>,
+        index: Option<usize>,
+    ) -> Result<(), FrameError> {
+        let (header, data) = (*event.header(), event.data()?);
+        apply_definition(&data, event.attachments(), &mut self.instruments, &mut self.accounts);
+        self.definitions.handle_attached(&data, event.attachments());
         match data {
             EventData::GatewayOpened(opened) => self.handle_gateway_opened(GatewayInstance {
                 gateway: opened.gateway,
@@ -177,16 +214,6 @@ impl ClientSessions {
             }
             _ => {}
         }
-        let context = ReportContext {
-            instruments: &self.instruments,
-            comp_ids: &self.comp_ids,
-            instance: self.commands.instance,
-        };
-        let missing = self.clients[index].handle_event(now, event, context)?;
-        self.missing_events.extend(missing.map(|reports| (reports, header.outbound)));
-        self.enforce_report_limit(now, index);
-        self.refuse_unknown_poss_dups(now, index);
-        self.enqueue(index);
         Ok(())
     }
 

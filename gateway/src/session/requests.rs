@@ -1,6 +1,6 @@
 //! What clients send: each request goes to the exchange, or is refused here. A new order passes
 //! [`ClientSessions::handle_bytes`],
-//! [`requests::read`], [`ClientSessions::handle_request`] and [`CommandSender::send`].
+//! [`requests::read_plain`] or [`requests::read`], [`ClientSessions::handle_request`] and [`CommandSender::send`].
 //!
 //! [`CommandSender::send`]: crate::exchange::admission::CommandSender::send
 
@@ -150,6 +150,22 @@ impl ClientSessions {
             if client.held.is_some() {
                 break;
             }
+            let plain = client.fix.poll_plain_order(|order| {
+                let session = (client.id, client.self_trade);
+                let request = requests::read_plain(
+                    order,
+                    session,
+                    &self.instruments,
+                    &self.accounts,
+                    &mut client.attached,
+                );
+                Some((order.seq, request?))
+            });
+            if let Some((seq, request)) = plain {
+                client.last_request = seq;
+                self.check_ids_and_handle(now, index, Ok(request), Resubmission::No, out);
+                continue;
+            }
             let Some(output) = client.fix.poll_output() else { break };
             match output {
                 fix::Output::Transmit(bytes) => {
@@ -158,7 +174,6 @@ impl ClientSessions {
                     }
                 }
                 fix::Output::Application(message) => {
-                    self.used_ids.prefetch(client.id, &message);
                     client.last_request = message.seq().unwrap_or(u64::MAX);
                     let calendar = self.cluster.as_ref().and_then(|cluster| cluster.calendar.as_ref());
                     let request = requests::read(
@@ -171,19 +186,7 @@ impl ClientSessions {
                     );
                     let limits = (client.uncertain_below, client.orphaned_below);
                     let resubmission = Resubmission::of(now, &message, &request, limits, self.day_began);
-                    let ids = match (&request, &resubmission) {
-                        (Ok(request), Resubmission::No) => self.used_ids.check(
-                            request,
-                            self.instruments.rules,
-                            &self.accounts,
-                            &mut client.attached,
-                        ),
-                        _ => RequestIds::Unchecked,
-                    };
-                    match request {
-                        Ok(request) if ids == RequestIds::Loading => self.hold(now, index, request),
-                        request => self.handle_message(now, index, request, resubmission, ids, out),
-                    }
+                    self.check_ids_and_handle(now, index, request, resubmission, out);
                 }
                 fix::Output::RecallRequested { below, count } => {
                     tracing::debug!(
@@ -227,6 +230,31 @@ impl ClientSessions {
             }
         }
         true
+    }
+
+    /// Handles a request once the index has answered for its ids.
+    #[inline(always)]
+    fn check_ids_and_handle(
+        &mut self,
+        now: Nanos,
+        index: usize,
+        request: Result<Request, Refusal>,
+        resubmission: Resubmission,
+        out: Out<'_>,
+    ) {
+        let ids = match (&request, &resubmission) {
+            (Ok(request), Resubmission::No) => self.used_ids.check(
+                request,
+                self.instruments.rules,
+                &self.accounts,
+                &mut self.clients[index].attached,
+            ),
+            _ => RequestIds::Unchecked,
+        };
+        match request {
+            Ok(request) if ids == RequestIds::Loading => self.hold(now, index, request),
+            request => self.handle_message(now, index, request, resubmission, ids, out),
+        }
     }
 
     pub(super) fn handle_message(

@@ -156,6 +156,22 @@ impl Dictionary {
         self.heard.iter().position(|rule| rule.msg_type.as_bytes().iter().eq(msg_type))
     }
 
+    /// The tags below 64 that the body of this message type may have, and those that the message must have, as bits. `None` if it must
+    /// have others too.
+    #[inline]
+    pub(crate) fn low_tags_of(&self, msg_type: u8) -> Option<(u64, u64)> {
+        let index = self.heard.iter().position(|rule| rule.msg_type.as_bytes() == [msg_type])?;
+        PlainFields::find(self, index)?.low_tags()
+    }
+
+    /// Whether a value has the format of a field of the standard.
+    #[inline]
+    pub(crate) fn has_format(&self, tag: u32, value: &[u8]) -> bool {
+        self.formats
+            .get(tag as usize)
+            .is_some_and(|format| matches!(format, Format::Text) || format.check(value).is_ok())
+    }
+
     /// The format of a field; `None` if the version has no such field.
     pub fn format(&self, tag: u32) -> Option<Format> {
         let known = self.formats.get(tag as usize).copied();

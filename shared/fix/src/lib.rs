@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`frame`] | where a message begins and ends in a byte stream |
 //! | [`message`] | a parsed view over one message |
+//! | [`plain_order`] | the usual orders, cancels and replaces, read in one pass |
 //! | [`version`] | the supported versions of FIX |
 //! | [`dictionary`] | which fields a message of a version may and must have |
 //! | [`writer`] | a message as bytes |
@@ -29,6 +30,7 @@ pub mod error;
 pub mod frame;
 pub mod message;
 pub mod outbox;
+pub mod plain_order;
 pub mod reject_texts;
 pub mod secret;
 pub mod session;
@@ -42,6 +44,7 @@ pub use error::{FieldError, RejectReason};
 pub use frame::{Garbled, Scan, scan};
 pub use message::{FieldTable, Message};
 pub use outbox::{MemoryOutbox, Outbox, Sent};
+pub use plain_order::PlainOrder;
 pub use secret::Secret;
 pub use session::{Config, DisconnectReason, LogonRequest, Output, Role, Session};
 pub use version::Version;

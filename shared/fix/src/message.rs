@@ -135,7 +135,8 @@ fn split_other_tag(bytes: &[u8], at: usize) -> (u32, usize) {
     (0, value_at)
 }
 
-fn digits(text: &[u8]) -> Option<u64> {
+#[inline]
+pub(crate) fn digits(text: &[u8]) -> Option<u64> {
     if text.is_empty() {
         return None;
     }

@@ -73,7 +73,7 @@ use self::core::{Core, MessageOutcome, State};
 use crate::error::{FieldError, RejectReason};
 use crate::message::Message;
 use crate::tags;
-use crate::{Fields, Outbox};
+use crate::{Fields, Outbox, PlainOrder};
 use receive_buffer::{ReceiveBuffer, Scratch};
 use resend::Gap;
 use std::fmt;
@@ -413,6 +413,7 @@ impl<O: Outbox> Session<O> {
     }
 
     fn refuse_current(&mut self, refuse: impl FnOnce(&mut Core<O>, &Message<'_>)) -> bool {
+        self.receive_buffer.parse_current();
         match self.receive_buffer.message() {
             Some(message) if self.has_application_message && self.core.state == State::Active => {
                 refuse(&mut self.core, &message);
@@ -537,6 +538,25 @@ impl<O: Outbox> Session<O> {
             return self.output_of(outcome);
         }
         if self.core.out.is_empty() { None } else { Some(self.transmit()) }
+    }
+
+    /// A shorter way to the next output, if that is [`Output::Application`] with a [`PlainOrder`]. If `read` returns something for it, the
+    /// message counts as received, and is the current one. Else nothing is consumed, and [`Session::poll_output`] must follow.
+    #[inline]
+    pub fn poll_plain_order<R>(&mut self, read: impl FnOnce(&PlainOrder<'_>) -> Option<R>) -> Option<R> {
+        self.receive_buffer.release();
+        self.has_application_message = false;
+        let Self { core, receive_buffer, .. } = self;
+        if core.out.len() >= TRANSMIT_BATCH_BYTES || !core.awaits_only_messages() {
+            return None;
+        }
+        let bytes = receive_buffer.peek(core.config.max_message)?;
+        let order = PlainOrder::read(bytes, core.config.begin_string(), core.config.dictionary())?;
+        let result = core.is_next(&order).then(|| read(&order))??;
+        core.count_plain_order();
+        receive_buffer.take_unparsed(bytes.len());
+        self.has_application_message = true;
+        Some(result)
     }
 
     /// The output for this outcome of the current message.

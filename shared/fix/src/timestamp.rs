@@ -1,6 +1,7 @@
 //! UTCTimestamp as text: `YYYYMMDD-HH:MM:SS` with no, 3, 6 or 9 digits after the second.
 
 use crate::word;
+use std::cell::Cell;
 use wire::Nanos;
 use wire::calendar::Date;
 
@@ -11,7 +12,19 @@ pub const MILLIS_LEN: usize = 21;
 
 /// Appends `at` (since the Unix epoch) with milliseconds, rounded down.
 pub fn write(out: &mut Vec<u8>, at: Nanos) {
-    out.extend_from_slice(&to_text(at));
+    thread_local! {
+        /// The second that was written last, and its text. Reports have two times each, nearly always of one second.
+        static LAST: Cell<(u64, [u8; MILLIS_LEN])> = const { Cell::new((u64::MAX, [0; MILLIS_LEN])) };
+    }
+    let millis = at.0 / 1_000_000;
+    let (second, fraction) = (millis / 1_000, millis % 1_000);
+    if LAST.get().0 != second {
+        LAST.set((second, to_text(at)));
+    }
+    let start = out.len();
+    out.extend_from_slice(&LAST.get().1);
+    let digits = [fraction / 100, fraction / 10 % 10, fraction % 10].map(|digit| b'0' + digit as u8);
+    out[start + MILLIS_LEN - digits.len()..].copy_from_slice(&digits);
 }
 
 /// `at` (since the Unix epoch) with milliseconds, rounded down.

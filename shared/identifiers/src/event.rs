@@ -4,8 +4,8 @@
 
 use crate::ledger;
 use crate::state::AppliedEvents;
-use wire::event::CancelReason;
-use wire::{ClOrdId, Event, EventData, OrderId, ParticipantId, Qty, SessionId};
+use wire::event::{Accepted, CancelReason, Cancelled, Filled, OrderView, Replaced};
+use wire::{ClOrdId, Event, EventData, FrameError, OrderId, ParticipantId, Qty, SessionId};
 
 /// What the index needs of an event. It is small, so that one thread can queue many for another.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -35,33 +35,48 @@ pub(crate) enum Effect {
 }
 
 impl IdEvent {
-    /// Takes what matters of an event and its data.
+    /// Takes what matters of an event.
+    ///
+    /// # Errors
+    /// The event cannot be read.
     #[inline]
-    #[must_use]
-    pub fn new(event: &Event<'_>, data: &EventData<'_>) -> Self {
+    pub fn read(event: &Event<'_>) -> Result<Self, FrameError> {
         let header = event.header();
         // A drop copy is an event of another session.
-        let effect = if header.copied().is_some() { Effect::None } else { Effect::of(event, data) };
+        let effect = if header.copied().is_some() { Effect::None } else { Effect::of(event)? };
         let position = AppliedEvents { last: header.outbound, cause: event.cause() };
-        Self { position, session: header.session, effect }
+        Ok(Self { position, session: header.session, effect })
     }
 }
 
 impl Effect {
     #[inline]
-    fn of(event: &Event<'_>, data: &EventData<'_>) -> Self {
-        match data {
-            EventData::Accepted(body) => Self::Accepted(body.order.order, body.order.cl_ord_id),
-            EventData::Replaced(body) if { body.order.leaves } == Qty(0) => {
-                Self::EndedBy(body.order.order, body.order.cl_ord_id)
-            }
-            EventData::Replaced(body) => Self::Replaced(body.order.order, body.order.cl_ord_id),
-            EventData::Filled(body) if { body.order.leaves } == Qty(0) => Self::Ended(body.order.order),
-            EventData::Cancelled(body) if body.reason == CancelReason::Requested => {
-                Self::EndedBy(body.order.order, body.request)
-            }
+    fn of(event: &Event<'_>) -> Result<Self, FrameError> {
+        let is_open = |order: &OrderView| { order.leaves } != Qty(0);
+        Ok(if let Some(Accepted { order }) = event.body() {
+            Self::Accepted(order.order, order.cl_ord_id)
+        } else if let Some(Cancelled { order, request, reason, .. }) = event.body() {
             // A mass cancel uses up no id.
-            EventData::Cancelled(body) => Self::Ended(body.order.order),
+            if *reason == CancelReason::Requested {
+                Self::EndedBy(order.order, *request)
+            } else {
+                Self::Ended(order.order)
+            }
+        } else if let Some(Filled { order, .. }) = event.body() {
+            if is_open(order) { Self::None } else { Self::Ended(order.order) }
+        } else if let Some(Replaced { order, .. }) = event.body() {
+            if is_open(order) {
+                Self::Replaced(order.order, order.cl_ord_id)
+            } else {
+                Self::EndedBy(order.order, order.cl_ord_id)
+            }
+        } else {
+            Self::of_other(event, &event.data()?)
+        })
+    }
+
+    fn of_other(event: &Event<'_>, data: &EventData<'_>) -> Self {
+        match data {
             EventData::DayEnded(_) => Self::DayEnded,
             EventData::SessionAssigned(body) => Self::SessionAssigned(body.session, body.participant),
             other => ledger::used_id(event, other).map_or(Self::None, |(id, owner)| Self::Ledger(id, owner)),

@@ -21,6 +21,8 @@ pub(crate) struct FilterBlock([u64; 8]);
 /// A large filter has a multiple of so many blocks, so that it can shrink to a part of its size.
 const FOLD: u64 = 1 << 10;
 
+const BLOCKS_OF_HUGE_PAGE: usize = (2 << 20) / size_of::<FilterBlock>();
+
 const BLOCK_BITS: u64 = 8 * size_of::<FilterBlock>() as u64;
 
 /// Its memory is mapped by itself, so that the system gets it back: an allocator keeps the room between filters of many sizes.
@@ -69,7 +71,13 @@ impl Filter {
 
     /// An empty filter of this many blocks.
     pub(crate) fn with_blocks(blocks: usize) -> Self {
-        let mut all = ReservedVec::new(blocks, blocks);
+        // Each look-up reads every filter somewhere, and ordinary pages take longer to find than to read.
+        let room = if blocks < BLOCKS_OF_HUGE_PAGE / 4 {
+            blocks
+        } else {
+            blocks.next_multiple_of(BLOCKS_OF_HUGE_PAGE)
+        };
+        let mut all = ReservedVec::new(room, room);
         all.resize(blocks, FilterBlock([0; 8]));
         Self(all)
     }

@@ -43,7 +43,7 @@ impl<S: IdStorage> EventBatch<'_, S> {
     /// # Errors
     /// The event cannot be read.
     pub fn handle_event(&mut self, event: &Event<'_>) -> Result<(), FrameError> {
-        self.apply(&IdEvent::new(event, &event.data()?));
+        self.apply(&IdEvent::read(event)?);
         Ok(())
     }
 

@@ -132,6 +132,7 @@ impl<F: IdFile> IdReader<F> {
         let hash = snapshot.hasher.hash(owner, id);
         let runs = snapshot.runs_for(hash);
         // Each filter lies elsewhere in memory. Together they are there sooner than one after the other.
+        snapshot.recent.prefetch(hash);
         runs.clone().for_each(|run| run.ids.prefetch(hash));
         let open_orders = &snapshot.open_orders;
         let in_memory = |table: &Aged<SortedIds>| {

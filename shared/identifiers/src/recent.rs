@@ -20,7 +20,7 @@ impl Slot {
 
 /// A hash table with open addressing, from which nothing is removed. Only its index adds to it.
 pub(crate) struct RecentIds {
-    /// A power of two, so that a hash has its place by its low bits.
+    /// A power of two. A hash has its place by its highest bits, so the ids lie nearly in their order.
     slots: Box<[Slot]>,
     complete_to: AtomicU64,
 }
@@ -51,13 +51,18 @@ impl RecentIds {
 
     /// Starts to load the first place that a hash may have.
     pub(crate) fn prefetch(&self, hash: IdHash) {
-        memory::prefetch(&self.slots, hash.low as usize & (self.slots.len() - 1));
+        memory::prefetch(&self.slots, self.place(hash));
+    }
+
+    #[inline]
+    fn place(&self, hash: IdHash) -> usize {
+        (hash.high >> (u64::BITS - self.slots.len().ilog2())) as usize
     }
 
     /// The place of a hash, or the free one where it belongs.
     fn slot(&self, hash: IdHash) -> (&Slot, Seq) {
         let mask = self.slots.len() - 1;
-        let mut at = hash.low as usize & mask;
+        let mut at = self.place(hash);
         loop {
             let slot = &self.slots[at];
             let command = slot.command.load(Ordering::Acquire);
@@ -82,13 +87,22 @@ impl RecentIds {
         before == Seq(0)
     }
 
-    /// All ids.
+    /// All ids. Each stands a few places from where it belongs by its hash.
     pub(crate) fn ids(&self) -> impl Iterator<Item = UsedId> {
-        self.slots.iter().filter_map(|slot| {
+        let id_at = |at: usize| {
+            let slot = &self.slots[at];
             let command = Seq(slot.command.load(Ordering::Relaxed));
             let (high, low) = (slot.high.load(Ordering::Relaxed), slot.low.load(Ordering::Relaxed));
-            (command != Seq(0)).then_some(UsedId { hash: IdHash { high, low }, command })
-        })
+            (command != Seq(0)).then_some((at, UsedId { hash: IdHash { high, low }, command }))
+        };
+        // Those that found no place at the end of the table lie before its first free one.
+        let is_wrapped = |(at, id): &(usize, UsedId)| self.place(id.hash) > *at;
+        let wrapped = (0..self.slots.len()).map_while(id_at).filter(is_wrapped);
+        (0..self.slots.len())
+            .filter_map(id_at)
+            .filter(move |id| !is_wrapped(id))
+            .chain(wrapped)
+            .map(|(_, id)| id)
     }
 }
 
@@ -96,8 +110,16 @@ impl RecentIds {
 pub(crate) struct SortedIds(Vec<UsedId>);
 
 impl SortedIds {
+    /// Sorts ids that are in the order of [`RecentIds::ids`], by insertion. The library's sorts gain nothing from that order.
     pub(crate) fn new(mut ids: Vec<UsedId>) -> Self {
-        ids.sort_unstable_by_key(|id| u128::from(id.hash.high) << 64 | u128::from(id.hash.low));
+        for next in 1..ids.len() {
+            let (id, mut at) = (ids[next], next);
+            while at > 0 && ids[at - 1].hash > id.hash {
+                ids[at] = ids[at - 1];
+                at -= 1;
+            }
+            ids[at] = id;
+        }
         Self(ids)
     }
 
@@ -118,7 +140,7 @@ mod tests {
     #[test]
     fn ids_are_found_while_another_thread_adds_more() {
         let ids = RecentIds::new(20_000, Seq(0));
-        let hash = |n: u64| IdHash { high: n, low: n.wrapping_mul(0x9E37_79B9_7F4A_7C15) };
+        let hash = |n: u64| IdHash { high: n.wrapping_mul(0x9E37_79B9_7F4A_7C15), low: n };
         std::thread::scope(|scope| {
             scope.spawn(|| {
                 for n in 1..=20_000 {
@@ -141,5 +163,16 @@ mod tests {
             (sorted.ids().len(), sorted.find(hash(9)), sorted.find(hash(0))),
             (20_000, Some(Seq(9)), None)
         );
+    }
+
+    #[test]
+    fn ids_that_collide_at_the_end_of_the_table_are_sorted_too() {
+        let ids = RecentIds::new(8, Seq(0));
+        let highs = [u64::MAX, 3, u64::MAX - 2, 1 << 63, u64::MAX - 1, 0, u64::MAX - 3, 1 << 60];
+        for high in highs {
+            ids.insert(UsedId { hash: IdHash { high, low: 1 }, command: Seq(1) });
+        }
+        let sorted = SortedIds::new(ids.ids().collect());
+        assert!(sorted.ids().len() == highs.len() && sorted.ids().is_sorted());
     }
 }

@@ -5,6 +5,7 @@ mod attachments;
 mod ledger;
 mod mass;
 mod order;
+mod plain;
 mod quotes;
 mod reference_data;
 
@@ -27,6 +28,7 @@ use zerocopy::TryFromBytes;
 pub(crate) use attachments::repeated_fields_of;
 pub(crate) use ledger::{BatchRequest, LedgerRequest};
 pub(crate) use mass::{MAX_CANCEL_AFTER_MS, RefusedMassCancel, RefusedQuery};
+pub(crate) use plain::read_plain;
 pub(crate) use quotes::QuoteRequest;
 pub(crate) use reference_data::{InstrumentFilter, ReferenceDataRequest, SubscriptionType, Topic};
 

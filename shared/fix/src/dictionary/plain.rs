@@ -116,6 +116,13 @@ impl PlainFields {
         header.remove(HOPS.count);
     }
 
+    /// See [`Dictionary::low_tags_of`].
+    #[inline]
+    pub(super) fn low_tags(&self) -> Option<(u64, u64)> {
+        let [required, others @ ..] = &self.required.0;
+        (others.iter().fold(0, |all, word| all | word) == 0).then_some((self.parts[1].0[0], *required))
+    }
+
     /// Whether the message is valid and has only these fields.
     pub(super) fn accept(&self, dictionary: &Dictionary, message: &Message<'_>) -> bool {
         let (mut seen, mut part) = (Tags::NONE, 0);

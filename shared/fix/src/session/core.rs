@@ -221,6 +221,32 @@ impl<O: Outbox> Core<O> {
         }
     }
 
+    /// Whether the session is logged on, misses no message, and has nothing to tell its driver.
+    #[inline]
+    pub(super) fn awaits_only_messages(&self) -> bool {
+        self.state == State::Active
+            && self.unreported_logon.is_none()
+            && !self.recall_due
+            && self.gap.is_closed()
+    }
+
+    /// Whether this is the next message of this session.
+    #[inline]
+    pub(super) fn is_next(&self, order: &crate::PlainOrder<'_>) -> bool {
+        let is_in_time = |tolerance: Nanos| order.sending_time.0.abs_diff(self.now.0) <= tolerance.0;
+        order.seq == self.next_in
+            && (self.target.is_empty() || order.sender == self.target)
+            && order.target == self.config.sender.as_bytes()
+            && self.config.sending_time_tolerance.is_none_or(is_in_time)
+    }
+
+    /// Counts such a message as received.
+    pub(super) fn count_plain_order(&mut self) {
+        self.counters.received += 1;
+        self.next_in += 1;
+        (self.last_received_at, self.test_request_sent_at) = (self.now, None);
+    }
+
     fn on_active(&mut self, message: &Message<'_>) -> MessageOutcome {
         self.last_received_at = self.now;
         self.test_request_sent_at = None;

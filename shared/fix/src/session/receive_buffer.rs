@@ -29,6 +29,10 @@ enum Current {
     Stream {
         len: usize,
     },
+    /// The same, and the table does not have its fields.
+    Unparsed {
+        len: usize,
+    },
     /// In `replay`: it was queued behind a gap.
     Replay,
 }
@@ -134,7 +138,7 @@ impl ReceiveBuffer {
 
     /// Releases the current message.
     pub(super) fn release(&mut self) {
-        if let Current::Stream { len } = self.current {
+        if let Current::Stream { len } | Current::Unparsed { len } = self.current {
             self.start += len;
         }
         self.current = Current::None;
@@ -164,10 +168,33 @@ impl ReceiveBuffer {
                 Some(Err(reason))
             }
             Scan::Message { len } => {
-                self.current = Current::Stream { len };
-                self.table.0.parse(&self.buf[self.start..self.start + len]);
+                self.take_unparsed(len);
+                self.parse_current();
                 Some(Ok(()))
             }
+        }
+    }
+
+    /// The bytes of the next message of the stream, if it is complete and nothing stands before it.
+    #[inline]
+    pub(super) fn peek(&self, max_len: usize) -> Option<&[u8]> {
+        let unread = &self.buf[self.start..];
+        match scan(unread, max_len) {
+            Scan::Message { len } if self.oversized.is_none() => Some(&unread[..len]),
+            _ => None,
+        }
+    }
+
+    /// Makes the message of [`ReceiveBuffer::peek`] the current one.
+    pub(super) fn take_unparsed(&mut self, len: usize) {
+        self.current = Current::Unparsed { len };
+    }
+
+    /// Parses the current message, unless it is.
+    pub(super) fn parse_current(&mut self) {
+        if let Current::Unparsed { len } = self.current {
+            self.current = Current::Stream { len };
+            self.table.0.parse(&self.buf[self.start..self.start + len]);
         }
     }
 
@@ -209,7 +236,7 @@ impl ReceiveBuffer {
     /// The current message.
     pub(super) fn message(&self) -> Option<Message<'_>> {
         let bytes = match self.current {
-            Current::None => return None,
+            Current::None | Current::Unparsed { .. } => return None,
             Current::Stream { len } => &self.buf[self.start..self.start + len],
             Current::Replay => &self.replay[..],
         };

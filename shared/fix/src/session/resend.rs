@@ -57,6 +57,11 @@ impl Gap {
         self.waiting.is_empty()
     }
 
+    /// Whether no message is missing, waits or is requested.
+    pub(super) fn is_closed(&self) -> bool {
+        self.waiting.is_empty() && self.requested.is_none() && self.filled_to == 0
+    }
+
     /// Records that message `seq` was handled on arrival. If the queue is full, the number is requested
     /// again.
     pub(super) fn mark_handled(&mut self, seq: u64, max_messages: usize) {

@@ -46,14 +46,27 @@ impl Default for Counts {
 impl Histogram {
     /// Records a duration. This takes some nanoseconds and allocates nothing.
     pub fn record(&self, took: Nanos) {
+        self.bucket(took).fetch_add(1, Ordering::Relaxed);
+        self.0.sum_ns.fetch_add(took.0, Ordering::Relaxed);
+    }
+
+    /// The same if only one thread records, which then does not wait for its earlier writes to memory.
+    #[inline]
+    pub fn record_alone(&self, took: Nanos) {
+        for (count, more) in [(self.bucket(took), 1), (&self.0.sum_ns, took.0)] {
+            count.store(count.load(Ordering::Relaxed).wrapping_add(more), Ordering::Relaxed);
+        }
+    }
+
+    #[inline]
+    fn bucket(&self, took: Nanos) -> &AtomicU64 {
         let micros = took.0.div_ceil(1_000);
         // A binary search would wait for each comparison before the next.
         let mut bucket = usize::from(FIRST_BUCKETS[micros.checked_ilog2().unwrap_or(0) as usize]);
         while BUCKETS_US.get(bucket).is_some_and(|bound_us| *bound_us < micros) {
             bucket += 1;
         }
-        self.0.buckets[bucket].fetch_add(1, Ordering::Relaxed);
-        self.0.sum_ns.fetch_add(took.0, Ordering::Relaxed);
+        &self.0.buckets[bucket]
     }
 
     /// The number of durations recorded.

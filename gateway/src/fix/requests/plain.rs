@@ -1,0 +1,90 @@
+//! Reads the usual limit orders, cancels and replaces from a [`PlainOrder`]. Whatever else a message asks for, and every reason to refuse it,
+//! is left to [`super::read`].
+
+use super::Request;
+use crate::exchange::reference_data::{DefaultAccounts, Instrument, Instruments};
+use fix::{PlainOrder, decimal};
+use wire::command::{CancelOrder, NewOrder, ReplaceOrder, SelfTrade, Side, Terms, TimeInForce};
+use wire::{AccountId, AttachmentBuffer, ClOrdId, Price, Qty, Rules, SessionId};
+
+/// The request that [`super::read`] would return, with the same attachments; or `None`.
+#[inline]
+pub(crate) fn read_plain(
+    order: &PlainOrder<'_>,
+    (session, self_trade): (SessionId, SelfTrade),
+    instruments: &Instruments,
+    accounts: &DefaultAccounts,
+    attached: &mut AttachmentBuffer,
+) -> Option<Request> {
+    attached.clear();
+    let client_seq = u32::try_from(order.seq).ok()?;
+    let instrument = instruments.find_symbol(order.symbol)?;
+    let side = match order.side {
+        b"1" => Side::Buy,
+        b"2" => Side::Sell,
+        _ => return None,
+    };
+    let mut key = |id| read_key(id, instruments.rules, attached);
+    let cl_ord_id = key(order.cl_ord_id)?;
+    let terms = || read_terms(order, instrument, side, self_trade);
+    Some(match order.msg_type {
+        b'D' => {
+            let account =
+                if order.account.is_empty() { accounts.get(session) } else { read_account(order.account)? };
+            Request::New(NewOrder { session, client_seq, terms: terms()?, cl_ord_id, account })
+        }
+        b'F' => Request::Cancel(CancelOrder {
+            session,
+            client_seq,
+            instrument: instrument.id,
+            side,
+            reserved: [0; 3],
+            cl_ord_id,
+            orig_cl_ord_id: key(order.orig_cl_ord_id)?,
+        }),
+        _ => {
+            let orig_cl_ord_id = key(order.orig_cl_ord_id)?;
+            Request::Replace(ReplaceOrder { session, client_seq, terms: terms()?, cl_ord_id, orig_cl_ord_id })
+        }
+    })
+}
+
+/// The key of an id. Attaches the id if the key does not hold it.
+#[inline]
+fn read_key(id: &[u8], rules: Rules, attached: &mut AttachmentBuffer) -> Option<ClOrdId> {
+    if id.len() <= ClOrdId::MAX {
+        return ClOrdId::encode(id).ok().filter(|key| !key.is_encoded());
+    }
+    let is_allowed = rules.allows_any_id() && id.iter().all(|byte| (b' '..=b'~').contains(byte));
+    let key = ClOrdId::key_of(id).ok().filter(|_| is_allowed)?;
+    attached.add_string(id);
+    Some(key)
+}
+
+fn read_account(text: &[u8]) -> Option<AccountId> {
+    let append =
+        |number: u32, digit: &u8| number.checked_mul(10)?.checked_add(char::from(*digit).to_digit(10)?);
+    text.iter().try_fold(0, append).filter(|number| *number != 0).map(AccountId)
+}
+
+#[inline]
+fn read_terms(
+    order: &PlainOrder<'_>,
+    instrument: &Instrument,
+    side: Side,
+    self_trade: SelfTrade,
+) -> Option<Terms> {
+    let time_in_force = match (order.ord_type, order.time_in_force) {
+        (b"2", b"" | b"0") => TimeInForce::Day,
+        (b"2", b"1") => TimeInForce::GoodTillCancel,
+        (b"2", b"3") => TimeInForce::ImmediateOrCancel,
+        (b"2", b"4") => TimeInForce::FillOrKill,
+        _ => return None,
+    };
+    let qty = u64::try_from(decimal::parse_scaled(order.qty, instrument.decimals.qty).ok()?).ok()?;
+    let price = decimal::parse_scaled(order.price, instrument.decimals.price).ok()?;
+    Some(Terms { time_in_force, self_trade, ..Terms::limit(instrument.id, side, Price(price), Qty(qty)) })
+}
+
+#[cfg(test)]
+mod tests;

@@ -17,11 +17,9 @@ const FIRST_ADMINISTRATIVE_KIND: u8 = 0x40;
 #[inline]
 fn is_usual_request(header: &FrameHeader) -> bool {
     use CommandKind::{CancelOrder, NewOrder, ReplaceOrder, TransferMoney};
-    [NewOrder, CancelOrder, ReplaceOrder, TransferMoney].iter().any(|kind| *kind as u8 == header.kind) && {
-        header.source_seq
-    }
-    .0
-        > 0
+    let is_numbered = { header.source_seq }.0 > 0;
+    [NewOrder, CancelOrder, ReplaceOrder, TransferMoney].iter().any(|kind| *kind as u8 == header.kind)
+        && is_numbered
 }
 
 /// The changes that one frame makes to the [`StreamState`].

@@ -112,24 +112,9 @@ impl Journal {
         self.stage(message, check_record(self.stream, self.last, message)).map(|()| self.write_staged())
     }
 
-    /// Like [`Journal::append`], for a frame that was read: its checksum is not computed again.
-    ///
-    /// # Errors
-    /// As there.
-    pub fn append_frame(&mut self, frame: &Frame<'_>) -> Result<(), JournalError> {
-        self.stage_frame(frame).map(|()| self.write_staged())
-    }
-
-    /// Like [`Journal::append`], for an event that was read: its checksum is not computed again.
-    ///
-    /// # Errors
-    /// As there.
-    pub fn append_event(&mut self, event: &Event<'_>) -> Result<(), JournalError> {
-        self.stage_event(event).map(|()| self.write_staged())
-    }
-
-    /// Like [`Journal::append_frame`], but the frame is only *written* by [`Journal::write_staged`], in one step with the others. Until then
-    /// it is lost with the process, and [`Journal::iter_from`], [`Journal::bytes`] and the [`Syncer`] do not see it.
+    /// Like [`Journal::append`], for a frame that was read: its checksum is not computed again. It is only *written* by
+    /// [`Journal::write_staged`], in one step with the others. Until then it is lost with the process, and [`Journal::iter_from`],
+    /// [`Journal::bytes`] and the [`Syncer`] do not see it.
     ///
     /// # Errors
     /// As there.

@@ -6,9 +6,10 @@ fn a_fresh_segment_has_the_same_seal_without_its_records_being_checked() {
         let dir = tempfile::tempdir().unwrap();
         let (mut journal, _) = open(dir.path(), Stream::Frames);
         for message in &messages {
-            journal.append_frame(&wire::Frame::read(message).unwrap()).unwrap();
+            journal.stage_frame(&wire::Frame::read(message).unwrap()).unwrap();
+journal.write_staged();
         }
-        let again = journal.append_frame(&wire::Frame::read(&messages[0]).unwrap());
+        let again = journal.stage_frame(&wire::Frame::read(&messages[0]).unwrap());
         assert!(matches!(again, Err(JournalError::Refused { .. })), "it is not the next one");
         let mut syncer = journal.syncer();
         syncer.sync_once().unwrap();

@@ -111,6 +111,7 @@ fn config() -> SessionsConfig {
         resend_messages: 4_096,
         resend_bytes: RESEND_BYTES,
         max_report: wire::ReportSeq::LIMIT,
+        compact_events: true,
         in_flight_limit: 1_024,
     }
 }

@@ -137,6 +137,7 @@ impl SessionsConfig {
             resend_messages: fix.resend_messages,
             resend_bytes: fix.resend_bytes,
             max_report: wire::ReportSeq::LIMIT,
+            compact_events: configuration.extensions.compact_events,
             in_flight_limit: configuration.rings.commands as u64,
         }
     }

@@ -5,8 +5,10 @@ use crate::keys::Keys;
 use crate::registry::Registry;
 use crate::sink::EventSink;
 use std::collections::BTreeMap;
+use wire::batch::Step;
 use wire::command::{MOST_UNMARKED, ResetSeqNums, SequenceNumberRequest, SessionLogon, SessionMark};
 use wire::customers::SessionLogin;
+use wire::event::MoneyTransferred;
 use wire::event::{CopyOf, RejectReason, SessionNumbers};
 use wire::{
     AccountId, Attachments, CompId, Event, EventBody, EventKind, Incarnation, Nanos, NodeId, ParticipantId,
@@ -440,6 +442,32 @@ impl Sessions {
         }
         events.attach(attached);
         self.copy_last(events, session);
+    }
+
+    /// Reports a transfer in a compact event: in the last event, if that is one of this session.
+    #[inline]
+    pub(crate) fn report_compactly(
+        &mut self,
+        events: &mut EventSink,
+        session: SessionId,
+        body: &MoneyTransferred,
+        step: Step,
+    ) {
+        if !events.ends_with_compact(session) {
+            self.begin_compact_report(events, session, step.token);
+        }
+        events.add_transfer(body, step);
+    }
+
+    #[inline(never)]
+    fn begin_compact_report(&mut self, events: &mut EventSink, session: SessionId, token: u64) {
+        let agent = self.agent_of(session);
+        let report = self.get_mut(agent.unwrap_or(session)).map_or(ReportSeq(0), |entry| {
+            entry.last_report = entry.last_report.next();
+            entry.last_report
+        });
+        events.begin_compact(session, report, token);
+        agent.into_iter().for_each(|agent| events.mark_last_for(agent));
     }
 
     // For the short path; see [`crate::plain`].

@@ -1,7 +1,8 @@
 //! The events of one command: encoded, numbered, and held until they are published.
 
 use wire::attachment::Attachment;
-use wire::event::{EventMetadata, OrderView};
+use wire::batch::Step;
+use wire::event::{EventMetadata, MoneyTransferred, OrderView, compact};
 use wire::{
     AttachmentBuffer, Attachments, Event, EventBody, MAX_FRAME_LEN, Nanos, Outbound, Position, ReportSeq,
     SessionId, event,
@@ -132,6 +133,28 @@ impl EventSink {
         rest.copy_from_slice(&body(*view).as_bytes()[size_of::<OrderView>()..]);
     }
 
+    /// Whether the last event is a compact one of this session.
+    #[inline]
+    pub(crate) fn ends_with_compact(&self, session: SessionId) -> bool {
+        let last = event::EventHeader::ref_from_prefix(&self.buffers[self.last].0);
+        self.count > 0
+            && last.is_ok_and(|(last, _)| last.kind == compact::KIND && { last.session } == session)
+    }
+
+    /// Begins a compact event. [`EventSink::add_transfer`] must follow.
+    pub(crate) fn begin_compact(&mut self, session: SessionId, report: ReportSeq, token: u64) {
+        let (to, metadata) = self.add(session, report);
+        compact::begin(to, metadata, token);
+    }
+
+    /// Adds a transfer to the last event, which is compact.
+    #[inline]
+    pub(crate) fn add_transfer(&mut self, body: &MoneyTransferred, step: Step) {
+        self.end_last_at(self.buffers[self.last].event_len() + compact::MAX_TRANSFER_LEN);
+        let length = compact::append(self.buffers[self.last..].as_mut_bytes(), body, step);
+        self.end_last_at(length);
+    }
+
     /// The buffer and the header of the next event.
     #[inline(always)]
     fn add(&mut self, session: SessionId, report: ReportSeq) -> (&mut [u8; MAX_FRAME_LEN], EventMetadata) {
@@ -174,6 +197,7 @@ impl EventSink {
     }
 
     /// Gives the last event the buffers for so many bytes.
+    #[inline]
     fn end_last_at(&mut self, length: usize) {
         self.used = self.last + length.div_ceil(MAX_FRAME_LEN);
         while self.used > self.buffers.len() {

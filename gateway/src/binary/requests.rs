@@ -6,7 +6,9 @@ use sbe::ledger::{Operation, OperationKind};
 use sbe::session::{Logon, RejectCode};
 use sbe::{ClientMessage, Text};
 use wire::attachment::{Amount, CancelAfter, KillSwitch, NamedOrder, OwnSwitch};
-use wire::batch::{self, Action, BatchError, Leg, MAX_BATCH_LEGS, MAX_METADATA_LEN, Operations, ValueDate};
+use wire::batch::{
+    self, Action, BatchError, CompactEvents, Leg, MAX_BATCH_LEGS, MAX_METADATA_LEN, Operations, ValueDate,
+};
 use wire::command::{
     AmountRule, CancelOnDisconnect, CancelOrder, HoldAction, MassCancel, MassScope, MassStatusRequest,
     NewOrder, OrderType, PostOnly, ReplaceOrder, SelfTrade, Side, StatusRequest, Terms, TimeInForce, Trading,
@@ -41,6 +43,8 @@ pub(crate) struct RequestReader<'a> {
     pub(crate) session: SessionId,
     /// For orders that name none.
     pub(crate) self_trade: SelfTrade,
+    /// Whether batches ask for compact events.
+    pub(crate) compact_events: bool,
     pub(crate) accounts: &'a DefaultAccounts,
     /// Gets what travels beside the command.
     pub(crate) attached: &'a mut AttachmentBuffer,
@@ -246,12 +250,11 @@ impl RequestReader<'_> {
             _ => error.to_string().into(),
         })?;
         let command = LedgerBatch { session: self.session, client_seq: CLIENT_SEQ, token };
-        Ok(Request::Ledger(LedgerRequest::Batch(BatchRequest::attach(
-            command,
-            ClOrdId::default(),
-            operations,
-            self.attached,
-        ))))
+        let request = BatchRequest::attach(command, ClOrdId::default(), operations, self.attached);
+        if self.compact_events && request.operations > 1 {
+            self.attached.add(&CompactEvents { is_wanted: 1 });
+        }
+        Ok(Request::Ledger(LedgerRequest::Batch(request)))
     }
 }
 

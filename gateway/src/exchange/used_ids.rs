@@ -6,16 +6,13 @@ use crate::exchange::reference_data::DefaultAccounts;
 use crate::fix::requests::{LedgerRequest, PossResendRequest, Request};
 use crate::session::Out;
 use identifiers::{IdFile, IdLookup, IdOwner, IdReader};
-use wire::batch::{Operation, Operations};
+use wire::batch::{self, Operation, Operations};
 use wire::command::{
     CancelOrder, NewOrder, OpenAccount, ReplaceOrder, ResolveHold, ResolveSent, SendMoney, StatusRequest,
     TransferLegs, TransferMoney,
 };
 use wire::extension::{ChangeIdCheck, Extended, IdCheck, LedgerIdCheck, PossibleResend, Resent};
-use wire::{
-    AttachmentBuffer, AttachmentKind, ClOrdId, CommandBody, Event, FrameError, Nanos, NodeId, OrderId, Rules,
-    Seq,
-};
+use wire::{AttachmentBuffer, ClOrdId, CommandBody, Event, FrameError, Nanos, NodeId, OrderId, Rules, Seq};
 use zerocopy::{Immutable, IntoBytes};
 
 /// The index of the client order ids that were used on this trading day, and of the ids of all requests to the ledger. It
@@ -135,13 +132,11 @@ pub(crate) struct UsedIds {
     index: Option<Box<dyn UsedIdIndex>>,
     /// The command up to which the gateway knows whose session is whose. The index may be ahead of that.
     known_owners: Seq,
-    /// Memory for the operations of a batch.
-    batch: Vec<u8>,
 }
 
 impl UsedIds {
     pub(crate) fn new(index: Box<dyn UsedIdIndex>) -> Self {
-        Self { index: Some(index), known_owners: Seq(0), batch: Vec::new() }
+        Self { index: Some(index), known_owners: Seq(0) }
     }
 
     /// The gateway knows the participants of all sessions as of this command.
@@ -198,7 +193,7 @@ impl UsedIds {
             return RequestIds::Unchecked;
         }
         if let Request::Ledger(LedgerRequest::Batch(_)) = request {
-            let ids = check_batch((index.as_ref(), accounts), (owner, checked), attached, &mut self.batch);
+            let ids = check_batch((index.as_ref(), accounts), (owner, checked), attached);
             return if index.is_behind() { RequestIds::Loading } else { ids };
         }
         original.into_iter().for_each(|id| index.prefetch(owner, id));
@@ -222,12 +217,11 @@ impl UsedIds {
     }
 }
 
-/// Writes the operations again, each with what the index says of its id. One that is not known yet stays unchecked.
+/// Writes into each operation what the index says of its id. One that is not known yet stays unchecked.
 fn check_batch(
     (index, accounts): (&dyn UsedIdIndex, &DefaultAccounts),
     (owner, checked): (IdOwner, Seq),
     attached: &mut AttachmentBuffer,
-    written: &mut Vec<u8>,
 ) -> RequestIds {
     let Ok(operations) = Operations::of(attached.get()) else { return RequestIds::Unchecked };
     let mut ids = RequestIds::Unchecked;
@@ -238,11 +232,8 @@ fn check_batch(
     operations
         .iter()
         .for_each(|operation| index.prefetch(owner_of(&operation).unwrap_or(owner), operation.id()));
-    written.clear();
-    for operation in operations.iter() {
-        let found =
-            owner_of(&operation).map_or(IdLookup::Unreadable, |owner| index.find(owner, operation.id()));
-        let check = match found {
+    batch::set_checks(attached, |operation| {
+        match owner_of(operation).map_or(IdLookup::Unreadable, |owner| index.find(owner, operation.id())) {
             IdLookup::Unused => LedgerIdCheck::unused_up_to(checked),
             IdLookup::Used(first) => LedgerIdCheck::first_used_by(first),
             IdLookup::Loading => {
@@ -250,11 +241,8 @@ fn check_batch(
                 operation.check
             }
             IdLookup::Unreadable => operation.check,
-        };
-        Operation { check, ..operation }.write(written);
-    }
-    attached.clear();
-    attached.add_bytes(AttachmentKind::Operations, written);
+        }
+    });
     ids
 }
 

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use wire::Seq;
 
-/// The most events that are sent together.
+/// So many events are sent together.
 const BATCH_EVENTS: usize = 256;
 
 /// A queue with room for so many events, beside those that the index is taking.
@@ -20,8 +20,12 @@ pub(super) fn event_queue(room: usize) -> (EventSender, EventReceiver) {
         last_revoked: 0.into(),
         limit: u64::MAX.into(),
     });
-    let sender =
-        EventSender { batch: Vec::with_capacity(BATCH_EVENTS), room, shared: Arc::clone(&shared), last: 0 };
+    let sender = EventSender {
+        batch: Vec::with_capacity(2 * BATCH_EVENTS),
+        room,
+        shared: Arc::clone(&shared),
+        last: 0,
+    };
     (sender, EventReceiver { events: Vec::with_capacity(room), next: 0, shared, continues: None })
 }
 
@@ -52,7 +56,8 @@ impl EventSender {
     pub(super) fn add(&mut self, event: IdEvent) {
         self.last = event.position.last.0;
         self.batch.push(event);
-        if self.batch.len().is_multiple_of(BATCH_EVENTS) {
+        // The parts of an event go together. Otherwise some could be dropped and the last one queued, and no gap would show it.
+        if self.batch.len() >= BATCH_EVENTS && !event.is_continued {
             self.send();
         }
     }
@@ -125,6 +130,10 @@ impl EventReceiver {
                         return Some(count);
                     }
                     apply(event);
+                    if event.is_continued {
+                        self.next += 1;
+                        continue;
+                    }
                     (applied, count) = (position, count + 1);
                 }
                 (self.continues, self.next) = (Some(position), self.next + 1);
@@ -182,6 +191,29 @@ mod tests {
         send(&mut sender, 10..=12, 1);
         assert_eq!([4, 9].map(|applied| take(&mut receiver, applied)), [None, None]);
         assert_eq!(take(&mut receiver, 11), Some(vec![12]));
+    }
+
+    #[test]
+    fn an_event_counts_only_with_all_its_parts() {
+        let (mut sender, mut receiver) = event_queue(BATCH_EVENTS - 1);
+        let mut applied = 0;
+        send(&mut sender, 1..=1, 1);
+        for (number, parts) in [(2, 200), (3, 100)] {
+            for remaining in (0..parts).rev() {
+                let mut part = IdEvent::default();
+                (part.position, part.is_continued) = (position(number, 1), remaining > 0);
+                sender.add(part);
+                // The index makes room while the gateway reads event 3.
+                if (number, remaining) == (3, 10) {
+                    assert_eq!(receiver.take(position(1, 1), |_| applied += 1), Some(0));
+                }
+            }
+        }
+        assert_eq!(receiver.take(position(1, 1), |_| applied += 1), Some(1));
+        assert_eq!(applied, BATCH_EVENTS - 1, "all of event 2, and what fits of event 3");
+        send(&mut sender, 4..=4, 1);
+        assert_eq!(take(&mut receiver, 2), None);
+        assert_eq!(take(&mut receiver, 3), None, "the queue has never had that event as a whole");
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Tells when ledger batches must wait for the index of used ids. They bring ids faster than a busy host can index them, and engines
 //! refuse every transfer once the index is further behind than they remember. No I/O.
 
+use std::collections::VecDeque;
 use wire::{Nanos, Outbound};
 
 /// An index that has taken no event for this time is not waited for: its disk may have failed.
@@ -8,8 +9,11 @@ const PATIENCE: Nanos = Nanos(10 * Nanos::SECOND.0);
 
 #[derive(Debug)]
 pub(super) struct IndexBacklog {
-    /// Events by which the index may be behind. Each has one id at most.
+    /// Ids by which the index may be behind. An event counts as one, unless it has more.
     limit: u64,
+    /// The events with more that are not indexed, how many more each has, and the sum of that.
+    compact: VecDeque<(Outbound, u8)>,
+    further_ids: u64,
     received: Outbound,
     indexed: Outbound,
     /// When the index has last taken events, or had all.
@@ -21,13 +25,25 @@ impl IndexBacklog {
     /// Engines remember so many ids. Half of them are left for what is in flight.
     pub(super) fn new(remembered_ids: u32) -> Self {
         let limit = u64::from(remembered_ids / 2);
-        Self { limit, received: Outbound(0), indexed: Outbound(0), progress_at: Nanos(0), is_working: false }
+        Self {
+            limit,
+            compact: VecDeque::new(),
+            further_ids: 0,
+            received: Outbound(0),
+            indexed: Outbound(0),
+            progress_at: Nanos(0),
+            is_working: false,
+        }
     }
 
-    /// The gateway has received this event.
+    /// The gateway has received this event, with at most so many ids.
     #[inline]
-    pub(super) fn handle_event(&mut self, event: Outbound) {
+    pub(super) fn handle_event(&mut self, event: Outbound, ids: u8) {
         self.received = event;
+        if ids > 1 {
+            self.compact.push_back((event, ids - 1));
+            self.further_ids += u64::from(ids - 1);
+        }
     }
 
     /// The index has the events up to this one.
@@ -36,11 +52,18 @@ impl IndexBacklog {
             (self.indexed, self.progress_at) = (indexed, now);
         }
         self.is_working = now.since(self.progress_at) < PATIENCE;
+        // An index that stands still must not fill the memory with this list.
+        while let Some(&(event, further)) = self.compact.front()
+            && (event <= indexed || self.compact.len() as u64 > self.limit)
+        {
+            self.further_ids -= u64::from(further);
+            self.compact.pop_front();
+        }
     }
 
     /// Whether an index that has the events up to this one is to be waited for.
     pub(super) fn is_too_long(&self, indexed: Outbound) -> bool {
-        self.is_working && self.received.0.saturating_sub(indexed.0) > self.limit
+        self.is_working && self.received.0.saturating_sub(indexed.0) + self.further_ids > self.limit
     }
 }
 
@@ -52,7 +75,7 @@ mod tests {
     fn an_index_is_waited_for_while_it_is_far_behind_and_makes_progress() {
         let mut backlog = IndexBacklog::new(100);
         let mut step = |second: u64, received, indexed| {
-            backlog.handle_event(Outbound(received));
+            backlog.handle_event(Outbound(received), 1);
             backlog.handle_indexed(Nanos((1_000 + second) * Nanos::SECOND.0), Outbound(indexed));
             backlog.is_too_long(Outbound(indexed))
         };
@@ -64,5 +87,16 @@ mod tests {
         assert!(step(12, 900, 451));
         assert!(!step(13, 900, 900));
         assert!(!step(59, 900, 900) && step(60, 999, 900), "it had nothing to do");
+    }
+
+    #[test]
+    fn each_id_of_a_compact_event_counts() {
+        let mut backlog = IndexBacklog::new(200);
+        (1..=3).for_each(|event| backlog.handle_event(Outbound(event), 60));
+        let is_behind = [1, 2].map(|indexed| {
+            backlog.handle_indexed(Nanos::SECOND, Outbound(indexed));
+            backlog.is_too_long(Outbound(indexed))
+        });
+        assert_eq!(is_behind, [true, false]);
     }
 }

@@ -22,6 +22,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
+use wire::event::compact::CompactTransfers;
 use wire::{ClOrdId, Event, FrameError, Nanos, NodeId, Outbound, Seq};
 
 /// The subject under which a missing index makes the gateway not ready.
@@ -29,7 +30,7 @@ const PROBLEM: &str = "ids";
 /// Ids that are merged between two polls for events, and while there are none.
 const MERGED_IDS: usize = 1 << 15;
 const MERGED_IDS_IF_IDLE: usize = 1 << 18;
-/// Events that wait for their confirmation, or for the thread while it writes a file: those of more than a second at 400,000 a second.
+/// Events, or transfers of compact ones, that wait for their confirmation, or for the thread while it writes a file: those of more than a second at 400,000 a second.
 const QUEUED_EVENTS: usize = 1 << 19;
 /// Time between two polls of the queue, and between those that have found nothing: the events of that time fit into it. The gateway's thread has no time to wake this one.
 const QUEUE_INTERVAL: Duration = Duration::from_millis(2);
@@ -82,13 +83,14 @@ impl UsedIdIndex for GatewayIds {
     }
 
     fn handle_event(&mut self, event: &Event<'_>) -> Result<(), FrameError> {
-        self.backlog.handle_event(event.header().outbound);
+        let ids = event.compact_transfers().map_or(1, CompactTransfers::count);
+        self.backlog.handle_event(event.header().outbound, ids);
         if let Some(events) = &mut self.events {
             let header = event.header();
             if self.confirmations.handle_event(header.speaker, header.term, event.cause().seq) {
                 events.set_limit(self.confirmations.limit());
             }
-            events.add(IdEvent::read(event)?);
+            IdEvent::read(event, |read| events.add(read))?;
         }
         Ok(())
     }
@@ -213,6 +215,10 @@ impl View for IdView<'_> {
 
     fn handle(&mut self, event: &Event<'_>) -> Result<(), FrameError> {
         self.0.handle_event(event)
+    }
+
+    fn reads_compact_events(&self) -> bool {
+        true
     }
 }
 

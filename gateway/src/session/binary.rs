@@ -61,8 +61,8 @@ impl ClientSessions {
         let (session, self_trade, accounts) = (client.id, client.self_trade, &self.accounts);
         client.request_owner =
             Some(requests::on_behalf_of(message)).filter(|owner| owner.0 != 0).unwrap_or(session);
-        match (RequestReader { session, self_trade, accounts, attached: &mut client.attached }).read(message)
-        {
+        let (compact_events, attached) = (self.config.compact_events, &mut client.attached);
+        match (RequestReader { session, self_trade, compact_events, accounts, attached }).read(message) {
             Ok(request) => {
                 match self.used_ids.check(&request, self.instruments.rules, accounts, &mut client.attached) {
                     RequestIds::Loading => self.hold(now, index, request),

@@ -414,6 +414,9 @@ impl ClientSession {
                     connection.handle_delivered(now, header.report);
                     return Ok(None);
                 }
+                if !is_for_fix(event) {
+                    return Ok(None);
+                }
                 self.inherit_refusals(event, self.has_recorded_refusals, context);
                 if !self.poss_dup.handle_event(&event.data()?) {
                     self.fix.set_possible_resend(self.delivery.is_uncertain());
@@ -528,7 +531,7 @@ impl ClientSession {
         let mut reported = Vec::new();
         for event in events(fetched) {
             let event = event?;
-            if write(&mut scratch, &event)? {
+            if is_for_fix(&event) && write(&mut scratch, &event)? {
                 reported.push(event);
             }
         }
@@ -590,6 +593,11 @@ impl ClientSession {
         let mark = self.mark();
         self.marks.handle_sent(number, mark);
     }
+}
+
+/// Compact events answer batches of the binary protocol. In FIX their transfers would share an ExecID.
+fn is_for_fix(event: &Event<'_>) -> bool {
+    event.header().kind != wire::event::compact::KIND
 }
 
 /// Splits bytes into events, which stand back to back.

@@ -9,6 +9,7 @@ use archive::FetchedReports;
 use cluster::GatewayInstance;
 use wire::auction::Call;
 use wire::command::{GatewayOpen, OperatorAction};
+use wire::event::compact;
 use wire::{
     Event, EventData, EventKind, FrameError, Incarnation, InstrumentId, Nanos, NodeId, ReportSeq, Rules, Seq,
 };
@@ -127,16 +128,17 @@ impl ClientSessions {
             self.clients[index].note_event(event);
         }
         // Most events are about the orders and transfers of other gateways' clients.
-        let is_only_report = matches!(
-            EventKind::of(header.kind),
-            Some(
-                EventKind::Accepted
-                    | EventKind::Filled
-                    | EventKind::Cancelled
-                    | EventKind::Replaced
-                    | EventKind::MoneyTransferred
-            )
-        );
+        let is_only_report = header.kind == compact::KIND
+            || matches!(
+                EventKind::of(header.kind),
+                Some(
+                    EventKind::Accepted
+                        | EventKind::Filled
+                        | EventKind::Cancelled
+                        | EventKind::Replaced
+                        | EventKind::MoneyTransferred
+                )
+            );
         if is_only_report && index.is_none_or(|index| !self.clients[index].is_owned) {
             return Ok(());
         }

@@ -152,6 +152,8 @@ pub struct SessionsConfig {
     pub in_flight_limit: u64,
     /// The report numbers of a session begin again after this one; see [`ReportSeq::LIMIT`].
     pub max_report: ReportSeq,
+    /// Whether batches of the binary protocol ask for compact events.
+    pub compact_events: bool,
 }
 
 /// The sessions of all clients. A session goes by its index in `clients`.

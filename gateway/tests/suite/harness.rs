@@ -176,6 +176,7 @@ fn sessions_config(config: &HarnessConfig, gateway: NodeId) -> SessionsConfig {
         resend_messages: 4_096,
         resend_bytes: 1 << 18,
         max_report: config.max_report,
+        compact_events: true,
         in_flight_limit: config.in_flight_limit,
     }
 }

@@ -33,13 +33,13 @@ impl FollowedIndex {
         IdReader::new(self.published.clone())
     }
 
-    fn open(&self) -> OrderIds<Disk> {
+    pub(crate) fn open(&self) -> OrderIds<Disk> {
         OrderIds::open(self.disk.clone(), 1, [5, 6], LIMITS, self.published.clone()).unwrap()
     }
 }
 
 /// Applies the events that the index lacks.
-fn follow(ids: &mut OrderIds<Disk>, harness: &Harness) {
+pub(crate) fn follow(ids: &mut OrderIds<Disk>, harness: &Harness) {
     let applied = usize::try_from(ids.applied().last.0).unwrap();
     harness.events().skip(applied).for_each(|event| ids.handle_event(&event).unwrap());
     while ids.write(1_000).unwrap() {}

@@ -165,7 +165,9 @@ fn show(replica: &Replica<Exchange>, out: &mut dyn Write) -> anyhow::Result<()> 
         let event = Event::read(&bytes).context("an event of this build")?;
         let header = *event.header();
         let (number, session) = ({ header.outbound }, { header.session });
-        writeln!(out, "event {number} to session {session}: {:?}", event.data()?)?;
+        event.try_for_each_part(|part| {
+            anyhow::Ok(writeln!(out, "event {number} to session {session}: {:?}", part.data()?)?)
+        })?;
     }
     Ok(())
 }

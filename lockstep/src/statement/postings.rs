@@ -35,20 +35,23 @@ impl PostingFinder {
     ) -> anyhow::Result<Vec<Posting>> {
         let exchange = replica.machine();
         let (mut postings, mut trades) = (Vec::new(), Posting { amount: change, ..Posting::default() });
-        for bytes in replica.events() {
-            let event = Event::read_verified(bytes).context("an event of this build")?;
-            if event.header().copied().is_some() {
-                continue;
-            }
+        let mut apply = |event: &Event<'_>| {
             let data = event.data()?;
             if !concerns(&data, account, currency) {
                 trades.causes.extend(trade(exchange, &data, account));
-                continue;
+                return Ok(());
             }
-            let details = self.transfers.apply(&event);
+            let details = self.transfers.apply(event);
             if let Some((amount, cause, transaction_id)) = movement(exchange, &data, account) {
                 trades.amount -= amount;
                 postings.push(Posting { amount, causes: vec![cause], transaction_id, details });
+            }
+            anyhow::Ok(())
+        };
+        for bytes in replica.events() {
+            let event = Event::read_verified(bytes).context("an event of this build")?;
+            if event.header().copied().is_none() {
+                event.try_for_each_part(&mut apply)?;
             }
         }
         postings.extend(Some(trades).filter(|trades| trades.amount != 0));

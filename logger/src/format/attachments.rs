@@ -48,6 +48,9 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     if attached.get(AttachmentKind::Renumber).is_some() {
         f.write_str("; report numbers may begin again")?;
     }
+    if attached.get(AttachmentKind::CompactEvents).is_some() {
+        f.write_str("; compact events")?;
+    }
     strings(f, attached)?;
     super::keys::attachments(f, attached)?;
     super::markets::attachments(f, attached)?;

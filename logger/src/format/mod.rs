@@ -131,6 +131,14 @@ fn event(f: &mut fmt::Formatter<'_>, event: &Event<'_>) -> fmt::Result {
         write!(f, ", copy of {original} for session {of}")?;
     }
     f.write_str(": ")?;
+    if let Some(transfers) = event.compact_transfers() {
+        write!(f, "{} transfers", transfers.count())?;
+        return transfers.iter().try_for_each(|(body, step)| {
+            f.write_str("\n  ")?;
+            events::happening(f, &EventData::MoneyTransferred(&body))?;
+            attachments::attachments(f, step.encoded().attachments())
+        });
+    }
     match event.data() {
         // A participant has caused it: its `act` is empty, and the attachments show the operation.
         Ok(EventData::AccountStatusChanged(body)) if Action::of_event(event.attachments()).is_some() => {

@@ -198,6 +198,10 @@ impl View for PublisherNode {
         (self.position, self.time) = (EventPosition::of(event), event.header().timestamp);
         Ok(())
     }
+
+    fn reads_compact_events(&self) -> bool {
+        true
+    }
 }
 
 impl FollowerNode for PublisherNode {

@@ -168,4 +168,8 @@ impl View for EventBatches {
         (self.filling.last, self.filling.stamp) = ({ event.header().outbound }.0, event.header().timestamp);
         Ok(())
     }
+
+    fn reads_compact_events(&self) -> bool {
+        true
+    }
 }

@@ -112,9 +112,15 @@ impl View for Reporter {
     fn handle(&mut self, event: &Event<'_>) -> Result<(), ReportError> {
         let Self { record_builder, parts } = self;
         parts.begin(event)?;
-        parts.long_ids.apply(event, record_builder);
-        record_builder.apply(event, &mut |record| parts.add(record))?;
+        event.try_for_each_part(|event| {
+            parts.long_ids.apply(event, record_builder);
+            record_builder.apply(event, &mut |record| parts.add(record))
+        })?;
         parts.end();
         Ok(())
+    }
+
+    fn reads_compact_events(&self) -> bool {
+        true
     }
 }

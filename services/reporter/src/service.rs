@@ -289,6 +289,10 @@ impl View for ReporterNode {
     fn handle(&mut self, event: &Event<'_>) -> Result<(), ReportError> {
         self.reporter.handle(event)
     }
+
+    fn reads_compact_events(&self) -> bool {
+        true
+    }
 }
 
 impl FollowerNode for ReporterNode {

@@ -15,6 +15,16 @@ use wire::{AccountId, ClOrdId, InstrumentId, Nanos, Notional, Price, Qty, Sessio
 
 pub(crate) use fix::amount::format as amount;
 
+/// The same without an allocation if it is short.
+pub(crate) fn short_amount(value: wire::Money, decimals: u8) -> smol_str::SmolStr {
+    thread_local!(static DIGITS: std::cell::RefCell<Vec<u8>> = const { std::cell::RefCell::new(Vec::new()) });
+    DIGITS.with_borrow_mut(|digits| {
+        digits.clear();
+        fix::decimal::write_scaled(digits, value.0, decimals);
+        std::str::from_utf8(digits).expect("digits, a point and a minus").into()
+    })
+}
+
 /// The digits after the decimal point of an instrument's prices and quantities.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Decimals {

@@ -88,6 +88,9 @@ impl Ledger {
         let header = event.header();
         self.movements.clear();
         self.settlements.clear();
+        if let Some(transfers) = event.compact_transfers() {
+            return transfers.iter().for_each(|(body, _)| self.transfer(header.timestamp, &body));
+        }
         let Ok(data) = event.data() else { return };
         if header.copied().is_some() {
             return;
@@ -374,8 +377,8 @@ impl Ledger {
     }
 
     /// The currency with this code.
-    pub(crate) fn find_currency(&self, code: &str) -> Option<(CurrencyId, Currency)> {
-        let found = self.currencies.iter().find(|(_, currency)| currency.code.as_bytes() == code.as_bytes());
+    pub(crate) fn find_currency(&self, code: impl AsRef<[u8]>) -> Option<(CurrencyId, Currency)> {
+        let found = self.currencies.iter().find(|(_, currency)| currency.code.as_bytes() == code.as_ref());
         found.map(|(id, currency)| (*id, *currency))
     }
 }

@@ -443,6 +443,10 @@ impl View for EventHandler {
         self.commands = commands;
         applied
     }
+
+    fn reads_compact_events(&self) -> bool {
+        true
+    }
 }
 
 impl FollowerNode for EventHandler {

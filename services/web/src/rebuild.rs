@@ -153,6 +153,10 @@ impl View for Replay {
         }
         Ok(())
     }
+
+    fn reads_compact_events(&self) -> bool {
+        true
+    }
 }
 
 impl ExchangeState {

@@ -7,7 +7,8 @@ use std::error::Error;
 use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
-use wire::{Event, FrameError, MAX_FRAME_LEN, Outbound, Position, prelude};
+use wire::event::compact::CompactTransfers;
+use wire::{Event, FrameError, MAX_MESSAGE_LEN, Outbound, Position, prelude};
 
 /// The time to connect to a logger.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
@@ -30,6 +31,12 @@ pub trait View {
     /// # Errors
     /// The event contradicts the earlier ones. The follower ends; it does not request the event again.
     fn handle(&mut self, event: &Event<'_>) -> Result<(), Self::Error>;
+
+    /// Whether it takes [compact events](wire::event::compact) as they are. Otherwise it gets their
+    /// [parts](Event::try_for_each_part): a `MoneyTransferred` for each transfer, all with the same number.
+    fn reads_compact_events(&self) -> bool {
+        false
+    }
 }
 
 /// The result of a poll.
@@ -198,13 +205,22 @@ impl Follower {
             };
             let found = EventPosition::of(&event);
             if !*is_verified && position.outbound.0 > 0 {
-                if found != *position {
-                    return Err(FollowError::Lost { known: *position, found: found.cause, logger });
-                }
+                let lost = FollowError::Lost { known: *position, found: found.cause, logger };
+                let remaining = position.remaining_parts_of(&event).ok_or(lost)?;
+                event.try_for_each_part(|part| {
+                    if part.header().remaining_parts() < remaining {
+                        apply(view, part, position)
+                    } else {
+                        Ok(())
+                    }
+                })?;
             } else {
                 assert!(found.outbound == position.outbound.next(), "loggers send events without gaps");
-                view.handle(&event).map_err(|source| FollowError::View { at: found, source })?;
-                *position = found;
+                if view.reads_compact_events() {
+                    apply(view, &event, position)?;
+                } else {
+                    event.try_for_each_part(|part| apply(view, part, position))?;
+                }
             }
             *is_verified = true;
             rest = behind;
@@ -263,6 +279,17 @@ impl Follower {
     }
 }
 
+fn apply<V: View>(
+    view: &mut V,
+    event: &Event<'_>,
+    position: &mut EventPosition,
+) -> Result<(), FollowError<V::Error>> {
+    let at = EventPosition::of(event);
+    view.handle(event).map_err(|source| FollowError::View { at, source })?;
+    *position = at;
+    Ok(())
+}
+
 /// Detects from the lengths of the pieces whether a logger has sent all events of its journal.
 #[derive(Clone, Copy, Debug, Default)]
 struct JournalEnd {
@@ -280,7 +307,7 @@ impl JournalEnd {
             return;
         }
         let longest = MAX_PIECE_LENS[usize::from(self.is_short)];
-        if length + 2 * MAX_FRAME_LEN <= longest {
+        if length + MAX_MESSAGE_LEN <= longest {
             self.unfilled = self.unfilled.saturating_add(1);
         } else if !self.is_short {
             self.unfilled = 0;
@@ -312,10 +339,21 @@ pub struct EventPosition {
 }
 
 impl EventPosition {
-    /// The position of an event.
+    /// The position of an event. That of a part of a compact event has the number of the remaining parts in its chain, by XOR: a program
+    /// that stores a position with each event then continues with the next part, in the released layout.
     #[must_use]
     pub fn of(event: &Event<'_>) -> Self {
-        Self { outbound: event.header().outbound, cause: event.cause() }
+        let (header, mut cause) = (event.header(), event.cause());
+        cause.chain.0 ^= u64::from(header.remaining_parts());
+        Self { outbound: header.outbound, cause }
+    }
+
+    /// How many parts of this event come after the position; `None` if it is not one of this event.
+    fn remaining_parts_of(mut self, event: &Event<'_>) -> Option<u8> {
+        let whole = Self::of(event);
+        let remaining = std::mem::replace(&mut self.cause.chain, whole.cause.chain).0 ^ whole.cause.chain.0;
+        let parts = event.compact_transfers().map_or(1, CompactTransfers::count);
+        u8::try_from(remaining).ok().filter(|remaining| *remaining < parts && self == whole)
     }
 }
 
@@ -352,8 +390,9 @@ mod tests {
         assert!(!reaches(&[short - 40]));
         assert!(!reaches(&[long]));
         // The journal grows between two pieces.
-        assert!(reaches(&[12_000, 12_000]));
+        assert!(reaches(&[12_000, 6_000]));
         assert!(!reaches(&[long]));
+        assert!(!reaches(&[long - 5_000, long - 5_000]), "the next event may be a long one");
         assert!(reaches(&[24_000, short - 8, 24_000]));
         assert!(!reaches(&[short - 8, long - 8]));
         assert!(reaches(&[0]), "an empty piece means that there are no more events");

@@ -12,6 +12,8 @@ use wire::{ClOrdId, Event, EventData, FrameError, OrderId, ParticipantId, Qty, S
 pub struct IdEvent {
     /// The number of the event, and its cause.
     pub position: AppliedEvents,
+    /// It is a transfer of a compact event, and another one follows under the same position.
+    pub is_continued: bool,
     pub(crate) session: SessionId,
     pub(crate) effect: Effect,
 }
@@ -35,17 +37,29 @@ pub(crate) enum Effect {
 }
 
 impl IdEvent {
-    /// Takes what matters of an event.
+    /// Passes on what matters of an event, or of each transfer of a compact one.
     ///
     /// # Errors
     /// The event cannot be read.
     #[inline]
-    pub fn read(event: &Event<'_>) -> Result<Self, FrameError> {
+    pub fn read(event: &Event<'_>, mut take: impl FnMut(Self)) -> Result<(), FrameError> {
         let header = event.header();
-        // A drop copy is an event of another session.
-        let effect = if header.copied().is_some() { Effect::None } else { Effect::of(event)? };
         let position = AppliedEvents { last: header.outbound, cause: event.cause() };
-        Ok(Self { position, session: header.session, effect })
+        let with = |effect, remaining| Self {
+            position,
+            is_continued: remaining > 0,
+            session: header.session,
+            effect,
+        };
+        if let Some(transfers) = event.compact_transfers() {
+            let ids = transfers.ids().zip((0..transfers.count()).rev());
+            ids.for_each(|(id, remaining)| take(with(Effect::Ledger(id, None), remaining)));
+        } else {
+            // A drop copy is an event of another session.
+            let effect = if header.copied().is_some() { Effect::None } else { Effect::of(event)? };
+            take(with(effect, header.remaining_parts()));
+        }
+        Ok(())
     }
 }
 

@@ -43,8 +43,7 @@ impl<S: IdStorage> EventBatch<'_, S> {
     /// # Errors
     /// The event cannot be read.
     pub fn handle_event(&mut self, event: &Event<'_>) -> Result<(), FrameError> {
-        self.apply(&IdEvent::read(event)?);
-        Ok(())
+        IdEvent::read(event, |read| self.apply(&read))
     }
 
     /// The same for an event that was read before.
@@ -132,13 +131,15 @@ impl<S: IdStorage> OrderIds<S> {
         EventBatch(self)
     }
 
-    fn queue_event(&mut self, &IdEvent { position, session, effect }: &IdEvent) {
+    fn queue_event(&mut self, &IdEvent { position, is_continued, session, effect }: &IdEvent) {
         let cause = position.cause.seq;
         if cause > self.applied.cause.seq {
             // The events of the commands before it are complete.
             self.queued_to = Some(Seq(cause.0 - 1));
         }
-        self.applied = position;
+        if !is_continued {
+            self.applied = position;
+        }
         self.new_events += 1;
         let owner = IdOwner::Session(session);
         match effect {

@@ -40,6 +40,8 @@ pub struct LocalPlan {
     pub loggers: usize,
     /// How many of them, from the first one on, keep a journal of events. Releases up to `45bf03f1` need one on each.
     pub event_journals: usize,
+    /// `cluster.compact_events`, which releases up to `45bf03f1` do not know.
+    pub compact_events: bool,
     /// Gateways.
     pub gateways: usize,
     /// Supervisors.
@@ -103,6 +105,7 @@ impl Default for LocalPlan {
             engines: 2,
             loggers: 3,
             event_journals: usize::MAX,
+            compact_events: true,
             gateways: 1,
             supervisors: 3,
             publishers: 0,
@@ -220,8 +223,11 @@ impl LocalPlan {
         let mut text = String::new();
         let unique = format!("local-{}-{}", std::process::id(), ports.udp()?);
         let name = self.name.as_ref().unwrap_or(&unique);
-        writeln!(text, "[cluster]\nname = \"{name}\"\ntag = \"LOC\"\ndata = \"data\"\n")?;
-        writeln!(text, "[streams]")?;
+        writeln!(text, "[cluster]\nname = \"{name}\"\ntag = \"LOC\"\ndata = \"data\"")?;
+        if self.compact_events {
+            writeln!(text, "compact_events = true")?;
+        }
+        writeln!(text, "\n[streams]")?;
         // Aeron needs odd addresses for the first and the third.
         for (at, stream) in
             ["sequenced", "status", "events", "acks", "control", "engines"].into_iter().enumerate()

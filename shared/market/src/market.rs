@@ -154,4 +154,8 @@ impl View for Market {
     fn handle(&mut self, event: &Event<'_>) -> Result<(), Inconsistent> {
         self.apply(event, &mut |_| {}).map(|_| ())
     }
+
+    fn reads_compact_events(&self) -> bool {
+        true
+    }
 }

@@ -96,7 +96,7 @@ impl Books {
         let outbound = event.header().outbound;
         self.sequence.check(outbound)?;
         let touched = self.apply_checked(event).map_err(|fault| Inconsistent { outbound, fault })?;
-        self.sequence.advance();
+        self.sequence.advance(event.header());
         Ok(touched)
     }
 
@@ -269,7 +269,7 @@ impl Books {
     /// Checks everything before it changes anything.
     fn apply_checked(&mut self, event: &Event<'_>) -> Result<Touched, Fault> {
         let header = event.header();
-        if header.copied().is_some() {
+        if header.copied().is_some() || event.compact_transfers().is_some() {
             return Ok(Touched::Nothing);
         }
         let data = event.data().map_err(Fault::Body)?;

@@ -182,8 +182,11 @@ impl EventSequence {
         if outbound == self.next { Ok(()) } else { Err(Inconsistent { outbound, fault }) }
     }
 
-    pub(crate) fn advance(&mut self) {
-        self.next = self.next.next();
+    /// The parts of a compact event share its number.
+    pub(crate) fn advance(&mut self, header: &EventHeader) {
+        if header.remaining_parts() == 0 {
+            self.next = self.next.next();
+        }
     }
 }
 
@@ -216,7 +219,7 @@ impl ReportSequences {
     }
 
     pub(crate) fn record(&mut self, header: &EventHeader) {
-        if { header.report } != ReportSeq(0) {
+        if { header.report } != ReportSeq(0) && header.remaining_parts() == 0 {
             self.last.insert(header.recipient(), header.report);
         }
     }

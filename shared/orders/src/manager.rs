@@ -45,7 +45,7 @@ impl OrderManager {
         self.sequence.check(outbound)?;
         let outcome = self.apply_checked(event).map_err(|fault| Inconsistent { outbound, fault })?;
         self.reports.record(header);
-        self.sequence.advance();
+        self.sequence.advance(header);
         Ok(outcome)
     }
 
@@ -142,7 +142,7 @@ impl OrderManager {
         let header = event.header();
         let session = header.session;
         self.reports.check(header)?;
-        if header.copied().is_some() {
+        if header.copied().is_some() || event.compact_transfers().is_some() {
             return Ok(Outcome::Nothing);
         }
         let data = event.data().map_err(Fault::Body)?;

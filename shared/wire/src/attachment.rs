@@ -133,6 +133,10 @@ pub enum AttachmentKind {
     Receipt = 0xAC,
     /// [`Custodian`](crate::batch::Custodian).
     Custodian = 0xAD,
+    /// [`CompactEvents`](crate::batch::CompactEvents).
+    CompactEvents = 0xAE,
+    /// The [transfers](crate::event::compact::CompactTransfers) of a compact event.
+    Transfers = 0xAF,
 }
 
 /// An attachment with a fixed layout.
@@ -339,11 +343,17 @@ impl AttachmentBuffer {
 
     /// Overwrites the value of this type. Nothing changes unless there is one of the same length.
     pub fn replace<T: Attachment>(&mut self, value: &T) {
-        let lower = self.get().iter().take_while(|(found, _)| *found < T::KIND as u8);
-        let at = lower.map(|(_, value)| HEAD_LEN + value.len()).sum::<usize>() + HEAD_LEN;
-        if self.get().get(T::KIND).is_some_and(|before| before.len() == size_of::<T>()) {
-            self.0[at..][..size_of::<T>()].copy_from_slice(value.as_bytes());
+        if let Some(before) = self.get_mut(T::KIND).filter(|before| before.len() == size_of::<T>()) {
+            before.copy_from_slice(value.as_bytes());
         }
+    }
+
+    /// The value of this kind.
+    pub(crate) fn get_mut(&mut self, kind: AttachmentKind) -> Option<&mut [u8]> {
+        let lower = self.get().iter().take_while(|(found, _)| *found < kind as u8);
+        let at = lower.map(|(_, value)| HEAD_LEN + value.len()).sum::<usize>() + HEAD_LEN;
+        let len = self.get().get(kind)?.len();
+        Some(&mut self.0[at..][..len])
     }
 
     /// Adds these bytes, unless there are none. The kind must not be there yet.

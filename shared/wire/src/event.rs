@@ -1,6 +1,7 @@
 //! Events, which engines publish as the results of commands. Their numbers are a pure function of the
 //! history, so every engine gives an event the same number.
 
+pub mod compact;
 mod table;
 
 pub use table::*;
@@ -41,7 +42,7 @@ pub struct EventHeader {
     pub term: Term,
     /// The engine that published it.
     pub speaker: NodeId,
-    /// Flags in the first byte ([`EventHeader::is_last_report`]), else zero.
+    /// Flags in the first byte ([`EventHeader::is_last_report`]), then [`EventHeader::remaining_parts`], else zero.
     pub reserved: [u8; 6],
     /// The position of the command that caused it.
     pub cause_seq: Seq,
@@ -76,6 +77,13 @@ impl EventHeader {
     #[must_use]
     pub fn is_continued(&self) -> bool {
         self.reserved[0] & CONTINUED != 0
+    }
+
+    /// In a [part](Event::try_for_each_part) of a compact event: how many follow under the same number. Otherwise 0.
+    #[inline]
+    #[must_use]
+    pub fn remaining_parts(&self) -> u8 {
+        self.reserved[1]
     }
 
     /// The session that has sent the command for the one of the event. It gets the report instead. Rules 6.

@@ -25,8 +25,9 @@
 //! - A damaged frame counts as a lost datagram. Any other fault in a frame was there when it was sent, and stops the reader.
 //! - A transfer's legs name all amounts but the last, which makes the sum zero. So six legs and the gateway's word on the id fit into a
 //!   frame.
-//! - A batch causes the released kinds of events, with attachments, so every reader of the log follows it unchanged. The old commands
-//!   are executed as chains of one operation.
+//! - A batch causes the released kinds of events, with attachments, unless it asks for [compact](event::compact) ones. Gateways ask only
+//!   where the configuration says so, because programs may rely on a number for each transfer. The old commands are executed as chains of
+//!   one operation.
 
 #![forbid(unsafe_code)]
 

@@ -213,7 +213,12 @@ impl ExpectedReports {
             self.reports.remove(&session);
         }
         self.check_report_number(number, header.recipient(), header.report, verdict);
-        let data = match event.data() {
+        // The checker knows no reports of transfers.
+        let transferred = event.compact_transfers().and_then(|transfers| transfers.iter().next());
+        let data = match transferred
+            .as_ref()
+            .map_or_else(|| event.data(), |(body, _)| Ok(EventData::MoneyTransferred(body)))
+        {
             Ok(data) => data,
             Err(error) => {
                 verdict.add(Promise::EventsSound, || format!("event {number} cannot be read: {error}"));

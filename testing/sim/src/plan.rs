@@ -245,12 +245,14 @@ fn configuration_text(
     let failover = random.between(40, 120);
     let beat = random.between(200, 2_000);
     let takeover = beat * random.between(2, 6);
+    let compact_events = !beat.is_multiple_of(4);
     let mut text = format!(
         r#"
 [cluster]
 name = "simulated"
 tag = "SIM"
 data = "nowhere"
+compact_events = {compact_events}
 
 [network]
 max_datagram = "{datagram}B"

@@ -20,6 +20,8 @@ pub(super) struct Sender {
     pub(super) token: u64,
     /// Those of its API key; all for a session.
     pub(super) scopes: Scopes,
+    /// Its batch asks for compact events.
+    pub(super) is_compact: bool,
 }
 
 /// An operation, and where it comes from.
@@ -161,7 +163,18 @@ impl Exchange {
         self.sessions.report_with(context.events, session, body, attached.get());
     }
 
-    /// Answers a request. `receiver`: the owner of the account whose balance the event shows beside that of the payer.
+    /// The step of a request that stands alone. `receiver`: the account whose balance the event shows beside that of the payer.
+    pub(super) fn step_of(&self, request: &Request<'_>, answer: Answer, receiver: Option<AccountId>) -> Step {
+        let Request { sender, fingerprint, number, .. } = *request;
+        let receiver = receiver.and_then(|account| self.accounts.terms(account));
+        let mut flags = if answer == (Answer::NotExecuted { uses_id: false }) { 0 } else { Step::USES_ID };
+        if receiver.is_some_and(|terms| terms.participant == sender.participant) {
+            flags |= Step::OWN_CREDIT;
+        }
+        Step { fingerprint, token: sender.token, number, flags, back: 0 }
+    }
+
+    /// Answers a request; see [`Exchange::step_of`].
     pub(super) fn answer_request<B: EventBody>(
         &mut self,
         context: &mut CommandContext<'_>,
@@ -170,13 +183,9 @@ impl Exchange {
         body: &B,
         details: impl FnOnce(&mut AttachmentBuffer),
     ) {
-        let Request { sender, fingerprint, number, start, operation, .. } = *request;
-        let receiver = receiver.and_then(|account| self.accounts.terms(account));
-        let mut flags = if answer == (Answer::NotExecuted { uses_id: false }) { 0 } else { Step::USES_ID };
-        if receiver.is_some_and(|terms| terms.participant == sender.participant) {
-            flags |= Step::OWN_CREDIT;
-        }
+        let Request { sender, start, operation, .. } = *request;
         let back = u16::try_from(context.events.outbound().0 - start.0).expect("a batch has few events");
+        let step = Step { back, ..self.step_of(request, answer, receiver) };
         let (history, returned) = (self.ledger.settings.history, context.attachments.returned());
         self.report_detailed(context, sender.session, body, |attached| {
             attached.set(returned);
@@ -196,7 +205,7 @@ impl Exchange {
             {
                 attached.add(&history);
             }
-            attached.add(&Step { fingerprint, token: sender.token, number, flags, back });
+            attached.add(&step);
             details(attached);
         });
     }

@@ -5,12 +5,10 @@ use super::{AccountTerms, Outcome, UsedId};
 use crate::exchange::{CommandContext, Exchange};
 use crate::limits::MAX_MONEY;
 use crate::plain::require;
-use wire::attachment::Attachment;
 use wire::batch::{Action, ActionKind, Operation, Step};
 use wire::command::{AccountStatus, AmountRule, Overdraft, TransferMode};
 use wire::event::MoneyTransferred;
-use wire::{AccountId, Attachments, Money, Nanos};
-use zerocopy::{Immutable, IntoBytes};
+use wire::{AccountId, Money, Nanos};
 
 /// What was found for an operation in advance.
 #[derive(Clone, Copy, Debug)]
@@ -19,11 +17,6 @@ pub(super) struct Found {
     /// The probable positions of the account that pays and of the one that receives.
     pub(super) accounts: [u32; 2],
 }
-
-/// The only attachment of the event, as it is encoded.
-#[derive(IntoBytes, Immutable)]
-#[repr(C, packed)]
-struct EncodedStep(u8, u16, Step);
 
 impl Exchange {
     /// Whether the operations of a sender that is admitted may take the short path.
@@ -75,30 +68,31 @@ impl Exchange {
             *cash
         };
         let (paid, received) = (change(debit, -amount.0), change(credit, amount.0));
-        context.events.emit_with(sender.session, self.sessions.next_report(sender.session), || {
-            MoneyTransferred {
-                id: transfer.id,
-                debit,
-                credit,
-                currency,
-                code: transfer.code,
-                mode: TransferMode::Immediate,
-                reserved: [0; 3],
-                amount,
-                debit_available: paid.available,
-                debit_withheld: paid.withheld,
-                credit_available: received.available,
-                expires: Nanos(0),
-                reference: transfer.reference,
-            }
-        });
+        let body = || MoneyTransferred {
+            id: transfer.id,
+            debit,
+            credit,
+            currency,
+            code: transfer.code,
+            mode: TransferMode::Immediate,
+            reserved: [0; 3],
+            amount,
+            debit_available: paid.available,
+            debit_withheld: paid.withheld,
+            credit_available: received.available,
+            expires: Nanos(0),
+            reference: transfer.reference,
+        };
         let fields = transfer.fingerprint();
-        if self.rules.has_ledger_batches() {
-            let flags = Step::USES_ID | if payee.participant == participant { Step::OWN_CREDIT } else { 0 };
-            let step = Step { fingerprint: fields, token: sender.token, number, flags, back: 0 };
-            let encoded = EncodedStep(Step::KIND as u8, size_of::<Step>() as u16, step);
-            let attachments = Attachments::read(encoded.as_bytes()).expect("a kind, a length and a value");
-            context.events.attach_short::<MoneyTransferred>(attachments);
+        let flags = Step::USES_ID | if payee.participant == participant { Step::OWN_CREDIT } else { 0 };
+        let step = Step { fingerprint: fields, token: sender.token, number, flags, back: 0 };
+        if sender.is_compact {
+            self.sessions.report_compactly(context.events, sender.session, &body(), step);
+        } else {
+            context.events.emit_with(sender.session, self.sessions.next_report(sender.session), body);
+            if self.rules.has_ledger_batches() {
+                context.events.attach_short::<MoneyTransferred>(step.encoded().attachments());
+            }
         }
         let (id, kind, outcome) = (transfer.id, ActionKind::Transfer, Outcome::Executed);
         self.ledger.use_hashed_id(

@@ -6,7 +6,8 @@ use super::{Outcome, UsedId};
 use crate::exchange::{CommandContext, Exchange};
 use smallvec::SmallVec;
 use wire::batch::{
-    Action, Fingerprints, Leg, Legs, MAX_OPERATIONS, Operation, Operations, Partner, RefusalDetail, Reverses,
+    Action, CompactEvents, Fingerprints, Leg, Legs, MAX_OPERATIONS, Operation, Operations, Partner,
+    RefusalDetail, Reverses,
 };
 use wire::command::{HoldAction, MAX_LEGS, TransferLegs};
 use wire::event::RejectReason;
@@ -98,6 +99,9 @@ impl Exchange {
         // The sequencer takes no such batch from a gateway.
         let Ok(operations) = Operations::of(context.attachments) else { return };
         let (sender, refused) = self.admit_sender(session, client_seq, token, context);
+        let attached = context.attachments;
+        let is_compact = attached.value::<CompactEvents>().is_some() && attached.returned().is_empty();
+        let sender = Sender { is_compact, ..sender };
         let refused = if is_quarantined { Some(RejectReason::Quarantined) } else { refused };
         // Each is read once: the checks of a chain go through it several times.
         let operations: SmallVec<[Operation<'_>; MAX_OPERATIONS]> = operations.iter().collect();
@@ -153,7 +157,7 @@ impl Exchange {
         } else {
             None
         };
-        (Sender { session, participant, token, scopes: Scopes::ALL }, refused)
+        (Sender { session, participant, token, scopes: Scopes::ALL, is_compact: false }, refused)
     }
 
     /// The same for a chain that an agent sends for an API key. A refusal here is the agent's own event.

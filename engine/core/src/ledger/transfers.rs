@@ -13,7 +13,7 @@ use wire::command::{AmountRule, HoldAction, TransferMode};
 use wire::customers::owner_in_name;
 use wire::event::{AccountOpened, HoldResolved, LegPosted, MoneyTransferred, RejectReason};
 use wire::{AccountId, AttachmentBuffer, ClOrdId, CurrencyId, Money, Nanos, SessionId};
-use wire::{AccountName, Attachments, ParticipantId};
+use wire::{AccountName, AttachmentKind, Attachments, ParticipantId};
 
 /// The most holds that expire before one command: at most some milliseconds of work.
 const EXPIRED_AT_ONCE: usize = 10_000;
@@ -147,9 +147,18 @@ impl Exchange {
             expires,
             reference,
         };
-        self.answer_request(context, (request, Answer::Executed), Some(credit), &body, |to| {
-            custodian.iter().for_each(|custodian| to.add(custodian));
-        });
+        // A compact event has no room for what else an answer may say.
+        let is_compact = request.sender.is_compact
+            && !(is_hold || custodian.is_some() || self.ledger.scratch.is_in_chain)
+            && request.operation.attachments.iter().all(|(kind, _)| kind == AttachmentKind::ActsFor as u8);
+        if is_compact {
+            let step = self.step_of(request, Answer::Executed, Some(credit));
+            self.sessions.report_compactly(context.events, request.sender.session, &body, step);
+        } else {
+            self.answer_request(context, (request, Answer::Executed), Some(credit), &body, |to| {
+                custodian.iter().for_each(|custodian| to.add(custodian));
+            });
+        }
         if !is_hold {
             self.forward_transfer(request, (credit, currency, amount), label, context);
         }

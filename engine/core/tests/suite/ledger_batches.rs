@@ -158,7 +158,16 @@ impl Books {
 
     /// The gateway's index finds no id.
     fn stamp_batch(&mut self, session: SessionId, operations: &[Op]) -> Vec<u8> {
-        let (mut writer, mut attached) = (BatchWriter::default(), AttachmentBuffer::default());
+        self.stamp_batch_with(session, operations, AttachmentBuffer::default())
+    }
+
+    fn stamp_batch_with(
+        &mut self,
+        session: SessionId,
+        operations: &[Op],
+        mut attached: AttachmentBuffer,
+    ) -> Vec<u8> {
+        let mut writer = BatchWriter::default();
         let check = LedgerIdCheck::unused_up_to(Seq(1 << 40));
         operations.iter().for_each(|op| writer.push(&Operation { check, ..op.get() }));
         writer.operations().unwrap();
@@ -691,6 +700,7 @@ fn the_strings_of_accounts_and_open_holds_survive_a_failed_chain_and_a_snapshot_
     assert_eq!(has(&snapshot(&books)), [true, false, false]);
 }
 
+mod compact_events;
 mod keys;
 mod markets;
 mod plain_path;

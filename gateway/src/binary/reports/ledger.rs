@@ -4,7 +4,8 @@ use super::text;
 use crate::binary::connection::BinaryConnection;
 use sbe::ledger::{HoldEnded, LedgerResult, Outcome};
 use wire::batch::{HistoryId, Step};
-use wire::event::RejectReason;
+use wire::event::compact::CompactTransfers;
+use wire::event::{EventHeader, RejectReason};
 use wire::terms::{HoldAction, TransferMode};
 use wire::{AccountId, CurrencyId, Event, EventData, Money, Nanos, Outbound, Seq};
 
@@ -47,7 +48,21 @@ pub(super) fn report(
     true
 }
 
-#[inline]
+/// Sends the results in a compact event.
+pub(super) fn report_transfers(
+    connection: &mut BinaryConnection,
+    now: Nanos,
+    header: &EventHeader,
+    transfers: CompactTransfers<'_>,
+) {
+    for (body, step) in transfers.iter() {
+        if let Some(result) = result(&EventData::MoneyTransferred(&body), header.outbound, step) {
+            connection.send_result(now, (header.report, step.token, header.timestamp), result);
+        }
+    }
+}
+
+#[inline(always)]
 fn result(data: &EventData<'_>, event: Outbound, step: Step) -> Option<LedgerResult> {
     let done = LedgerResult {
         number: step.number,

@@ -25,6 +25,10 @@ pub(crate) fn report(
     now: Nanos,
     event: &Event<'_>,
 ) -> Result<(), FrameError> {
+    if let Some(transfers) = event.compact_transfers() {
+        ledger::report_transfers(connection, now, event.header(), transfers);
+        return Ok(());
+    }
     let data = event.data()?;
     if !ledger::report(connection, now, event, &data) && !is_unreported(event) {
         orders::report(connection, now, event, &data);

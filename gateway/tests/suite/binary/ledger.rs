@@ -1,10 +1,11 @@
 //! Batches of operations on the ledger.
 
-use super::{Peer, reject, start};
-use crate::harness::Harness;
+use super::{Peer, logon, reject, start, start_with};
+use crate::harness::{Harness, HarnessConfig};
+use crate::ledger_ids::{FollowedIndex, follow};
 use sbe::GatewayMessage::{HoldEnded, LedgerResults};
 use sbe::ledger::{LedgerBatch, LedgerResult, Leg, Operation, OperationKind, Outcome};
-use sbe::session::RejectCode;
+use sbe::session::{Logon, RejectCode};
 use wire::batch::{MAX_OPERATIONS_LEN, RefusalDetail};
 use wire::event::RejectReason;
 use wire::terms::HoldAction;
@@ -110,6 +111,52 @@ fn the_end_of_a_hold_is_reported() {
         (ended.operation_id.to_string().as_str(), ended.action, ended.released),
         ("hold", HoldAction::Expire, Money(200))
     );
+}
+
+#[test]
+fn the_results_of_a_compact_event_are_sent_again_by_another_gateway_but_not_over_fix() {
+    let (mut harness, _) = with_alice();
+    let (peer, last_report) = Peer::log_on(&mut harness, 1, "CLIENT2");
+    let operations = (0..60).map(|at| transfer(&format!("t{at}"), "alice", "21", 1)).collect();
+    let results = execute(&mut harness, peer, operations);
+    assert!(
+        results.iter().map(|result| (result.number, result.available.0)).eq((1..=60).zip((0..1_000).rev()))
+    );
+    assert!(
+        results.iter().all(|result| (result.event, result.position) == (results[0].event, results[0].event))
+    );
+
+    let (peer, answers) = Peer::connect(&mut harness, 0, &Logon { last_report, ..logon("CLIENT2") });
+    let again = |message| if let LedgerResults(message) = message { message.results } else { Vec::new() };
+    assert_eq!(answers.into_iter().flat_map(again).collect::<Vec<_>>(), results);
+
+    // The connection breaks before the next results, and the session continues over FIX.
+    let operations = vec![transfer("a", "alice", "21", 1), transfer("b", "alice", "21", 1)];
+    peer.send(&mut harness, &LedgerBatch { token: 8, operations });
+    harness.break_connection(peer.0);
+    harness.settle();
+    assert_eq!(harness.events().filter_map(|event| event.compact_transfers()).last().unwrap().count(), 2);
+    harness.log_on([1]);
+    harness.send(1, "D", "11=after|55=ABC|54=1|40=2|44=1.00|38=10");
+    harness.settle();
+    harness.expect_message(1, "150=0|11=after");
+}
+
+#[test]
+fn every_id_of_a_compact_event_stays_used_after_the_engine_has_forgotten_it() {
+    let index = FollowedIndex::default();
+    let mut ids = index.open();
+    let engine = ::exchange::Limits { resting_orders: 64, names: 128, ..Default::default() };
+    let mut harness =
+        start_with(HarnessConfig { followed_ids: Some(index), engine, ..HarnessConfig::default() });
+    let (peer, _) = Peer::log_on(&mut harness, 0, "CLIENT1");
+    let mut send = |round: u32| {
+        follow(&mut ids, &harness);
+        let operations = (0..50).map(|at| transfer(&format!("t{round}-{at}"), "11", "21", 1)).collect();
+        execute(&mut harness, peer, operations).iter().map(|result| result.reason).collect::<Vec<_>>()
+    };
+    (0..6).for_each(|round| assert_eq!(send(round), [None; 50]));
+    assert_eq!(send(0), [Some(RejectReason::DuplicateClOrdId); 50]);
 }
 
 #[test]

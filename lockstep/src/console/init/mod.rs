@@ -240,7 +240,8 @@ fn text(cluster: NewCluster<'_>, keys_file: &str, mut ports: PortChooser) -> any
         text,
         "[cluster]\nname = \"exchange\"    # logs of a cluster with another name are refused; fixed once there is a log\n\
          tag = \"EXC\"          # three upper-case letters or digits: begins every MoldUDP64 session\n\
-         data = \"{data}\"        # each node keeps its files in {data}/NAME"
+         data = \"{data}\"        # each node keeps its files in {data}/NAME\n\
+         compact_events = true    # the transfers of a batch share one event, and its number"
     )?;
     text += &network_section(cluster);
     let groups = if cluster.transport.uses_multicast() {

@@ -10,7 +10,9 @@ use serde_json::json;
 use test_exchange::support::{
     ALICE, BOB, account_name, cl_ord_id, hold, order, resolve, transfer, with_terms,
 };
-use wire::batch::{self, Action, BatchWriter, Leg, MovementId, Operation, Reverses, ValueDate};
+use wire::batch::{
+    self, Action, BatchWriter, CompactEvents, Leg, MovementId, Operation, Reverses, ValueDate,
+};
 use wire::command::{
     DefineCurrency, DefineInstrument, MoveMoney, MoveShares, NewOrder, OperatorAction, RulesVersion,
     TransferMoney,
@@ -118,6 +120,35 @@ fn the_details_of_a_request_are_in_the_rows_of_its_legs_and_of_its_post() {
                 r#"{"metadata":"ff21"}"#
             ],
         ])
+    );
+}
+
+#[test]
+fn each_transfer_of_a_compact_event_has_its_rows_also_if_a_file_is_full_after_the_first() {
+    let Some(python) = python() else { return println!("{NO_DUCKDB}") };
+    let (mut history, _) = history_with_open_holds();
+    for batch in 0..20 {
+        let (mut writer, mut attached) =
+            (BatchWriter::default(), AttachmentBuffer::of(&CompactEvents { is_wanted: 1 }));
+        for at in 0..60 {
+            let transfer = transfer(ALICE, &format!("c{batch}-{at}"), "1", "3", 1);
+            let action = Action::of_command(&Command::TransferMoney(&transfer)).unwrap();
+            writer.push(&Operation::new(action, wire::Attachments::NONE));
+        }
+        writer.attach_to(&mut attached);
+        let body = LedgerBatch { session: ALICE, client_seq: 9, token: 1 };
+        history.execute_with(ExtraCommandKind::LedgerBatch as u8, body.as_bytes(), attached.get());
+    }
+    (0..3).for_each(|_| history.pause());
+    activate(&mut history, 6);
+    let directory = tempfile::tempdir().unwrap();
+    write(&history, directory.path());
+    let select = "SELECT count(*)::INT, count(DISTINCT client_transfer)::INT, count(DISTINCT log_event)::INT, \
+                  count(DISTINCT (log_event, filename))::INT, count(DISTINCT filename) > 1 \
+                  FROM read_parquet('reports/transfers/*/*.parquet', filename = true) WHERE client_transfer LIKE 'c%-%'";
+    assert_eq!(
+        ask(&python, directory.path(), &[select.to_owned()])[0],
+        json!([[2_400, 1_200, 20, 20, true]])
     );
 }
 

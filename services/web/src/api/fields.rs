@@ -1,14 +1,14 @@
 //! Reads requests field by field, so that errors name the field.
 
+use super::json_tree::{self, Node, Object, shorten};
 use super::problem::{Code, Problem};
 use axum::http::StatusCode;
 use fix::decimal::{self, DecimalError};
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
-use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor};
-use serde_json::{Map, Number, Value};
+use serde_json::{Number, Value};
+use smol_str::SmolStr;
 use std::collections::BTreeMap;
-use std::fmt;
 use std::ops::{Range, RangeInclusive};
 use utoipa::openapi::RefOr;
 use utoipa::openapi::schema::{AnyOfBuilder, KnownFormat, ObjectBuilder, Schema, SchemaFormat, Type};
@@ -37,86 +37,17 @@ impl ToSchema for Time {}
 
 /// The fields of a query or body. Reading a field removes it; fields that remain are unknown.
 #[derive(Clone, Debug)]
-pub(crate) struct Fields(Map<String, Value>);
-
-/// A JSON value whose objects have each field once.
-struct UniqueFields(Value);
-
-impl<'de> Deserialize<'de> for UniqueFields {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(UniqueFieldsVisitor).map(Self)
-    }
-}
-
-struct UniqueFieldsVisitor;
-
-impl<'de> Visitor<'de> for UniqueFieldsVisitor {
-    type Value = Value;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a JSON value")
-    }
-
-    fn visit_unit<E>(self) -> Result<Value, E> {
-        Ok(Value::Null)
-    }
-
-    fn visit_bool<E>(self, value: bool) -> Result<Value, E> {
-        Ok(value.into())
-    }
-
-    fn visit_u64<E>(self, value: u64) -> Result<Value, E> {
-        Ok(value.into())
-    }
-
-    fn visit_i64<E>(self, value: i64) -> Result<Value, E> {
-        Ok(value.into())
-    }
-
-    fn visit_f64<E>(self, value: f64) -> Result<Value, E> {
-        Ok(value.into())
-    }
-
-    fn visit_str<E>(self, value: &str) -> Result<Value, E> {
-        Ok(value.into())
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Value, A::Error> {
-        let mut list = Vec::new();
-        while let Some(UniqueFields(item)) = items.next_element()? {
-            list.push(item);
-        }
-        Ok(list.into())
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Value, A::Error> {
-        let mut fields = Map::new();
-        while let Some((name, UniqueFields(value))) = entries.next_entry::<String, _>()? {
-            if fields.contains_key(&name) {
-                return Err(A::Error::custom(format!("{:?} is given twice", shorten(&name))));
-            }
-            fields.insert(name, value);
-        }
-        Ok(fields.into())
-    }
-}
-
-/// The beginning of a text from a client, for error messages.
-fn shorten(text: &str) -> String {
-    text.chars().take(64).collect()
-}
+pub(crate) struct Fields(Object);
 
 impl Fields {
     /// Parses the query string of a URL.
     pub(crate) fn of_query(query: Option<&str>) -> Result<Self, Problem> {
-        let mut fields = Map::new();
+        let mut fields = json_tree::ObjectBuilder::default();
         for (name, value) in form_urlencoded::parse(query.unwrap_or_default().as_bytes()) {
-            if fields.insert(name.to_string(), Value::String(value.into_owned())).is_some() {
-                let detail = format!("{:?} is given twice", shorten(&name));
-                return Err(Problem::new(StatusCode::BAD_REQUEST, Code::RepeatedField, detail));
-            }
+            let repeated = |detail| Problem::new(StatusCode::BAD_REQUEST, Code::RepeatedField, detail);
+            fields.add(name.into(), Node::Text(value.into())).map_err(repeated)?;
         }
-        Ok(Self(fields))
+        Ok(Self(fields.object))
     }
 
     /// Parses a JSON object.
@@ -125,7 +56,7 @@ impl Fields {
             Problem::new(StatusCode::BAD_REQUEST, code, format!("the body must be a JSON object: {why}"))
         };
         match serde_json::from_slice(body) {
-            Ok(UniqueFields(Value::Object(fields))) => Ok(Self(fields)),
+            Ok(Node::Object(fields)) => Ok(Self(fields)),
             Ok(_) => Err(wrong(Code::MalformedRequest, "it is another value".to_owned())),
             // Nothing else is wrong with well-formed JSON.
             Err(error) if error.is_data() => Err(wrong(Code::RepeatedField, error.to_string())),
@@ -135,7 +66,7 @@ impl Fields {
 
     /// Whether a field is there.
     pub(crate) fn has(&self, name: &str) -> bool {
-        self.0.get(name).is_some_and(|value| !value.is_null())
+        self.0.get(name).is_some_and(|value| !matches!(value, Node::Null))
     }
 
     /// A field that is a string, which stays unread.
@@ -145,14 +76,20 @@ impl Fields {
 
     /// A string in a field that is an object. It is not removed.
     pub(crate) fn peek(&self, object: &str, name: &str) -> Option<&str> {
-        self.0.get(object)?.get(name)?.as_str()
+        let Node::Object(object) = self.0.get(object)? else { return None };
+        object.get(name)?.as_str()
     }
 
     /// An optional text.
     pub(crate) fn text(&mut self, name: &'static str) -> Result<Option<String>, Problem> {
+        Ok(self.short_text(name)?.map(String::from))
+    }
+
+    /// The same without an allocation if it is short.
+    pub(crate) fn short_text(&mut self, name: &'static str) -> Result<Option<SmolStr>, Problem> {
         match self.0.remove(name) {
-            None | Some(Value::Null) => Ok(None),
-            Some(Value::String(text)) => Ok(Some(text)),
+            None | Some(Node::Null) => Ok(None),
+            Some(Node::Text(text)) => Ok(Some(text)),
             Some(_) => Err(Problem::field(name, format!("{name} must be a string"))),
         }
     }
@@ -160,12 +97,12 @@ impl Fields {
     /// A list of strings.
     pub(crate) fn list(&mut self, name: &'static str) -> Result<Option<Vec<String>>, Problem> {
         let wrong = |_| Problem::field(name, format!("{name} must be a list of strings"));
-        serde_json::from_value(self.0.remove(name).unwrap_or_default()).map_err(wrong)
+        serde_json::from_value(self.0.remove(name).unwrap_or_default().into()).map_err(wrong)
     }
 
     /// The remaining fields as a struct.
     pub(crate) fn into_struct<T: serde::de::DeserializeOwned>(self) -> Result<T, Problem> {
-        serde_path_to_error::deserialize(Value::Object(self.0)).map_err(|error| {
+        serde_path_to_error::deserialize(Value::from(Node::Object(self.0))).map_err(|error| {
             let detail = if error.path().iter().next().is_none() {
                 error.inner().to_string()
             } else {
@@ -187,8 +124,8 @@ impl Fields {
     /// An optional object.
     pub(crate) fn object(&mut self, name: &'static str) -> Result<Option<Self>, Problem> {
         match self.0.remove(name) {
-            None | Some(Value::Null) => Ok(None),
-            Some(Value::Object(fields)) => Ok(Some(Self(fields))),
+            None | Some(Node::Null) => Ok(None),
+            Some(Node::Object(fields)) => Ok(Some(Self(fields))),
             Some(_) => Err(Problem::field(name, format!("{name} must be an object"))),
         }
     }
@@ -199,17 +136,16 @@ impl Fields {
         name: &'static str,
     ) -> Result<Option<BTreeMap<String, String>>, Problem> {
         let wrong = |_| Problem::field(name, format!("{name} must be an object whose values are strings"));
-        serde_json::from_value(self.0.remove(name).unwrap_or_default()).map_err(wrong)
+        serde_json::from_value(self.0.remove(name).unwrap_or_default().into()).map_err(wrong)
     }
 
     /// Adds a value from the path, which the body must not have.
-    pub(crate) fn with(mut self, name: &'static str, value: String) -> Result<Self, Problem> {
-        match self.0.insert(name.to_owned(), value.into()) {
-            None => Ok(self),
-            Some(_) => {
-                Err(Problem::field(name, format!("{name:?} is not known here")).coded(Code::UnknownField))
-            }
-        }
+    pub(crate) fn with(self, name: &'static str, value: String) -> Result<Self, Problem> {
+        let unknown =
+            |_| Problem::field(name, format!("{name:?} is not known here")).coded(Code::UnknownField);
+        let mut fields = json_tree::ObjectBuilder::of(self.0);
+        fields.add(name.into(), Node::Text(value.into())).map_err(unknown)?;
+        Ok(Self(fields.object))
     }
 
     /// A list of objects of this length.
@@ -220,11 +156,11 @@ impl Fields {
     ) -> Result<Vec<Self>, Problem> {
         let (least, most) = (lengths.start(), lengths.end());
         let wrong = || Problem::field(name, format!("{name} must be a list of {least} to {most} objects"));
-        let Value::Array(items) = Self::required(name, self.0.remove(name))? else { return Err(wrong()) };
+        let Node::List(items) = Self::required(name, self.0.remove(name))? else { return Err(wrong()) };
         if !lengths.contains(&items.len()) {
             return Err(wrong());
         }
-        let object = |item| if let Value::Object(fields) = item { Ok(Self(fields)) } else { Err(wrong()) };
+        let object = |item| if let Node::Object(fields) = item { Ok(Self(fields)) } else { Err(wrong()) };
         items.into_iter().map(object).collect()
     }
 
@@ -235,9 +171,9 @@ impl Fields {
         range: RangeInclusive<u64>,
     ) -> Result<Option<u64>, Problem> {
         let number = match self.0.remove(name) {
-            None | Some(Value::Null) => return Ok(None),
-            Some(Value::Number(number)) => whole_number(&number),
-            Some(Value::String(digits)) => whole(&digits),
+            None | Some(Node::Null) => return Ok(None),
+            Some(Node::Number(number)) => whole_number(&number),
+            Some(Node::Text(digits)) => whole(&digits),
             Some(_) => None,
         };
         let (least, most) = (range.start(), range.end());
@@ -263,9 +199,9 @@ impl Fields {
     /// An optional point in time.
     pub(crate) fn time(&mut self, name: &'static str) -> Result<Option<Nanos>, Problem> {
         let text = match self.0.remove(name) {
-            None | Some(Value::Null) => return Ok(None),
-            Some(Value::String(text)) => text,
-            Some(Value::Number(number)) => {
+            None | Some(Node::Null) => return Ok(None),
+            Some(Node::Text(text)) => text.into(),
+            Some(Node::Number(number)) => {
                 whole_number(&number).map(|millis| millis.to_string()).unwrap_or_default()
             }
             Some(_) => String::new(),
@@ -321,8 +257,8 @@ impl Fields {
     /// An optional flag.
     pub(crate) fn optional_flag(&mut self, name: &'static str) -> Result<Option<bool>, Problem> {
         match self.0.remove(name) {
-            None | Some(Value::Null) => Ok(None),
-            Some(Value::Bool(flag)) => Ok(Some(flag)),
+            None | Some(Node::Null) => Ok(None),
+            Some(Node::Bool(flag)) => Ok(Some(flag)),
             Some(_) => Err(Problem::field(name, format!("{name} must be true or false"))),
         }
     }
@@ -381,7 +317,7 @@ impl Fields {
 
     /// Fails if an unknown field remains.
     pub(crate) fn finish(self) -> Result<(), Problem> {
-        match self.0.keys().next() {
+        match self.0.first_name() {
             None => Ok(()),
             Some(name) => {
                 let detail = format!("{:?} is not known here", shorten(name));

@@ -9,6 +9,7 @@ mod entry;
 pub(crate) mod fields;
 pub(crate) mod funding;
 pub(crate) mod guard;
+mod json_tree;
 pub(crate) mod keys;
 mod market;
 mod order_list;

@@ -139,7 +139,7 @@ impl History {
         let log = self.logs.entry(key).or_default();
         log.recent.extend_from_slice(records);
         if self.directory.is_some() {
-            if log.recent.len() >= BATCH_LEN {
+            if log.recent.len() >= BATCH_LEN && self.due.last() != Some(&key) {
                 self.due.insert(key);
             }
         } else if log.recent.len() >= MAX_MEMORY_LEN {

@@ -25,6 +25,9 @@ const GATEWAY_TIMEOUT: Duration = Duration::from_secs(2);
 /// Unanswered messages of the session that sends for all customers. Gateways count them by participant.
 const TRUSTED_IN_FLIGHT: usize = 4_096;
 
+/// Unanswered ledger batches: eight full bulks, so that the node reads further ones while the loggers sync.
+const MAX_BATCHES: usize = 128;
+
 impl Connector for SessionConfig {
     async fn connect(&self, attempt: usize) -> io::Result<Box<dyn Stream>> {
         let at = attempt
@@ -43,6 +46,7 @@ pub(super) fn start(session: SessionConfig, pending: Arc<PendingRequests>) -> Cl
     if session.is_trusted {
         config.max_in_flight = TRUSTED_IN_FLIGHT;
     }
+    config.max_batches = MAX_BATCHES;
     (config.timeout, config.gateway_timeout) = (REQUEST_TIMEOUT, GATEWAY_TIMEOUT);
     let mut reports = OrderReports { session: session.session, pending, reporting: None };
     Client::start(config, session, move |report| reports.handle(report))

@@ -1,8 +1,9 @@
 //! An operation on the ledger that owns its bytes.
 
+use smallvec::SmallVec;
 use wire::attachment::Attachment;
 use wire::batch::{
-    Action, ActionBody, ActionKind, MAX_OPERATIONS, MAX_OPERATIONS_LEN, Operation, operation_len,
+    Action, ActionBody, ActionKind, MAX_OPERATIONS, MAX_OPERATIONS_LEN, Operation, Transfer, operation_len,
 };
 use wire::{AttachmentBuffer, AttachmentKind, ClOrdId};
 
@@ -10,7 +11,7 @@ use wire::{AttachmentBuffer, AttachmentKind, ClOrdId};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct OwnedOperation {
     kind: ActionKind,
-    body: Vec<u8>,
+    body: SmallVec<[u8; size_of::<Transfer>()]>,
     attachments: AttachmentBuffer,
     is_linked: bool,
 }
@@ -18,7 +19,7 @@ pub(crate) struct OwnedOperation {
 impl OwnedOperation {
     /// An operation that is not linked and has no attachments.
     pub(crate) fn new<B: ActionBody>(body: &B) -> Self {
-        let body = body.as_bytes().to_vec();
+        let body = SmallVec::from_slice(body.as_bytes());
         Self { kind: B::KIND, body, attachments: AttachmentBuffer::default(), is_linked: false }
     }
 
@@ -26,7 +27,7 @@ impl OwnedOperation {
     pub(crate) fn of(operation: &Operation<'_>) -> Self {
         let mut attachments = AttachmentBuffer::default();
         attachments.set(operation.attachments);
-        let (kind, body) = (operation.action.kind(), operation.action.bytes().to_vec());
+        let (kind, body) = (operation.action.kind(), SmallVec::from_slice(operation.action.bytes()));
         Self { kind, body, attachments, is_linked: operation.is_linked }
     }
 

@@ -2,6 +2,7 @@
 
 use fix::Message;
 use fix::tags;
+use smallvec::SmallVec;
 use wire::batch::{HistoryId, RefusalDetail};
 use wire::event::RejectReason;
 use wire::{AccountId, CurrencyCode, Money, Outbound, Seq};
@@ -28,7 +29,7 @@ pub(crate) struct LedgerReport {
     /// The currency of the amount and the balances. A repetition does not name it.
     pub(crate) currency: Option<CurrencyCode>,
     /// The balances of the sender's own accounts after it.
-    pub(crate) balances: Vec<ReportedBalance>,
+    pub(crate) balances: SmallVec<[ReportedBalance; 2]>,
     /// By which the report of a single message is matched.
     pub(super) executed: ExecutedFields,
 }
@@ -170,6 +171,6 @@ pub(super) mod tests {
             available: Money(available),
             withheld: Some(Money(withheld)),
         };
-        assert_eq!(report.balances, [balance(1, -50, 100), balance(3, 25, 0)]);
+        assert_eq!(report.balances[..], [balance(1, -50, 100), balance(3, 25, 0)]);
     }
 }

@@ -290,6 +290,13 @@ impl Accounts {
         account_at(&self.chunks, account.0.checked_sub(self.first.0)?)
     }
 
+    /// Starts to load an account.
+    pub(crate) fn prefetch(&self, account: AccountId) {
+        if let Some(account) = self.account(account) {
+            memory::prefetch_bytes(account.as_bytes());
+        }
+    }
+
     fn account_mut(&mut self, account: AccountId) -> Option<&mut Account> {
         let index = account.0.checked_sub(self.first.0)? as usize;
         self.chunks.get_mut(index / CHUNK_LEN)?.get_mut(index % CHUNK_LEN)

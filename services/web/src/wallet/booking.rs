@@ -6,9 +6,10 @@ use crate::history::{History, LogKey};
 use crate::ledger::Ledger;
 use persist::Bytes;
 use wire::batch::{Action, Custodian, Label, LedgerRights, MovementId, Rebook, Reverses, Step};
+use wire::event::compact::CompactTransfers;
 use wire::event::{
-    Event, EventData, HoldResolved, LegPosted, MoneyMoved, MoneySent, MoneyTransferred, RejectReason,
-    TransferRejected,
+    Event, EventData, EventHeader, HoldResolved, LegPosted, MoneyMoved, MoneySent, MoneyTransferred,
+    RejectReason, TransferRejected,
 };
 use wire::terms::{HoldAction, Transfer, TransferMode};
 use wire::{AccountId, Attachments, ClOrdId, Money, ParticipantId};
@@ -56,6 +57,29 @@ impl<'a> Booking<'a> {
         let mut booking = Self { wallet, ledger, history, attachments, step, requester, blank };
         if let Some(id) = booking.book(data) {
             booking.executed(id);
+        }
+    }
+
+    /// Applies a compact event.
+    pub(super) fn apply_transfers(
+        wallet: &'a mut Wallet,
+        ledger: &'a Ledger,
+        history: &'a mut History,
+        header: &EventHeader,
+        transfers: CompactTransfers<'_>,
+    ) {
+        let (attachments, requester) = (Attachments::NONE, ledger.participant_of(header.session));
+        let blank = Posting::blank(header.timestamp, header.outbound);
+        let mut booking = Self { wallet, ledger, history, attachments, step: None, requester, blank };
+        for (body, _) in transfers.iter() {
+            [body.debit, body.credit]
+                .into_iter()
+                .for_each(|account| booking.wallet.accounts.prefetch(account));
+        }
+        for (body, step) in transfers.iter() {
+            (booking.step, booking.blank.fingerprint) = (Some(step), step.fingerprint);
+            booking.money_transferred(&body);
+            booking.executed(body.id);
         }
     }
 
@@ -112,7 +136,7 @@ impl<'a> Booking<'a> {
     fn push(&mut self, owner: ParticipantId, posting: Posting) -> Place {
         let number = self.history.end(LogKey::Postings(owner));
         let (previous, nth) = self.wallet.accounts.post(&posting, number);
-        self.wallet.append(self.history, owner, Posting { previous, nth, ..posting });
+        self.wallet.append(self.history, (owner, number), Posting { previous, nth, ..posting });
         if !self.wallet.changed.contains(&owner) {
             self.wallet.changed.push(owner);
         }

@@ -33,6 +33,9 @@ pub(crate) struct DetailsRange {
 
 /// Stores those of an event's attachments that are kept.
 pub(super) fn store(history: &mut History, attachments: Attachments<'_>) -> DetailsRange {
+    if attachments.is_empty() {
+        return DetailsRange::default();
+    }
     let mut kept = AttachmentBuffer::default();
     for kind in STORED {
         if let Some(value) = attachments.get(kind) {

@@ -45,6 +45,7 @@ use holds::OpenHolds;
 use persist::Bytes;
 use positions::Positions;
 use sent_money::SentMoney;
+use smol_str::{SmolStr, ToSmolStr};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use wire::event::Event;
@@ -91,21 +92,22 @@ impl Wallet {
     /// Applies the next event. `ledger` has applied it already.
     pub(crate) fn apply(&mut self, event: &Event<'_>, ledger: &Ledger, history: &mut History) {
         self.changed.clear();
-        if let (None, Ok(data)) = (event.header().copied(), event.data()) {
+        if let Some(transfers) = event.compact_transfers() {
+            Booking::apply_transfers(self, ledger, history, event.header(), transfers);
+        } else if let (None, Ok(data)) = (event.header().copied(), event.data()) {
             self.sent.apply(event, &data);
             Booking::apply(self, ledger, history, event, &data);
         }
     }
 
-    /// Appends a posting to the log of a participant, with the total of its balance.
-    fn append(&mut self, history: &mut History, owner: ParticipantId, posting: Posting) {
-        let key = LogKey::Postings(owner);
+    /// Appends a posting to the log of a participant, where it gets this number, with the total of its balance.
+    fn append(&mut self, history: &mut History, (owner, number): (ParticipantId, u64), posting: Posting) {
         let posting = Posting { credits: self.accounts.add_credit(&posting), ..posting };
         // A custodian's hold is its own.
         if [owner, ParticipantId(0)].contains(&{ posting.requester }) {
-            self.holds.open(owner, history.end(key), &posting);
+            self.holds.open(owner, number, &posting);
         }
-        history.push(key, &posting);
+        history.push(LogKey::Postings(owner), &posting);
     }
 
     /// The id of the transfer that has reversed the request of a posting. A posted hold may be named by either of its ids.
@@ -136,10 +138,15 @@ impl Wallet {
 
     /// The name of an account. An account of the configuration is named by its number.
     pub(crate) fn name(&self, account: AccountId) -> String {
+        self.short_name(account).into()
+    }
+
+    /// The same without an allocation if it is short.
+    pub(crate) fn short_name(&self, account: AccountId) -> SmolStr {
         if let Some(Bytes(name)) = self.long_names.get(&account) {
-            return String::from_utf8_lossy(name).into_owned();
+            return String::from_utf8_lossy(name).into();
         }
-        self.accounts.name(account).map_or_else(|| account.to_string(), |name| name.to_string())
+        self.accounts.name(account).map_or_else(|| account.to_smolstr(), |name| name.text().as_str().into())
     }
 
     /// The participant that owns an account.

@@ -55,8 +55,9 @@ impl Wallet {
                     held: change.trade.0,
                     ..Posting::blank(header.timestamp, header.outbound)
                 };
-                let (previous, nth) = self.accounts.post(&posting, history.end(LogKey::Postings(owner)));
-                self.append(history, owner, Posting { previous, nth, ..posting });
+                let number = history.end(LogKey::Postings(owner));
+                let (previous, nth) = self.accounts.post(&posting, number);
+                self.append(history, (owner, number), Posting { previous, nth, ..posting });
                 self.changed = vec![owner];
             }
             self.accounts.set_funds((account, currency), available, withheld);

@@ -105,7 +105,8 @@ impl Wallet {
         let event = self.positions.without_step(first.event, first.at, first.leg);
         let Posting { held, code, reference, .. } = first;
         for (owner, posting) in postings {
-            self.append(history, *owner, Posting { event, requester, held, code, reference, ..*posting });
+            let place = (*owner, history.end(LogKey::Postings(*owner)));
+            self.append(history, place, Posting { event, requester, held, code, reference, ..*posting });
         }
     }
 }

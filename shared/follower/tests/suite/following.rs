@@ -11,24 +11,30 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 use tempfile::TempDir;
-use wire::event::{EventMetadata, GatewayOpened, PublishingEngine, set_publisher, write};
+use wire::event::{
+    EventMetadata, GatewayOpened, MoneyTransferred, PublishingEngine, compact, set_publisher, write,
+};
 use wire::*;
 
 /// The highest number of polls until something happens. Each takes some hundredths of a second.
 const MAX_POLLS: u32 = 500;
 
-/// An event of a history. Histories differ in their chains.
-fn event(number: u64, history: u64) -> Vec<u8> {
-    let mut to = [0; MAX_FRAME_LEN];
-    let address = EventMetadata {
+/// Histories differ in their chains.
+fn metadata(number: u64, history: u64) -> EventMetadata {
+    EventMetadata {
         outbound: Outbound(number),
         cause: Position { epoch: Epoch(1), seq: Seq(number), chain: Chain(number * 7 + history) },
         timestamp: Nanos(number),
         session: SessionId(0),
         report: ReportSeq(0),
-    };
+    }
+}
+
+/// An event of a history.
+fn event(number: u64, history: u64) -> Vec<u8> {
+    let mut to = [0; MAX_FRAME_LEN];
     let body = GatewayOpened { gateway: NodeId(1), reserved: [0; 2], incarnation: Incarnation(2) };
-    let length = write(&mut to, address, &body);
+    let length = write(&mut to, metadata(number, history), &body);
     set_publisher(&mut to[..length], PublishingEngine { epoch: Epoch(1), term: Term(1), node: NodeId(9) });
     to[..length].to_vec()
 }
@@ -226,4 +232,72 @@ fn an_event_that_no_logger_has_is_an_error() {
         matches!(error, FollowError::Gone { next: Outbound(1), first } if first > Outbound(1)),
         "{error}"
     );
+}
+
+/// A program that knows no compact events, and stores its position with each transfer.
+#[derive(Default)]
+struct Transfers(Vec<(i128, EventPosition)>);
+
+impl View for Transfers {
+    type Error = FrameError;
+
+    fn handle(&mut self, event: &Event<'_>) -> Result<(), FrameError> {
+        if let EventData::MoneyTransferred(body) = event.data()? {
+            self.0.push(({ body.amount }.0, EventPosition::of(event)));
+        }
+        Ok(())
+    }
+}
+
+#[test]
+fn a_view_gets_each_transfer_of_a_compact_event_once_wherever_it_has_stopped() {
+    let mut logger = Logger::start(1, 0);
+    for (number, amounts) in [(2, 1..=4), (3, 5..=6)] {
+        logger.journal.append(&compact_event(number, amounts)).unwrap();
+    }
+    let follow = |position| {
+        let (mut follower, mut view) = (Follower::new(vec![logger.peer], position), Transfers::default());
+        for _ in 0..MAX_POLLS {
+            if follower.receive(&mut view)? == Received::Quiet {
+                break;
+            }
+        }
+        Ok::<_, FollowError<FrameError>>(view.0)
+    };
+    let all = follow(EventPosition::default()).unwrap();
+    assert!(all.iter().map(|(amount, _)| *amount).eq(1..=6));
+    for (at, (_, position)) in all.iter().enumerate() {
+        assert_eq!(follow(*position).unwrap(), all[at + 1..]);
+    }
+    let (_, mut other) = all[3];
+    other.cause.chain.0 ^= 4;
+    assert!(matches!(follow(other), Err(FollowError::Lost { .. })), "the event has no such part");
+}
+
+fn compact_event(number: u64, amounts: impl Iterator<Item = i128>) -> Vec<u8> {
+    let mut bytes = vec![0; MAX_MESSAGE_LEN];
+    compact::begin(bytes.first_chunk_mut().unwrap(), metadata(number, 0), 1);
+    let step = batch::Step { flags: batch::Step::USES_ID, ..Default::default() };
+    let append = |_, amount| {
+        let body = MoneyTransferred {
+            id: ClOrdId::default(),
+            debit: AccountId(1),
+            credit: AccountId(2),
+            currency: CurrencyId(1),
+            code: 0,
+            mode: terms::TransferMode::Immediate,
+            reserved: [0; 3],
+            amount: Money(amount),
+            debit_available: Money(0),
+            debit_withheld: Money(0),
+            credit_available: Money(0),
+            expires: Nanos(0),
+            reference: [0; 16],
+        };
+        compact::append(&mut bytes, &body, step)
+    };
+    let length = amounts.fold(0, append);
+    bytes.truncate(length);
+    set_publisher(&mut bytes, PublishingEngine::default());
+    bytes
 }

@@ -182,6 +182,8 @@ pub struct Configuration {
 pub struct Extensions {
     /// `log.scrub_rate`: the bytes a second with which a logger reads its files again to find damage; 0 for never.
     pub scrub_rate: u64,
+    /// `cluster.compact_events`: whether gateways ask for compact events.
+    pub compact_events: bool,
     /// The corridors and auction settings of the instruments that have any.
     pub price_controls: std::collections::BTreeMap<wire::InstrumentId, wire::auction::PriceControls>,
     /// The self-trade prevention of each participant's orders that name none.

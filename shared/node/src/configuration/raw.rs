@@ -82,6 +82,9 @@ pub(super) struct Cluster {
     pub(super) tag: Spanned<String>,
     /// Each node keeps its files in a directory of its name below this one.
     pub(super) data: PathBuf,
+    /// With `true`, consecutive transfers of a batch share [one event and its number](../wallet.md#compact-events). `lockstep init` sets it.
+    #[serde(default)]
+    pub(super) compact_events: bool,
 }
 
 /// A table whose keys are all optional. Defaults are written as in the file.

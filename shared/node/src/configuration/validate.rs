@@ -151,6 +151,7 @@ pub(super) fn configuration(path: &Path, text: &str) -> Result<Configuration, Co
         instruments,
         extensions: super::Extensions {
             loggers_without_events,
+            compact_events: file.cluster.compact_events,
             scrub_rate: file.log.scrub_rate.0,
             price_controls,
             markets,

@@ -3,7 +3,7 @@
 use super::Origin;
 use crate::attachment::Attachment;
 use crate::event::TransferRejected;
-use crate::{AccountName, AttachmentKind, ClOrdId, Money, Nanos, Outbound, ParticipantId};
+use crate::{AccountName, AttachmentKind, Attachments, ClOrdId, Money, Nanos, Outbound, ParticipantId};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 macro_rules! layouts {
@@ -108,6 +108,12 @@ layouts! {
         participant: ParticipantId,
     }
 
+    /// A `LedgerBatch` is answered with [compact events](crate::event::compact) where that is possible.
+    CompactEvents {
+        /// Always 1.
+        is_wanted: u8,
+    }
+
     /// What an operator allows a participant. Attached to the `VerificationChanged` that `SetLedgerRights` causes.
     LedgerRights {
         /// [`LedgerRights::CREDIT`], [`LedgerRights::COORDINATE`] and [`LedgerRights::CUSTODY`].
@@ -122,7 +128,7 @@ macro_rules! attached {
         })*
     };
 }
-attached!(HistoryId Partner Rebook ValueDate Reverses Step Label NamedAccount MovementId LedgerRights Origin Custodian);
+attached!(HistoryId Partner Rebook ValueDate Reverses Step Label NamedAccount MovementId LedgerRights Origin Custodian CompactEvents);
 
 impl LinkState {
     /// Whether a repair has stopped transfers.
@@ -148,6 +154,27 @@ impl Step {
     #[must_use]
     pub const fn position(self, event: Outbound) -> Outbound {
         Outbound(event.0.saturating_sub(self.back as u64))
+    }
+
+    /// As the only attachment of an event.
+    #[inline]
+    #[must_use]
+    pub const fn encoded(self) -> EncodedStep {
+        EncodedStep(Self::KIND as u8, size_of::<Self>() as u16, self)
+    }
+}
+
+/// A [`Step`] with its kind and length.
+#[derive(Clone, Copy, Debug, IntoBytes, Immutable)]
+#[repr(C, packed)]
+pub struct EncodedStep(u8, u16, Step);
+
+impl EncodedStep {
+    /// The attachments that consist of it.
+    #[inline]
+    #[must_use]
+    pub fn attachments(&self) -> Attachments<'_> {
+        Attachments::read(self.as_bytes()).expect("a kind, a length and a value")
     }
 }
 

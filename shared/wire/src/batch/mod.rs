@@ -46,11 +46,14 @@ struct Head {
     check: LedgerIdCheck,
 }
 
+/// Bytes of an operation before its body.
+pub(crate) const OPERATION_HEAD_LEN: usize = size_of::<Head>();
+
 /// The bytes of an operation with a body and attachments of these lengths. One of length 0 is left out.
 #[inline]
 pub fn operation_len(body: usize, attachments: impl IntoIterator<Item = usize>) -> usize {
     let attachments = attachments.into_iter().filter(|len| *len > 0);
-    size_of::<Head>() + body + attachments.map(|len| crate::attachment::HEAD_LEN + len).sum::<usize>()
+    OPERATION_HEAD_LEN + body + attachments.map(|len| crate::attachment::HEAD_LEN + len).sum::<usize>()
 }
 
 /// Why bytes are no batch.
@@ -257,6 +260,17 @@ impl<'a> Operations<'a> {
             rest = after;
             Some(operation)
         })
+    }
+}
+
+/// Replaces the [check](Operation::check) of each attached operation, up to one that cannot be read.
+pub fn set_checks(attached: &mut AttachmentBuffer, mut check: impl FnMut(&Operation<'_>) -> LedgerIdCheck) {
+    let mut rest = attached.get_mut(AttachmentKind::Operations).unwrap_or_default();
+    while let Ok((operation, after)) = Operation::read(rest) {
+        let (found, len) = (check(&operation), rest.len() - after.len());
+        let (bytes, after) = rest.split_at_mut(len);
+        Head::mut_from_prefix(bytes).expect("it was just read").0.check = found;
+        rest = after;
     }
 }
 

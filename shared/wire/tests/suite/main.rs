@@ -5,6 +5,7 @@
 mod attachments;
 mod batches;
 mod bodies;
+mod compact_events;
 mod extensions;
 mod ledger_requests;
 mod long_ids;

@@ -100,26 +100,30 @@ pub fn execute(exchange: &mut Exchange, frame: &Frame<'_>, sink: &mut EventSink)
     }
 }
 
-/// Decodes the events of the last frame, as a gateway would.
+/// Decodes the events of the last frame, as a gateway would. A compact event counts as its parts.
 pub fn sent_events(replica: &Replica<Exchange>) -> Vec<SentEvent> {
-    replica
-        .events()
-        .map(|bytes| {
-            let mut bytes = bytes.to_vec();
-            event::set_publisher(&mut bytes, PublishingEngine::default());
-            let event = Event::read(&bytes).expect("a spoken event is whole");
-            assert_eq!(event.cause(), replica.position());
+    let mut sent = Vec::new();
+    for bytes in replica.events() {
+        let mut bytes = bytes.to_vec();
+        event::set_publisher(&mut bytes, PublishingEngine::default());
+        let event = Event::read(&bytes).expect("a spoken event is whole");
+        assert_eq!(event.cause(), replica.position());
+        let decoded = event.try_for_each_part(|event| {
             let header = event.header();
-            SentEvent {
-                outbound: header.outbound,
-                session: header.session,
-                report: header.report,
-                body: event.data().expect("the engine writes bodies that can be read").into(),
-                copy: header.copied(),
-                more: event.extension().map(OwnedExtension::from),
-            }
-        })
-        .collect()
+            event.data().map(|data| {
+                sent.push(SentEvent {
+                    outbound: header.outbound,
+                    session: header.session,
+                    report: header.report,
+                    body: data.into(),
+                    copy: header.copied(),
+                    more: event.extension().map(OwnedExtension::from),
+                });
+            })
+        });
+        decoded.expect("the engine writes bodies that can be read");
+    }
+    sent
 }
 
 /// An exchange with its log. Most constructors define an instrument, and log on Alice and Bob.

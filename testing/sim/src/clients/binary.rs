@@ -12,7 +12,8 @@ use client::{
 };
 use std::collections::BTreeSet;
 use std::time::Duration;
-use wire::event::{OrderStatus, RejectReason};
+use wire::event::compact::CompactTransfers;
+use wire::event::{MoneyTransferred, OrderStatus, RejectReason};
 use wire::terms::Side;
 use wire::{
     ClOrdId, CurrencyId, Event, EventData, InstrumentId, Money, Nanos, OrderId, Price, Qty, SessionId,
@@ -321,7 +322,9 @@ impl BinaryClient {
                     _ => None,
                 }
             });
-        let executed: BTreeSet<String> = executed.map(|id| id.to_string()).collect();
+        let compact =
+            events(checker).filter_map(|event| event.compact_transfers()).flat_map(CompactTransfers::ids);
+        let executed: BTreeSet<String> = executed.chain(compact).map(|id| id.to_string()).collect();
         match self.not_done.iter().find(|id| executed.contains(*id) && !self.has_gap) {
             Some(id) => Err(broken(
                 "outcome",
@@ -336,13 +339,13 @@ fn events(checker: &HistoryChecker) -> impl Iterator<Item = Event<'_>> {
     checker.all_events().iter().filter_map(|bytes| Event::read(bytes).ok())
 }
 
-fn event(checker: &HistoryChecker, number: u64) -> Option<EventData<'_>> {
-    Event::read(checker.all_events().get(usize::try_from(number).ok()?.checked_sub(1)?)?).ok()?.data().ok()
+fn event(checker: &HistoryChecker, number: u64) -> Option<Event<'_>> {
+    Event::read(checker.all_events().get(usize::try_from(number).ok()?.checked_sub(1)?)?).ok()
 }
 
 /// The rejection of a request that an earlier gateway has delivered too late has no report.
 fn is_late_rejection(checker: &HistoryChecker, number: u64) -> bool {
-    matches!(event(checker, number), Some(EventData::Rejected(rejected)) if rejected.reason == RejectReason::NotLoggedOn)
+    matches!(event(checker, number).map(|event| event.data()), Some(Ok(EventData::Rejected(rejected))) if rejected.reason == RejectReason::NotLoggedOn)
 }
 
 /// Whether the committed history has this result as the first one for its id.
@@ -352,11 +355,17 @@ fn is_in_history(
     OperationResult { first, .. }: &OperationResult,
 ) -> bool {
     let id = ClOrdId::new(id.as_bytes()).unwrap_or_default();
-    match event(checker, first.event.0) {
-        Some(EventData::MoneyTransferred(body)) => {
-            first.outcome == Outcome::Done && (body.id, body.debit_available) == (id, first.available)
-        }
-        Some(EventData::TransferRejected(body)) => {
+    let Some(event) = event(checker, first.event.0) else { return false };
+    let is_done = |body: &MoneyTransferred| {
+        first.outcome == Outcome::Done && (body.id, body.debit_available) == (id, first.available)
+    };
+    if let Some(transfers) = event.compact_transfers() {
+        trace::count("binary client had a result from a compact event");
+        return transfers.iter().any(|(body, _)| is_done(&body));
+    }
+    match event.data() {
+        Ok(EventData::MoneyTransferred(body)) => is_done(body),
+        Ok(EventData::TransferRejected(body)) => {
             (body.id, Some(body.reason), body.first) == (id, first.reason, wire::Seq(0))
         }
         _ => false,

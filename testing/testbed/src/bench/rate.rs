@@ -148,6 +148,7 @@ fn search(
         sessions: MAX_RATES * TRIES * sessions,
         more,
         event_journals: if args.binaries.is_some() { usize::MAX } else { 2 },
+        compact_events: args.binaries.is_none(),
         ..LocalPlan::of(shape)
     };
     let configuration = Configuration::load(&plan.write(directory.path())?)?;

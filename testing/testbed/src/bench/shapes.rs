@@ -94,6 +94,7 @@ impl Measured {
                 .map(|core| ("gateway-1".to_owned(), core))
                 .into_iter()
                 .collect(),
+            compact_events: args.binaries.is_none(),
             ..LocalPlan::of(shape)
         };
         let configuration = Configuration::load(&plan.write(directory.path())?)?;

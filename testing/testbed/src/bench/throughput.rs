@@ -89,8 +89,14 @@ fn measure(
     let directory = temporary_directory()?;
     let running = transport.start()?;
     let aeron = running.driver_directory();
-    let mut plan =
-        LocalPlan { sessions: args.sessions, event_journals, transport, aeron, ..LocalPlan::of(args.shape) };
+    let mut plan = LocalPlan {
+        sessions: args.sessions,
+        event_journals,
+        compact_events: args.binaries.is_none(),
+        transport,
+        aeron,
+        ..LocalPlan::of(args.shape)
+    };
     if args.keyed {
         let path = directory.path().join("cluster.key");
         let mut file = std::fs::File::options().write(true).create_new(true).mode(0o600).open(path)?;

@@ -17,7 +17,6 @@ use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use rustix::process::Pid;
 use serde_json::Value;
-use std::fmt::Write as _;
 use std::io::Write;
 use wire::Nanos;
 
@@ -40,7 +39,7 @@ pub struct WalletArgs {
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(0..=100))]
     between: u32,
     /// Connections to each cluster, each with one batch at a time.
-    #[arg(long, default_value_t = 3)]
+    #[arg(long, default_value_t = 8)]
     connections: usize,
 }
 
@@ -78,6 +77,8 @@ fn send_bulks(
     let clusters = wallets.addresses.len();
     let mut connection = HttpConnection::open(wallets.addresses[cluster], Some(&token_of(1)))?;
     let (mut random, mut body, mut sent) = (SmallRng::seed_from_u64(client as u64), String::new(), 0);
+    let names: Vec<_> = (0..args.accounts * clusters).map(account_name).collect();
+    let prefix = format!("{client}-");
     while wallets.clock.now() < end {
         body.clear();
         for id in sent..sent + BULK_LEN {
@@ -86,19 +87,26 @@ fn send_bulks(
                 if leaves { (cluster + random.random_range(1..clusters)) % clusters } else { cluster };
             let from = random.random_range(0..args.accounts);
             let to = (from + random.random_range(1..args.accounts)) % args.accounts;
-            let (from, to) = (account_name(from * clusters + cluster), account_name(to * clusters + other));
             body += if body.is_empty() { r#"{"requests":["# } else { "," };
-            write!(body, r#"{{"transfer":{{"from_account":"{from}","to_account":"{to}","amount":"0.01","#)?;
+            let (from, to) = (&names[from * clusters + cluster], &names[to * clusters + other]);
+            body.extend([
+                r#"{"transfer":{"from_account":""#,
+                from,
+                r#"","to_account":""#,
+                to,
+                r#"","amount":"0.01","#,
+            ]);
             if leaves {
-                write!(body, r#""to_cluster":"{}","#, wallets.names[other])?;
+                body.extend([r#""to_cluster":""#, &wallets.names[other], r#"","#]);
             }
-            write!(body, r#""currency":"USD","transaction_id":"{client}-{id}"}}}}"#)?;
+            let mut digits = itoa::Buffer::new();
+            body.extend([r#""currency":"USD","transaction_id":""#, &prefix, digits.format(id), r#""}}"#]);
         }
         body += "]}";
         let answer = connection.request("POST", "/v1/wallet/bulk", &body)?;
-        let executed = answer.body.matches("\"executed\"").count();
-        let refusal = answer.body.find("\"error\"").map_or(&answer.body[..], |at| &answer.body[at..]);
-        ensure!(executed == BULK_LEN, "a transfer is rejected: {refusal:.300}");
+        let executed = memchr::memmem::find_iter(answer.body.as_bytes(), "\"executed\"").count();
+        let refusal = || answer.body.find("\"error\"").map_or(&answer.body[..], |at| &answer.body[at..]);
+        ensure!(executed == BULK_LEN, "a transfer is rejected: {:.300}", refusal());
         sent += BULK_LEN;
     }
     Ok(sent)

@@ -343,6 +343,7 @@ impl ChaosArgs {
             sessions: self.sessions,
             key,
             transport: self.transport,
+            compact_events: self.other_binaries.is_none(),
             ..shaped_plan(shape, &self.failover)
         };
         if self.disk.is_some() {

@@ -83,7 +83,8 @@ impl HttpConnection {
         self.stream.read_exact(&mut body)?;
         Ok(HttpResponse {
             status: status.context("no status")?,
-            body: String::from_utf8_lossy(&body).into_owned(),
+            body: String::from_utf8(body)
+                .unwrap_or_else(|text| String::from_utf8_lossy(text.as_bytes()).into()),
         })
     }
 }

@@ -19,7 +19,7 @@ use wire::{
 };
 
 /// A web node. It has no participant.
-const WEB: SessionId = SessionId(4);
+pub(super) const WEB: SessionId = SessionId(4);
 
 fn token(text: &str) -> TokenHash {
     TokenHash::of_token(text.as_bytes())
@@ -29,13 +29,13 @@ fn bid(owner: SessionId, id: &str) -> NewOrder {
     for_account(SAVINGS, order(owner, id, Side::Buy, 10, 100))
 }
 
-fn for_key(key: SessionId, operation: Op) -> Op {
+pub(super) fn for_key(key: SessionId, operation: Op) -> Op {
     operation.with(&ActsFor { key, is_over_quota: 0 })
 }
 
 impl Books {
     /// [`WEB`] is trusted and logged on, and [`HOUSE`] has money to trade.
-    fn with_web_node() -> Self {
+    pub(super) fn with_web_node() -> Self {
         let mut books = Self::new();
         books.0.money(SAVINGS, Transfer::Deposit, 1_000_000_000);
         books.trust(WEB, token("web"));
@@ -72,7 +72,7 @@ impl Books {
         }
     }
 
-    fn create(&mut self, text: &str, scopes: Scopes) -> SessionId {
+    pub(super) fn create(&mut self, text: &str, scopes: Scopes) -> SessionId {
         self.try_create(HOUSE, text, (scopes, Nanos(0))).unwrap()
     }
 

@@ -387,7 +387,11 @@ impl Market {
             }
             _ => vec![Op::new(&body), pay(&self.next_id(), debit, credit, 1)],
         };
-        let events = self.books.send(session, &operations);
+        let events = if self.random.random() {
+            self.books.send(session, &operations)
+        } else {
+            self.books.send_for_compact_events(session, &operations)
+        };
         self.note(&events);
     }
 }

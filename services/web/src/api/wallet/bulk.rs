@@ -15,8 +15,9 @@ use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
+use hashbrown::HashSet;
+use rustc_hash::FxSeededState;
 use serde::Serialize;
-use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use utoipa::ToSchema;
@@ -90,7 +91,9 @@ pub(in crate::api) async fn bulk(
     let mut fields = Fields::of_body(&body)?;
     let requests = fields.objects("requests", &REQUESTS)?;
     fields.finish()?;
-    let mut ids = BTreeSet::new();
+    // Clients choose the ids, so the hash has a seed that they do not know.
+    let seed = FxSeededState::with_seed(app.state().wallet.transfers.seed() as usize);
+    let mut ids = HashSet::with_capacity_and_hasher(requests.len(), seed);
     let read = |request| {
         let write = read(&app, trader, request)?;
         match &write {
@@ -112,5 +115,7 @@ fn read(app: &App, trader: Trader, mut request: Fields) -> Result<Write, Problem
         request.finish()?;
         return groups::read(app, trader, group);
     }
-    Unread::of_item("requests", &KINDS, request)?.read(app, trader, app.cl_ord_ids.next()).map(Write::Single)
+    let unread = Unread::of_item("requests", &KINDS, request)?;
+    let spare = unread.id.unwrap_or_else(|| app.cl_ord_ids.next());
+    unread.read(app, trader, spare).map(Write::Single)
 }

@@ -194,7 +194,7 @@ async fn resolve(
 ) -> Result<Response, Problem> {
     let operation = resolution(app, trader, id, action, reason)?;
     let report = resolved(execute(app, trader, &operation).await)?;
-    Ok(json(&Executed::of(&app.state(), operation.id().to_string(), &report)))
+    Ok(json(&Executed::of(&app.state(), operation.id().text().as_str().into(), &report)))
 }
 
 /// The request that ends the money with this `credit_id`.

@@ -1,10 +1,11 @@
 //! The answers to requests that change the ledger.
 
 use super::answers::{TransferStatus, TransferView, WalletAccount};
-use crate::json::amount;
+use crate::json::short_amount;
 use crate::router::{LedgerReport, LedgerResult, ReportedBalance};
 use crate::state::ExchangeState;
 use serde::Serialize;
+use smol_str::SmolStr;
 use utoipa::openapi::{ObjectBuilder, RefOr, Schema, Type};
 use utoipa::{PartialSchema, ToSchema};
 use wire::Money;
@@ -18,7 +19,8 @@ pub(crate) struct Executed {
     pub(crate) status: &'static str,
     /// The id of the request. For a post or void without a `transaction_id` of its own: that of the hold.
     #[serde(rename = "Transaction_id")]
-    pub(crate) transaction_id: String,
+    #[schema(value_type = String)]
+    pub(crate) transaction_id: SmolStr,
     /// Why it has failed.
     #[serde(rename = "Detail", skip_serializing_if = "Option::is_none")]
     pub(crate) detail: Option<String>,
@@ -28,10 +30,12 @@ pub(crate) struct Executed {
     pub(crate) repeated: bool,
     /// What was moved or reserved. Of legs: the sum that was received.
     #[serde(skip_serializing_if = "Option::is_none")]
-    amount: Option<String>,
+    #[schema(value_type = Option<String>)]
+    amount: Option<SmolStr>,
     /// The currency of `amount` and `balances`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    currency: Option<String>,
+    #[schema(value_type = Option<String>)]
+    currency: Option<SmolStr>,
     /// The balances right after it, of the accounts of the key's owner that it has changed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     balances: Vec<ResultingBalance>,
@@ -41,24 +45,27 @@ pub(crate) struct Executed {
 #[derive(Serialize, ToSchema)]
 pub(crate) struct ResultingBalance {
     /// The account.
-    account: String,
+    #[schema(value_type = String)]
+    account: SmolStr,
     /// What can be spent.
-    available: String,
+    #[schema(value_type = String)]
+    available: SmolStr,
     /// What is reserved. Absent for the `to_account` of a transfer or post, where it does not change.
     #[serde(skip_serializing_if = "Option::is_none")]
-    withheld: Option<String>,
+    #[schema(value_type = Option<String>)]
+    withheld: Option<SmolStr>,
 }
 
 impl Executed {
     /// The answer with this report.
-    pub(super) fn of(state: &ExchangeState, transaction_id: String, report: &LedgerReport) -> Self {
-        let currency = report.currency.and_then(|code| state.ledger.find_currency(&code.to_string()));
-        let text = |value: Money| currency.map(|(_, currency)| amount(value.0, currency.decimals));
+    pub(super) fn of(state: &ExchangeState, transaction_id: SmolStr, report: &LedgerReport) -> Self {
+        let currency = report.currency.and_then(|code| state.ledger.find_currency(code.as_bytes()));
+        let text = |value: Money| currency.map(|(_, currency)| short_amount(value, currency.decimals));
         let balance = |balance: &ReportedBalance| {
             // An account whose opening has not arrived here has no name yet.
             state.wallet.owner_of(&state.ledger, balance.account)?;
             Some(ResultingBalance {
-                account: state.wallet.name(balance.account),
+                account: state.wallet.short_name(balance.account),
                 available: text(balance.available)?,
                 withheld: balance.withheld.and_then(text),
             })
@@ -70,7 +77,7 @@ impl Executed {
             seq: report.position.0,
             repeated: report.result != LedgerResult::Done,
             amount: report.amount.and_then(text),
-            currency: currency.map(|(_, currency)| currency.code.to_string()),
+            currency: currency.map(|(_, currency)| String::from_utf8_lossy(currency.code.as_bytes()).into()),
             balances: report.balances.iter().filter_map(balance).collect(),
         }
     }

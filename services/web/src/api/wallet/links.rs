@@ -58,7 +58,7 @@ impl Ledger for Owned<'_> {
     }
 
     fn currency(&self, code: CurrencyCode) -> Option<(CurrencyId, u8)> {
-        self.0.ledger.find_currency(&code.to_string()).map(|(id, currency)| (id, currency.decimals))
+        self.0.ledger.find_currency(code.as_bytes()).map(|(id, currency)| (id, currency.decimals))
     }
 
     fn open_transfer(&self, via: AccountName, credit_id: ClOrdId) -> Option<(ParticipantId, ClOrdId, u64)> {

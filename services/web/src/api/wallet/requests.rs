@@ -10,6 +10,8 @@ use crate::router::{Currency, OwnedOperation};
 use crate::state::ExchangeState;
 use axum::http::HeaderMap;
 use fix::decimal::DecimalError;
+use smallvec::SmallVec;
+use smol_str::SmolStr;
 use wire::batch::{self, Leg, MAX_BATCH_LEGS, MAX_METADATA_LEN, NO_HIGHEST, NO_LOWEST, ValueDate};
 use wire::terms::{AccountStatus, AmountRule, HoldAction, TransferMode};
 use wire::{AccountName, AttachmentBuffer, AttachmentKind, ClOrdId, Money, Nanos};
@@ -57,12 +59,12 @@ pub(super) enum Request {
 
 impl Request {
     /// The string of [`Self::shown_id`].
-    pub(super) fn shown_string(&self) -> String {
+    pub(super) fn shown_string(&self) -> SmolStr {
         let attached = match self {
             Self::Ready(operation) => operation.get().attachments,
             Self::EndHold(HoldEnd { strings, .. }) | Self::Reverse(Reversal { strings, .. }) => strings.get(),
         };
-        attached.string_of(self.shown_id()).to_string()
+        SmolStr::new(&*attached.string_of(self.shown_id()))
     }
 
     /// The id in its answer.
@@ -140,7 +142,10 @@ impl Unread {
             Kind::Post | Kind::Void if !fields.has(TRANSACTION_ID) => (None, None),
             _ => {
                 let header = header_id(headers)?;
-                (fields.text(TRANSACTION_ID)?.map(|text| id(TRANSACTION_ID, &text)).transpose()?, header)
+                (
+                    fields.short_text(TRANSACTION_ID)?.map(|text| id(TRANSACTION_ID, &text)).transpose()?,
+                    header,
+                )
             }
         };
         if own.zip(header).is_some_and(|(own, header)| own != header) {
@@ -156,7 +161,7 @@ impl Unread {
         kinds: &[(&'static str, Kind)],
         mut item: Fields,
     ) -> Result<Self, Problem> {
-        let mut found = Vec::with_capacity(1);
+        let mut found = SmallVec::<[_; 1]>::new();
         for (name, kind) in kinds {
             found.extend(item.object(name)?.map(|fields| (*kind, fields)));
         }
@@ -248,7 +253,7 @@ pub(super) fn header_id(headers: &HeaderMap) -> Result<Option<ClOrdId>, Problem>
 }
 
 fn required_account(fields: &mut Fields, name: &'static str) -> Result<AccountName, Problem> {
-    account(name, &Fields::required(name, fields.text(name)?)?)
+    account(name, &Fields::required(name, fields.short_text(name)?)?)
 }
 
 /// The id of the earlier request that this field names.
@@ -257,8 +262,8 @@ fn earlier_id(fields: &mut Fields, name: &'static str) -> Result<ClOrdId, Proble
 }
 
 fn currency(state: &ExchangeState, fields: &mut Fields) -> Result<Currency, Problem> {
-    let code = Fields::required("currency", fields.text("currency")?)?;
-    let (id, known) = state.ledger.find_currency(&code).ok_or_else(|| {
+    let code = Fields::required("currency", fields.short_text("currency")?)?;
+    let (id, known) = state.ledger.find_currency(code.as_str()).ok_or_else(|| {
         Problem::rule("currency", Code::UnknownCurrency, format!("{code:?} is no currency here"))
     })?;
     Ok(Currency { id, code: known.code, decimals: known.decimals })
@@ -353,7 +358,7 @@ fn transfer(
 ) -> Result<(batch::Transfer, Details), Problem> {
     let debit = required_account(&mut fields, "from_account")?;
     let credit = required_account(&mut fields, "to_account")?;
-    let text = Fields::required("amount", fields.text("amount")?)?;
+    let text = Fields::required("amount", fields.short_text("amount")?)?;
     let currency = currency(state, &mut fields)?;
     let rule = if fields.flag("up_to_available")? { AmountRule::UpToAvailable } else { AmountRule::Exact };
     let (code, reference) = (code(&mut fields)?.unwrap_or(0), reference(&mut fields)?.unwrap_or_default());

@@ -147,12 +147,11 @@ pub(in crate::api) async fn check(
     app: &App,
     trader: Trader,
     operation: &OwnedOperation,
-    report: LedgerReport,
+    mut report: LedgerReport,
 ) -> Result<LedgerReport, Problem> {
     let checker = Checker::after(app, trader, [(operation, &report)]).await;
-    let mut reports =
-        checker.check(slice::from_ref(operation), vec![report]).map_err(|fault| fault.problem)?;
-    Ok(reports.pop().expect("one report for each operation"))
+    checker.check(slice::from_ref(operation), slice::from_mut(&mut report)).map_err(|fault| fault.problem)?;
+    Ok(report)
 }
 
 /// Why a chain was not executed.
@@ -200,13 +199,9 @@ impl<'a> Checker<'a> {
         Err(Problem::not_current(&self.app.progress, self.app.clock.now(), then))
     }
 
-    /// Passes on the reports of a chain if it was executed, now or before.
-    pub(super) fn check(
-        self,
-        chain: &[OwnedOperation],
-        mut reports: Vec<LedgerReport>,
-    ) -> Result<Vec<LedgerReport>, Fault> {
-        for (operation, report) in chain.iter().zip(&mut reports) {
+    /// Completes the reports of a chain. Fails unless it was executed, now or before.
+    pub(super) fn check(self, chain: &[OwnedOperation], reports: &mut [LedgerReport]) -> Result<(), Fault> {
+        for (operation, report) in chain.iter().zip(&mut *reports) {
             self.recall(operation, report)?;
         }
         let refusals = reports.iter().enumerate().filter_map(|(place, report)| match report.result {
@@ -214,7 +209,7 @@ impl<'a> Checker<'a> {
             _ => None,
         });
         let at_fault = refusals.min_by_key(|(.., detail)| *detail == Some(RefusalDetail::LinkedFailed));
-        let Some((place, reason, leg, detail)) = at_fault else { return Ok(reports) };
+        let Some((place, reason, leg, detail)) = at_fault else { return Ok(()) };
         let problem = problems::refused(&self.app.state(), &chain[place].get(), reason, leg, detail);
         Err(Fault { place: (detail != Some(RefusalDetail::LinkedFailed)).then_some(place), problem })
     }

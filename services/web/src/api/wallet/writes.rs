@@ -15,6 +15,7 @@ use crate::app::App;
 use crate::router::{LedgerReport, LedgerResult, OwnedOperation, fits_batch};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use smallvec::SmallVec;
 use std::slice;
 use wire::batch::{Action, MAX_OPERATIONS_LEN};
 use wire::event::RejectReason;
@@ -85,9 +86,9 @@ pub(super) async fn execute_in_order(
     trader: Trader,
     writes: &[Result<Write, Problem>],
 ) -> Vec<Result<Answer, Problem>> {
-    let unanswered = |write: &Result<_, Problem>| Err(write.as_ref().err().cloned().unwrap_or_else(not_sent));
-    let answers = writes.iter().map(unanswered).collect();
-    let mut run = Run { app, trader, answers, queued: Vec::new(), has_caught_up: false };
+    let answers = writes.iter().map(|write| write.as_ref().err().cloned().map(Err)).collect();
+    let (queued, operations) = (Vec::with_capacity(writes.len()), Vec::with_capacity(writes.len()));
+    let mut run = Run { app, trader, answers, queued, operations, has_caught_up: false };
     let until = app.clock.now().saturating_add(SEND_WITHIN);
     for (place, write) in writes.iter().enumerate().take_while(|_| app.clock.now() < until) {
         if let Ok(write) = write {
@@ -95,7 +96,7 @@ pub(super) async fn execute_in_order(
         }
     }
     run.flush().await;
-    run.answers
+    run.answers.into_iter().map(|answer| answer.unwrap_or_else(|| Err(not_sent()))).collect()
 }
 
 fn not_sent() -> Problem {
@@ -107,9 +108,10 @@ fn not_sent() -> Problem {
 struct Run<'a> {
     app: &'a App,
     trader: Trader,
-    answers: Vec<Result<Answer, Problem>>,
-    /// Those that are sent together, with their places and operations.
-    queued: Vec<(usize, &'a Write, Vec<OwnedOperation>)>,
+    answers: Vec<Option<Result<Answer, Problem>>>,
+    /// Those that are sent together, with their places, and the operations of their requests.
+    queued: Vec<(usize, &'a Write)>,
+    operations: Vec<OwnedOperation>,
     /// The state has what other web nodes had acknowledged when the run began.
     has_caught_up: bool,
 }
@@ -127,10 +129,13 @@ impl<'a> Run<'a> {
         }
         match chain {
             Ok(chain) => match self.ended_before(write, &chain) {
-                Some(answer) => self.answers[place] = answer,
-                None => self.queued.push((place, write, chain)),
+                Some(answer) => self.answers[place] = Some(answer),
+                None => {
+                    self.queued.push((place, write));
+                    self.operations.extend(chain);
+                }
             },
-            Err(fault) => self.answers[place] = Err(write.problem(fault)),
+            Err(fault) => self.answers[place] = Some(Err(write.problem(fault))),
         }
     }
 
@@ -143,9 +148,9 @@ impl<'a> Run<'a> {
     }
 
     /// The operations of a write, linked.
-    fn chain(&self, write: &Write) -> Result<Vec<OwnedOperation>, Fault> {
+    fn chain(&self, write: &Write) -> Result<SmallVec<[OwnedOperation; 1]>, Fault> {
         let requests = write.requests();
-        let mut chain = Vec::with_capacity(requests.len());
+        let mut chain = SmallVec::with_capacity(requests.len());
         for (place, request) in requests.iter().enumerate() {
             let operation = prepare::operation(self.app, self.trader, request, &chain)
                 .map_err(|problem| Fault { place: Some(place), problem })?;
@@ -182,18 +187,25 @@ impl<'a> Run<'a> {
 
     /// Sends the queued writes, and answers them.
     async fn flush(&mut self) {
-        let queued = std::mem::take(&mut self.queued);
-        let operations: Vec<_> = queued.iter().flat_map(|(.., chain)| chain).cloned().collect();
+        let (queued, operations) = (std::mem::take(&mut self.queued), std::mem::take(&mut self.operations));
         let results = submit(self.app, self.trader, &operations).await;
         let reported = operations.iter().zip(&results);
         let reported: Vec<_> =
             reported.filter_map(|(sent, result)| Some((sent, result.as_ref().ok()?))).collect();
         let checker = Checker::after(self.app, self.trader, reported).await;
-        let mut results = results.into_iter();
-        for (place, write, chain) in queued {
-            let results: Vec<_> = results.by_ref().take(chain.len()).collect();
-            let reports = results.into_iter().collect::<Result<_, _>>();
-            self.answers[place] = reports.and_then(|reports| self.answer(checker, write, &chain, reports));
+        let (mut results, mut operations, mut reports) = (results.into_iter(), &operations[..], Vec::new());
+        for (place, write) in queued {
+            let chain = operations.split_off(..write.requests().len()).expect("one for each request");
+            let mut failure = None;
+            reports.clear();
+            for result in results.by_ref().take(chain.len()) {
+                match result {
+                    Ok(report) => reports.push(report),
+                    Err(problem) => _ = failure.get_or_insert(problem),
+                }
+            }
+            self.answers[place] =
+                Some(failure.map_or_else(|| self.answer(checker, write, chain, &mut reports), Err));
         }
     }
 
@@ -202,23 +214,24 @@ impl<'a> Run<'a> {
         checker: Checker<'_>,
         write: &Write,
         chain: &[OwnedOperation],
-        reports: Vec<LedgerReport>,
+        reports: &mut [LedgerReport],
     ) -> Result<Answer, Problem> {
         let (position, result) = (reports[0].position, reports[0].result);
         let checked = checker.check(chain, reports).map_err(|fault| write.problem(fault));
         let request = match write {
             Write::Single(request) => request,
             Write::Group(requests) => {
-                let (reports, state) = (checked?, self.app.state());
+                checked?;
+                let state = self.app.state();
                 let executed =
                     |(request, report): (&Request, _)| Executed::of(&state, request.shown_string(), report);
                 return Ok(Answer::Group(ExecutedGroup::of(
-                    requests.iter().zip(&reports).map(executed).collect(),
+                    requests.iter().zip(&*reports).map(executed).collect(),
                 )));
             }
         };
-        let (id, checked) = (request.shown_id(), checked.map(|mut reports| reports.swap_remove(0)));
-        let executed = |report| Executed::of(&self.app.state(), request.shown_string(), &report);
+        let (id, checked) = (request.shown_id(), checked.map(|()| &reports[0]));
+        let executed = |report: &_| Executed::of(&self.app.state(), request.shown_string(), report);
         let executed = match (chain[0].get().action, checked) {
             (Action::Open(open), checked) => {
                 let seq = checked.as_ref().map_or(position, |report| report.position).0;
@@ -240,7 +253,7 @@ impl<'a> Run<'a> {
                 let transfer = if executed.repeated { self.sent_before(id)? } else { None };
                 executed.sent(transfer)
             }
-            (Action::ResolveSent(_), checked) => executed(clusters::resolved(checked)?),
+            (Action::ResolveSent(_), checked) => executed(&clusters::resolved(checked.cloned())?),
             (_, checked) => executed(checked?),
         };
         Ok(Answer::Executed(executed))

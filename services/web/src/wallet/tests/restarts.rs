@@ -6,7 +6,8 @@ use crate::history::{MissingHistory, RecordLog};
 use crate::state::ExchangeState;
 use std::path::Path;
 use tempfile::{TempDir, tempdir};
-use wire::event::{LegPosted, SessionAssigned};
+use wire::batch::Step;
+use wire::event::{LegPosted, SessionAssigned, compact};
 use zerocopy::IntoBytes;
 
 const OWNERS: [ParticipantId; 2] = [ParticipantId(1), ParticipantId(2)];
@@ -210,4 +211,37 @@ fn readers_never_see_a_part_of_a_command() {
     let commands = events.chunk_by(|one, next| one.cause() == next.cause());
     assert_eq!(steps, commands.map(<[_]>::len).collect::<Vec<_>>());
     assert_eq!(steps.last(), Some(&2));
+}
+
+#[test]
+fn a_compact_event_has_the_postings_of_its_parts() {
+    let before = events();
+    let number = before.len() as u64 + 1;
+    let metadata = EventMetadata {
+        outbound: Outbound(number),
+        cause: Position { epoch: Epoch(1), seq: Seq(number), chain: Chain(0) },
+        timestamp: Nanos(10 * number),
+        session: SessionId(1),
+        report: ReportSeq(number.try_into().unwrap()),
+    };
+    let (mut bytes, mut length) = (vec![0; wire::MAX_MESSAGE_LEN], 0);
+    compact::begin(bytes.first_chunk_mut().unwrap(), metadata, 1);
+    let moved = before.iter().filter_map(|bytes| Event::read(bytes).unwrap().body::<MoneyTransferred>());
+    for (at, body) in (1..=60).zip(moved.filter(|body| body.mode == TransferMode::Immediate)) {
+        let step = Step { fingerprint: at.into(), token: 1, number: at, flags: Step::USES_ID, back: 0 };
+        length =
+            compact::append(&mut bytes, &MoneyTransferred { id: id(number + u64::from(at)), ..*body }, step);
+    }
+    set_publisher(&mut bytes[..length], PublishingEngine::default());
+    let event = Event::read(&bytes[..length]).unwrap();
+
+    let [(mut whole, _files), (mut by_parts, _other_files)] = [(); 2].map(|()| replayed(&before));
+    whole.apply(&event).unwrap();
+    event.try_for_each_part(|part| by_parts.apply(part).map(|_| ())).unwrap();
+    assert_eq!(contents(&whole), contents(&by_parts));
+    assert_eq!((whole.place, whole.orders.last()), (by_parts.place, by_parts.orders.last()));
+    assert!(OWNERS.iter().all(|owner| whole.wallet.changed().contains(owner)));
+    let log = whole.history.log(LogKey::Postings(OWNERS[0]));
+    let search = whole.wallet.transfers.search(OWNERS[0], IdKind::Request, id(number + 30));
+    assert_eq!(search.find(&log).unwrap().map(|(_, posting)| posting.fingerprint), Some(30));
 }

@@ -1,0 +1,222 @@
+//! Compact events: consecutive transfers of a batch under one header, number and checksum. Rules 6.
+//!
+//! A batch asks for them with [`CompactEvents`](crate::batch::CompactEvents). [`Event::data`] does not know their kind, so a reader that
+//! does not expect one fails instead of missing money. [`Event::try_for_each_part`] gives the transfers as events of the released kind.
+
+use super::{CONTINUED, EVENT_HEADER_LEN, Event, EventHeader, EventMetadata, LAST_REPORT, MoneyTransferred};
+use crate::attachment::{HEAD_LEN, TRAILER_LEN};
+use crate::batch::{self, MAX_OPERATIONS, MAX_OPERATIONS_LEN, Step};
+use crate::prelude::{self, ATTACHED_VERSION};
+use crate::terms::TransferMode;
+use crate::{
+    AccountId, AttachmentKind, Attachments, ClOrdId, CurrencyId, EventKind, MAX_FRAME_LEN, MAX_MESSAGE_LEN,
+    Money, Nanos,
+};
+use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
+
+/// The kind of a compact event.
+pub const KIND: u8 = 0xE0;
+/// The most bytes that a transfer adds to one.
+pub const MAX_TRANSFER_LEN: usize = size_of::<Head>() + size_of::<[i128; 4]>() + REFERENCE_LEN;
+
+const REFERENCE_LEN: usize = 16;
+/// The transfers follow the header, the token and the head of their attachment.
+const TRANSFERS_AT: usize = EVENT_HEADER_LEN + size_of::<u64>() + HEAD_LEN;
+const _: () = {
+    let transfers = MAX_OPERATIONS_LEN / (batch::OPERATION_HEAD_LEN + size_of::<batch::Transfer>());
+    assert!(TRANSFERS_AT + transfers * MAX_TRANSFER_LEN + TRAILER_LEN <= MAX_MESSAGE_LEN);
+};
+
+/// Flags beside [`Step::OWN_CREDIT`]: the amounts have 128 bits instead of 64, and a reference follows them.
+const WIDE: u8 = 0x40;
+const HAS_REFERENCE: u8 = 0x80;
+
+/// How each transfer begins.
+#[derive(Clone, Copy, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
+#[repr(C, packed)]
+struct Head {
+    flags: u8,
+    number: u8,
+    currency: CurrencyId,
+    code: u16,
+    debit: AccountId,
+    credit: AccountId,
+    fingerprint: u64,
+    id: ClOrdId,
+}
+
+#[inline]
+fn transfer_len(flags: u8) -> usize {
+    let amounts = if flags & WIDE == 0 { size_of::<[i64; 4]>() } else { size_of::<[i128; 4]>() };
+    size_of::<Head>() + amounts + if flags & HAS_REFERENCE == 0 { 0 } else { REFERENCE_LEN }
+}
+
+/// The transfers of a compact event, checked and read in place.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CompactTransfers<'a> {
+    token: u64,
+    count: u8,
+    bytes: &'a [u8],
+}
+
+impl<'a> CompactTransfers<'a> {
+    fn read(body: &[u8], attachments: Attachments<'a>) -> Option<Self> {
+        let (token, bytes) = (u64::read_from_bytes(body).ok()?, attachments.get(AttachmentKind::Transfers)?);
+        let (mut rest, mut count) = (bytes, 0);
+        while let Some(&flags) = rest.first() {
+            if flags & !(Step::OWN_CREDIT | WIDE | HAS_REFERENCE) != 0 {
+                return None;
+            }
+            (rest, count) = (rest.get(transfer_len(flags)..)?, count + 1);
+        }
+        (1..=MAX_OPERATIONS).contains(&count).then_some(Self { token, count: count as u8, bytes })
+    }
+
+    /// How many there are: at least one.
+    #[must_use]
+    pub const fn count(self) -> u8 {
+        self.count
+    }
+
+    #[inline]
+    fn records(self) -> impl Iterator<Item = (&'a Head, &'a [u8])> {
+        let mut rest = self.bytes;
+        std::iter::from_fn(move || {
+            let (record, after) = rest.split_at_checked(transfer_len(*rest.first()?))?;
+            rest = after;
+            Head::ref_from_prefix(record).ok()
+        })
+    }
+
+    /// The id of each.
+    #[inline]
+    pub fn ids(self) -> impl Iterator<Item = ClOrdId> {
+        self.records().map(|(head, _)| head.id)
+    }
+
+    /// Each as the body and the attachment that an event of its own would have.
+    #[inline]
+    pub fn iter(self) -> impl Iterator<Item = (MoneyTransferred, Step)> {
+        self.records().map(move |(head, rest)| {
+            const CHECKED: &str = "the flags give the length of the record";
+            let Head { flags, number, currency, code, debit, credit, fingerprint, id } = *head;
+            let (amounts, reference) = if flags & WIDE == 0 {
+                let (amounts, rest) = <[i64; 4]>::read_from_prefix(rest).expect(CHECKED);
+                (amounts.map(i128::from), rest)
+            } else {
+                <[i128; 4]>::read_from_prefix(rest).expect(CHECKED)
+            };
+            let [amount, debit_available, debit_withheld, credit_available] = amounts.map(Money);
+            let body = MoneyTransferred {
+                id,
+                debit,
+                credit,
+                currency,
+                code,
+                mode: TransferMode::Immediate,
+                reserved: [0; 3],
+                amount,
+                debit_available,
+                debit_withheld,
+                credit_available,
+                expires: Nanos(0),
+                reference: reference.try_into().unwrap_or_default(),
+            };
+            let flags = Step::USES_ID | flags & Step::OWN_CREDIT;
+            (body, Step { fingerprint, token: self.token, number, flags, back: 0 })
+        })
+    }
+}
+
+impl<'a> Event<'a> {
+    /// Its transfers, if it is a valid compact event.
+    #[inline]
+    #[must_use]
+    pub fn compact_transfers(&self) -> Option<CompactTransfers<'a>> {
+        let (body, attachments) = (self.header.kind == KIND).then(|| self.parts())?;
+        CompactTransfers::read(body, attachments)
+    }
+
+    /// Passes on this event or, if it is compact, a `MoneyTransferred` for each of its transfers. These parts share its number and its
+    /// report number, and [`EventHeader::remaining_parts`] tells them apart.
+    ///
+    /// # Errors
+    /// The first one of `handle`.
+    #[inline]
+    pub fn try_for_each_part<E>(&self, mut handle: impl FnMut(&Event<'_>) -> Result<(), E>) -> Result<(), E> {
+        let Some(transfers) = self.compact_transfers() else { return handle(self) };
+        let mut buffer = [0; MAX_FRAME_LEN];
+        transfers.iter().zip((0..transfers.count).rev()).try_for_each(|((body, step), remaining)| {
+            handle(&write_part(&mut buffer, *self.header, (&body, step), remaining))
+        })
+    }
+}
+
+fn write_part<'b>(
+    to: &'b mut [u8; MAX_FRAME_LEN],
+    mut header: EventHeader,
+    (body, step): (&MoneyTransferred, Step),
+    remaining: u8,
+) -> Event<'b> {
+    const BODY_END: usize = EVENT_HEADER_LEN + size_of::<MoneyTransferred>();
+    header.kind = EventKind::MoneyTransferred as u8;
+    if remaining > 0 {
+        header.reserved[0] = header.reserved[0] & !LAST_REPORT | CONTINUED;
+    }
+    header.reserved[1] = remaining;
+    to[..EVENT_HEADER_LEN].copy_from_slice(header.as_bytes());
+    to[EVENT_HEADER_LEN..BODY_END].copy_from_slice(body.as_bytes());
+    let length = step.encoded().attachments().append_to(to, BODY_END);
+    prelude::seal(&mut to[..length]);
+    Event::read_verified(&to[..length]).expect("it was just written")
+}
+
+/// Writes a compact event for the batch with this token. It is valid after the first [`append`].
+#[inline]
+pub fn begin(to: &mut [u8; MAX_FRAME_LEN], metadata: EventMetadata, token: u64) {
+    super::write_header::<MoneyTransferred>(to, metadata);
+    let (header, rest) = EventHeader::mut_from_prefix(to).expect("a frame is longer than a header");
+    (header.kind, header.version) = (KIND, ATTACHED_VERSION);
+    header.length = (TRANSFERS_AT + TRAILER_LEN) as u16;
+    rest[..size_of::<u64>()].copy_from_slice(&token.to_le_bytes());
+    rest[size_of::<u64>()] = AttachmentKind::Transfers as u8;
+}
+
+/// Adds a transfer of the same batch to the compact event at the beginning of `event`, and returns its new length. The transfer has moved
+/// the money at once, and is not part of a chain.
+///
+/// # Panics
+/// If `event` has no room for [`MAX_TRANSFER_LEN`] more bytes.
+#[inline]
+pub fn append(event: &mut [u8], body: &MoneyTransferred, step: Step) -> usize {
+    debug_assert!(body.mode == TransferMode::Immediate && step.has(Step::USES_ID) && { step.back } == 0);
+    let MoneyTransferred { id, debit, credit, currency, code, reference, .. } = *body;
+    let amounts =
+        [body.amount, body.debit_available, body.debit_withheld, body.credit_available].map(|it| it.0);
+    let narrow = amounts.map(|amount| amount as i64);
+    let (is_wide, has_reference) = (narrow.map(i128::from) != amounts, reference != [0; REFERENCE_LEN]);
+    let flags = step.flags & Step::OWN_CREDIT
+        | if is_wide { WIDE } else { 0 }
+        | if has_reference { HAS_REFERENCE } else { 0 };
+    let head =
+        Head { flags, number: step.number, currency, code, debit, credit, fingerprint: step.fingerprint, id };
+
+    let (header, _) = EventHeader::mut_from_prefix(event).expect("it has begun");
+    let at = usize::from(header.length) - TRAILER_LEN;
+    let end = at + transfer_len(flags);
+    header.length = (end + TRAILER_LEN) as u16; // asserted above for a whole batch
+    let (head_bytes, rest) = event[at..end].split_at_mut(size_of::<Head>());
+    head_bytes.copy_from_slice(head.as_bytes());
+    if is_wide {
+        rest[..size_of_val(&amounts)].copy_from_slice(amounts.as_bytes());
+    } else {
+        rest[..size_of_val(&narrow)].copy_from_slice(narrow.as_bytes());
+    }
+    if has_reference {
+        event[end - REFERENCE_LEN..end].copy_from_slice(&reference);
+    }
+    let transfers_len = (end - TRANSFERS_AT) as u16;
+    event[TRANSFERS_AT - size_of::<u16>()..TRANSFERS_AT].copy_from_slice(&transfers_len.to_le_bytes());
+    event[end..end + TRAILER_LEN].copy_from_slice(&(transfers_len + HEAD_LEN as u16).to_le_bytes());
+    end + TRAILER_LEN
+}

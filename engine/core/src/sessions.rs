@@ -444,16 +444,16 @@ impl Sessions {
         self.copy_last(events, session);
     }
 
-    /// Reports a transfer in a compact event: in the last event, if that is one of this session.
+    /// Reports a transfer in a compact event: in the last event, if that is one of this session and the same request.
     #[inline]
     pub(crate) fn report_compactly(
         &mut self,
         events: &mut EventSink,
-        session: SessionId,
+        (session, begins_request): (SessionId, bool),
         body: &MoneyTransferred,
         step: Step,
     ) {
-        if !events.ends_with_compact(session) {
+        if begins_request || !events.ends_with_compact(session) {
             self.begin_compact_report(events, session, step.token);
         }
         events.add_transfer(body, step);

@@ -2,7 +2,7 @@
 //! requests wait too, so their order stays.
 
 use crate::exchange::used_ids::RequestIds;
-use crate::fix::requests::Request;
+use crate::fix::requests::{LedgerRequest, Request};
 use crate::session::requests::Resubmission;
 use crate::session::{ClientSessions, Out};
 use wire::Nanos;
@@ -12,6 +12,9 @@ const RETRY_INTERVAL: Nanos = Nanos::from_micros(100);
 
 /// After this time a request goes on unchecked: the disk may have failed.
 const HOLD_TIMEOUT: Nanos = Nanos::from_millis(50);
+/// The same for a ledger batch. An unchecked transfer is rejected, and a disk that takes many batches can be slow to read. Clients give
+/// up a gateway that is silent for a second.
+const BATCH_HOLD_TIMEOUT: Nanos = Nanos::from_millis(400);
 
 /// A client's request that waits.
 pub(crate) struct HeldRequest {
@@ -36,7 +39,9 @@ impl HeldSessions {
 impl ClientSessions {
     /// Keeps the session's present request, and reads no later one until it goes on.
     pub(super) fn hold(&mut self, now: Nanos, index: usize, request: Request) {
-        self.clients[index].held = Some(HeldRequest { request, until: now.saturating_add(HOLD_TIMEOUT) });
+        let is_batch = matches!(request, Request::Ledger(LedgerRequest::Batch(_)));
+        let until = now.saturating_add(if is_batch { BATCH_HOLD_TIMEOUT } else { HOLD_TIMEOUT });
+        self.clients[index].held = Some(HeldRequest { request, until });
         self.held.indexes.push(index);
         self.held.retry_at = now.saturating_add(RETRY_INTERVAL);
     }

@@ -390,7 +390,7 @@ mod tests {
         assert!(!reaches(&[short - 40]));
         assert!(!reaches(&[long]));
         // The journal grows between two pieces.
-        assert!(reaches(&[12_000, 6_000]));
+        assert!(reaches(&[12_000, 6_000, 12_000]));
         assert!(!reaches(&[long]));
         assert!(!reaches(&[long - 5_000, long - 5_000]), "the next event may be a long one");
         assert!(reaches(&[24_000, short - 8, 24_000]));

@@ -1,5 +1,6 @@
 //! A blocked Bloom filter: all bits of an id lie in one cache line.
 
+use crate::days::Age;
 use crate::hash::IdHash;
 use memory::ReservedVec;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
@@ -8,6 +9,8 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 const BITS_PER_ID: u64 = 12;
 /// An index has many small filters and asks them all, so theirs take one of some 2,000 for a used one.
 const BITS_PER_ID_OF_SMALL: u64 = 18;
+/// A batch waits for the disk if any of its ids is mistaken, so the ledger's filters take one of some 6,000.
+const BITS_PER_ID_OF_LEDGER: u64 = 24;
 /// The most ids of a small filter.
 const SMALL: u64 = 1 << 22;
 /// Bits that an id sets. Nine bits of its hash choose each, and seven times nine make one word.
@@ -28,8 +31,12 @@ const BLOCK_BITS: u64 = 8 * size_of::<FilterBlock>() as u64;
 /// Its memory is mapped by itself, so that the system gets it back: an allocator keeps the room between filters of many sizes.
 pub(crate) struct Filter(ReservedVec<FilterBlock>);
 
-fn blocks_for(ids: u64) -> u64 {
-    let bits = if ids <= SMALL { BITS_PER_ID_OF_SMALL } else { BITS_PER_ID };
+fn blocks_for(ids: u64, age: Age) -> u64 {
+    let bits = match (age, ids) {
+        (Age::Lasting, _) => BITS_PER_ID_OF_LEDGER,
+        (_, ..=SMALL) => BITS_PER_ID_OF_SMALL,
+        _ => BITS_PER_ID,
+    };
     (ids * bits).div_ceil(BLOCK_BITS).max(1)
 }
 
@@ -47,17 +54,17 @@ pub(crate) fn allowance(limit: usize, taken: usize) -> usize {
 
 impl Filter {
     /// An empty filter for this many ids, of at most `max_bytes`.
-    pub(crate) fn new(ids: u64, max_bytes: usize) -> Self {
+    pub(crate) fn new(ids: u64, age: Age, max_bytes: usize) -> Self {
         let most = (max_bytes / size_of::<FilterBlock>()).max(1) as u64;
-        let blocks = blocks_for(ids).min(most);
+        let blocks = blocks_for(ids, age).min(most);
         let blocks = if blocks < FOLD { blocks } else { blocks / FOLD * FOLD };
         Self::with_blocks(usize::try_from(blocks).expect("not above a usize"))
     }
 
     /// Frees memory if there are fewer ids than the filter was made for.
-    pub(crate) fn shrink_to(&mut self, ids: u64) {
+    pub(crate) fn shrink_to(&mut self, ids: u64, age: Age) {
         let blocks = self.0.len() as u64;
-        let fits = |parts: &u64| blocks.is_multiple_of(*parts) && blocks / parts >= blocks_for(ids);
+        let fits = |parts: &u64| blocks.is_multiple_of(*parts) && blocks / parts >= blocks_for(ids, age);
         let Some(parts) = (1..=FOLD.ilog2()).rev().map(|power| 1 << power).find(fits) else { return };
         // The blocks that become one are neighbours, as the high words of their ids are.
         let mut small = Self::with_blocks(self.0.len() / parts as usize);
@@ -145,9 +152,12 @@ mod tests {
 
     #[test]
     fn every_id_is_recognised_and_few_others() {
-        for (max_bytes, most) in [(usize::MAX, 30), (20_000, 1_500)] {
-            let mut filter = Filter::new(20_000, max_bytes);
-            assert!(filter.as_bytes().len() <= max_bytes.min(20_000 * 3));
+        let (orders, ledger) = (Age::Present, Age::Lasting);
+        for (age, max_bytes, most) in
+            [(orders, usize::MAX, 30), (ledger, usize::MAX, 8), (orders, 20_000, 1_500)]
+        {
+            let mut filter = Filter::new(20_000, age, max_bytes);
+            assert!(filter.as_bytes().len() <= max_bytes.min(20_000 * 3 + 64));
             hashes(0).for_each(|hash| filter.insert(hash));
             assert!(hashes(0).all(|hash| filter.may_contain(hash)));
             let mistaken = hashes(1_000_000).filter(|hash| filter.may_contain(*hash)).count();
@@ -157,9 +167,9 @@ mod tests {
 
     #[test]
     fn a_filter_of_fewer_ids_than_planned_shrinks_and_still_knows_them() {
-        let mut filter = Filter::new(10_000_000, usize::MAX);
+        let mut filter = Filter::new(10_000_000, Age::Present, usize::MAX);
         hashes(0).for_each(|hash| filter.insert(hash));
-        filter.shrink_to(20_000);
+        filter.shrink_to(20_000, Age::Present);
         assert!(filter.as_bytes().len() < 100_000, "{}", filter.as_bytes().len());
         assert!(hashes(0).all(|hash| filter.may_contain(hash)));
         let mistaken = hashes(1_000_000).filter(|hash| filter.may_contain(*hash)).count();

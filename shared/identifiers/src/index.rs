@@ -281,7 +281,7 @@ impl<S: IdStorage> IdIndex<S> {
         let same_kind = self.runs.iter().filter(|run| (run.age == Age::Lasting) == (age == Age::Lasting));
         let staying = same_kind.filter(|run| !merged.iter().any(|input| Arc::ptr_eq(input, &run.ids)));
         let taken = staying.map(|run| run.ids.filter_bytes()).sum();
-        Ok(RunWriter::new(number, file, ids, filter::allowance(self.limits.filter_bytes, taken)))
+        Ok(RunWriter::new(number, file, (ids, age), filter::allowance(self.limits.filter_bytes, taken)))
     }
 
     /// Removes files. One that stays is removed at the next start.

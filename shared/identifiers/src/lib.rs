@@ -35,7 +35,7 @@
 //! # Size
 //!
 //! An id takes 24.1 bytes on disk, and up to three times as much for the time of a merge. In memory it takes 1.5 bytes
-//! for the filter, 2.25 in files of up to 4 million ids ([`IndexLimits::filter_bytes`] bounds all filters of orders' ids,
+//! for the filter, 2.25 in files of up to 4 million ids and 3 for the ledger ([`IndexLimits::filter_bytes`] bounds all filters of orders' ids,
 //! and those of the ledger's; fewer bits let more look-ups read a block), and 0.05 for the places of the blocks. The
 //! recent ids take 13 MB, and each open order some 30 bytes.
 //!

@@ -8,6 +8,7 @@
 //!   end               56 bytes, see `End`
 //! ```
 
+use crate::days::Age;
 use crate::filter::Filter;
 use crate::hash::{IdHash, UsedId};
 use crate::storage::IdFile;
@@ -199,6 +200,7 @@ fn digest(places: &[u64], filter: &Filter) -> u64 {
 /// Writes a run.
 pub(crate) struct RunWriter<F> {
     number: u32,
+    age: Age,
     file: F,
     block: Box<Block>,
     /// Full blocks that are not written yet.
@@ -212,15 +214,16 @@ pub(crate) struct RunWriter<F> {
 
 impl<F: IdFile> RunWriter<F> {
     /// A run of at most this many ids, with a filter of at most this many bytes.
-    pub(crate) fn new(number: u32, file: F, ids: u64, filter_bytes: usize) -> Self {
+    pub(crate) fn new(number: u32, file: F, (ids, age): (u64, Age), filter_bytes: usize) -> Self {
         Self {
             number,
+            age,
             file,
             block: Box::new(Block::new_zeroed()),
             buffer: Vec::with_capacity(BLOCKS_PER_WRITE * BLOCK_LEN),
             unsynced: 0,
             places: ReservedVec::new(0, usize::try_from(ids).unwrap_or(usize::MAX) / IDS_PER_BLOCK + 1),
-            filter: Filter::new(ids, filter_bytes),
+            filter: Filter::new(ids, age, filter_bytes),
             ids: 0,
         }
     }
@@ -276,7 +279,7 @@ impl<F: IdFile> RunWriter<F> {
         if self.block.count > 0 {
             self.end_block()?;
         }
-        self.filter.shrink_to(self.ids);
+        self.filter.shrink_to(self.ids, self.age);
         let rest = std::mem::take(&mut self.buffer);
         self.write(&rest)?;
         let mut end = End {

@@ -44,6 +44,9 @@ pub struct SessionNames {
     pub tag: [u8; 3],
 }
 
+/// An engine keeps fewer events than `rings.events` if they are longer than this on average, as compact ones are.
+const MEAN_EVENT_BYTES: usize = 1 << 10;
+
 impl SessionNames {
     /// The session of a stream in an epoch. Epoch 0 is never granted, and stands for no session yet.
     ///
@@ -154,6 +157,12 @@ impl Configuration {
             options: self.socket_options(node),
             publisher: PublisherConfig {
                 ring,
+                // Commands must stay until they are committed. Events are also in the loggers' journals.
+                max_long_bytes: if stream == StreamKind::Events {
+                    ring * MEAN_EVENT_BYTES
+                } else {
+                    usize::MAX
+                },
                 max_datagram: self.network.max_datagram,
                 heartbeat_ns: self.timing.heartbeat.0,
                 ..PublisherConfig::new(self.session_names().of(stream, Epoch(0)))

@@ -45,6 +45,10 @@ fn read(bytes: &[u8]) {
             frame_writes_back(bytes, &frame, &OwnedCommand::from(command));
         }
     }
+    if let Some(event) = Event::read(bytes).ok().filter(|event| event.compact_transfers().is_some()) {
+        let read = event.try_for_each_part(|part| Event::read(part.bytes())?.data().map(|_| ()));
+        return read.expect("the parts of a compact event are valid events");
+    }
     if let Ok(event) = Event::read(bytes)
         && let Ok(data) = event.data()
     {

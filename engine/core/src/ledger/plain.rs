@@ -87,7 +87,12 @@ impl Exchange {
         let flags = Step::USES_ID | if payee.participant == participant { Step::OWN_CREDIT } else { 0 };
         let step = Step { fingerprint: fields, token: sender.token, number, flags, back: 0 };
         if sender.is_compact {
-            self.sessions.report_compactly(context.events, sender.session, &body(), step);
+            self.sessions.report_compactly(
+                context.events,
+                (sender.session, operation.begins_request),
+                &body(),
+                step,
+            );
         } else {
             context.events.emit_with(sender.session, self.sessions.next_report(sender.session), body);
             if self.rules.has_ledger_batches() {

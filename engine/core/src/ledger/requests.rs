@@ -104,7 +104,8 @@ impl Exchange {
         let sender = Sender { is_compact, ..sender };
         let refused = if is_quarantined { Some(RejectReason::Quarantined) } else { refused };
         // Each is read once: the checks of a chain go through it several times.
-        let operations: SmallVec<[Operation<'_>; MAX_OPERATIONS]> = operations.iter().collect();
+        let (encoded, mut operations) = (operations, SmallVec::<[Operation<'_>; MAX_OPERATIONS]>::new());
+        operations.extend(encoded.iter());
         let mut found = SmallVec::new();
         self.ledger.prefetch_batch(&self.accounts.opened, sender.participant, &operations, &mut found);
         let may_be_plain = refused.is_none() && self.may_transfer_plainly(sender, context);

@@ -153,7 +153,8 @@ impl Exchange {
             && request.operation.attachments.iter().all(|(kind, _)| kind == AttachmentKind::ActsFor as u8);
         if is_compact {
             let step = self.step_of(request, Answer::Executed, Some(credit));
-            self.sessions.report_compactly(context.events, request.sender.session, &body, step);
+            let of = (request.sender.session, request.operation.begins_request);
+            self.sessions.report_compactly(context.events, of, &body, step);
         } else {
             self.answer_request(context, (request, Answer::Executed), Some(credit), &body, |to| {
                 custodian.iter().for_each(|custodian| to.add(custodian));

@@ -31,6 +31,7 @@ struct Op {
     body: Vec<u8>,
     attached: AttachmentBuffer,
     is_linked: bool,
+    begins_request: bool,
 }
 
 impl Op {
@@ -40,6 +41,7 @@ impl Op {
             body: body.as_bytes().to_vec(),
             attached: AttachmentBuffer::default(),
             is_linked: false,
+            begins_request: false,
         }
     }
 
@@ -50,7 +52,11 @@ impl Op {
 
     fn get(&self) -> Operation<'_> {
         let action = Action::read(self.kind as u8, &self.body).unwrap();
-        Operation { is_linked: self.is_linked, ..Operation::new(action, self.attached.get()) }
+        Operation {
+            is_linked: self.is_linked,
+            begins_request: self.begins_request,
+            ..Operation::new(action, self.attached.get())
+        }
     }
 }
 

@@ -53,10 +53,10 @@ impl BatchRequest {
     ) -> Self {
         let mut request = Self { command, id, operations: 0, only_ends_holds: true };
         attached.add_with(AttachmentKind::Operations, |to| {
-            for Operation { action, attachments, is_linked, .. } in operations.iter() {
+            for Operation { action, attachments, is_linked, begins_request, .. } in operations.iter() {
                 request.operations += 1;
                 request.only_ends_holds &= matches!(action, Action::Resolve(_) | Action::ResolveSent(_));
-                Operation { is_linked, ..Operation::new(action, attachments) }.write(to);
+                Operation { is_linked, begins_request, ..Operation::new(action, attachments) }.write(to);
             }
         });
         request

@@ -13,7 +13,7 @@ use client::{
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
-use wire::batch::HistoryId;
+use wire::batch::{HistoryId, Operation};
 use wire::event::RejectReason;
 use wire::keys::ActsFor;
 use wire::terms::MassScope;
@@ -221,7 +221,8 @@ pub(crate) async fn request_operations(
     let for_key =
         |key| operations.iter().map(move |it| it.clone().with(&ActsFor { key, is_over_quota: 0 })).collect();
     let acted: Option<Vec<_>> = key.map(for_key);
-    let sent = acted.as_deref().unwrap_or(operations).iter().map(OwnedOperation::get).collect();
+    let sent = acted.as_deref().unwrap_or(operations).iter().enumerate();
+    let sent = sent.map(|(at, operation)| Operation { begins_request: at == 0, ..operation.get() }).collect();
     let results = client.send_operations(sent).await;
     // Most operations of a request have the same currency.
     let mut last = (CurrencyId(0), None);

@@ -69,6 +69,7 @@ impl<'a> Booking<'a> {
         transfers: CompactTransfers<'_>,
     ) {
         let (attachments, requester) = (Attachments::NONE, ledger.participant_of(header.session));
+        wallet.transfers.prefetch(requester.unwrap_or_default(), transfers.ids());
         let blank = Posting::blank(header.timestamp, header.outbound);
         let mut booking = Self { wallet, ledger, history, attachments, step: None, requester, blank };
         for (body, _) in transfers.iter() {

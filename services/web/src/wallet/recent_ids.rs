@@ -29,6 +29,14 @@ impl RecentIds {
         self.len += 1;
     }
 
+    /// Starts to load the memory that entries with these hashes are written to.
+    pub(super) fn prefetch(&self, hashes: &[u64]) {
+        hashes.iter().for_each(|hash| memory::prefetch(&self.buckets, bucket_of(*hash)));
+        for bucket in hashes.iter().filter_map(|hash| self.buckets.get(bucket_of(*hash))) {
+            memory::prefetch(bucket, bucket.len());
+        }
+    }
+
     /// The postings with this hash.
     pub(super) fn numbers(&self, hash: u64) -> impl Iterator<Item = u64> {
         let bucket = self.buckets.get(bucket_of(hash)).into_iter().flatten();

@@ -4,12 +4,14 @@
 use super::Posting;
 use super::recent_ids::{Entry, RecentIds};
 use crate::history::{LogView, MissingHistory};
+use smallvec::SmallVec;
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use twox_hash::XxHash3_64;
+use wire::batch::MAX_OPERATIONS;
 use wire::{ClOrdId, ParticipantId};
 use zerocopy::IntoBytes;
 
@@ -161,6 +163,13 @@ impl TransferIndex {
         bytes[4] = kind as u8;
         bytes[5..].copy_from_slice(IntoBytes::as_bytes(&id));
         XxHash3_64::oneshot_with_seed(self.seed, &bytes)
+    }
+
+    /// Starts to load what [`TransferIndex::insert`] writes for these requests.
+    pub(super) fn prefetch(&self, owner: ParticipantId, ids: impl Iterator<Item = ClOrdId>) {
+        let mut hashes = SmallVec::<[u64; MAX_OPERATIONS]>::new();
+        hashes.extend(ids.map(|id| self.hash(owner, IdKind::Request, id)));
+        self.recent.prefetch(&hashes);
     }
 
     /// The request with this id, or the end of this hold, has this number in the log of the participant.

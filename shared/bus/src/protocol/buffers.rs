@@ -18,6 +18,8 @@ pub struct FrameRing {
     next_number: u64,
     /// Frames below it are released; never above `next`.
     released_below: u64,
+    /// The most bytes of long frames, whose memory comes in addition to that of the slots.
+    max_long_bytes: usize,
 }
 
 impl FrameRing {
@@ -29,7 +31,19 @@ impl FrameRing {
     pub fn new(slots: usize, first: u64) -> Self {
         assert!(slots > 0, "a ring needs at least one slot");
         assert!(first > 0, "frames are numbered from 1");
-        Self { slots: FrameSlots::new(slots), oldest: first, next_number: first, released_below: first }
+        Self {
+            slots: FrameSlots::new(slots),
+            oldest: first,
+            next_number: first,
+            released_below: first,
+            max_long_bytes: usize::MAX,
+        }
+    }
+
+    /// A ring that also drops its oldest frames, released or not, once those longer than a slot take more than this.
+    #[must_use]
+    pub fn with_max_long_bytes(self, max_long_bytes: usize) -> Self {
+        Self { max_long_bytes, ..self }
     }
 
     /// Keeps a copy of the frame and returns its number. A full ring overwrites its oldest frame.
@@ -43,6 +57,13 @@ impl FrameRing {
         }
         self.slots.put(number, frame);
         self.next_number += 1;
+        while frame.len() > MAX_FRAME_LEN
+            && self.slots.long_bytes > self.max_long_bytes
+            && self.oldest < number
+        {
+            self.slots.free(self.oldest);
+            self.oldest += 1;
+        }
         number
     }
 
@@ -96,9 +117,10 @@ impl FrameRing {
     pub fn restart_at(&mut self, next: u64) {
         assert!(next > 0, "frames are numbered from 1");
         if next >= self.oldest && next <= self.next_number {
-            (next..self.next_number).for_each(|number| self.slots.clear(number));
+            (next..self.next_number).for_each(|number| self.slots.free(number));
         } else {
             self.slots.clear_all();
+            (self.slots.long, self.slots.long_bytes) = (Vec::new(), 0);
             self.oldest = next;
         }
         self.next_number = next;
@@ -120,6 +142,8 @@ pub(crate) struct FrameSlots {
     bytes: Box<[u8]>,
     /// For each slot, the last frame that was too long for it. Empty until there is one.
     long: Vec<Vec<u8>>,
+    /// The memory of all these.
+    long_bytes: usize,
     /// The number of a frame that has the first slot.
     origin: u64,
 }
@@ -134,6 +158,7 @@ impl FrameSlots {
             lens: vec![0; slots].into_boxed_slice(),
             bytes: bytes.into_boxed_slice(),
             long: Vec::new(),
+            long_bytes: 0,
             origin: 0,
         }
     }
@@ -144,6 +169,7 @@ impl FrameSlots {
             lens: vec![0; slots].into_boxed_slice(),
             bytes: vec![0; slots * MAX_FRAME_LEN].into_boxed_slice(),
             long: Vec::new(),
+            long_bytes: 0,
             origin: 0,
         }
     }
@@ -175,9 +201,19 @@ impl FrameSlots {
     #[inline(never)]
     fn put_long(&mut self, slot: usize, frame: &[u8]) {
         self.long.resize(self.lens.len(), Vec::new());
-        self.long[slot].clear();
-        self.long[slot].reserve_exact(frame.len());
-        self.long[slot].extend_from_slice(frame);
+        let long = &mut self.long[slot];
+        self.long_bytes -= long.capacity();
+        long.clear();
+        long.reserve_exact(frame.len());
+        long.extend_from_slice(frame);
+        self.long_bytes += long.capacity();
+    }
+
+    /// Empties a slot, and frees the memory that it has had for a long frame.
+    fn free(&mut self, number: u64) {
+        let slot = self.slot(number);
+        self.lens[slot] = 0;
+        self.long_bytes -= self.long.get_mut(slot).map_or(0, |long| std::mem::take(long).capacity());
     }
 
     pub(crate) fn get(&self, number: u64) -> Option<&[u8]> {
@@ -310,6 +346,23 @@ mod tests {
                     prop_assert_eq!(ring.get(number), model.get(&number).map(Vec::as_slice));
                 }
             }
+        }
+    }
+
+    #[test]
+    fn long_frames_stay_within_their_bytes_and_the_newest_ones_are_kept() {
+        let mut ring = FrameRing::new(64, 1).with_max_long_bytes(10_000);
+        for round in 0..3 {
+            for _ in 0..100 {
+                let number = ring.next_number();
+                ring.push(&vec![number as u8; if number.is_multiple_of(2) { 10 } else { 3_000 }]);
+                assert!(ring.slots.long.iter().map(Vec::capacity).sum::<usize>() <= 10_000);
+                assert!(
+                    (ring.oldest()..=number).all(|held| ring.get(held).is_some_and(|it| it[0] == held as u8))
+                );
+            }
+            assert!((6..=7).contains(&(ring.next_number() - ring.oldest())), "round {round}");
+            ring.restart_at(if round == 0 { ring.next_number() - 4 } else { 1_001 });
         }
     }
 }

@@ -20,6 +20,8 @@ pub struct PublisherConfig {
     pub first: u64,
     /// Number of frames kept for repair. Each takes 256 bytes, a longer one its length in addition.
     pub ring: usize,
+    /// Fewer are kept if the longer ones would take more bytes than this.
+    pub max_long_bytes: usize,
     /// The longest datagram in bytes, 278 to 63,000.
     pub max_datagram: usize,
     /// Time without traffic after which a heartbeat is sent, in ns.
@@ -30,7 +32,14 @@ impl PublisherConfig {
     /// 65,536 frames (16 MiB) kept from number 1 on, datagrams of 1,472 bytes, a heartbeat after 10 ms of silence.
     #[must_use]
     pub const fn new(session: Session) -> Self {
-        Self { session, first: 1, ring: 65_536, max_datagram: DEFAULT_MAX_DATAGRAM, heartbeat_ns: 10_000_000 }
+        Self {
+            session,
+            first: 1,
+            ring: 65_536,
+            max_long_bytes: usize::MAX,
+            max_datagram: DEFAULT_MAX_DATAGRAM,
+            heartbeat_ns: 10_000_000,
+        }
     }
 }
 
@@ -92,7 +101,7 @@ impl Publisher {
     pub fn new(config: &PublisherConfig) -> Self {
         Self {
             session: config.session.to_bytes(),
-            ring: FrameRing::new(config.ring, config.first),
+            ring: FrameRing::new(config.ring, config.first).with_max_long_bytes(config.max_long_bytes),
             sent: config.first,
             flushed: config.first,
             muted: false,

@@ -82,7 +82,8 @@ pub(super) struct Cluster {
     pub(super) tag: Spanned<String>,
     /// Each node keeps its files in a directory of its name below this one.
     pub(super) data: PathBuf,
-    /// With `true`, consecutive transfers of a batch share [one event and its number](../wallet.md#compact-events). `lockstep init` sets it.
+    /// With `true`, consecutive transfers of a batch share [one event and its number](../wallet.md#compact-events). Off unless
+    /// it is given; `lockstep init` writes it.
     #[serde(default)]
     pub(super) compact_events: bool,
 }
@@ -188,7 +189,7 @@ section! {
     Rings {
         /// Frames that a sequencer keeps for retransmission.
         sequenced: usize = 65_536,
-        /// Events that an engine keeps for retransmission.
+        /// Events that an engine keeps for retransmission; fewer if they have more than 1KiB on average.
         events: usize = 131_072,
         /// Commands that a gateway has in flight.
         commands: usize = 16_384,
@@ -353,7 +354,7 @@ section! {
     /// `[ids]`: each gateway's index of used ids.
     Ids {
         /// The most memory for the filters of client order ids (1MiB or more), and as much for those of the ledger. An id takes 1.5
-        /// bytes, so the default suffices for a billion. With less, more requests read the disk. A change applies to new files.
+        /// bytes, one of the ledger 3, so the default suffices for a billion orders. With less, more requests read the disk. A change applies to new files.
         memory: Size = "2GiB",
     }
 }

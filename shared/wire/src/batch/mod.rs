@@ -35,6 +35,8 @@ pub const MAX_CARRIED_LEN: usize = 2_560;
 
 /// The operation succeeds or fails together with the next one.
 const LINKED: u8 = 1;
+/// See [`Operation::begins_request`].
+const BEGINS_REQUEST: u8 = 2;
 
 #[derive(Clone, Copy, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
@@ -80,6 +82,8 @@ pub struct Operation<'a> {
     pub action: Action<'a>,
     /// It succeeds or fails together with the next one.
     pub is_linked: bool,
+    /// It shares no [compact event](crate::event::compact) with the operation before it, so separate requests have separate positions.
+    pub begins_request: bool,
     /// What the gateway's index says of its id.
     pub check: LedgerIdCheck,
     /// Legs, metadata and other details.
@@ -90,7 +94,13 @@ impl<'a> Operation<'a> {
     /// An operation that is not linked, and whose id was not looked up.
     #[must_use]
     pub const fn new(action: Action<'a>, attachments: Attachments<'a>) -> Self {
-        Self { action, is_linked: false, check: LedgerIdCheck::unused_up_to(Seq(0)), attachments }
+        Self {
+            action,
+            is_linked: false,
+            begins_request: false,
+            check: LedgerIdCheck::unused_up_to(Seq(0)),
+            attachments,
+        }
     }
 
     /// The id of the request.
@@ -144,7 +154,8 @@ impl<'a> Operation<'a> {
         let (body, attachments) = (self.action.bytes(), self.attachments.bytes());
         let head = Head {
             kind: self.action.kind() as u8,
-            flags: if self.is_linked { LINKED } else { 0 },
+            flags: if self.is_linked { LINKED } else { 0 }
+                | if self.begins_request { BEGINS_REQUEST } else { 0 },
             body_len: body.len() as u16, // bodies have a fixed size of less than a frame
             attachments_len: u16::try_from(attachments.len()).expect("the caller limits the attachments"),
             check: self.check,
@@ -161,7 +172,7 @@ impl<'a> Operation<'a> {
         let (head, rest) = Head::read_from_prefix(bytes).map_err(|_| CUT_OFF)?;
         let (body, rest) = rest.split_at_checked(head.body_len.into()).ok_or(CUT_OFF)?;
         let (attachments, rest) = rest.split_at_checked(head.attachments_len.into()).ok_or(CUT_OFF)?;
-        if head.flags & !LINKED != 0 {
+        if head.flags & !(LINKED | BEGINS_REQUEST) != 0 {
             return Err("has an unknown flag");
         }
         let action = if head.kind == ActionKind::Transfer as u8 {
@@ -172,7 +183,8 @@ impl<'a> Operation<'a> {
         };
         let operation = Self {
             action: action.ok_or("has an unknown kind, or a body that does not fit its kind")?,
-            is_linked: head.flags == LINKED,
+            is_linked: head.flags & LINKED != 0,
+            begins_request: head.flags & BEGINS_REQUEST != 0,
             check: head.check,
             attachments: Attachments::read(attachments).ok_or("has malformed attachments")?,
         };

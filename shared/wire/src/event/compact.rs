@@ -194,7 +194,8 @@ pub fn append(event: &mut [u8], body: &MoneyTransferred, step: Step) -> usize {
     let amounts =
         [body.amount, body.debit_available, body.debit_withheld, body.credit_available].map(|it| it.0);
     let narrow = amounts.map(|amount| amount as i64);
-    let (is_wide, has_reference) = (narrow.map(i128::from) != amounts, reference != [0; REFERENCE_LEN]);
+    let is_wide = amounts.iter().any(|amount| i64::try_from(*amount).is_err());
+    let has_reference = u128::from_le_bytes(reference) != 0;
     let flags = step.flags & Step::OWN_CREDIT
         | if is_wide { WIDE } else { 0 }
         | if has_reference { HAS_REFERENCE } else { 0 };

@@ -55,6 +55,14 @@ fn consecutive_transfers_share_an_event_and_a_report_number() {
 }
 
 #[test]
+fn separate_requests_share_none() {
+    let mut books = Books::new();
+    let one = |(id, begins_request)| Op { begins_request, ..pay(id, "alice", "bob", 1) };
+    books.send_for_compact_events(ALICE, &[("a", true), ("b", true), ("c", false), ("d", true)].map(one));
+    assert_eq!(books.counts(), [1, 2, 1]);
+}
+
+#[test]
 fn the_largest_batch_with_the_longest_transfers_is_one_event() {
     let mut books = Books::new();
     books.deposit("alice", USD, 1 << 90, None);

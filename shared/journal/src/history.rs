@@ -150,11 +150,23 @@ pub(crate) struct SegmentCursor {
     next: u64,
     /// Whether the kernel may read more than is asked for.
     reads_ahead: bool,
+    /// The journal's directory, if records may be read while they are written.
+    growing: Option<PathBuf>,
+    /// The records up to this number are known to be written completely.
+    complete: u64,
 }
 
 impl SegmentCursor {
+    /// For records that are known to be written.
     pub(crate) fn new(segment: SegmentFile) -> Self {
-        Self { offset: HEADER_LEN as u64, next: segment.header.first(), segment, reads_ahead: true }
+        let (offset, next) = (HEADER_LEN as u64, segment.header.first());
+        Self { offset, next, segment, reads_ahead: true, growing: None, complete: u64::MAX }
+    }
+
+    /// For a reader that may reach the end of the journal in `dir`. A read that overlaps a write can return any part of it, so the checksums
+    /// of unsynced records are checked, and a bad one counts as not written yet.
+    fn to_the_end(segment: SegmentFile, dir: &Path) -> Self {
+        Self { growing: Some(dir.into()), complete: synced(dir), ..Self::new(segment) }
     }
 
     /// For a reader close behind the writer. The kernel keeps pages that it has read ahead as large units, and each sync of the writer would
@@ -193,6 +205,14 @@ impl SegmentCursor {
             if length == 0 || padded_len(length) > bytes.len() {
                 break;
             }
+            if self.next > self.complete && prelude::check(&bytes[..length]).is_err() {
+                // If it is synced by now, the next read finds it whole, or it is damaged.
+                self.complete = self.growing.as_deref().map_or(u64::MAX, synced);
+                if end == 0 && self.next <= self.complete {
+                    return self.read(buffer, upto);
+                }
+                break;
+            }
             let fault = match prelude::peek(bytes) {
                 Ok(prelude) if { prelude.number } == self.next => {
                     end += padded_len(length);
@@ -223,10 +243,15 @@ impl SegmentCursor {
     }
 }
 
+/// The last record that is known to be synced.
+fn synced(dir: &Path) -> u64 {
+    crate::watermark::read(dir).unwrap_or(0)
+}
+
 /// Finds a position in the log; the cursor stands behind it.
 fn locate(dir: &Path, position: Position, buffer: &mut [u8]) -> Result<SegmentCursor, HistoryError> {
     let not_held = |why: String| HistoryError::NotHeld { position, why };
-    let (number, synced) = (position.seq.0, crate::watermark::read(dir).unwrap_or(0));
+    let (number, synced) = (position.seq.0, synced(dir));
     let firsts = files::firsts(dir)?;
     let Some(first) = firsts.range(..=number.saturating_add(1)).next_back() else {
         let begins =
@@ -284,8 +309,8 @@ const _: () = assert!(SHORT_READ_LEN >= 2 * MAX_MESSAGE_LEN);
 /// The length of the next read after one of `asked` bytes has found records of `found` bytes. What a read takes beyond the last record is
 /// zeros, which the kernel has to make and copy, so a reader that keeps up asks for little more than it got.
 fn next_read_len(found: usize, asked: usize) -> usize {
-    let was_full = found + padded_len(wire::MAX_FRAME_LEN) > asked;
-    let len = if was_full { 4 * asked } else { found + found / 2 };
+    let was_full = found + padded_len(MAX_MESSAGE_LEN) > asked;
+    let len = if was_full { 4 * asked } else { found + (found / 2).max(MAX_MESSAGE_LEN) };
     len.clamp(SHORT_READ_LEN, PIECE_LEN)
 }
 
@@ -311,7 +336,7 @@ pub enum TailError {
 
 /// Follows a journal: reads records from one number on, and those that are written later.
 ///
-/// Records were verified when they were written. Here only the continuity of numbers is checked; the receiver
+/// Records were verified when they were written. Of synced records only the continuity of numbers is checked here; the receiver
 /// checks checksums. After a truncation a reader may see other records in the place of those removed, so the
 /// owner of the journal must end all readers then.
 #[derive(Debug)]
@@ -338,7 +363,7 @@ impl Tail {
         };
         let segment = SegmentFile::open(dir, *first, stream)?
             .ok_or(TailError::Gone { first: from.saturating_add(1) })?;
-        let (mut cursor, mut buffer) = (SegmentCursor::new(segment), vec![0; PIECE_LEN]);
+        let (mut cursor, mut buffer) = (SegmentCursor::to_the_end(segment, dir), vec![0; PIECE_LEN]);
         while cursor.next() < from {
             if cursor.read(&mut buffer, from - 1)? == 0 {
                 return Err(TailError::Awaited { last: cursor.next() - 1 });
@@ -368,7 +393,7 @@ impl Tail {
                 return Ok(&[]);
             }
             match SegmentFile::open(&self.dir, next, self.stream)? {
-                Some(segment) => self.cursor = SegmentCursor::new(segment),
+                Some(segment) => self.cursor = SegmentCursor::to_the_end(segment, &self.dir),
                 None => return Ok(&[]),
             }
         }
@@ -393,7 +418,7 @@ pub struct ReportRange {
 pub fn last_event(dir: &Path) -> Result<Outbound, JournalError> {
     let Some(newest) = files::firsts(dir)?.pop_last() else { return Ok(Outbound(0)) };
     let Some(segment) = SegmentFile::open(dir, newest, Stream::Events)? else { return Ok(Outbound(0)) };
-    let (mut cursor, mut buffer) = (SegmentCursor::new(segment), vec![0; PIECE_LEN]);
+    let (mut cursor, mut buffer) = (SegmentCursor::to_the_end(segment, dir), vec![0; PIECE_LEN]);
     while cursor.read(&mut buffer, u64::MAX)? > 0 {}
     Ok(Outbound(cursor.next() - 1))
 }
@@ -418,7 +443,7 @@ pub fn reports(dir: &Path, wanted: &[ReportRange]) -> Result<Vec<u8>, JournalErr
             break;
         }
         let Some(segment) = SegmentFile::open(dir, first, Stream::Events)? else { break };
-        found.push(find_in_segment(segment, &mut missing, &mut buffer)?);
+        found.push(find_in_segment(SegmentCursor::to_the_end(segment, dir), &mut missing, &mut buffer)?);
     }
     found.reverse();
     Ok(found.concat())
@@ -426,11 +451,10 @@ pub fn reports(dir: &Path, wanted: &[ReportRange]) -> Result<Vec<u8>, JournalErr
 
 /// Finds the events of one segment, and reduces or removes the missing ranges.
 fn find_in_segment(
-    segment: SegmentFile,
+    mut cursor: SegmentCursor,
     missing: &mut BTreeMap<SessionId, (ReportSeq, ReportSeq)>,
     buffer: &mut [u8],
 ) -> Result<Vec<u8>, JournalError> {
-    let mut cursor = SegmentCursor::new(segment);
     let mut found = Vec::new();
     let mut lowest: BTreeMap<SessionId, ReportSeq> = BTreeMap::new();
     loop {

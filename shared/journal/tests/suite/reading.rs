@@ -8,6 +8,7 @@ use journal::{
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::Write;
 use std::path::Path;
 use wire::event::{self, EventMetadata, GatewayOpened, PublishingEngine, set_publisher};
 use wire::*;
@@ -202,6 +203,41 @@ fn a_removed_record_differs_from_one_that_is_not_written_yet() {
     let Err(TailError::Gone { first }) = follow(dir.path(), 1) else { panic!("it was removed") };
     assert!(first > 1 && follow(dir.path(), first).is_ok());
     assert!(matches!(follow(dir.path(), 302), Err(TailError::Awaited { last: 300 })));
+}
+
+/// The kernel copies a write and a read at the same time, so a reader can miss any part of the write.
+#[test]
+fn a_record_that_is_being_written_is_read_when_it_is_whole() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut journal = open(dir.path(), Stream::Events).0;
+    let mut all = append(&mut journal, 2);
+    journal.syncer().sync_once().unwrap();
+    all.extend(append(&mut journal, 3));
+    let file = &segments(dir.path())[0];
+    let whole = fs::read(file).unwrap();
+    let start = whole.windows(all[3].len()).position(|bytes| bytes == all[3]).unwrap();
+    let (end, written) = (start + all[3].len(), whole.iter().rposition(|byte| *byte != 0).unwrap() + 1);
+    let show = |bytes: &[u8]| fs::File::options().write(true).open(file).unwrap().write_all(bytes).unwrap();
+    for missing in [start + 8..written, start + 16..written, start + 16..end] {
+        let mut torn = whole.clone();
+        torn[missing].fill(0);
+        show(&torn);
+        let mut tail = follow(dir.path(), 1).unwrap();
+        assert_eq!(read_available(&mut tail).unwrap(), all[..3]);
+        assert_eq!(last_event(dir.path()).unwrap(), Outbound(3));
+        assert!(matches!(follow(dir.path(), 5), Err(TailError::Awaited { last: 3 })));
+        show(&whole);
+        assert_eq!(read_available(&mut tail).unwrap(), all[3..]);
+    }
+
+    // Once it is synced it is damaged. The receiver must see that, and not wait for ever.
+    let mut damaged = whole;
+    damaged[end - 1] ^= 1;
+    show(&damaged);
+    let mut tail = follow(dir.path(), 4).unwrap();
+    assert!(read_available(&mut tail).unwrap().is_empty());
+    journal.syncer().sync_once().unwrap();
+    assert_eq!(read_available(&mut tail).unwrap(), [&damaged[start..end], &all[4]]);
 }
 
 #[test]

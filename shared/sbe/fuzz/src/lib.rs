@@ -1,12 +1,30 @@
 //! The body of the fuzz target. `shared/sbe/tests/suite/fuzz.rs` runs it on the stable compiler.
 
-use sbe::{ClientMessage, Connection, Frame, FramingError, GatewayMessage, MAX_MESSAGE_LEN};
+use sbe::session::Heartbeat;
+use sbe::{ClientMessage, Connection, Frame, FramingError, GatewayMessage, MAX_MESSAGE_LEN, Message};
 use wire::Nanos;
+
+/// Bytes of the framing header and the message header.
+const HEADERS_LEN: usize = 14;
 
 /// Reads the bytes as a stream, in one piece and in small ones. Both must give the same messages, and each must survive a round trip.
 pub fn run(bytes: &[u8]) {
     let piece = 1 + usize::from(bytes.last().copied().unwrap_or(0) % 40);
-    assert_eq!(read(bytes, bytes.len().max(1)), read(bytes, piece));
+    for bytes in [bytes, &framed(bytes)] {
+        assert_eq!(read(bytes, bytes.len().max(1)), read(bytes, piece));
+    }
+}
+
+/// A message with valid headers, which a fuzzer does not find by itself. The first two bytes are its block length and its template.
+fn framed(bytes: &[u8]) -> Vec<u8> {
+    let [block_len, template, body @ ..] = bytes else { return Vec::new() };
+    let mut message = Vec::new();
+    Heartbeat { reply: false }.encode(&mut message);
+    message.splice(HEADERS_LEN.., body.iter().copied());
+    let len = u32::try_from(message.len()).unwrap_or(u32::MAX);
+    message[..4].copy_from_slice(&len.to_be_bytes());
+    (message[6], message[8]) = (*block_len, *template);
+    message
 }
 
 fn read(bytes: &[u8], piece: usize) -> Vec<Result<Vec<u8>, FramingError>> {

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use wire::Seq;
 
-/// So many events are sent together.
+/// Events are sent together once this many have accumulated.
 const BATCH_EVENTS: usize = 256;
 
 /// A queue with room for so many events, beside those that the index is taking.

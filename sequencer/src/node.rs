@@ -320,18 +320,17 @@ impl<T: Transport> SequencerNode<T> {
         let Self { state, following, ports, settings, .. } = self;
         // A candidate adopts behind the position that was committed when it was granted its epoch.
         let counts = !matches!(state, SequencerState::Candidate(_));
+        let mut handle = |ack: Option<Ack>| {
+            if let Some(ack) = ack.filter(|ack| counts && ack.cluster == settings.cluster) {
+                following.handle_ack(&ack);
+            }
+        };
+        handle(ports.subscription.take_ack());
         let mut work = 0;
         for _ in 0..MAX_BATCHES_PER_CYCLE {
             let received = ports
                 .acks
-                .recv(&mut |_, bytes| {
-                    if let Ok(ack) = Ack::read(bytes)
-                        && ack.cluster == settings.cluster
-                        && counts
-                    {
-                        following.handle_ack(&ack);
-                    }
-                })
+                .recv(&mut |_, bytes| handle(Ack::read(bytes).ok()))
                 .context("cannot receive acknowledgements")?;
             work += received;
             if received == 0 {

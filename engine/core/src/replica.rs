@@ -297,11 +297,20 @@ impl<S: StateMachine> Replica<S> {
     /// Completes the events of the last frame with their flags, publisher and checksum, and passes each on.
     #[inline]
     pub fn finish_events(&mut self, publisher: event::PublishingEngine, mut to: impl FnMut(&[u8])) {
+        self.finish_headers(publisher, |bytes| {
+            wire::prelude::seal(bytes);
+            to(bytes);
+        });
+    }
+
+    /// The same without the checksums, which events need only if they are sent.
+    #[inline]
+    pub fn finish_headers(&mut self, publisher: event::PublishingEngine, mut to: impl FnMut(&mut [u8])) {
         if let Some(bytes) = self.events.only_mut() {
             if event::last_report(std::iter::once(&*bytes)).is_some() {
                 event::mark_last_report(bytes);
             }
-            event::set_publisher(bytes, publisher);
+            event::name_publisher(bytes, publisher);
             return to(bytes);
         }
         let (last_report, count) = (event::last_report(self.events.iter()), self.events.len());
@@ -312,7 +321,7 @@ impl<S: StateMachine> Replica<S> {
             if last_report == Some(index) {
                 event::mark_last_report(bytes);
             }
-            event::set_publisher(bytes, publisher);
+            event::name_publisher(bytes, publisher);
             to(bytes);
         }
     }

@@ -56,6 +56,8 @@ pub struct FailoverState {
     last_heartbeat: Option<LastHeartbeat>,
     /// Time of the last heartbeat of the leading sequencer.
     leader_heartbeat_at: Nanos,
+    /// When those heartbeats came again after this engine had been cut off.
+    reconnected_at: Nanos,
     /// The process that was replaced last, until it is known to be alive.
     replaced: Option<ReplacedProcess>,
     /// The silence after which the successor takes over.
@@ -82,6 +84,7 @@ impl FailoverState {
             hot: None,
             last_heartbeat: None,
             leader_heartbeat_at: Nanos(0),
+            reconnected_at: Nanos(0),
             replaced: None,
             takeover: SuspicionTimeout::new(timeouts.takeover, MAX_TAKEOVER_TIMEOUT),
             false_takeovers: 0,
@@ -182,6 +185,11 @@ impl FailoverState {
 
     /// Handles a heartbeat of the leading sequencer.
     pub fn handle_leader(&mut self, now: Nanos) {
+        // Whatever has silenced the leader, a stalled host or network, may have silenced the hot engine too. It gets its whole time
+        // again, or the takeover would depend on which of their next heartbeats arrives first.
+        if now.since(self.leader_heartbeat_at) > self.timeouts.leader {
+            self.reconnected_at = now;
+        }
         self.leader_heartbeat_at = now;
     }
 
@@ -191,7 +199,8 @@ impl FailoverState {
     pub fn takeover_at(&self) -> Option<Nanos> {
         let last = self.last_heartbeat.filter(|_| self.ready && !self.is_hot())?;
         let cut_off = self.checked_at > self.leader_heartbeat_at.saturating_add(self.timeouts.leader);
-        (self.is_successor() && !cut_off).then(|| last.at.saturating_add(self.takeover.at(last.at)))
+        let silent_since = last.at.max(self.reconnected_at);
+        (self.is_successor() && !cut_off).then(|| silent_since.saturating_add(self.takeover.at(last.at)))
     }
 
     /// Takes over if it is time to, and returns the new hot engine. All messages received by `now` must have been
@@ -269,6 +278,8 @@ impl FailoverState {
 
     /// Follows a new epoch. The cluster is known to have reached this frame.
     pub fn handle_epoch(&mut self, known: Seq) {
+        // The former leader has not come back, so a hot engine that fell silent with it has failed.
+        self.reconnected_at = Nanos(0);
         if !self.ready {
             self.ready_after = known;
         }

@@ -288,7 +288,7 @@ impl<T: Transport> MatcherAgent<T> {
             self.shared.record_snapshot_digest(self.replica.position().seq, self.replica.digest());
             self.take_snapshot();
         }
-        self.replica.finish_events(self.publisher, |bytes| _ = self.events.publish(bytes));
+        self.replica.finish_headers(self.publisher, |bytes| _ = self.events.publish_with_checksum(bytes));
         Ok(())
     }
 

@@ -197,3 +197,27 @@ fn repeated_real_failures_do_not_delay_the_next_takeover() {
         pair.name(term.0, 1 - hot);
     }
 }
+
+/// A successor that has received neither the leader nor the hot engine for a second, at the leader's next heartbeat.
+fn successor_after_a_stall() -> (FailoverState, Nanos) {
+    let mut pair = Pair::new(1);
+    (0..100).for_each(|_| pair.pass());
+    let (mut successor, now) = (pair.engines[1].failover.clone(), pair.now().saturating_add(Nanos::SECOND));
+    assert_eq!(successor.poll_takeover(now), None, "it is cut off");
+    successor.handle_leader(now);
+    (successor, now)
+}
+
+#[test]
+fn a_hot_engine_that_stalled_with_the_leader_has_its_whole_time_when_that_is_back() {
+    let (mut successor, now) = successor_after_a_stall();
+    assert_eq!(successor.poll_takeover(Nanos(now.0 + TAKEOVER.0 - 1)), None);
+    assert!(successor.poll_takeover(now.saturating_add(TAKEOVER)).is_some());
+}
+
+#[test]
+fn a_hot_engine_that_failed_with_the_leader_is_replaced_as_soon_as_another_one_leads() {
+    let (mut successor, now) = successor_after_a_stall();
+    successor.handle_epoch(Seq(1));
+    assert!(successor.poll_takeover(now).is_some());
+}

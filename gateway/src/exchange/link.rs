@@ -408,6 +408,9 @@ impl<T: Transport> GatewayLink<T> {
         if let Some(error) = trouble {
             return Err(error.context("the sequenced stream holds an invalid frame"));
         }
+        if let Some(ack) = ports.sequenced.take_ack().filter(|ack| ack.cluster == settings.cluster) {
+            following.handle_ack(&ack);
+        }
         while let Some(commands) = poll_committed(following) {
             for (seq, own) in commands {
                 if Some(own.incarnation) == *incarnation {

@@ -47,7 +47,12 @@ impl TradingHalt {
 
     /// Whether new orders are refused.
     pub(crate) fn is_active(&self) -> bool {
-        self.policy == Divergence::Halt && self.disputes.open.is_some()
+        self.policy == Divergence::Halt && self.is_disputed()
+    }
+
+    /// Whether engines differ, and it is not decided which one is right.
+    pub(crate) fn is_disputed(&self) -> bool {
+        self.disputes.open.is_some()
     }
 }
 

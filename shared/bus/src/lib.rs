@@ -8,6 +8,7 @@
 //! sockets      DatagramSocket; GroupSocket: a group over UDP multicast or Aeron          sockets/
 //!              to each member, where the network has no multicast                        sockets/unicast
 //!              between nodes of one process without the kernel                           sockets/in_process
+//!              short datagrams of a thread's nodes as one                                sockets/outbox
 //!              between processes of one host through shared memory                       sockets/shared_memory
 //! no I/O       Publisher; Receiver = session filter + GapRepair; RepairResponder         protocol/
 //! ```
@@ -48,20 +49,24 @@ mod protocol;
 mod sockets;
 pub mod transport;
 
-pub(crate) use protocol::{batch, buffers, directory, fragments, frame_batch, verdict};
+pub(crate) use protocol::{batch, buffers, bundle, directory, fragments, frame_batch, verdict};
 pub use protocol::{gap, mold, publisher, receiver, repair, session};
 #[cfg(feature = "aeron")]
 pub use sockets::aeron;
-pub(crate) use sockets::{datagrams, group_members, group_socket, kernel_reader, unicast};
+pub(crate) use sockets::{
+    datagrams, group_members, group_socket, kernel_reader, kernel_writer, outbox, unicast,
+};
 pub use sockets::{fault, in_process, interfaces, readiness, shared_memory, socket, udp};
 
 pub use batch::{DEFAULT_MAX_DATAGRAM, Destination, MAX_BATCH_SEGMENTS, Transmit};
 pub use buffers::FrameRing;
+pub use bundle::Bundling;
 pub use fault::Faults;
 pub use frame_batch::{FrameBatch, TakeBatch};
 pub use gap::{Delivery, GapConfig, GapRepair, GapRequest, GapStats};
 pub use group_socket::{AeronOptions, GroupSocket, GroupTransport};
 pub use multicast::{Multicast, MulticastPublication, MulticastSubscription, PublicationConfig};
+pub use outbox::Outbox;
 pub use publisher::{Publisher, PublisherConfig};
 pub use receiver::{DatagramKind, Receiver};
 pub use repair::RepairResponder;

@@ -1,7 +1,8 @@
 //! Streams over datagram sockets: MoldUDP64 to a multicast group, with repair by unicast requests.
 //! Publication and subscription are generic over [`Socket`], so the simulator uses them too.
 
-use crate::batch::{MAX_BATCH_BYTES, MIN_MAX_DATAGRAM};
+use crate::batch::{Destination, MAX_BATCH_BYTES, MIN_MAX_DATAGRAM};
+use crate::bundle::Bundling;
 use crate::fault::Faults;
 use crate::frame_batch::{TakeBatch, singly};
 use crate::gap::{Delivery, GapConfig};
@@ -16,8 +17,9 @@ use crate::udp::{DatagramSocket, SendOutcome};
 use std::io;
 use std::net::{SocketAddr, SocketAddrV4};
 use std::os::fd::RawFd;
+use wire::ack::ACK_LEN;
 use wire::event::EventHeader;
-use wire::{Nanos, NodeId, Rules};
+use wire::{Ack, Nanos, NodeId, Rules};
 
 /// The most batches that one call reads from a socket, so that other sockets have their turn.
 const MAX_BATCHES_PER_POLL: usize = 8;
@@ -61,6 +63,8 @@ pub struct MulticastPublication<S = GroupSocket> {
     overrun_logged: u64,
     /// When to send again after the socket had no room, if no descriptor reports that it has room again.
     retry_at: Option<Nanos>,
+    bundling: Option<Bundling>,
+    rules: Option<Rules>,
 }
 
 impl MulticastPublication {
@@ -111,7 +115,21 @@ impl<S: Socket> MulticastPublication<S> {
     pub fn with_socket(socket: S, destination: SocketAddrV4, publisher: Publisher) -> Self {
         let destination = SocketAddr::V4(destination);
         let stats = PublicationStats::default();
-        Self { destination, socket, publisher, stats, overrun_logged: 0, retry_at: None }
+        Self {
+            destination,
+            socket,
+            publisher,
+            stats,
+            overrun_logged: 0,
+            retry_at: None,
+            bundling: None,
+            rules: None,
+        }
+    }
+
+    /// Sets how single datagrams to the group are bundled. A batch of several leaves at once.
+    pub fn set_bundling(&mut self, bundling: Option<Bundling>) {
+        self.bundling = bundling;
     }
 
     /// The publisher: ring, position, counters.
@@ -148,7 +166,12 @@ impl<S: Socket> MulticastPublication<S> {
     fn transmit(&mut self) -> io::Result<(usize, bool)> {
         let mut work = 0;
         while let Some(transmit) = self.publisher.poll_transmit() {
-            match self.socket.send(&transmit, self.destination)? {
+            let is_single = transmit.to == Destination::Group && transmit.bytes.len() <= transmit.segment_len;
+            let outcome = match self.bundling.filter(|_| is_single) {
+                Some(bundling) => self.socket.send_bundled(transmit.bytes, self.destination, bundling),
+                None => self.socket.send(&transmit, self.destination),
+            };
+            match outcome? {
                 SendOutcome::Sent => {}
                 SendOutcome::Lost => self.stats.send_errors += 1,
                 SendOutcome::WouldBlock => {
@@ -160,12 +183,10 @@ impl<S: Socket> MulticastPublication<S> {
         }
         Ok((work, true))
     }
-}
 
-impl<S: Socket> Publication for MulticastPublication<S> {
-    fn publish(&mut self, frame: &[u8]) -> u64 {
-        let number = self.publisher.publish(frame);
-        // A burst must not overwrite frames of the ring that were never sent.
+    /// A burst must not overwrite frames of the ring that were never sent.
+    #[inline]
+    fn transmit_burst(&mut self) {
         if self.publisher.unsent() * 2 > self.publisher.ring().slots() as u64 {
             self.publisher.flush();
             // The next do_work sends what could not be sent now, and returns a permanent error.
@@ -173,6 +194,19 @@ impl<S: Socket> Publication for MulticastPublication<S> {
                 self.stats.send_errors += 1;
             }
         }
+    }
+}
+
+impl<S: Socket> Publication for MulticastPublication<S> {
+    fn publish(&mut self, frame: &[u8]) -> u64 {
+        let number = self.publisher.publish(frame);
+        self.transmit_burst();
+        number
+    }
+
+    fn publish_with_checksum(&mut self, message: &mut [u8]) -> u64 {
+        let number = self.publisher.publish_with_checksum(message);
+        self.transmit_burst();
         number
     }
 
@@ -186,10 +220,14 @@ impl<S: Socket> Publication for MulticastPublication<S> {
 
     fn set_muted(&mut self, muted: bool) {
         self.publisher.set_muted(muted);
+        self.socket.set_published_group(Some(self.destination).filter(|to| !muted && to.ip().is_multicast()));
     }
 
     fn set_rules(&mut self, rules: Rules) {
-        self.publisher.set_padding(rules.pads_datagrams());
+        if self.rules.replace(rules) != Some(rules) {
+            self.publisher.set_padding(rules.pads_datagrams());
+            self.socket.set_rules(rules);
+        }
     }
 
     fn resend_from(&mut self, number: u64) {
@@ -253,6 +291,8 @@ pub struct MulticastSubscription<S = GroupSocket> {
     live_source: Option<SocketAddr>,
     /// See [`Subscription::follow_only`].
     only_engine: Option<NodeId>,
+    /// See [`Subscription::take_ack`].
+    ack: Option<Ack>,
     missing: MissingFrame,
     /// Time of the last poll.
     last_poll: Nanos,
@@ -333,6 +373,7 @@ impl<S: Socket> MulticastSubscription<S> {
             repair_sources,
             live_source: None,
             only_engine: None,
+            ack: None,
             missing,
             last_poll: Nanos(0),
             send_errors: 0,
@@ -396,8 +437,8 @@ impl<S: Socket> Subscription for MulticastSubscription<S> {
 
     fn poll_batches(&mut self, now: Nanos, take: TakeBatch<'_>) -> io::Result<usize> {
         self.last_poll = now;
-        let (receiver, live_source, only_engine) =
-            (&mut self.receiver, &mut self.live_source, self.only_engine);
+        let (receiver, live_source, ack, only_engine) =
+            (&mut self.receiver, &mut self.live_source, &mut self.ack, self.only_engine);
         let mut work = receiver.drain(now, &mut singly(take));
         for (socket, is_group) in [(&mut self.group, true), (&mut self.unicast, false)] {
             for _ in 0..MAX_BATCHES_PER_POLL {
@@ -405,6 +446,12 @@ impl<S: Socket> Subscription for MulticastSubscription<S> {
                     if is_group
                         && only_engine.is_some_and(|only| engine_of(bytes).is_some_and(|it| it != only))
                     {
+                        return;
+                    }
+                    if bytes.len() == ACK_LEN
+                        && let Ok(read) = Ack::read(bytes)
+                    {
+                        *ack = Some(read);
                         return;
                     }
                     let kind = receiver.handle_shared(now, (bytes, verdict), take);
@@ -441,6 +488,10 @@ impl<S: Socket> Subscription for MulticastSubscription<S> {
         (self.only_engine, self.live_source) = (Some(engine), None);
     }
 
+    fn take_ack(&mut self) -> Option<Ack> {
+        self.ack.take()
+    }
+
     fn announced_next(&self) -> Option<u64> {
         self.receiver.announced_next()
     }
@@ -460,6 +511,10 @@ impl<S: Socket> Subscription for MulticastSubscription<S> {
 
     fn set_wakeups(&mut self, enabled: bool) {
         self.group.set_wakeups(enabled);
+    }
+
+    fn prefer_own_thread(&mut self) {
+        self.group.prefer_own_thread();
     }
 
     fn schedule_read(&mut self) {

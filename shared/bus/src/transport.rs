@@ -2,6 +2,7 @@
 //! The binaries use sockets, the simulator a transport of its own.
 
 use crate::batch::Transmit;
+use crate::bundle::Bundling;
 use crate::frame_batch::{TakeBatch, singly};
 use crate::gap::Delivery;
 use crate::publisher::PublisherStats;
@@ -13,7 +14,7 @@ use std::fmt::Debug;
 use std::io;
 use std::net::{SocketAddr, SocketAddrV4};
 use std::os::fd::RawFd;
-use wire::{Nanos, NodeId, Rules};
+use wire::{Ack, Nanos, NodeId, Rules};
 
 /// The types of one transport.
 pub trait Transport {
@@ -55,6 +56,12 @@ pub trait Publication {
     /// `do_work` at the latest.
     fn publish(&mut self, frame: &[u8]) -> u64;
 
+    /// The same for a message that lacks its checksum. A muted publication may put that off until the message is requested.
+    fn publish_with_checksum(&mut self, message: &mut [u8]) -> u64 {
+        wire::prelude::seal(message);
+        self.publish(message)
+    }
+
     /// The number that the next frame will get.
     fn next_number(&self) -> u64;
 
@@ -65,7 +72,8 @@ pub trait Publication {
     /// Mutes or unmutes the publication. While muted it sends nothing but answers to repair requests.
     fn set_muted(&mut self, muted: bool);
 
-    /// Sets the active rules of the exchange. From rules 6 on no receiver is of an earlier release, so full datagrams are padded.
+    /// Sets the active rules of the exchange. From rules 6 on no receiver is of an earlier release, so datagrams may be padded, bundled
+    /// and encrypted.
     fn set_rules(&mut self, _rules: Rules) {}
 
     /// Sends the frames from this number on again, as far as they are kept.
@@ -130,6 +138,11 @@ pub trait Subscription {
     /// For a stream of events: takes from the group only those of this engine, and requests missing ones only from the repair sources.
     fn follow_only(&mut self, _engine: NodeId) {}
 
+    /// For the sequenced stream: the last acknowledgement that has come with its frames since the last call.
+    fn take_ack(&mut self) -> Option<Ack> {
+        None
+    }
+
     /// The next number according to the last packet of this session; `None` before the first one.
     fn announced_next(&self) -> Option<u64>;
 
@@ -149,6 +162,11 @@ pub trait Subscription {
     /// [`Self::schedule_read`], or at the next periodic wake-up: for readers that do not need them at once. Answers to
     /// repair requests always wake.
     fn set_wakeups(&mut self, _enabled: bool) {}
+
+    /// See [`Socket::prefer_own_thread`].
+    fn prefer_own_thread(&mut self) {
+        self.set_wakeups(true);
+    }
 
     /// Makes the next [`Subscription::poll`] read the socket although no wake-up has reported it as readable.
     fn schedule_read(&mut self) {}
@@ -197,6 +215,25 @@ pub trait Socket {
     /// A permanent fault, such as a datagram that is longer than the interface allows.
     fn send_to(&mut self, bytes: &[u8], to: SocketAddr) -> io::Result<SendOutcome>;
 
+    /// Like [`Socket::send_to`], to a group. Members in this process get the datagram at once, the others perhaps in a bundle.
+    ///
+    /// # Errors
+    /// As there.
+    fn send_bundled(
+        &mut self,
+        bytes: &[u8],
+        group: SocketAddr,
+        _bundling: Bundling,
+    ) -> io::Result<SendOutcome> {
+        self.send_to(bytes, group)
+    }
+
+    /// See [`Publication::set_rules`].
+    fn set_rules(&mut self, _rules: Rules) {}
+
+    /// Sets the group to which this socket sends a whole stream at present.
+    fn set_published_group(&mut self, _group: Option<SocketAddr>) {}
+
     /// Sends a batch of a publisher or responder. `group` is the address for [`crate::Destination::Group`].
     ///
     /// # Errors
@@ -209,6 +246,12 @@ pub trait Socket {
     /// Sets whether datagrams wake a sleeping thread. Without wake-ups they are read after [`Self::schedule_read`], or
     /// at the next periodic wake-up.
     fn set_wakeups(&mut self, _enabled: bool) {}
+
+    /// Like `set_wakeups(true)`, for a group with several publishers of the same stream. If one of them runs in this thread at present,
+    /// the copies of other processes cause no wake-ups. Call it in each cycle.
+    fn prefer_own_thread(&mut self) {
+        self.set_wakeups(true);
+    }
 
     /// Makes the next [`Socket::recv`] read the socket although no wake-up has reported it as readable.
     fn schedule_read(&mut self) {}

@@ -67,10 +67,8 @@ struct ReadSchedule {
 }
 
 impl ReadSchedule {
-    /// The next multiple of the interval, so that the nodes of a thread read in one wake-up.
     fn next_read(&self) -> Nanos {
-        let interval = self.interval.0.max(1);
-        self.read_at.saturating_add(Nanos(interval - self.read_at.0 % interval))
+        self.read_at.next_period(self.interval)
     }
 
     /// Whether the heartbeats of the leader arrive.
@@ -164,10 +162,17 @@ impl<S: Socket> ControlGroup<S> {
             self.own_heartbeat = Some(*heartbeat);
             self.update_vote();
         }
+        // The nodes of a thread send these in the same cycle. Others may wait for any other message.
+        let is_routine = matches!(&message, Message::Heartbeat(heartbeat) if heartbeat.ready);
         let envelope = Envelope { cluster: self.cluster, from: self.node, message };
         match control::encode(&envelope) {
             Ok(bytes) => {
-                if let Err(error) = self.sender.send(&bytes) {
+                let sent = if is_routine {
+                    self.sender.send_with_others(&bytes, control::MAX_CONTROL_LEN)
+                } else {
+                    self.sender.send(&bytes)
+                };
+                if let Err(error) = sent {
                     tracing::debug!(%error, "a control message was not sent");
                 }
             }

@@ -6,6 +6,7 @@
 use crate::health::{self, Health};
 use crate::service::{Cycle, RunningService};
 use crate::{Clock, Idle, Service, Shutdown, ThreadConfig};
+use bus::Outbox;
 use mio::Waker;
 use std::fmt;
 use std::io;
@@ -99,6 +100,7 @@ impl SharedThread {
         let thread = Self { services, waker: idle.waker() };
         let pair = Arc::new(ThreadPair {
             parked: Mutex::new(None),
+            outbox: Outbox::default(),
             clock,
             thread: thread.clone(),
             on_end: Box::new(on_end),
@@ -108,6 +110,7 @@ impl SharedThread {
             let pair = Arc::clone(&pair);
             std::thread::Builder::new().name(name).spawn(move || {
                 config.apply();
+                pair.outbox.serve_this_thread();
                 loop {
                     pair.drive(driver.take().unwrap_or_else(|| pair.stand_by()));
                 }
@@ -177,6 +180,8 @@ struct Driver {
 struct ThreadPair {
     /// The driver, during a cycle that may block.
     parked: Mutex<Option<Box<Driver>>>,
+    /// Shared, so that no datagram stays with a thread that is stuck.
+    outbox: Outbox,
     clock: Clock,
     thread: SharedThread,
     on_end: Box<dyn Fn(EndedService) + Send + Sync>,
@@ -238,6 +243,7 @@ impl ThreadPair {
                     }
                 }
             }
+            self.outbox.flush();
             if let Err(error) = driver.idle.idle(work, now, deadline) {
                 tracing::error!(%error, "cannot wait for sockets");
             }

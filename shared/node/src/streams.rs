@@ -3,11 +3,13 @@
 //! A stream opens muted and without a session: a publication sends nothing and a subscription takes nothing
 //! until it begins the session of an epoch.
 
+use crate::configuration::Durability;
 use crate::{Configuration, ControlGroup, NodeEntry, health};
 use bus::gap::DEFAULT_MAX_REQUEST;
 use bus::{
-    BusError, DatagramSocket, Faults, GapConfig, GroupTransport, MulticastPublication, MulticastSubscription,
-    Publication, PublicationConfig, PublisherConfig, SendOutcome, Session, Socket, SocketOptions, StreamKind,
+    Bundling, BusError, DatagramSocket, Faults, GapConfig, GroupTransport, MulticastPublication,
+    MulticastSubscription, Publication, PublicationConfig, PublisherConfig, SendOutcome, Session, Socket,
+    SocketOptions, StreamKind,
 };
 use cluster::{GatewayInstance, Role};
 use std::io;
@@ -20,12 +22,20 @@ use wire::Epoch;
 pub struct MulticastSender<S = DatagramSocket> {
     socket: S,
     group: SocketAddr,
+    /// See [`MulticastSender::joining`].
+    carrier: Option<SocketAddr>,
 }
 
 impl<S: Socket> MulticastSender<S> {
     /// Sends through this socket to this group.
     pub fn new(socket: S, group: SocketAddr) -> Self {
-        Self { socket, group }
+        Self { socket, group, carrier: None }
+    }
+
+    /// Its datagrams leave with those that wait for this other group, if there are any ([`Bundling::Join`]).
+    #[must_use]
+    pub fn joining(self, carrier: SocketAddrV4) -> Self {
+        Self { carrier: Some(carrier.into()), ..self }
     }
 
     /// Sends one datagram to the group.
@@ -33,7 +43,15 @@ impl<S: Socket> MulticastSender<S> {
     /// # Errors
     /// Only those that no retry would cure, such as a datagram longer than the interface takes.
     pub fn send(&mut self, bytes: &[u8]) -> io::Result<SendOutcome> {
-        self.socket.send_to(bytes, self.group)
+        match self.carrier {
+            Some(carrier) => self.socket.send_bundled(bytes, self.group, Bundling::Join(carrier)),
+            None => self.socket.send_to(bytes, self.group),
+        }
+    }
+
+    /// The same, together with others of this thread's cycle in a datagram of up to `max_len` bytes.
+    pub(crate) fn send_with_others(&mut self, bytes: &[u8], max_len: usize) -> io::Result<SendOutcome> {
+        self.socket.send_bundled(bytes, self.group, Bundling::Wait { max_len })
     }
 }
 
@@ -176,7 +194,21 @@ impl Configuration {
     /// The sequenced stream, for a sequencer.
     pub fn publish_sequenced(&self, node: &NodeEntry) -> Result<MulticastPublication, BusError> {
         let (transport, group) = (&self.network.carrier, self.streams.sequenced);
-        self.publication(transport, node, group, StreamKind::Sequenced, self.rings.sequenced)
+        let mut publication =
+            self.publication(transport, node, group, StreamKind::Sequenced, self.rings.sequenced)?;
+        publication.set_bundling(self.bundling_of_frames(node));
+        Ok(publication)
+    }
+
+    /// A sequencer's frames wait for the acknowledgement of a logger that gives it in the same cycle of their thread.
+    #[must_use]
+    pub fn bundling_of_frames(&self, sequencer: &NodeEntry) -> Option<Bundling> {
+        let thread =
+            self.process_of(sequencer)?.threads.iter().find(|names| names.contains(&sequencer.name))?;
+        let waits = self.nodes_of(Role::Logger).any(|logger| thread.contains(&logger.name))
+            && self.log.durability == Durability::Written
+            && self.network.carrier == GroupTransport::Multicast;
+        waits.then_some(Bundling::Wait { max_len: self.network.max_datagram })
     }
 
     /// The events stream, for an engine.
@@ -235,7 +267,7 @@ impl Configuration {
     /// The acknowledgements of a logger. It does not join the group: each member on the host makes sending
     /// more expensive.
     pub fn publish_acks(&self, node: &NodeEntry) -> Result<MulticastSender, BusError> {
-        self.multicast_sender(node, self.streams.acks)
+        Ok(self.multicast_sender(node, self.streams.acks)?.joining(self.streams.sequenced))
     }
 
     /// The hot engine's heartbeats, for a standby engine.

@@ -5,14 +5,18 @@
 //! heartbeat, say) are detected by the time and by a window of recent datagrams.
 
 use crate::Key;
+use crate::cipher::SenderCipher;
 use std::collections::{BTreeMap, VecDeque};
 use wire::Nanos;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 /// Length of a seal, in bytes.
-pub const SEAL_LEN: usize = size_of::<SealFields>() + TAG_LEN;
-/// Length of the authentication tag, a truncated keyed BLAKE3 hash, in bytes.
-const TAG_LEN: usize = 16;
+pub const SEAL_LEN: usize = FIELDS_LEN + TAG_LEN;
+pub(crate) const FIELDS_LEN: usize = size_of::<SealFields>();
+/// Length of the authentication tag in bytes: a truncated keyed BLAKE3 hash, or that of the cipher.
+pub(crate) const TAG_LEN: usize = 16;
+/// Set in the time of a seal if the datagram is encrypted.
+const ENCRYPTED: u64 = 1 << 63;
 /// The most that a datagram's time may differ from the receiver's clock. Received datagrams are remembered
 /// for so long, and the hosts' clocks may differ by so much.
 pub const MAX_CLOCK_DIFFERENCE: Nanos = Nanos(10 * Nanos::SECOND.0);
@@ -79,13 +83,20 @@ pub struct DatagramSealer {
     sender: SenderId,
     last: Nanos,
     sealed: Vec<u8>,
+    /// That of the present sender id, if datagrams are encrypted.
+    cipher: Option<SenderCipher>,
 }
 
 impl DatagramSealer {
     /// A sealer with a buffer of `room` bytes.
     #[must_use]
     pub fn new(key: Key, sender: SenderId, room: usize) -> Self {
-        Self { key, sender, last: Nanos(0), sealed: Vec::with_capacity(room) }
+        Self { key, sender, last: Nanos(0), sealed: Vec::with_capacity(room), cipher: None }
+    }
+
+    /// Encrypts from now on, which is faster for long datagrams. Only [`DatagramVerifier::open`] accepts them, and no earlier release.
+    pub fn use_cipher(&mut self) {
+        self.cipher.get_or_insert_with(|| SenderCipher::new(&self.key, self.sender));
     }
 
     /// Returns the datagrams, end to end, each followed by its seal. The length of each grows by
@@ -93,16 +104,26 @@ impl DatagramSealer {
     pub fn seal<'d>(&mut self, now: Nanos, port: u16, datagrams: impl Iterator<Item = &'d [u8]>) -> &[u8] {
         if self.last > now.saturating_add(CLOCK_RESET_THRESHOLD) {
             (self.sender, self.last) = (self.sender.next(), Nanos(0));
+            if self.cipher.take().is_some() {
+                self.use_cipher();
+            }
         }
         self.sealed.clear();
         for datagram in datagrams {
             self.last = now.max(Nanos(self.last.0 + 1));
             let begin = self.sealed.len();
             self.sealed.extend_from_slice(datagram);
-            let fields = SealFields { sender: self.sender, port, sent_at: self.last };
-            self.sealed.extend_from_slice(fields.as_bytes());
-            let tag = authentication_tag(&self.key, &self.sealed[begin..]);
-            self.sealed.extend_from_slice(&tag);
+            let sent_at = Nanos(self.last.0 | if self.cipher.is_some() { ENCRYPTED } else { 0 });
+            let fields: [u8; FIELDS_LEN] =
+                zerocopy::transmute!(SealFields { sender: self.sender, port, sent_at });
+            self.sealed.extend_from_slice(&fields);
+            if let Some(cipher) = &self.cipher {
+                let tag = cipher.encrypt(&mut self.sealed[begin..][..datagram.len()], &fields);
+                self.sealed.extend_from_slice(tag.as_ref());
+            } else {
+                let tag = authentication_tag(&self.key, &self.sealed[begin..]);
+                self.sealed.extend_from_slice(&tag);
+            }
         }
         &self.sealed
     }
@@ -171,16 +192,45 @@ pub struct DatagramVerifier {
     started_at: Nanos,
     /// Senders of the last [`MAX_CLOCK_DIFFERENCE`]. Older datagrams are refused by their time.
     senders: BTreeMap<SenderId, ReplayWindow>,
+    /// The ciphers of those that encrypt.
+    ciphers: BTreeMap<SenderId, SenderCipher>,
 }
 
 impl DatagramVerifier {
     /// A verifier for this key and port. Datagrams sent before `now` are refused.
     #[must_use]
     pub fn new(key: Key, port: u16, now: Nanos) -> Self {
-        Self { key, port, started_at: now, senders: BTreeMap::new() }
+        Self { key, port, started_at: now, senders: BTreeMap::new(), ciphers: BTreeMap::new() }
     }
 
-    /// Verifies a datagram and returns its contents.
+    /// Verifies a datagram, decrypts it in its place if it is encrypted, and returns its contents.
+    ///
+    /// # Errors
+    /// The datagram is refused.
+    pub fn open<'a>(&mut self, now: Nanos, sealed: &'a mut [u8]) -> Result<&'a [u8], DatagramError> {
+        let seal = sealed.last_chunk::<SEAL_LEN>().ok_or(DatagramError::NotAuthentic)?;
+        let [field_bytes, tag]: [[u8; FIELDS_LEN]; 2] = zerocopy::transmute!(*seal);
+        let fields: SealFields = zerocopy::transmute!(field_bytes);
+        let SealFields { sender, sent_at, .. } = fields;
+        if sent_at.0 & ENCRYPTED == 0 {
+            return self.verify(now, sealed);
+        }
+        let length = sealed.len() - SEAL_LEN;
+        let (datagram, mut new) = (&mut sealed[..length], None);
+        let cipher =
+            self.ciphers.get(&sender).unwrap_or_else(|| new.insert(SenderCipher::new(&self.key, sender)));
+        if !cipher.decrypt(datagram, &field_bytes, tag) {
+            return Err(DatagramError::NotAuthentic);
+        }
+        self.admit(now, SealFields { sent_at: Nanos(sent_at.0 & !ENCRYPTED), ..fields })?;
+        // Only now, so that forged senders take no memory.
+        if let Some(cipher) = new {
+            self.ciphers.insert(sender, cipher);
+        }
+        Ok(datagram)
+    }
+
+    /// Verifies a datagram that is not encrypted, and returns its contents.
     ///
     /// # Errors
     /// The datagram is refused.
@@ -193,9 +243,18 @@ impl DatagramVerifier {
             .fold(0, |bits, (own, other)| bits | (own ^ other));
         let (datagram, fields) = SealFields::read_from_suffix(authenticated)
             .map_or((authenticated, None), |(datagram, fields)| (datagram, Some(fields)));
-        let (Some(SealFields { sender, port, sent_at }), 0) = (fields, mismatch) else {
+        let (Some(fields), 0) = (fields, mismatch) else {
             return Err(DatagramError::NotAuthentic);
         };
+        self.admit(now, fields).map(|()| datagram)
+    }
+
+    /// Checks that an authentic datagram is meant for this port and time, and new.
+    fn admit(
+        &mut self,
+        now: Nanos,
+        SealFields { sender, port, sent_at }: SealFields,
+    ) -> Result<(), DatagramError> {
         if port != self.port {
             return Err(DatagramError::WrongPort(port));
         }
@@ -213,9 +272,10 @@ impl DatagramVerifier {
                 window.0.back().is_some_and(|last| last.saturating_add(MAX_CLOCK_DIFFERENCE) >= now)
             };
             self.senders.retain(|_, window| is_recent(window));
+            self.ciphers.retain(|sender, _| self.senders.contains_key(sender));
         }
         let is_new = self.senders.entry(sender).or_insert_with(ReplayWindow::new).is_new(sent_at);
-        if is_new { Ok(datagram) } else { Err(DatagramError::Replayed) }
+        if is_new { Ok(()) } else { Err(DatagramError::Replayed) }
     }
 }
 
@@ -236,7 +296,66 @@ mod tests {
         sealer.seal(now, PORT, std::iter::once(datagram)).to_vec()
     }
 
+    fn encrypting(random: u64) -> DatagramSealer {
+        let mut sealer = sealer(random);
+        sealer.use_cipher();
+        sealer
+    }
+
+    /// Computed from `docs/internals/wire.md` with Python's `cryptography` and `blake3`.
+    #[test]
+    fn an_encrypted_datagram_has_the_documented_bytes() {
+        let hex = sealed(&mut encrypting(5), NOW, b"order")
+            .iter()
+            .map(|byte| format!("{byte:02x}"))
+            .collect::<Vec<_>>();
+        assert_eq!(
+            hex.concat(),
+            "03aabee5cd05000000000019790010a5d4e800008046157dd70d8a7bace55a96b7e998050d"
+        );
+    }
+
+    #[test]
+    fn a_sender_may_begin_to_encrypt_and_have_its_clock_set_back() {
+        let (mut sealer, mut verifier) = (sealer(5), DatagramVerifier::new(KEY, PORT, NOW));
+        let mut pass = |sealer: &mut DatagramSealer, now| {
+            let mut bytes = sealed(sealer, now, b"order");
+            let (mut again, is_plain) = (bytes.clone(), bytes.starts_with(b"order"));
+            assert_eq!(verifier.open(now, &mut bytes), Ok(&b"order"[..]));
+            assert_eq!(verifier.open(now, &mut again), Err(DatagramError::Replayed));
+            (is_plain, verifier.ciphers.len())
+        };
+        let later = |seconds: u64| Nanos(NOW.0 + seconds * Nanos::SECOND.0);
+        assert_eq!(pass(&mut sealer, NOW), (true, 0));
+        sealer.use_cipher();
+        assert_eq!(pass(&mut sealer, later(5)), (false, 1));
+        assert_eq!(pass(&mut sealer, NOW), (false, 2), "the same time needs another key");
+        assert_eq!(pass(&mut encrypting(9), later(60)), (false, 1), "silent senders are forgotten");
+    }
+
     proptest! {
+        #[test]
+        fn an_encrypted_datagram_is_refused_with_another_key_at_another_port_or_with_any_bit_changed(
+            datagram in prop::collection::vec(any::<u8>(), 0..1_500),
+            flip in any::<prop::sample::Index>(),
+            bit in 0..8_u8,
+        ) {
+            let mut bytes = sealed(&mut encrypting(5), NOW, &datagram);
+            let open = |key, port, bytes: &[u8]| {
+                let mut verifier = DatagramVerifier::new(key, port, NOW);
+                let opened = verifier.open(NOW, &mut bytes.to_vec()).map(<[u8]>::to_vec);
+                assert_eq!(verifier.ciphers.is_empty(), opened.is_err());
+                opened
+            };
+            prop_assert_eq!(open(KEY, PORT, &bytes), Ok(datagram));
+            prop_assert_eq!(open(KEY, 7, &bytes), Err(DatagramError::WrongPort(PORT)));
+            prop_assert_eq!(open(Key::new([8; 32]), PORT, &bytes), Err(DatagramError::NotAuthentic));
+            let at = flip.index(bytes.len());
+            prop_assert_eq!(open(KEY, PORT, &bytes[..at]), Err(DatagramError::NotAuthentic));
+            bytes[at] ^= 1 << bit;
+            prop_assert_eq!(open(KEY, PORT, &bytes), Err(DatagramError::NotAuthentic));
+        }
+
         #[test]
         fn a_sealed_datagram_is_accepted_with_its_key_and_with_no_other(
             datagram in prop::collection::vec(any::<u8>(), 0..1_500),

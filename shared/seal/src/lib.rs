@@ -1,7 +1,7 @@
 //! Authentication with the cluster's key: a node accepts messages only from holders of the key.
 //!
-//! - [`DatagramSealer`] appends a seal to each datagram and [`DatagramVerifier`] verifies it. Datagrams are authenticated, not
-//!   encrypted.
+//! - [`DatagramSealer`] appends a seal to each datagram and [`DatagramVerifier`] verifies it. Datagrams are authenticated. Only
+//!   some are encrypted, because that is faster (`cipher`).
 //! - [`SecureChannel`] encrypts a TCP connection after a handshake in which both sides prove that they have the
 //!   key.
 //! - A [`Peer`] is a node to connect to; [`names`] lets its address follow the name of its host.
@@ -18,6 +18,7 @@
 #![forbid(unsafe_code)]
 
 mod channel;
+mod cipher;
 mod datagram;
 mod key;
 pub mod names;

@@ -373,11 +373,20 @@ pub struct PublishingEngine {
 /// If `bytes` is shorter than a header.
 #[inline]
 pub fn set_publisher(bytes: &mut [u8], engine: PublishingEngine) {
+    name_publisher(bytes, engine);
+    prelude::seal(bytes);
+}
+
+/// Like [`set_publisher`], and leaves the checksum to [`prelude::seal`].
+///
+/// # Panics
+/// As there.
+#[inline]
+pub fn name_publisher(bytes: &mut [u8], engine: PublishingEngine) {
     let (header, _) = EventHeader::mut_from_prefix(bytes).expect("a written event is at least a header long");
     header.spoken_in = engine.epoch;
     header.term = engine.term;
     header.speaker = engine.node;
-    prelude::seal(bytes);
 }
 
 /// The former name of [`EventData`].

@@ -102,8 +102,11 @@ pub(crate) fn checksum(bytes: &[u8]) -> u32 {
 }
 
 /// Writes the checksum into a message whose other bytes are final.
+///
+/// # Panics
+/// If it is shorter than a checksum.
 #[inline]
-pub(crate) fn seal(bytes: &mut [u8]) {
+pub fn seal(bytes: &mut [u8]) {
     let crc = checksum(bytes);
     bytes[..4].copy_from_slice(&crc.to_le_bytes());
 }

@@ -74,6 +74,10 @@ behaviours! {
     has_short_digest since 6;
     /// Nodes fill up datagrams with zeros, which earlier releases cannot read.
     pads_datagrams since 6;
+    /// Nodes of a thread send short datagrams as one, which earlier releases cannot read.
+    bundles_datagrams since 6;
+    /// With a key, the datagrams of streams are sealed by a cipher, which earlier releases lack.
+    encrypts_streams since 6;
     /// In an auction a market order adds quantity at every price and names none, and the reference price is a candidate.
     market_orders_name_no_price since 6;
     /// A market buy needs the money that it costs, not that of its protection price.

@@ -152,12 +152,12 @@ impl Nanos {
         Self(self.0.saturating_add(other.0))
     }
 
-    /// The last multiple of half the interval that is at most one interval later. Periodic work that is scheduled like this falls on
-    /// common moments, and wakes a thread once for all of it.
+    /// The next multiple of the interval. Periodic work that is scheduled like this falls on common moments, and wakes a thread once
+    /// for all of it.
     #[must_use]
     pub const fn next_period(self, interval: Self) -> Self {
         let latest = self.saturating_add(interval).0;
-        Self(latest - latest % (interval.0 / 2 + (interval.0 < 2) as u64))
+        if interval.0 == 0 { self } else { Self(latest - latest % interval.0) }
     }
 
     /// The time since `earlier`, or zero if that lies in the future.

@@ -4,7 +4,7 @@
 use crate::clock::SimSystemClock;
 use crate::net::{Datagram, HostId, ReaderId, SharedNetwork, SocketId};
 use bus::{
-    Destination, GapConfig, MulticastPublication, MulticastSubscription, Publication, Publisher,
+    Bundling, Destination, GapConfig, MulticastPublication, MulticastSubscription, Publication, Publisher,
     PublisherConfig, Receiver, SendOutcome, Socket, StreamKind, Transmit, Transport, Verdict,
 };
 use cluster::Role;
@@ -76,6 +76,15 @@ impl Socket for SimSocket {
 
     fn send_to(&mut self, bytes: &[u8], to: SocketAddr) -> io::Result<SendOutcome> {
         self.network.borrow_mut().send(self.id, to, bytes)
+    }
+
+    fn send_bundled(
+        &mut self,
+        bytes: &[u8],
+        group: SocketAddr,
+        bundling: Bundling,
+    ) -> io::Result<SendOutcome> {
+        self.network.borrow_mut().send_bundled(self.id, group, bytes, bundling)
     }
 
     fn send(&mut self, transmit: &Transmit<'_>, group: SocketAddr) -> io::Result<SendOutcome> {
@@ -188,6 +197,9 @@ impl HostNetwork<'_> {
         let mut publication =
             MulticastPublication::with_socket(self.socket(self.entry.address), to, publisher);
         publication.set_muted(true);
+        if stream == StreamKind::Sequenced {
+            publication.set_bundling(self.configuration.bundling_of_frames(self.entry));
+        }
         publication
     }
 

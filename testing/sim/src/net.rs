@@ -1,7 +1,7 @@
 //! The network: datagrams take time, are lost, duplicated and reordered, and links are cut.
 
 use crate::random::Random;
-use bus::{SendOutcome, Verdict};
+use bus::{Bundling, SendOutcome, Verdict};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use std::cell::RefCell;
@@ -145,6 +145,8 @@ pub struct Network {
     hosts: usize,
     /// The process of each host's node. Its nodes have one socket for a group, and lose nothing of what they send to each other.
     pub processes: Vec<usize>,
+    /// The processes and groups with datagrams that others may join, see [`Network::send_bundled`].
+    carriers: Vec<(usize, SocketAddr)>,
     /// Whether a link is cut, from a host (row) to a host (column).
     cut: Vec<bool>,
     endpoints: Vec<Option<Endpoint>>,
@@ -174,6 +176,7 @@ impl Network {
             random,
             hosts,
             processes: (0..hosts).collect(),
+            carriers: Vec::new(),
             cut: vec![false; hosts * hosts],
             endpoints: Vec::new(),
             by_address: HashMap::default(),
@@ -266,6 +269,45 @@ impl Network {
     /// # Errors
     /// If the datagram is longer than [`MTU`].
     pub fn send(&mut self, socket: SocketId, to: SocketAddr, bytes: &[u8]) -> io::Result<SendOutcome> {
+        self.send_via(socket, (to, to), bytes)
+    }
+
+    /// The same with bundling. A datagram that joins those of another group reaches other processes in that group. Each is lost or delayed
+    /// by itself, which includes all that can happen to a bundle.
+    ///
+    /// # Errors
+    /// As there.
+    pub fn send_bundled(
+        &mut self,
+        socket: SocketId,
+        to: SocketAddr,
+        bytes: &[u8],
+        bundling: Bundling,
+    ) -> io::Result<SendOutcome> {
+        let Some(endpoint) = &self.endpoints[socket] else { return Ok(SendOutcome::Lost) };
+        let process = self.processes[endpoint.host];
+        let via = match bundling {
+            Bundling::Wait { .. } if !self.carriers.contains(&(process, to)) => {
+                self.carriers.push((process, to));
+                to
+            }
+            Bundling::Join(carrier) if self.carriers.contains(&(process, carrier)) => {
+                self.carriers.retain(|other| *other != (process, carrier));
+                crate::trace::count("acknowledgement sent with frames");
+                carrier
+            }
+            _ => to,
+        };
+        self.send_via(socket, (to, via), bytes)
+    }
+
+    /// Sends to the sockets at `to` in the sender's process, and to those at `via` in the others.
+    fn send_via(
+        &mut self,
+        socket: SocketId,
+        (to, via): (SocketAddr, SocketAddr),
+        bytes: &[u8],
+    ) -> io::Result<SendOutcome> {
         if bytes.len() > MTU {
             let text =
                 format!("{} bytes to {to} are more than the interface takes in one datagram", bytes.len());
@@ -282,11 +324,12 @@ impl Network {
         if self.recorded_address == Some(to) {
             self.recorded.push((host, Rc::clone(&bytes)));
         }
-        let readers = self.by_address.get(&to).map_or(0, Vec::len);
+        let count = |address| self.by_address.get(&address).map_or(0, Vec::len);
+        let (readers, carried) = (count(to), if via == to { 0 } else { count(via) });
         let lossy_group = self.lossy_group == Some(to);
         let mut arrivals = std::mem::take(&mut self.arrivals);
-        for at in 0..readers {
-            let reader = self.by_address[&to][at];
+        for (address, at) in (0..readers).map(|at| (to, at)).chain((0..carried).map(|at| (via, at))) {
+            let reader = self.by_address[&address][at];
             if lossy_group && self.random.per_mille(self.quality.heartbeat_loss) {
                 self.tally.lost += 1;
                 continue;
@@ -294,6 +337,9 @@ impl Network {
             let Some(receiver) = self.endpoints[reader].as_ref().map(|endpoint| endpoint.host) else {
                 continue;
             };
+            if address != if self.processes[receiver] == self.processes[host] { to } else { via } {
+                continue;
+            }
             if self.is_cut(host, receiver) {
                 self.tally.cut += 1;
                 continue;

@@ -98,7 +98,9 @@ impl Process {
                 let keeps_events = configuration.keeps_events(entry);
                 let ports = LoggerPorts {
                     control: network.control(),
-                    acks: network.speaker(configuration.streams.acks),
+                    acks: network
+                        .speaker(configuration.streams.acks)
+                        .joining(configuration.streams.sequenced),
                     sequenced: network.follow_sequenced(),
                     catch_up: CatchUp::new(Box::new(background.catch_up.source())),
                     events: keeps_events.then(|| network.follow_events()),

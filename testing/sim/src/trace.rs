@@ -92,6 +92,7 @@ pub const OF_HOST_FAULTS: &[(&str, &str)] = &[
 
 /// Events that happen only if a plan asks for them.
 pub const ON_REQUEST: &[(&str, &str)] = &[
+    ("acknowledgement sent with frames", ""),
     ("binary client had a result from a compact event", ""),
     ("binary client had an order of an API key accepted", ""),
     ("binary client reconnected with unanswered requests", ""),

@@ -27,8 +27,14 @@ impl<T: Transport> GatewayLink<T> {
 
     /// Sets whether a client or an unanswered command waits for events. Without, they are read after each heartbeat of the
     /// leader, so that gateways without clients leave the processors to the others.
+    ///
+    /// An engine of this thread that publishes, and is in no dispute, has each event first. The other one's copies can wait too then.
     pub(crate) fn set_events_awaited(&mut self, are_awaited: bool) {
-        self.ports.events.set_wakeups(are_awaited);
+        if are_awaited && !self.halt.is_disputed() {
+            self.ports.events.prefer_own_thread();
+        } else {
+            self.ports.events.set_wakeups(are_awaited);
+        }
     }
 
     /// Sets whether an event waits for the commit of its cause. Then commits wake the gateway.

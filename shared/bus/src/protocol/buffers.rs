@@ -73,6 +73,13 @@ impl FrameRing {
         if number >= self.oldest && number < self.next_number { self.slots.get(number) } else { None }
     }
 
+    /// Changes each held frame with one of these numbers.
+    pub(crate) fn change_each(&mut self, numbers: std::ops::Range<u64>, mut change: impl FnMut(&mut [u8])) {
+        for number in numbers.start.max(self.oldest)..numbers.end.min(self.next_number) {
+            change(self.slots.frame_mut(number));
+        }
+    }
+
     /// The lowest number held; [`FrameRing::next_number`] if the ring is empty.
     #[must_use]
     pub const fn oldest(&self) -> u64 {
@@ -224,6 +231,14 @@ impl FrameSlots {
         match usize::from(self.lens[slot]) {
             len @ ..=MAX_FRAME_LEN => &self.bytes[slot * MAX_FRAME_LEN..][..len],
             _ => &self.long[slot],
+        }
+    }
+
+    fn frame_mut(&mut self, number: u64) -> &mut [u8] {
+        let slot = self.slot(number);
+        match usize::from(self.lens[slot]) {
+            len @ ..=MAX_FRAME_LEN => &mut self.bytes[slot * MAX_FRAME_LEN..][..len],
+            _ => &mut self.long[slot],
         }
     }
 

@@ -3,6 +3,7 @@
 
 pub(crate) mod batch;
 pub(crate) mod buffers;
+pub(crate) mod bundle;
 pub(crate) mod directory;
 pub(crate) mod fragments;
 pub(crate) mod frame_batch;

@@ -196,12 +196,16 @@ impl<'a> Fragment<'a> {
 /// Iterator over the message blocks of a [`Packet`].
 #[derive(Clone, Debug)]
 pub struct Blocks<'a> {
-    /// Complete blocks and then zeros, as [`Packet::parse`] has checked.
+    /// The blocks end before the first one that is empty or not complete.
     rest: &'a [u8],
 }
 
-impl Blocks<'_> {
-    pub(crate) const NONE: Self = Self { rest: &[] };
+impl<'a> Blocks<'a> {
+    pub(crate) const NONE: Self = Self::of(&[]);
+
+    pub(crate) const fn of(rest: &'a [u8]) -> Self {
+        Self { rest }
+    }
 }
 
 impl<'a> Iterator for Blocks<'a> {

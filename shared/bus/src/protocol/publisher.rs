@@ -77,6 +77,8 @@ pub struct Publisher {
     sent: u64,
     /// Frames below it may be sent.
     flushed: u64,
+    /// Frames below it may lack their checksums.
+    unchecked_below: u64,
     muted: bool,
     ended: bool,
     limits: BatchLimits,
@@ -104,6 +106,7 @@ impl Publisher {
             ring: FrameRing::new(config.ring, config.first).with_max_long_bytes(config.max_long_bytes),
             sent: config.first,
             flushed: config.first,
+            unchecked_below: 0,
             muted: false,
             ended: false,
             limits: BatchLimits::new(config.max_datagram, MAX_BATCH_SEGMENTS),
@@ -134,6 +137,22 @@ impl Publisher {
         number
     }
 
+    /// The same for a message that lacks its checksum. A muted publisher computes that only if the message is ever to be sent.
+    #[inline]
+    pub fn publish_with_checksum(&mut self, message: &mut [u8]) -> u64 {
+        // A request that is being answered may ask for this message too.
+        if self.muted && self.repairs.is_idle() {
+            self.unchecked_below = self.unchecked_below.max(self.ring.next_number() + 1);
+        } else {
+            wire::prelude::seal(message);
+        }
+        self.publish(message)
+    }
+
+    fn add_checksums(&mut self, from: u64, until: u64) {
+        self.ring.change_each(from..until.min(self.unchecked_below), wire::prelude::seal);
+    }
+
     /// Closes the open datagram: every published frame may be sent.
     pub fn flush(&mut self) {
         self.flushed = self.ring.next_number();
@@ -149,6 +168,7 @@ impl Publisher {
     /// Handles a peer's repair request. The caller has checked the session.
     pub fn handle_request(&mut self, peer: SocketAddr, first: u64, count: u16) {
         if count > 0 && count <= MAX_COUNT {
+            self.add_checksums(first, first.saturating_add(count.into()));
             self.repairs.handle_request(peer, &RequestPacket { session: self.session, first, count });
         }
     }
@@ -220,6 +240,7 @@ impl Publisher {
     /// Sends the frames from `number` on again, as far as the ring has them.
     pub fn resend_from(&mut self, number: u64) {
         self.sent = number.clamp(self.ring.oldest(), self.ring.next_number());
+        self.add_checksums(self.sent, u64::MAX);
         self.flush();
         self.live.pending = false;
         self.live.forget_fragments();
@@ -312,7 +333,7 @@ impl Publisher {
 
     /// Everything that determines future behaviour.
     fn identity(&self) -> impl Eq + std::hash::Hash + '_ {
-        let position = (self.session, &self.ring, self.sent, self.flushed);
+        let position = (self.session, &self.ring, self.sent, self.flushed, self.unchecked_below);
         let flags = (self.muted, self.ended, self.heartbeat_due, self.last);
         let time = (self.heartbeat_ns, self.heartbeat_at, self.now);
         (position, flags, time, self.limits, &self.live, &self.repairs)
@@ -384,10 +405,10 @@ mod tests {
         assert_eq!(cycle(&mut p, 5), [(Group, 1, Heartbeat)], "the first heartbeat announces the stream");
         p.publish(b"a");
         assert_eq!(cycle(&mut p, 50), [(Group, 1, Blocks(1))]);
-        assert_eq!(p.next_deadline(), Some(Nanos(150)));
-        assert_eq!(cycle(&mut p, 149), []);
-        assert_eq!(cycle(&mut p, 150), [(Group, 2, Heartbeat)]);
-        assert_eq!(p.next_deadline(), Some(Nanos(250)));
+        assert_eq!(p.next_deadline(), Some(Nanos(100)));
+        assert_eq!(cycle(&mut p, 99), []);
+        assert_eq!(cycle(&mut p, 130), [(Group, 2, Heartbeat)]);
+        assert_eq!(p.next_deadline(), Some(Nanos(200)));
     }
 
     #[test]
@@ -447,6 +468,37 @@ mod tests {
         assert_eq!((packet.session(), packet.first()), (&session(2).to_bytes(), 4));
         assert_eq!(packet.blocks().collect::<Vec<_>>(), [b"new"]);
         assert_eq!((p.ring().get(3), p.ring().get(5)), (Some(&b"old"[..]), None));
+    }
+
+    #[test]
+    fn a_muted_publisher_computes_checksums_only_for_what_it_sends() {
+        let publish = |p: &mut Publisher| {
+            let (logger, incarnation, position) =
+                (wire::NodeId(1), wire::Incarnation(1), wire::Position::GENESIS);
+            let mut message = wire::Ack { cluster: 1, logger, incarnation, position }.to_bytes();
+            message[..4].fill(0);
+            p.publish_with_checksum(&mut message)
+        };
+        let mut p = publisher(64);
+        p.set_muted(true);
+        assert_eq!([(); 5].map(|()| publish(&mut p)), [1, 2, 3, 4, 5]);
+        let intact = |p: &Publisher| {
+            let is_intact =
+                |number: &u64| p.ring().get(*number).is_some_and(|it| !wire::prelude::is_damaged(it));
+            (1..10).filter(is_intact).collect::<Vec<_>>()
+        };
+        assert!(intact(&p).is_empty());
+        let peer = SocketAddr::from(([127, 0, 0, 1], 9));
+        p.handle_request(peer, 2, 1);
+        p.handle_request(peer, 5, 2);
+        publish(&mut p);
+        assert_eq!(cycle(&mut p, 0), [(Peer(peer), 2, Blocks(1)), (Peer(peer), 5, Blocks(2))]);
+        publish(&mut p);
+        assert_eq!(intact(&p), [2, 5, 6]);
+        p.set_muted(false);
+        p.resend_from(4);
+        publish(&mut p);
+        assert_eq!(intact(&p), [2, 4, 5, 6, 7, 8]);
     }
 
     #[test]

@@ -6,7 +6,7 @@
 use crate::datagrams::DatagramPool;
 use crate::in_process::{Mailbox, lock};
 use crate::kernel_reader::{KernelReader, Read};
-use crate::readiness;
+use crate::readiness::{self, Cycle};
 use crate::socket::{BusError, OpenedSocket, SocketOptions, open_group};
 use crate::verdict::Verdict;
 use quinn_udp::UdpSocketState;
@@ -31,6 +31,8 @@ struct Reading {
     reader: KernelReader,
     pool: DatagramPool,
     mailboxes: Vec<Arc<Mailbox>>,
+    /// The last cycle in which the socket was read until it was empty.
+    drained_in: Option<Cycle>,
 }
 
 /// A socket's share of a group.
@@ -52,8 +54,12 @@ impl Membership {
             None => {
                 let opened = open_group(address, options)?;
                 let reader = KernelReader::new(opened.address, options.key);
-                let reading =
-                    Mutex::new(Reading { reader, pool: DatagramPool::default(), mailboxes: Vec::new() });
+                let reading = Mutex::new(Reading {
+                    reader,
+                    pool: DatagramPool::default(),
+                    mailboxes: Vec::new(),
+                    drained_in: None,
+                });
                 let group = Arc::new(Group { address: opened.address, options: *options, opened, reading });
                 groups.push(Arc::downgrade(&group));
                 group
@@ -73,20 +79,29 @@ impl Membership {
         lock(&self.0.reading).mailboxes.push(Arc::clone(mailbox));
     }
 
-    /// Reads one batch into the mailboxes of all members.
-    pub(crate) fn read(&self, socket: (&UdpSocket, &UdpSocketState)) -> io::Result<Read> {
-        let Reading { reader, pool, mailboxes } = &mut *lock(&self.0.reading);
+    /// Reads one batch into the mailboxes of all members, unless another member has read everything in this cycle.
+    pub(crate) fn read(
+        &self,
+        socket: (&UdpSocket, &UdpSocketState),
+        cycle: Option<Cycle>,
+    ) -> io::Result<Read> {
+        let Reading { reader, pool, mailboxes, drained_in } = &mut *lock(&self.0.reading);
+        let mut read = Ok(Read { datagrams: 0, has_more: false });
+        if cycle.is_some() && cycle == *drained_in {
+            return read;
+        }
         mailboxes.retain(|mailbox| mailbox.is_open());
         // Members that datagrams wake learn of this read through their mailboxes, and need no system call of their own.
         let woken =
             || mailboxes.iter().map(|mailbox| mailbox.descriptor).filter(|it| readiness::wakes_reader(*it));
         woken().for_each(readiness::mark_drained);
-        let mut read = Ok(Read { datagrams: 0, has_more: false });
         let batch = pool.write(|batch| {
             read = reader.read(socket, |from, bytes| batch.push(from, bytes, Verdict::default()));
         });
         if read.as_ref().is_ok_and(|read| read.has_more) {
             woken().for_each(readiness::schedule_read);
+        } else {
+            *drained_in = cycle;
         }
         if read.as_ref().is_ok_and(|read| read.datagrams > 0) {
             for mailbox in mailboxes.iter() {

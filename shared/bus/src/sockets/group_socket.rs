@@ -3,6 +3,7 @@
 #[cfg(feature = "aeron")]
 use crate::aeron;
 use crate::batch::Transmit;
+use crate::bundle::Bundling;
 use crate::fault::Faults;
 use crate::socket::{BusError, SocketOptions};
 use crate::transport::{ShowShared, Socket};
@@ -11,7 +12,7 @@ use std::io;
 use std::net::{SocketAddr, SocketAddrV4};
 use std::os::fd::RawFd;
 use std::path::PathBuf;
-use wire::Nanos;
+use wire::{Nanos, Rules};
 
 /// Length of Aeron's message header, and alignment of its frames, in bytes.
 const AERON_FRAME_ALIGNMENT: usize = 32;
@@ -52,13 +53,6 @@ impl GroupTransport {
 
 /// A UDP socket, or one that reaches its group through Aeron.
 #[derive(Debug)]
-#[cfg_attr(
-    feature = "aeron",
-    expect(
-        clippy::large_enum_variant,
-        reason = "there are a few in a process, and each is used all the time"
-    )
-)]
 pub enum GroupSocket {
     /// All traffic is UDP.
     Udp(DatagramSocket),
@@ -158,6 +152,27 @@ impl Socket for GroupSocket {
 
     fn send(&mut self, transmit: &Transmit<'_>, group: SocketAddr) -> io::Result<SendOutcome> {
         each!(self, socket => Socket::send(socket, transmit, group))
+    }
+
+    fn send_bundled(
+        &mut self,
+        bytes: &[u8],
+        group: SocketAddr,
+        bundling: Bundling,
+    ) -> io::Result<SendOutcome> {
+        each!(self, socket => Socket::send_bundled(socket, bytes, group, bundling))
+    }
+
+    fn set_rules(&mut self, rules: Rules) {
+        each!(self, socket => Socket::set_rules(socket, rules));
+    }
+
+    fn set_published_group(&mut self, group: Option<SocketAddr>) {
+        each!(self, socket => Socket::set_published_group(socket, group));
+    }
+
+    fn prefer_own_thread(&mut self) {
+        each!(self, socket => Socket::prefer_own_thread(socket));
     }
 
     fn descriptors(&self, out: &mut Vec<RawFd>) {

@@ -14,7 +14,7 @@
 //! repair them.
 
 use crate::datagrams::{DatagramPool, Datagrams};
-use crate::readiness;
+use crate::readiness::{self, Wakeups};
 use crate::shared_memory::{self, PeerSockets};
 use crate::transport::ShowShared;
 use crate::verdict::Verdict;
@@ -133,6 +133,7 @@ impl Reader {
 
     /// Called by the thread before it reads all its sockets, which includes what has arrived until now.
     pub fn begin_cycle(&self) {
+        readiness::begin_cycle();
         self.has_mail.swap(false, Ordering::SeqCst);
     }
 
@@ -179,6 +180,8 @@ struct Content {
     /// Their size in bytes.
     size: usize,
     reader: Option<Arc<Reader>>,
+    /// The group to which the socket sends a stream at present.
+    published_group: Option<SocketAddr>,
 }
 
 /// The datagrams that other sockets of this process have sent to one.
@@ -198,13 +201,13 @@ impl Mailbox {
     /// Puts datagrams in, and wakes the reader if it is to read them at once. Returns whether it is.
     pub(crate) fn deliver(&self, batch: &Arc<Datagrams>) -> bool {
         let mut content = lock(&self.content);
-        let Content { batches, size, reader } = &mut *content;
+        let Content { batches, size, reader, .. } = &mut *content;
         if *size + batch.size() > MAX_MAILBOX_BYTES {
             return false;
         }
         *size += batch.size();
         batches.push(Arc::clone(batch));
-        let wakes = readiness::wakes_reader(self.descriptor);
+        let wakes = readiness::wakeups(self.descriptor) != Wakeups::None;
         if wakes {
             self.is_readable.store(true, Ordering::Release);
             if let Some(reader) = reader {
@@ -260,6 +263,8 @@ pub(crate) struct Delivery {
     is_internal: bool,
     changes: u64,
     routes: Vec<(SocketAddr, Route)>,
+    /// The result of [`Delivery::has_publisher_in_thread`], and the number of changes at that time.
+    has_publisher: (bool, u64),
 }
 
 #[derive(Clone, Debug)]
@@ -304,6 +309,7 @@ impl Delivery {
             is_internal,
             changes: 0,
             routes: Vec::new(),
+            has_publisher: (false, 0),
         })
     }
 
@@ -314,6 +320,26 @@ impl Delivery {
 
     pub(crate) fn mailbox(&self) -> &Arc<Mailbox> {
         &self.mailbox
+    }
+
+    /// See [`crate::Socket::set_published_group`].
+    pub(crate) fn set_published_group(&self, group: Option<SocketAddr>) {
+        if std::mem::replace(&mut lock(&self.mailbox.content).published_group, group) != group {
+            count_change();
+        }
+    }
+
+    /// Whether the thread that reads this socket drives another one that sends a stream to its group. It cannot stall or end unnoticed.
+    pub(crate) fn has_publisher_in_thread(&mut self) -> bool {
+        let changes = changes();
+        if self.has_publisher.1 != changes {
+            let reader = lock(&self.mailbox.content).reader.clone();
+            let group = Some(self.address.into());
+            let mut others = reader.iter().flat_map(mailboxes_of);
+            self.has_publisher =
+                (others.any(|(_, other)| lock(&other.content).published_group == group), changes);
+        }
+        self.has_publisher.0
     }
 
     /// Passes on what has arrived. Returns the number of datagrams.

@@ -1,5 +1,6 @@
 //! Reads datagrams from the kernel in batches, and verifies their seals where the cluster has a key.
 
+use crate::bundle;
 use crate::socket::BusError;
 use quinn_udp::{RecvMeta, UdpSockRef, UdpSocketState};
 use seal::{DatagramError, DatagramVerifier, Key};
@@ -71,13 +72,19 @@ impl KernelReader {
         let filled = self.fill(socket, state)?;
         let now = if self.verifier.is_some() && filled > 0 { system_time() } else { Nanos(0) };
         let mut datagrams = 0;
-        for (meta, buffer) in self.metas[..filled].iter().zip(self.buffers.chunks_exact(RECEIVE_BUFFER_LEN)) {
+        for (meta, buffer) in
+            self.metas[..filled].iter().zip(self.buffers.chunks_exact_mut(RECEIVE_BUFFER_LEN))
+        {
             // An empty datagram has no stride, and no protocol here uses one.
             datagrams += usize::from(meta.len == 0);
-            for datagram in buffer[..meta.len].chunks(meta.stride.max(1)) {
+            for datagram in buffer[..meta.len].chunks_mut(meta.stride.max(1)) {
                 datagrams += 1;
-                match self.verifier.as_mut().map_or(Ok(datagram), |verifier| verifier.verify(now, datagram)) {
-                    Ok(datagram) => show(meta.addr, datagram),
+                let opened = match &mut self.verifier {
+                    Some(verifier) => verifier.open(now, datagram),
+                    None => Ok(&*datagram),
+                };
+                match opened {
+                    Ok(datagram) => bundle::unpack(datagram, |datagram| show(meta.addr, datagram)),
                     // Networks duplicate datagrams, so this needs no warning.
                     Err(DatagramError::Replayed) => {}
                     Err(why) => {

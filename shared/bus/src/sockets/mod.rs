@@ -10,6 +10,8 @@ pub(crate) mod group_socket;
 pub mod in_process;
 pub mod interfaces;
 pub(crate) mod kernel_reader;
+pub(crate) mod kernel_writer;
+pub(crate) mod outbox;
 pub mod readiness;
 pub mod shared_memory;
 pub mod socket;

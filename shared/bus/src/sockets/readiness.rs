@@ -9,8 +9,10 @@
 //! Some sockets do not need to be read at once. They can be excluded from wake-ups, and then keep their data
 //! until the reader schedules a read: waking a thread costs more than handling a single datagram.
 
+use std::cell::Cell;
 use std::os::fd::RawFd;
-use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
+use std::sync::atomic::{AtomicU8, Ordering};
+use std::thread::ThreadId;
 
 /// No thread waits for this descriptor.
 const UNWATCHED: u8 = 0;
@@ -23,15 +25,42 @@ const DRAINED: u8 = 2;
 /// the socket and waits for it.
 static STATES: [AtomicU8; 1024] = [const { AtomicU8::new(UNWATCHED) }; 1024];
 
-/// Descriptors that wake no thread.
-static WITHOUT_WAKEUP: [AtomicBool; 1024] = [const { AtomicBool::new(false) }; 1024];
+/// The [`Wakeups`] of each descriptor.
+static WAKEUPS: [AtomicU8; 1024] = [const { AtomicU8::new(Wakeups::All as u8) }; 1024];
+
+thread_local! {
+    static CYCLE: Cell<Option<Cycle>> = const { Cell::new(None) };
+}
+
+/// The datagrams that wake the reader of a socket.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Wakeups {
+    All,
+    OwnProcess,
+    None,
+}
+
+/// One cycle of one thread. Its nodes have one time for it, so none of them needs a datagram that arrives during it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Cycle(ThreadId, u64);
+
+/// The calling thread begins its next cycle.
+pub(crate) fn begin_cycle() {
+    let next = CYCLE.get().map(|Cycle(thread, number)| Cycle(thread, number + 1));
+    CYCLE.set(next.or_else(|| Some(Cycle(std::thread::current().id(), 0))));
+}
+
+/// The present cycle of the calling thread, if it waits for this descriptor.
+pub(crate) fn cycle_of(descriptor: RawFd) -> Option<Cycle> {
+    CYCLE.get().filter(|_| state(descriptor).is_some_and(|state| state.load(Ordering::Relaxed) != UNWATCHED))
+}
 
 fn state(descriptor: RawFd) -> Option<&'static AtomicU8> {
     STATES.get(usize::try_from(descriptor).ok()?)
 }
 
-fn without_wakeup(descriptor: RawFd) -> Option<&'static AtomicBool> {
-    WITHOUT_WAKEUP.get(usize::try_from(descriptor).ok()?)
+fn wakeups_cell(descriptor: RawFd) -> Option<&'static AtomicU8> {
+    WAKEUPS.get(usize::try_from(descriptor).ok()?)
 }
 
 /// A thread waits for this descriptor from now on and calls [`mark_readable`] whenever it is readable.
@@ -46,16 +75,20 @@ pub fn mark_readable(descriptor: RawFd) {
     }
 }
 
-/// Whether the descriptor wakes the thread that waits for it.
+/// Whether datagrams of other processes wake the thread that waits for the descriptor.
 #[must_use]
 pub fn wakes_reader(descriptor: RawFd) -> bool {
-    without_wakeup(descriptor).is_none_or(|without_wakeup| !without_wakeup.load(Ordering::Relaxed))
+    wakeups(descriptor) == Wakeups::All
 }
 
-/// Sets whether the descriptor wakes the thread that waits for it.
-pub(crate) fn set_wakeups(descriptor: RawFd, enabled: bool) {
-    if let Some(without_wakeup) = without_wakeup(descriptor) {
-        without_wakeup.store(!enabled, Ordering::Relaxed);
+pub(crate) fn wakeups(descriptor: RawFd) -> Wakeups {
+    let stored = wakeups_cell(descriptor).map_or(0, |cell| cell.load(Ordering::Relaxed));
+    [Wakeups::All, Wakeups::OwnProcess, Wakeups::None][usize::from(stored)]
+}
+
+pub(crate) fn set_wakeups(descriptor: RawFd, wakeups: Wakeups) {
+    if let Some(cell) = wakeups_cell(descriptor) {
+        cell.store(wakeups as u8, Ordering::Relaxed);
     }
 }
 
@@ -68,7 +101,7 @@ pub(crate) fn schedule_read(descriptor: RawFd) {
 
 /// Removes the descriptor: it is closed, or no thread waits for it any more.
 pub fn unwatch(descriptor: RawFd) {
-    set_wakeups(descriptor, true);
+    set_wakeups(descriptor, Wakeups::All);
     if let Some(state) = state(descriptor) {
         state.store(UNWATCHED, Ordering::Relaxed);
     }

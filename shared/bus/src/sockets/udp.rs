@@ -1,29 +1,24 @@
-//! UDP sockets that send and receive batches of datagrams in one system call, and seal them where the cluster
-//! has a key.
+//! UDP sockets that send and receive batches of datagrams: within the process, or through the kernel in one system call.
 
-use crate::batch::{Destination, MAX_BATCH_BYTES, MAX_BATCH_SEGMENTS, Transmit};
+use crate::batch::{Destination, Transmit};
+use crate::bundle::Bundling;
 use crate::fault::{FaultInjector, Faults};
 use crate::group_members::Membership;
-use crate::in_process::{self, Delivery};
-use crate::kernel_reader::{self, KernelReader, system_time};
-use crate::readiness;
+use crate::in_process::{self, Delivery, lock};
+use crate::kernel_reader::{self, KernelReader};
+use crate::kernel_writer::KernelWriter;
+use crate::outbox;
+use crate::readiness::{self, Wakeups};
 use crate::socket::{BusError, OpenedSocket, SocketOptions, open_group, open_unicast};
 use crate::transport::{ShowShared, Socket};
-use crate::unicast::{AnnouncedMembership, Members, send_to_each};
+use crate::unicast::AnnouncedMembership;
 use crate::verdict::Verdict;
-use quinn_udp::{UdpSockRef, UdpSocketState};
-use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
-use seal::{DatagramSealer, SEAL_LEN, SenderId};
+use quinn_udp::UdpSocketState;
 use std::io;
 use std::net::{SocketAddr, SocketAddrV4, UdpSocket};
 use std::os::fd::{AsRawFd, RawFd};
-use std::sync::Arc;
-
-/// The most bytes of a batch with its seals.
-const MAX_SEALED_BATCH_BYTES: usize = MAX_BATCH_BYTES + MAX_BATCH_SEGMENTS * SEAL_LEN;
-
-const _: () = assert!(MAX_SEALED_BATCH_BYTES <= crate::mold::MAX_UDP_PAYLOAD);
+use std::sync::{Arc, Mutex};
+use wire::Rules;
 
 /// Result of a send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,17 +35,17 @@ pub enum SendOutcome {
 #[derive(Debug)]
 pub struct DatagramSocket {
     socket: Arc<UdpSocket>,
-    state: UdpSocketState,
+    state: Arc<UdpSocketState>,
     address: SocketAddrV4,
     receive_buffer: usize,
     reading: Reading,
     faults: Option<Box<FaultInjector>>,
-    /// `None` in a cluster without a key.
-    sealer: Option<Box<DatagramSealer>>,
+    /// The thread's outbox has it too while datagrams wait there.
+    writer: Arc<Mutex<KernelWriter>>,
+    /// Whether some of its datagrams may wait there.
+    has_waiting: bool,
     /// Exchanges datagrams with the other sockets of this process; `None` if the kernel carries all.
     delivery: Option<Box<Delivery>>,
-    /// Where datagrams to a group go in a network without multicast.
-    members: Option<Members>,
 }
 
 /// The reader of the kernel's socket.
@@ -104,18 +99,30 @@ impl DatagramSocket {
         reading: Reading,
         options: &SocketOptions,
     ) -> Result<Self, BusError> {
-        let state = kernel_reader::prepare(&socket, address)?;
-        let sealer = options.key.map(|key| {
-            let sender = SenderId::new(SmallRng::from_os_rng().random());
-            Box::new(DatagramSealer::new(key, sender, MAX_SEALED_BATCH_BYTES))
-        });
+        let state = Arc::new(kernel_reader::prepare(&socket, address)?);
         let delivery = Delivery::open(&socket, address).map(Box::new);
         if let (Reading::Shared(membership), Some(delivery)) = (&reading, &delivery) {
             membership.deliver_to(delivery.mailbox());
         }
         let members =
             options.unicast.map(|unicast| unicast.members(options, delivery.is_none())).transpose()?;
-        Ok(Self { socket, state, address, receive_buffer, reading, faults: None, sealer, delivery, members })
+        let writer = Arc::new(Mutex::new(KernelWriter::new(
+            Arc::clone(&socket),
+            Arc::clone(&state),
+            options.key,
+            members,
+        )));
+        Ok(Self {
+            socket,
+            state,
+            address,
+            receive_buffer,
+            reading,
+            faults: None,
+            writer,
+            has_waiting: false,
+            delivery,
+        })
     }
 
     /// Injects faults into received datagrams from now on.
@@ -152,7 +159,7 @@ impl DatagramSocket {
 
     /// Receives one batch, without injected faults.
     fn read(&mut self, show: ShowShared<'_>) -> io::Result<usize> {
-        let (socket, descriptor) = ((&*self.socket, &self.state), self.socket.as_raw_fd());
+        let (socket, descriptor) = ((&*self.socket, &*self.state), self.socket.as_raw_fd());
         if let Some(delivery) = &mut self.delivery {
             let received = delivery.receive(show);
             if received > 0 || delivery.is_internal() {
@@ -170,7 +177,7 @@ impl DatagramSocket {
                 reader.read(socket, |from, bytes| show(from, bytes, &Verdict::default()))?
             }
             Reading::Shared(membership) => {
-                let mut read = membership.read(socket)?;
+                let mut read = membership.read(socket, readiness::cycle_of(descriptor))?;
                 if let Some(delivery) = &mut self.delivery {
                     // Another member may have read what was reported to this one.
                     delivery.mailbox().schedule_read();
@@ -216,16 +223,15 @@ impl DatagramSocket {
         if !self.deliver(transmit.bytes, transmit.segment_len, to) {
             return Ok(SendOutcome::Sent);
         }
-        match self.sealer.take() {
-            None => self.send_to_all(transmit, to),
-            Some(mut sealer) => {
-                let bytes = sealer.seal(system_time(), to.port(), transmit.datagrams());
-                let sealed = Transmit { bytes, segment_len: transmit.segment_len + SEAL_LEN, ..*transmit };
-                let sent = self.send_to_all(&sealed, to);
-                self.sealer = Some(sealer);
-                sent
-            }
+        self.send_through_kernel(transmit, to)
+    }
+
+    fn send_through_kernel(&mut self, transmit: &Transmit<'_>, to: SocketAddr) -> io::Result<SendOutcome> {
+        // Receivers would take a gap for a loss.
+        if std::mem::take(&mut self.has_waiting) {
+            outbox::flush_from(&self.writer);
         }
+        lock(&self.writer).send(transmit, to)
     }
 
     /// Delivers datagrams within this process. Returns whether the kernel must send them too.
@@ -233,75 +239,20 @@ impl DatagramSocket {
         self.delivery.as_mut().is_none_or(|delivery| delivery.send(bytes, segment_len, to))
     }
 
-    /// Sends to an address, or to each member if it is that of a group and the network has no multicast.
-    fn send_to_all(&mut self, transmit: &Transmit<'_>, to: SocketAddr) -> io::Result<SendOutcome> {
-        match (&mut self.members, to) {
-            (Some(members), SocketAddr::V4(group)) if group.ip().is_multicast() => members.update(group),
-            _ => return self.send_batch(transmit, to),
-        };
-        let mut left = self.members.as_ref().map_or(&[][..], Members::addresses);
-        let is_one_call = transmit.bytes.len() <= transmit.segment_len || self.max_segments() > 1;
-        while let Some(&first) = left.first() {
-            let sent = if is_one_call {
-                send_to_each(&self.socket, transmit.bytes, transmit.segment_len, left)
-            } else {
-                0
-            };
-            // Sent alone, it tells why it fails. A member that cannot be reached must not keep the datagrams from the others.
-            if sent == 0 && self.send_batch(transmit, first.into())? == SendOutcome::WouldBlock {
-                return Ok(SendOutcome::WouldBlock);
-            }
-            left = &left[sent.max(1)..];
+    fn wake_for(&mut self, wakeups: Wakeups) {
+        let descriptor = self.as_raw_fd();
+        if wakeups == readiness::wakeups(descriptor) {
+            return;
         }
-        Ok(SendOutcome::Sent)
-    }
-
-    fn send_batch(&self, transmit: &Transmit<'_>, to: SocketAddr) -> io::Result<SendOutcome> {
-        let many = transmit.bytes.len() > transmit.segment_len;
-        if many && self.max_segments() > 1 {
-            let sent = self.send_segments(transmit.bytes, Some(transmit.segment_len), to)?;
-            // This call shows whether the device can split batches. If it cannot, the datagrams are sent one
-            // by one.
-            if sent != SendOutcome::Lost || self.max_segments() > 1 {
-                return Ok(sent);
-            }
+        readiness::set_wakeups(descriptor, wakeups);
+        if wakeups != Wakeups::None {
+            self.schedule_delivery();
         }
-        for datagram in transmit.datagrams() {
-            let sent = self.send_segments(datagram, None, to)?;
-            if sent != SendOutcome::Sent {
-                return Ok(sent);
-            }
-        }
-        Ok(SendOutcome::Sent)
-    }
-
-    fn send_segments(
-        &self,
-        contents: &[u8],
-        segment_size: Option<usize>,
-        destination: SocketAddr,
-    ) -> io::Result<SendOutcome> {
-        let transmit = quinn_udp::Transmit { destination, ecn: None, contents, segment_size, src_ip: None };
-        match self.state.try_send(UdpSockRef::from(&self.socket), &transmit) {
-            Ok(()) => Ok(SendOutcome::Sent),
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(SendOutcome::WouldBlock),
-            Err(error) if quinn_udp::is_msg_size_err(&error) => Err(io::Error::new(
-                error.kind(),
-                format!(
-                    "{} bytes to {destination} are more than the interface takes in one datagram; \
-                     configure shorter datagrams",
-                    segment_size.unwrap_or(contents.len())
-                ),
-            )),
-            Err(error) => {
-                tracing::debug!(%destination, %error, "a datagram could not be sent");
-                Ok(SendOutcome::Lost)
-            }
+        if let Some(delivery) = &self.delivery {
+            delivery.mailbox().share_wakeups(readiness::wakes_reader(descriptor));
         }
     }
-}
 
-impl DatagramSocket {
     /// Makes the next read look for datagrams of this process.
     fn schedule_delivery(&self) {
         if let Some(delivery) = &self.delivery {
@@ -349,18 +300,42 @@ impl Socket for DatagramSocket {
         out.push(self.as_raw_fd());
     }
 
+    fn send_bundled(
+        &mut self,
+        bytes: &[u8],
+        group: SocketAddr,
+        bundling: Bundling,
+    ) -> io::Result<SendOutcome> {
+        if !self.deliver(bytes, bytes.len(), group) {
+            return Ok(SendOutcome::Sent);
+        }
+        if outbox::add(&self.writer, bytes, group, bundling) {
+            self.has_waiting = true;
+            return Ok(SendOutcome::Sent);
+        }
+        self.send_through_kernel(&Transmit { to: Destination::Group, bytes, segment_len: bytes.len() }, group)
+    }
+
+    fn set_rules(&mut self, rules: Rules) {
+        if rules.bundles_datagrams() {
+            outbox::allow_bundles();
+        }
+        if rules.encrypts_streams() {
+            lock(&self.writer).use_cipher();
+        }
+    }
+
+    fn set_published_group(&mut self, group: Option<SocketAddr>) {
+        self.delivery.iter().for_each(|delivery| delivery.set_published_group(group));
+    }
+
     fn set_wakeups(&mut self, enabled: bool) {
-        let descriptor = self.as_raw_fd();
-        if enabled == readiness::wakes_reader(descriptor) {
-            return;
-        }
-        if enabled {
-            self.schedule_delivery();
-        }
-        readiness::set_wakeups(descriptor, enabled);
-        if let Some(delivery) = &self.delivery {
-            delivery.mailbox().share_wakeups(readiness::wakes_reader(descriptor));
-        }
+        self.wake_for(if enabled { Wakeups::All } else { Wakeups::None });
+    }
+
+    fn prefer_own_thread(&mut self) {
+        let is_published = self.delivery.as_mut().is_some_and(|delivery| delivery.has_publisher_in_thread());
+        self.wake_for(if is_published { Wakeups::OwnProcess } else { Wakeups::All });
     }
 
     fn schedule_read(&mut self) {

@@ -1,13 +1,13 @@
 //! The cluster's streams over the loopback interface: which node receives which messages.
 
-use bus::{DatagramSocket, Delivery, Publication as _, StreamKind, Subscription as _};
-use cluster::Message;
-use node::configuration::Streams;
+use bus::{DatagramSocket, Delivery, Outbox, Publication as _, StreamKind, Subscription as _};
+use cluster::{Message, NodeHeartbeat, Role};
+use node::configuration::{Durability, ProcessEntry, Streams};
 use node::{Clock, Configuration, ControlGroup, NodeEntry};
 use std::net::{Ipv4Addr, SocketAddrV4, UdpSocket};
 use std::path::Path;
 use std::time::Duration;
-use wire::{Epoch, Nanos, NodeId};
+use wire::{Ack, Epoch, Incarnation, Nanos, NodeId, Position, Rules, Seq, Term};
 
 /// Polls until an expected message must have arrived, and the pause between two.
 const MAX_POLLS: usize = 2_000;
@@ -176,4 +176,104 @@ fn a_stream_carries_nothing_until_it_begins_a_session_and_then_continues_from_it
         }
         assert_eq!(received, [(41, b"a".to_vec()), (42, b"b".to_vec())]);
     }
+}
+
+/// The first node of each of these roles in one thread, which is the calling one.
+fn share_thread<const N: usize>(cluster: &mut Configuration, roles: [Role; N]) -> ([NodeEntry; N], Outbox) {
+    let nodes = roles.map(|role| cluster.nodes_of(role).next().unwrap().clone());
+    let threads = vec![nodes.iter().map(|node| node.name.clone()).collect()];
+    cluster.processes = vec![ProcessEntry { name: "host".into(), threads }];
+    let outbox = Outbox::default();
+    outbox.serve_this_thread();
+    (nodes, outbox)
+}
+
+fn ack(seq: u64) -> Ack {
+    let position = Position { seq: Seq(seq), ..Position::GENESIS };
+    Ack { cluster: 1, logger: NodeId(1), incarnation: Incarnation(1), position }
+}
+
+#[test]
+fn frames_take_the_acknowledgement_of_their_thread_along_from_rules_6_on() {
+    let mut cluster = cluster("");
+    cluster.network.key = Some(seal::Key::new([7; 32]));
+    let ([sequencer, logger], outbox) = share_thread(&mut cluster, [Role::Sequencer, Role::Logger]);
+    let gateway = cluster.nodes_of(Role::Gateway).next().unwrap();
+    let session = cluster.session_names().of(StreamKind::Sequenced, Epoch(1));
+    let (mut stream, mut acks) =
+        (cluster.follow_sequenced(gateway).unwrap(), cluster.follow_acks(gateway).unwrap());
+    stream.begin_session(session, 1);
+    let (mut frames, mut sender) =
+        (cluster.publish_sequenced(&sequencer).unwrap(), cluster.publish_acks(&logger).unwrap());
+    frames.begin_session(session, 1);
+    frames.set_muted(false);
+    // Any message with a checksum does as a frame. Nothing is repaired, since the sequencer works only here.
+    let mut publish = |rules, count| {
+        frames.set_rules(Rules(rules));
+        (0..count).for_each(|_| _ = frames.publish(&ack(0).to_bytes()));
+        frames.do_work(Nanos(0)).unwrap();
+    };
+    let mut receive_up_to = |last| {
+        let has_come = (0..MAX_POLLS).any(|_| {
+            std::thread::park_timeout(PAUSE);
+            stream.poll(Nanos(0), &mut |_, _| Delivery::Accepted).unwrap();
+            stream.expected() > last
+        });
+        assert!(has_come, "frame {last}");
+        stream.take_ack()
+    };
+
+    publish(5, 1);
+    sender.send(&ack(1).to_bytes()).unwrap();
+    assert_eq!(receive_up_to(1), None);
+    publish(6, 1);
+    sender.send(&ack(2).to_bytes()).unwrap();
+    assert_eq!(receive_up_to(2), Some(ack(2)));
+    // The logger has nothing to say in this cycle.
+    publish(6, 1);
+    outbox.flush();
+    sender.send(&ack(3).to_bytes()).unwrap();
+    assert_eq!(receive_up_to(3), None);
+    // Several datagrams do not wait, and take the waiting one with them.
+    publish(6, 1);
+    publish(6, 400);
+    assert_eq!(receive_up_to(404), None);
+    assert_eq!(receive(&mut acks, 2), [1, 3].map(|seq| ack(seq).to_bytes()));
+
+    cluster.log.durability = Durability::Synced;
+    assert_eq!(cluster.bundling_of_frames(&sequencer), None, "that acknowledgement comes cycles later");
+}
+
+#[test]
+fn the_heartbeats_of_a_thread_leave_in_one_datagram_and_other_messages_at_once() {
+    let mut cluster = cluster("");
+    let (nodes, outbox) = share_thread(&mut cluster, [Role::Gateway, Role::Logger, Role::Engine]);
+    let mut listener = cluster.control_group(cluster.sequencer()).unwrap();
+    let mut groups = nodes.each_ref().map(|node| cluster.control_group(node).unwrap());
+    cluster.publish_events(&nodes[2]).unwrap().set_rules(Rules(6));
+    for (group, node) in groups.iter_mut().zip(&nodes) {
+        let (role, incarnation, epoch, position) = (node.role, Incarnation(1), Epoch(1), Position::GENESIS);
+        let heartbeat = NodeHeartbeat {
+            role,
+            token: 1,
+            incarnation,
+            epoch,
+            position,
+            ready: true,
+            term: Term(0),
+            digest: None,
+        };
+        group.send(Message::Heartbeat(heartbeat));
+    }
+    groups[2].send(Message::TakeSnapshot);
+    outbox.flush();
+    let (mut senders, mut datagrams) = (Vec::new(), 0);
+    for _ in 0..MAX_POLLS {
+        datagrams += listener.poll(Nanos(0), &mut |from, _| senders.push(from)).unwrap();
+        if senders.len() >= 4 {
+            break;
+        }
+        std::thread::park_timeout(PAUSE);
+    }
+    assert_eq!((senders, datagrams), ([2, 0, 1, 2].map(|at| nodes[at].id).to_vec(), 2));
 }

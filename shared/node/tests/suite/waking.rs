@@ -1,9 +1,10 @@
 //! A sleeping thread is woken by its sockets, reads those that are readable, and misses none of them.
 
-use bus::{DatagramSocket, Socket, SocketOptions};
+use bus::{DatagramSocket, Socket, SocketOptions, in_process, readiness};
 use node::{Idle, IdleStrategy};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::os::fd::AsRawFd;
+use testing::own_process;
 use wire::Nanos;
 
 /// Early enough that the interval after which all sockets are read has not passed.
@@ -78,4 +79,74 @@ fn a_socket_that_is_not_urgent_wakes_no_thread_and_is_read_on_a_forced_read_or_o
     one.set_wakeups(true);
     idle.idle(0, NOW, None).unwrap();
     assert_eq!(read(&mut one), 1);
+}
+
+/// Two members of a group in a process whose nodes share sockets, and a sender that stands for another process.
+fn members_of_a_group() -> ([DatagramSocket; 2], impl Fn()) {
+    in_process::enable(&[]);
+    let sender = socket2::Socket::from(UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap());
+    sender.set_multicast_if_v4(&Ipv4Addr::LOCALHOST).unwrap();
+    sender.set_multicast_ttl_v4(0).unwrap();
+    let sender = UdpSocket::from(sender);
+    let group = SocketAddrV4::new(Ipv4Addr::new(239, 255, 77, 9), sender.local_addr().unwrap().port());
+    let members = [(); 2].map(|()| DatagramSocket::join(group, &SocketOptions::LOOPBACK).unwrap());
+    (members, move || _ = sender.send_to(b"far", group).unwrap())
+}
+
+#[test]
+fn a_thread_reads_a_group_from_the_kernel_once_in_a_cycle() {
+    if !own_process::is_this() {
+        return own_process::run(
+            &[],
+            module_path!(),
+            "a_thread_reads_a_group_from_the_kernel_once_in_a_cycle",
+        );
+    }
+    let ([mut one, mut other], send) = members_of_a_group();
+    let mut idle = Idle::new(IdleStrategy::Block, &[one.as_raw_fd(), other.as_raw_fd()]).unwrap();
+    idle.idle(1, NOW, None).unwrap();
+    assert_eq!(read(&mut one), 0);
+    send();
+    other.schedule_read();
+    assert_eq!(read(&mut other), 0, "the first member has read for it");
+    idle.idle(0, NOW, None).unwrap();
+    assert_eq!((read(&mut other), read(&mut one)), (1, 1));
+}
+
+#[test]
+fn other_processes_wake_no_reader_whose_thread_publishes_the_same_stream() {
+    if !own_process::is_this() {
+        return own_process::run(
+            &[],
+            module_path!(),
+            "other_processes_wake_no_reader_whose_thread_publishes_the_same_stream",
+        );
+    }
+    let ([mut member, _], send) = members_of_a_group();
+    let (group, mut publisher) = (SocketAddr::V4(member.local_addr()), socket());
+    let is_woken = |member: &mut DatagramSocket| {
+        member.prefer_own_thread();
+        readiness::wakes_reader(member.as_raw_fd())
+    };
+    let mut idle = Idle::new(IdleStrategy::Block, &[member.as_raw_fd()]).unwrap();
+    publisher.set_published_group(Some(group));
+    assert!(is_woken(&mut member), "another thread may stall");
+    idle.watch(&[publisher.as_raw_fd()]).unwrap();
+    assert!(!is_woken(&mut member));
+
+    assert_eq!(read(&mut member), 0);
+    send();
+    publisher.send_to(b"near", group).unwrap();
+    idle.idle(0, NOW, None).unwrap();
+    assert_eq!((read(&mut member), read(&mut member)), (1, 0), "its own comes at once");
+
+    publisher.set_published_group(None);
+    assert!(is_woken(&mut member), "it is muted");
+    idle.idle(0, NOW, None).unwrap();
+    assert_eq!(read(&mut member), 1, "the other copy has waited");
+
+    publisher.set_published_group(Some(group));
+    assert!(!is_woken(&mut member));
+    idle.unwatch(&[publisher.as_raw_fd()]);
+    assert!(is_woken(&mut member), "its node has ended");
 }

@@ -50,13 +50,15 @@ fn the_first_hot_engine_is_in_the_process_of_the_leading_sequencer() {
 
 #[test]
 fn every_guarantee_holds_with_shared_processes_and_two_journals_of_events() {
-    let (mut damaged, mut recalls) = (0, 0);
+    let (mut damaged, mut recalls, mut carried) = (0, 0, 0);
     for seed in 0..RUNS {
         let outcome = run_plan(Plan::with_shared_processes(seed), false);
         assert!(outcome.violation.is_none(), "seed {seed}: {:?}", outcome.violation);
         damaged += outcome.counts.get("damaged datagram shared in a process").copied().unwrap_or(0);
         recalls += outcome.counts.get("missed events looked for").copied().unwrap_or(0);
+        carried += outcome.counts.get("acknowledgement sent with frames").copied().unwrap_or(0);
     }
+    assert!(carried > 100 * RUNS, "only {carried} acknowledgements came with frames");
     assert!(damaged > RUNS && recalls > RUNS, "{damaged} damaged datagrams, {recalls} recalls");
 }
 

@@ -39,6 +39,8 @@
 //!   streams, so numbers, sessions, repair and their simulator cases hold there too, and no node knows where the others run.
 //! - A process reads each group through one socket and checks a datagram once; its nodes borrow the bytes (`group_members.rs`,
 //!   `protocol/verdict.rs`). Each node still has its own place in the stream, so a slow one loses datagrams and repairs them alone.
+//! - Bundles lie below the streams too, and are unpacked where a process reads a socket (`sockets/outbox.rs`). Only heartbeats and frames
+//!   wait for one: events would make clients wait, and answers to repair requests are rare.
 //! - Processes of one host can exchange them through shared memory (`sockets/shared_memory`). Each writes one ring, which the others
 //!   only read: no lock, no queue and no answer connects them, so one that dies or is frozen delays none. A group uses it only if all
 //!   its members do, so no datagram comes twice, and an earlier release needs no special case.

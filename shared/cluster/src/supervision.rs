@@ -340,7 +340,7 @@ impl Supervisor {
     /// The next message for the control group.
     pub fn poll_announcement(&mut self, now: Nanos) -> Option<Message> {
         if now >= self.announce_at {
-            self.announce_at = now.saturating_add(self.timeouts.announce);
+            self.announce_at = now.next_period(self.timeouts.announce);
             self.announcements.clear();
             self.announcements.extend(self.control.highest_grant().cloned().map(Message::Granted));
             self.announcements.extend(self.control.hot_engine().map(Message::HotEngine));

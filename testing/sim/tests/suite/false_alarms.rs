@@ -1,7 +1,7 @@
 //! Heartbeats are lost, and the successor takes over from a hot engine that is well. Clients notice nothing,
 //! and the false alarms end if the successor may wait longer after each one.
 
-use cluster::SuspicionTimeout;
+use cluster::{Role, SuspicionTimeout};
 use sim::faults::{InjectedFault, PlannedFault};
 use sim::plan::Plan;
 use sim::{Outcome, run_plan};
@@ -108,4 +108,36 @@ fn without_a_back_off_the_false_alarms_go_on_and_clients_notice_nothing() {
     println!("{alarms} false alarms; {alone} runs compared with the same without them");
     assert!(alarms > RUNS / 3 * max_false_alarms(), "only {alarms} false alarms");
     assert!(alone > 0, "no run without another fault");
+}
+
+/// The takeovers in runs in which the sequencers stall for twice the timeout, and the hot engine for this much longer.
+fn takeovers_after_a_stall(longer: Nanos) -> u64 {
+    let run = |seed| {
+        let mut plan = Plan::of(seed);
+        (plan.fault_count, plan.fault_period) = (0, Nanos::SECOND);
+        let timing = &mut plan.configuration.timing;
+        [timing.lead, timing.beat, timing.takeover, timing.failover] =
+            [1, 2, 15, 150].map(Nanos::from_millis);
+        let stall = Nanos(2 * timing.takeover.0);
+        let nodes = plan.configuration.nodes.iter().enumerate();
+        let freezes = nodes.filter_map(|(at, node)| {
+            let lasts = match node.role {
+                Role::Sequencer => stall,
+                Role::Engine if node.name == "engine-1" => stall.saturating_add(longer),
+                _ => return None,
+            };
+            Some(PlannedFault { at: LOSS_ENDS, lasts, fault: InjectedFault::Freeze(at) })
+        });
+        plan.extra_faults = freezes.collect();
+        let outcome = run_plan(plan, false);
+        assert!(outcome.violation.is_none(), "seed {seed}: {:?}", outcome.violation);
+        count(&outcome, "successor took over")
+    };
+    (0..10).map(run).sum()
+}
+
+#[test]
+fn a_hot_engine_that_stalls_with_the_sequencer_is_replaced_only_if_it_does_not_come_back_with_it() {
+    assert_eq!(takeovers_after_a_stall(Nanos::from_millis(3)), 0);
+    assert!(takeovers_after_a_stall(Nanos::from_millis(40)) >= 5);
 }

@@ -191,6 +191,9 @@ fn an_engine_that_is_cut_off_from_the_sequencer_does_not_take_over() {
     assert!(rig.engine.receiver.failover().takeover_at().is_none(), "and it does not spin");
     rig.receive_leader(1, Position::GENESIS, position(&frames[12]));
     rig.run();
+    assert!(!rig.engine.matcher.is_publishing(), "the hot engine's next heartbeat may follow");
+    rig.advance_time(TAKEOVER);
+    rig.run();
     assert!(rig.engine.matcher.is_publishing(), "the cluster is reachable, and the hot engine is not");
     assert_eq!(rig.position(), log.last);
 }

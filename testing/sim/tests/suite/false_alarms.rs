@@ -110,11 +110,13 @@ fn without_a_back_off_the_false_alarms_go_on_and_clients_notice_nothing() {
     assert!(alone > 0, "no run without another fault");
 }
 
-/// The takeovers in runs in which the sequencers stall for twice the timeout, and the hot engine for this much longer.
+/// The takeovers in six runs in which the sequencers stall for twice the timeout, and the hot engine for this much longer.
 fn takeovers_after_a_stall(longer: Nanos) -> u64 {
     let run = |seed| {
         let mut plan = Plan::of(seed);
         (plan.fault_count, plan.fault_period) = (0, Nanos::SECOND);
+        // Lost and late heartbeats cause takeovers of their own.
+        (plan.quality.loss, plan.quality.late) = (0, 0);
         let timing = &mut plan.configuration.timing;
         [timing.lead, timing.beat, timing.takeover, timing.failover] =
             [1, 2, 15, 150].map(Nanos::from_millis);
@@ -131,13 +133,14 @@ fn takeovers_after_a_stall(longer: Nanos) -> u64 {
         plan.extra_faults = freezes.collect();
         let outcome = run_plan(plan, false);
         assert!(outcome.violation.is_none(), "seed {seed}: {:?}", outcome.violation);
-        count(&outcome, "successor took over")
+        let is_alone = OTHER_FAULTS.iter().all(|fault| count(&outcome, fault) == 0);
+        is_alone.then(|| count(&outcome, "successor took over"))
     };
-    (0..10).map(run).sum()
+    (0..RUNS).filter_map(run).take(6).sum()
 }
 
 #[test]
 fn a_hot_engine_that_stalls_with_the_sequencer_is_replaced_only_if_it_does_not_come_back_with_it() {
     assert_eq!(takeovers_after_a_stall(Nanos::from_millis(3)), 0);
-    assert!(takeovers_after_a_stall(Nanos::from_millis(40)) >= 5);
+    assert_eq!(takeovers_after_a_stall(Nanos::from_millis(40)), 6);
 }

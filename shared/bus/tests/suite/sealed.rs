@@ -2,7 +2,7 @@
 //! batches alike.
 #![allow(clippy::disallowed_methods, reason = "a test of real sockets waits in real time")]
 
-use bus::{DatagramSocket, Destination, SocketOptions, Transmit};
+use bus::{DatagramSocket, Destination, Socket as _, SocketOptions, Transmit};
 use seal::Key;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::time::{Duration, Instant};
@@ -23,6 +23,16 @@ fn receive_until(receiver: &mut DatagramSocket, last: &[u8]) -> Vec<Vec<u8>> {
         receiver.recv(|_, datagram| received.push(datagram.to_vec())).unwrap();
     }
     received
+}
+
+/// The next datagram of a socket without a key, with its seal.
+fn as_on_the_network(outsider: &mut DatagramSocket) -> Vec<u8> {
+    let (mut sealed, begun) = (Vec::new(), Instant::now());
+    while sealed.is_empty() {
+        assert!(begun.elapsed() < TIME_LIMIT, "nothing came");
+        outsider.recv(|_, datagram| sealed.extend_from_slice(datagram)).unwrap();
+    }
+    sealed
 }
 
 #[test]
@@ -58,11 +68,7 @@ fn a_replayed_datagram_is_not_received_again() {
     }
     assert_eq!(receive_until(&mut receiver, b"I am here").len(), 1);
     assert_eq!(receive_until(&mut other, b"I am here").len(), 1);
-    // The datagram with its seal, as on the network.
-    let mut sealed = Vec::new();
-    while sealed.is_empty() {
-        outsider.recv(|_, datagram| sealed.extend_from_slice(datagram)).unwrap();
-    }
+    let sealed = as_on_the_network(&mut outsider);
     assert!(sealed.starts_with(b"I am here") && sealed.len() > 9);
     for again in [&receiver, &other] {
         outsider.send_to(&sealed, SocketAddr::V4(again.local_addr())).unwrap();
@@ -70,5 +76,19 @@ fn a_replayed_datagram_is_not_received_again() {
     for receiver in [&mut receiver, &mut other] {
         member.send_to(b"not a replay", SocketAddr::V4(receiver.local_addr())).unwrap();
         assert_eq!(receive_until(receiver, b"not a replay").len(), 1);
+    }
+}
+
+#[test]
+fn a_socket_encrypts_only_under_rules_that_no_earlier_release_runs() {
+    let key = Some(Key::new([7; 32]));
+    let (mut receiver, mut outsider, mut member) = (socket(key), socket(None), socket(key));
+    for (rules, is_readable) in [(5, true), (6, false)] {
+        member.set_rules(wire::Rules(rules));
+        for to in [&receiver, &outsider] {
+            member.send_to(b"an order", SocketAddr::V4(to.local_addr())).unwrap();
+        }
+        assert_eq!(receive_until(&mut receiver, b"an order").len(), 1);
+        assert_eq!(as_on_the_network(&mut outsider).starts_with(b"an order"), is_readable, "rules {rules}");
     }
 }

@@ -229,7 +229,7 @@ fn frames_take_the_acknowledgement_of_their_thread_along_from_rules_6_on() {
     publish(6, 1);
     sender.send(&ack(2).to_bytes()).unwrap();
     assert_eq!(receive_up_to(2), Some(ack(2)));
-    // The logger has nothing to say in this cycle.
+    // The logger acknowledges nothing in this cycle.
     publish(6, 1);
     outbox.flush();
     sender.send(&ack(3).to_bytes()).unwrap();

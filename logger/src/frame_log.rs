@@ -28,6 +28,8 @@ pub(crate) struct FrameLog<S, L> {
     stamped: Position,
     /// The highest position that is known to be committed. The log may not hold it.
     committed: Position,
+    /// The last position before the followed epoch.
+    parent: Position,
     log_rate_limit: LogRateLimit,
 }
 
@@ -64,6 +66,7 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
             names,
             stamped: Position::GENESIS,
             committed: Position::GENESIS,
+            parent: Position::GENESIS,
             log_rate_limit: LogRateLimit::default(),
         }
     }
@@ -85,7 +88,7 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
         let listen = self.acceptor.handle_leader(epoch, nonce, parent, &AsHistory(&self.log));
         let promise = Promise { epoch, nonce };
         if self.acceptor.session() == Some(epoch) && self.acceptor.promise() == promise {
-            self.stamped = leading.last;
+            (self.stamped, self.parent) = (leading.last, parent);
             if leading.committed.seq > self.committed.seq {
                 self.committed = leading.committed;
             }
@@ -96,17 +99,25 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
     /// Follows the session. Missing frames are requested at once, or fetched in bulk if there are many.
     pub(crate) fn subscribe(&mut self, now: Nanos, repair: Vec<SocketAddr>) {
         self.stream.set_repair_sources(repair);
-        let Self { log, acceptor, catch_up, committed, .. } = self;
-        if let Some(next) = acceptor.next_expected() {
-            let held = || sample_positions(log, next, *committed);
-            catch_up.follow(
-                now,
-                &Progress { next, held: Held::Log(&held), target: *committed, requested_since: None },
-            );
+        if let Some(next) = self.acceptor.next_expected() {
+            let target = self.fetch_target(next);
+            let held = || sample_positions(&self.log, next, target);
+            self.catch_up
+                .follow(now, &Progress { next, held: Held::Log(&held), target, requested_since: None });
         }
     }
 
-    /// Takes committed frames from the stream or the other loggers' logs, as [`CatchUp`] decides. Both are checked alike.
+    /// The position up to which frames may be fetched: the committed ones, and then the rest of what the epoch has adopted. A new leader
+    /// may know of no commit, and need this logger for its first one.
+    fn fetch_target(&self, next: Seq) -> Position {
+        if next > self.committed.seq && self.parent.seq > self.committed.seq {
+            self.parent
+        } else {
+            self.committed
+        }
+    }
+
+    /// Takes frames from the stream or the other loggers' logs, as [`CatchUp`] decides. Both are checked alike.
     fn poll_catch_up(
         &mut self,
         now: Nanos,
@@ -114,11 +125,14 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
     ) -> anyhow::Result<usize> {
         let mut work = 0;
         while work < MAX_ACTIONS_PER_CYCLE {
-            let Self { log, stream, catch_up, acceptor, names, stamped, committed, .. } = self;
-            let (Some(epoch), Some(next)) = (acceptor.session(), acceptor.next_expected()) else { break };
-            let held = || sample_positions(log, next, *committed);
+            let (Some(epoch), Some(next)) = (self.acceptor.session(), self.acceptor.next_expected()) else {
+                break;
+            };
+            let target = self.fetch_target(next);
+            let Self { log, stream, catch_up, acceptor, names, stamped, .. } = self;
+            let held = || sample_positions(log, next, target);
             let requested_since = stream.missing_since();
-            let progress = Progress { next, held: Held::Log(&held), target: *committed, requested_since };
+            let progress = Progress { next, held: Held::Log(&held), target, requested_since };
             let Some(action) = catch_up.poll(now, &progress) else { break };
             work += 1;
             let applied = match action {
@@ -306,8 +320,8 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
     }
 }
 
-/// Positions of this log before a frame, the last first, at growing distances. Another log that leads to a committed
-/// position holds one of them, or has nothing in common with this log.
+/// Positions of this log before a frame, the last first, at growing distances. Another log that leads to
+/// `upto` holds one of them, or has nothing in common with this log.
 fn sample_positions(log: &impl Log, next: Seq, upto: Position) -> Vec<Position> {
     let lowest = log.first() - 1;
     let mut number = next.0.saturating_sub(1).min(log.last_position().seq.0).min(upto.seq.0).max(lowest);

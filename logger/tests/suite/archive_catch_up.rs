@@ -58,8 +58,24 @@ fn an_empty_logger_fetches_the_whole_archive_or_waits_if_the_first_frame_is_miss
     }
 }
 
+/// The leader knows of no commit, and without another voter there will be none before this logger acknowledges.
 #[test]
-fn frames_are_fetched_only_if_committed_and_missing_in_the_stream() {
+fn archived_frames_that_an_epoch_has_adopted_are_fetched_before_its_first_commit() {
+    let dir = tempdir().unwrap();
+    let mut process = Process::with_incarnation(dir.path(), Start::default());
+    let mut old = History::first(49);
+    process.follow(&old, 40);
+    old.ticks(400);
+    let new = old.next(2, 450, 0);
+    process.set_other_log(&new, 1);
+    process.publish_from(&new, FIRST_IN_STREAM);
+    process.receive(Message::Leader(new.leading(0)));
+    process.run();
+    assert_eq!(process.acks().last(), Some(&new.last()));
+}
+
+#[test]
+fn frames_are_fetched_only_if_committed_or_adopted_and_missing_in_the_stream() {
     let dir = tempdir().unwrap();
     let mut process = Process::with_incarnation(dir.path(), Start::default());
     let history = History::first(449);

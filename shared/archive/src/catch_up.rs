@@ -12,7 +12,7 @@
 //!             └────────────────────────────────────────┘
 //! ```
 //!
-//! Only committed frames are fetched, so they belong to every later history. If no log holds the next frame, the node begins
+//! Fetched frames are committed, and belong to every later history. Only candidates and loggers fetch adopted ones too. If no log holds the next frame, the node begins
 //! again with the newest snapshot, except for a logger, whose log other nodes rely on.
 
 use crate::history_source::{FetchStart, Fetched, HistoryRequest, HistorySource};
@@ -47,7 +47,7 @@ pub struct Progress<'a> {
     pub next: Seq,
     /// What it holds before that frame.
     pub held: Held<'a>,
-    /// The last position that may be fetched: committed, or the end of the log that a candidate adopts.
+    /// The last position that may be fetched: committed, or the end of the log that an epoch adopts.
     pub target: Position,
     /// Since when the next frame is requested in the stream and has not come.
     pub requested_since: Option<Nanos>,

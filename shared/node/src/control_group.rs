@@ -162,7 +162,7 @@ impl<S: Socket> ControlGroup<S> {
             self.own_heartbeat = Some(*heartbeat);
             self.update_vote();
         }
-        // The nodes of a thread send these in the same cycle. Others may wait for any other message.
+        // Only routine heartbeats wait for a bundle: any other message may be urgent.
         let is_routine = matches!(&message, Message::Heartbeat(heartbeat) if heartbeat.ready);
         let envelope = Envelope { cluster: self.cluster, from: self.node, message };
         match control::encode(&envelope) {

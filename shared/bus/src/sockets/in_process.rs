@@ -329,7 +329,7 @@ impl Delivery {
         }
     }
 
-    /// Whether the thread that reads this socket drives another one that sends a stream to its group. It cannot stall or end unnoticed.
+    /// Whether a socket of the same thread publishes to this one's group. That publisher cannot stall while this reader runs.
     pub(crate) fn has_publisher_in_thread(&mut self) -> bool {
         let changes = changes();
         if self.has_publisher.1 != changes {

@@ -40,7 +40,7 @@ pub(crate) enum Wakeups {
     None,
 }
 
-/// One cycle of one thread. Its nodes have one time for it, so none of them needs a datagram that arrives during it.
+/// One cycle of one thread. Its nodes all use the time of its start, so datagrams that arrive later can wait for the next one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Cycle(ThreadId, u64);
 

@@ -14,14 +14,14 @@ fn in_repository(path: &str) -> std::path::PathBuf {
 
 #[test]
 fn each_alert_fires_as_specified_also_without_its_series() {
+    if !testing::skip::has("promtool (apt-get install prometheus)", "promtool", &["--version"]) {
+        return;
+    }
     let directory = in_repository("deploy/prometheus");
     let promtool =
         |arguments: &[&str]| Command::new("promtool").args(arguments).current_dir(&directory).output();
     for (name, tests) in [("lockstep", "rules"), ("lockstep", "forecast"), ("payments", "rules")] {
-        let Ok(checked) = promtool(&["check", "rules", &format!("{name}.rules.yml")]) else {
-            eprintln!("SKIPPED: there is no `promtool` here; install the package prometheus");
-            return;
-        };
+        let checked = promtool(&["check", "rules", &format!("{name}.rules.yml")]).unwrap();
         assert!(checked.status.success(), "{checked:?}");
         let tested = promtool(&["test", "rules", &format!("{name}.{tests}.test.yml")]).unwrap();
         let output =

@@ -36,7 +36,6 @@ fn configuration(without: &[&str]) -> Configuration {
 
 fn found(configuration: &Configuration) -> TestVenue {
     let mut venue = TestVenue::empty(LIMITS);
-    venue.send(&RulesVersion { rules: exchange::RULES, reserved: [0; 4] });
     for command in configuration.founding() {
         let mut buffer = [0; wire::MAX_FRAME_LEN];
         let length = command.write(&mut buffer, Log::origin(CALENDAR.0, CALENDAR.1));

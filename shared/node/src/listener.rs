@@ -55,8 +55,7 @@ mod tests {
     fn clients_of_both_families_reach_one_listener() {
         let listener = match listen((Ipv6Addr::UNSPECIFIED, 0).into()) {
             Err(error) if error.raw_os_error() == Some(rustix::io::Errno::AFNOSUPPORT.raw_os_error()) => {
-                eprintln!("skipped: this machine has no IPv6");
-                return;
+                return testing::skip::skip(testing::skip::needs::IPV6);
             }
             listener => listener.unwrap(),
         };

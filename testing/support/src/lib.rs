@@ -2,3 +2,7 @@
 
 pub mod allocations;
 pub mod own_process;
+pub mod ports;
+pub mod postgresql;
+pub mod skip;
+pub mod wait;

@@ -4,6 +4,7 @@
 use crate::support::world::{OTHER_TOKEN, World, amount, json_of, pause};
 use payments::database::Connection;
 use serde_json::{Value, json};
+use testing::wait::Deadline;
 
 const PAY_OUTS: &str = "[pay_out]\nafter = \"0d\"\n";
 
@@ -20,7 +21,8 @@ fn checkout(id: &str, orders: &[(&str, &str, &str)]) -> Value {
 
 /// Waits for a condition, for a minute at the most.
 async fn until(world: &World, what: &str, holds: impl AsyncFn() -> bool) {
-    for _ in 0..1200 {
+    let deadline = Deadline::start();
+    while deadline.is_ahead() {
         if holds().await {
             return;
         }
@@ -60,7 +62,8 @@ impl World {
 
     async fn at_provider(&self, path: &str) -> Value {
         let url = format!("http://{}/v1/{path}", self.sandbox);
-        for _ in 0..1200 {
+        let deadline = Deadline::start();
+        while deadline.is_ahead() {
             let response = self
                 .http
                 .send("GET", &url, &[("authorization", "Bearer sandbox-key")], String::new())

@@ -1,7 +1,5 @@
 //! Limits and idempotency when requests arrive at once, at two instances that share a PostgreSQL database.
 
-#![allow(clippy::print_stderr, reason = "why a test was skipped must be seen")]
-
 use crate::support::Server;
 use crate::support::world::{TOKEN, World, free_address, json_of, pause};
 use payments::database::migrations::migrate;
@@ -25,10 +23,7 @@ struct Pair {
 
 impl Pair {
     async fn start(settings: &str) -> Option<Self> {
-        let Some(server) = tokio::task::spawn_blocking(Server::start).await.unwrap() else {
-            eprintln!("skipped: initdb and postgres are not installed");
-            return None;
-        };
+        let server = tokio::task::spawn_blocking(Server::start).await.unwrap()?;
         let world = World::start_on(&server.address(), &[], settings).await;
         let (directory, second_address) = (world.directory.path(), free_address());
         let first = std::fs::read_to_string(directory.join("payments.toml")).unwrap();

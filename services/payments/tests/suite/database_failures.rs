@@ -1,7 +1,5 @@
 //! PostgreSQL that is slow, silent, read-only or behind PgBouncer.
 
-#![allow(clippy::print_stderr, reason = "why a test was skipped must be seen")]
-
 use crate::support::Server;
 use crate::support::world::{TOKEN, World, free_address, json_of, pause};
 use payments::database::{Connection, DatabaseError};
@@ -16,14 +14,6 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};
 use std::time::Duration;
-
-fn start_server() -> Option<Server> {
-    let server = Server::start();
-    if server.is_none() {
-        eprintln!("skipped: initdb and postgres are not installed");
-    }
-    server
-}
 
 /// Runs a test in a runtime. Connections block, so the server is started outside of it.
 fn block_on<T>(test: impl Future<Output = T>) -> T {
@@ -152,7 +142,7 @@ impl Service {
 
 #[test]
 fn a_lost_commit_is_reported_as_unknown_and_the_repeated_request_finds_its_result() {
-    let Some(server) = start_server() else { return };
+    let Some(server) = Server::start() else { return };
     let (host, faults) = relay(&server);
     block_on(async {
         let service = Service::start(&url(&host)).await;
@@ -166,7 +156,7 @@ fn a_lost_commit_is_reported_as_unknown_and_the_repeated_request_finds_its_resul
 
 #[test]
 fn a_silent_database_is_reported_and_its_connections_are_replaced() {
-    let Some(server) = start_server() else { return };
+    let Some(server) = Server::start() else { return };
     let (host, faults) = relay(&server);
     block_on(async {
         let service = Service::start(&url(&host)).await;
@@ -181,7 +171,7 @@ fn a_silent_database_is_reported_and_its_connections_are_replaced() {
 
 #[test]
 fn a_read_only_database_is_reported_and_its_connections_are_replaced() {
-    let Some(server) = start_server() else { return };
+    let Some(server) = Server::start() else { return };
     let mut admin = Connection::open(&server.address()).unwrap();
     admin.batch("SET default_transaction_read_only = off").unwrap();
     let runtime = tokio::runtime::Runtime::new().unwrap();
@@ -199,7 +189,7 @@ fn a_read_only_database_is_reported_and_its_connections_are_replaced() {
 
 #[test]
 fn a_connection_is_replaced_between_transactions_and_never_within_one() {
-    let Some(server) = start_server() else { return };
+    let Some(server) = Server::start() else { return };
     let (host, faults) = relay(&server);
     let mut connection = Connection::open(&url(&host)).unwrap();
     connection.batch("CREATE TABLE t (n BIGINT)").unwrap();
@@ -218,7 +208,7 @@ fn a_connection_is_replaced_between_transactions_and_never_within_one() {
 
 #[test]
 fn a_silent_host_is_skipped() {
-    let Some(server) = start_server() else { return };
+    let Some(server) = Server::start() else { return };
     let ((silent, faults), (good, _)) = (relay(&server), relay(&server));
     faults.is_silent.store(true, SeqCst);
     let mut connection = Connection::open(&url(&format!("{silent},{good}"))).unwrap();
@@ -227,7 +217,7 @@ fn a_silent_host_is_skipped() {
 
 #[test]
 fn slow_statements_are_cancelled_and_an_idle_transaction_loses_its_locks() {
-    let Some(server) = start_server() else { return };
+    let Some(server) = Server::start() else { return };
     let [mut slow, mut other] = [(); 2].map(|()| Connection::open(&server.address()).unwrap());
     slow.set_time_limit(Duration::from_secs(1)).unwrap();
     let sleep = "SELECT pg_advisory_xact_lock(1), pg_sleep(3600)";
@@ -243,7 +233,7 @@ fn slow_statements_are_cancelled_and_an_idle_transaction_loses_its_locks() {
 
 #[test]
 fn a_transaction_with_an_ignored_error_is_not_reported_as_committed() {
-    let Some(server) = start_server() else { return };
+    let Some(server) = Server::start() else { return };
     let mut connection = Connection::open(&server.address()).unwrap();
     let result = connection
         .transaction(|connection| Ok::<_, DatabaseError>(connection.batch("SELECT 1 / 0").is_err()));
@@ -253,7 +243,7 @@ fn a_transaction_with_an_ignored_error_is_not_reported_as_committed() {
 
 #[test]
 fn a_zero_byte_is_stored_as_a_replacement_character() {
-    let Some(server) = start_server() else { return };
+    let Some(server) = Server::start() else { return };
     let mut connection = Connection::open(&server.address()).unwrap();
     connection.batch("CREATE TABLE t (answer TEXT)").unwrap();
     let answer = ["200 ok\0'\\".into()];
@@ -305,10 +295,9 @@ impl Drop for PgBouncer {
 
 #[test]
 fn payments_work_through_pgbouncer_in_transaction_mode_and_leave_no_session_state() {
-    let Some(server) = start_server() else { return };
+    let Some(server) = Server::start() else { return };
     let Some((_bouncer, url)) = PgBouncer::start(&server) else {
-        eprintln!("skipped: pgbouncer is not installed");
-        return;
+        return testing::skip::skip("PgBouncer (apt-get install pgbouncer)");
     };
     block_on(async {
         let service = Service::start(&url).await;

@@ -1,12 +1,10 @@
 //! Encrypted connections to PostgreSQL. The certificates are made as its manual describes, and `psql` must agree with
 //! every result.
 
-#![allow(clippy::print_stderr, reason = "why a test was skipped must be seen")]
-
 use crate::support::Server;
-use crate::support::world::free_address;
 use payments::database::{Connection, DatabaseError};
 use std::process::Command;
+use testing::skip::{has, needs};
 
 const NEW_KEY: &str = "-nodes -newkey ec -pkeyopt ec_paramgen_curve:prime256v1";
 const ENCRYPTED: Option<bool> = Some(true);
@@ -19,8 +17,9 @@ struct Certificates(tempfile::TempDir);
 
 impl Certificates {
     fn new() -> Option<Self> {
-        if ["openssl", "psql"].iter().any(|tool| Command::new(tool).arg("--help").output().is_err()) {
-            eprintln!("skipped: openssl and psql are not installed");
+        if !has("OpenSSL (apt-get install openssl)", "openssl", &["version"])
+            || !has(needs::POSTGRESQL, "psql", &["--version"])
+        {
             return None;
         }
         let files = Self(tempfile::tempdir().unwrap());
@@ -59,7 +58,7 @@ impl Certificates {
 
     /// Starts a server with `server.crt`. `rule` is its line of `pg_hba.conf` for TCP.
     fn serve(&self, rule: &str) -> Option<Site<'_>> {
-        let port = free_address().rsplit(':').next().unwrap().parse().unwrap();
+        let port = testing::ports::free_port();
         let settings = [
             "listen_addresses=127.0.0.1",
             "ssl=on",
@@ -75,10 +74,7 @@ impl Certificates {
             ("root.crt", &root),
             ("data/pg_hba.conf", &rules),
         ];
-        let Some(server) = Server::start_with(port, &settings, &files) else {
-            eprintln!("skipped: initdb and postgres are not installed");
-            return None;
-        };
+        let server = Server::start_with(port, &settings, &files)?;
         Some(Site { files: self, port, server })
     }
 }

@@ -1,8 +1,6 @@
 //! The service with a provider that is not ours: the Stripe part of `emulate`, an npm package. A proxy between the two
 //! loses, repeats, delays and reorders. Skipped where npm is not installed or cannot reach its registry.
 
-#![allow(clippy::print_stderr, reason = "why a test was skipped must be seen")]
-
 use crate::support::world;
 use crate::support::world::{HOOK_SECRET, World, free_address, json_of, pause};
 use axum::Router;
@@ -21,6 +19,8 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use testing::skip::skip;
+use testing::wait::Deadline;
 
 const PACKAGE: &str = "emulate@0.11.2";
 const PAYMENTS: usize = 25;
@@ -47,14 +47,15 @@ impl Drop for Emulator {
     }
 }
 
-/// Installs the package into a folder of this test. `None`, with the reason on standard error, if that is impossible.
+/// Installs the package into a folder of this test. Skips the test if that is impossible.
 fn install(directory: &Path) -> Option<()> {
     let mut npm = Command::new("npm");
     npm.args(["install", "--no-audit", "--no-fund", "--ignore-scripts", "--prefix", "."]).arg(PACKAGE);
     match npm.current_dir(directory).stdin(Stdio::null()).output() {
-        Err(error) => eprintln!("skipped: npm is not installed ({error})"),
+        Err(_) => skip("npm (apt-get install npm)"),
         Ok(output) if !output.status.success() => {
-            eprintln!("skipped: npm cannot install {PACKAGE}: {}", String::from_utf8_lossy(&output.stderr));
+            eprintln!("{}", String::from_utf8_lossy(&output.stderr));
+            skip(&format!("the npm package {PACKAGE} (npm must reach its registry)"));
         }
         Ok(_) => return Some(()),
     }
@@ -214,11 +215,12 @@ async fn a_foreign_provider_behind_a_bad_network_charges_each_buyer_once() {
         .spawn();
     let _emulator = Emulator(node.unwrap());
     let http = HttpClient::new().unwrap();
-    for steps in 0.. {
+    let deadline = Deadline::start();
+    loop {
         if http.send("GET", &format!("{url}/v1/prices"), &[], String::new()).await.is_ok() {
             break;
         }
-        assert!(steps < 400, "the emulator does not start");
+        assert!(deadline.is_ahead(), "the emulator does not start");
         pause().await;
     }
 
@@ -233,8 +235,13 @@ async fn a_foreign_provider_behind_a_bad_network_charges_each_buyer_once() {
     }
     let mut open: Vec<usize> = (0..PAYMENTS).collect();
     let mut pages = BTreeMap::new();
+    let deadline = Deadline::start();
     for round in 0.. {
-        assert!(round < 400, "{open:?} are stuck: {}", world.output(&["show", &format!("c-{}", open[0])]));
+        assert!(
+            deadline.is_ahead(),
+            "{open:?} are stuck: {}",
+            world.output(&["show", &format!("c-{}", open[0])])
+        );
         if round == 3 {
             world.stop(1);
             world.restart(1);

@@ -9,6 +9,8 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
+use testing::skip::{has, needs};
+use testing::wait::Deadline;
 
 /// Reads the components and a list of `[name, schema, instance]`, and prints every violation.
 const VALIDATOR: &str = r#"
@@ -149,7 +151,8 @@ impl Session {
     }
 
     async fn wait_for_event(&self, kind: &str) -> Value {
-        for _ in 0..1200 {
+        let deadline = Deadline::start();
+        while deadline.is_ahead() {
             if let Some(event) = self.events().into_iter().find(|event| event["type"] == kind) {
                 return event["data"].clone();
             }
@@ -181,14 +184,8 @@ impl Session {
         self.wait_for_event("reversal.done").await;
     }
 
-    #[allow(clippy::print_stderr, reason = "a skipped check says so")]
     fn validate(&self) {
-        if !Command::new("python3")
-            .args(["-c", "import jsonschema"])
-            .output()
-            .is_ok_and(|output| output.status.success())
-        {
-            eprintln!("skipped the schemas: there is no jsonschema (pip install jsonschema)");
+        if !has("jsonschema (pip install jsonschema)", "python3", &["-c", "import jsonschema"]) {
             return;
         }
         let mut components = self.document["components"].clone();
@@ -382,8 +379,7 @@ async fn every_operation_rejects_bad_requests_with_a_documented_problem() {
 
 #[tokio::test]
 async fn schemathesis_finds_no_difference() {
-    if Command::new("schemathesis").arg("--version").output().is_err() {
-        eprintln!("skipped: there is no schemathesis (pip install schemathesis)");
+    if !has(needs::SCHEMATHESIS, "schemathesis", &["--version"]) {
         return;
     }
     let session = Session::start().await;

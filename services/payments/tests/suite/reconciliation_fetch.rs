@@ -6,6 +6,7 @@ use axum::http::StatusCode;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
+use testing::wait::Deadline;
 
 const DAY: i64 = 86_400;
 
@@ -67,7 +68,8 @@ async fn answer(State(fees): State<Arc<Mutex<Fees>>>, request: Request) -> (Stat
 
 /// Waits until the metrics have this line.
 async fn wait_for_metric(world: &World, address: &str, line: &str) {
-    for _ in 0..1200 {
+    let deadline = Deadline::start();
+    while deadline.is_ahead() {
         let response = world.http.send("GET", &format!("http://{address}/metrics"), &[], String::new()).await;
         if response.is_ok_and(|response| String::from_utf8_lossy(&response.body).lines().any(|it| it == line))
         {

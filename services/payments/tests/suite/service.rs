@@ -10,9 +10,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
+use testing::wait::Deadline;
 
 const TOKEN: &str = "0123456789abcdef0123456789abcdef";
-const SECONDS: u32 = 10;
 
 /// A service and a sandbox in a directory of their own.
 struct World {
@@ -85,7 +85,8 @@ impl World {
     }
 
     async fn wait_until_ready(&self) {
-        for _ in 0..600 {
+        let deadline = Deadline::start();
+        while deadline.is_ahead() {
             let both = [format!("http://{}/", self.service), format!("http://{}/", self.sandbox)];
             let mut answers = 0;
             for url in &both {
@@ -109,7 +110,8 @@ impl World {
         let mut all = vec![("authorization", authorization.as_str())];
         all.extend(headers);
         let url = format!("http://{}{path}", self.service);
-        for _ in 0..600 {
+        let deadline = Deadline::start();
+        while deadline.is_ahead() {
             match self.http.send(method, &url, &all, body.to_owned()).await {
                 Ok(response) if response.status != 503 => return response,
                 _ => tokio::time::sleep(Duration::from_millis(50)).await,
@@ -163,7 +165,8 @@ impl World {
     }
 
     async fn wait_for(&self, order: &str, status: &str) {
-        for _ in 0..SECONDS * 20 {
+        let deadline = Deadline::start();
+        while deadline.is_ahead() {
             if self.get(order).await["payment_order_status"] == status {
                 return;
             }
@@ -233,7 +236,8 @@ async fn a_buyer_pays_at_the_hosted_page_and_the_sellers_have_the_money() {
     for (id, amount, code) in [("r-1", "2.51", "refundExists"), ("r-2", "10.01", "refundTooLarge")] {
         assert_eq!(json_of(&world.ask("POST", path, &[], &refund(id, amount)).await)["code"], code);
     }
-    for _ in 0..SECONDS * 20 {
+    let deadline = Deadline::start();
+    while deadline.is_ahead() {
         if world.get("c-1-0").await["refunds"][0]["refund_status"] == "DONE" {
             break;
         }
@@ -282,9 +286,10 @@ async fn every_cent_is_explained_after_kills_losses_and_repetitions() {
     }
     let mut open: Vec<usize> = (0..PAYMENTS).collect();
     let mut is_paid = [false; PAYMENTS];
+    let deadline = Deadline::start();
     for round in 0.. {
         assert!(
-            round < 60,
+            deadline.is_ahead(),
             "{open:?} are stuck: {}",
             String::from_utf8_lossy(&world.run(&["show", &format!("c-{}", open[0])]).stdout)
         );
@@ -336,7 +341,8 @@ async fn every_cent_is_explained_after_kills_losses_and_repetitions() {
     );
     std::fs::write(world.directory.path().join("bank.sta"), bank).unwrap();
     assert_eq!(reconcile(&world, "bank.sta")["explained"], 1);
-    for _ in 0..SECONDS * 20 {
+    let deadline = Deadline::start();
+    while deadline.is_ahead() {
         if world.balance("clearing-sandbox").await.is_zero() {
             break;
         }

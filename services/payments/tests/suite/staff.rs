@@ -14,7 +14,7 @@ use std::net::{TcpListener, TcpStream};
 use std::os::unix::fs::PermissionsExt;
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::mpsc::{Receiver, channel};
-use std::time::Duration;
+use testing::wait::{self, PATIENCE};
 
 const TOKEN: &str = "0123456789abcdef0123456789abcdef";
 const PASSWORD: &str = "correct horse battery";
@@ -42,7 +42,7 @@ impl Answer {
 /// Sends one request over a connection of its own. `None` if nothing answers.
 fn send(address: &str, method: &str, path: &str, headers: &str, body: &str) -> Option<Answer> {
     let mut stream = TcpStream::connect(address).ok()?;
-    stream.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
+    stream.set_read_timeout(Some(PATIENCE)).unwrap();
     let length = body.len();
     let request = format!(
         "{method} {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\nContent-Length: {length}\r\n{headers}\r\n{body}"
@@ -113,7 +113,7 @@ impl World {
         world.spawn(&["sandbox", "--listen", &listen, "--webhook-url", &hook, "--webhook-secret", "hook"]);
         world.spawn(&["serve"]);
         let (staff, sandbox) = (world.staff.clone(), world.sandbox.clone());
-        wait_for("the processes", || {
+        wait::found("the processes", || {
             let answers = [&staff, &sandbox].map(|address| send(address, "GET", "/", "", ""));
             answers.iter().all(Option::is_some).then_some(())
         });
@@ -196,7 +196,7 @@ impl World {
         let body = json!({"checkout_id": id, "buyer_info": {"name": HOSTILE, "email": "=1+1@example.com"}, "credit_card_info": null, "payment_orders": orders});
         let created = self.shop("POST", "/v1/payments", "", &body.to_string());
         assert_eq!(created.status, 201, "{created:?}");
-        wait_for("a page of the provider", || {
+        wait::found("a page of the provider", || {
             self.shop("GET", &format!("/pay/{id}"), "", "").header("location").map(str::to_owned)
         })
     }
@@ -254,23 +254,11 @@ impl Drop for World {
 }
 
 /// Runs a test with the address of a new database of each kind. The file is relative to the world's directory.
-#[allow(clippy::print_stderr, reason = "why a test was skipped must be seen")]
 fn with_databases(test: impl Fn(&str)) {
     test("payments.db");
-    match crate::support::Server::start() {
-        Some(server) => test(&server.address()),
-        None => eprintln!("skipped with PostgreSQL: initdb and postgres are not installed"),
+    if let Some(server) = crate::support::Server::start() {
+        test(&server.address());
     }
-}
-
-fn wait_for<T>(what: &str, mut find: impl FnMut() -> Option<T>) -> T {
-    for _ in 0..600 {
-        if let Some(found) = find() {
-            return found;
-        }
-        std::thread::park_timeout(Duration::from_millis(100));
-    }
-    panic!("not in time: {what}")
 }
 
 #[test]
@@ -292,7 +280,7 @@ fn staff_see_the_story_of_a_payment_and_decide_by_their_roles() {
     let (support, finance) = (world.session("sue"), world.session("fred"));
 
     // Each payment is found by all of its ids and by its parties.
-    let story = wait_for("the seller is paid", || {
+    let story = wait::found("the seller is paid", || {
         let answer = world.page(&support, "/payments/c-1");
         // The provider reports each try of the buyer by itself.
         let words = ["The sellers have their money", "insufficient funds", "accepted the payment (card)"];
@@ -327,12 +315,12 @@ fn staff_see_the_story_of_a_payment_and_decide_by_their_roles() {
     for page in ["/slow", "/webhooks", "/acceptance"] {
         assert_eq!(world.page(&support, page).status, 200, "{page}");
     }
-    wait_for("half of the tries were accepted", || {
+    wait::found("half of the tries were accepted", || {
         world.page(&support, "/acceptance").body.contains("50.0 %").then_some(())
     });
 
     // A seller without an account: the payment waits for finance, who must say why they give it up.
-    wait_for("a payment is stopped", || {
+    wait::found("a payment is stopped", || {
         world.page(&support, "/stopped").body.contains("/payments/c-2\"").then_some(())
     });
     for forbidden in ["/payments.csv", "/mismatches", "/mismatches.csv"] {
@@ -416,23 +404,22 @@ fn a_shop_gets_signed_webhooks_until_it_takes_them_and_again_by_hand() {
         assert_eq!(header("webhook-signature"), signatures.join(" "));
         (id, serde_json::from_str::<Json>(&body).unwrap())
     };
-    let patience = Duration::from_secs(60);
-    let (first, event) = read(&requests.recv_timeout(patience).unwrap());
+    let (first, event) = read(&requests.recv_timeout(PATIENCE).unwrap());
     assert_eq!(
         (&event["type"], &event["data"]["payment_order_id"]),
         (&json!("payment_order.succeeded"), &json!("c-1-o"))
     );
     let session = world.session("sue");
-    wait_for("the page shows the failure", || {
+    wait::found("the page shows the failure", || {
         world.page(&session, "/webhooks").body.contains("500").then_some(())
     });
-    assert_eq!(read(&requests.recv_timeout(patience).unwrap()), (first.clone(), event.clone()));
-    wait_for("the shop has it", || {
+    assert_eq!(read(&requests.recv_timeout(PATIENCE).unwrap()), (first.clone(), event.clone()));
+    wait::found("the shop has it", || {
         world.page(&session, "/payments/c-1").body.contains("The shop shop took the webhook").then_some(())
     });
     let fields = format!("event={first}&url=http%3A%2F%2F{}%2Fhook", address.replace(':', "%3A"));
     assert_eq!(world.form(&session, "/webhooks", "/webhooks/resend", &fields).status, 303);
-    assert_eq!(read(&requests.recv_timeout(patience).unwrap()), (first, event));
+    assert_eq!(read(&requests.recv_timeout(PATIENCE).unwrap()), (first, event));
 }
 
 #[test]
@@ -449,7 +436,7 @@ fn a_shop_is_told_about_its_pay_outs_and_disputes() {
     let mut taken = std::collections::BTreeMap::new();
     let mut wait_for_event = |wanted: &str| -> Json {
         while !taken.contains_key(wanted) {
-            let request = requests.recv_timeout(Duration::from_secs(60));
+            let request = requests.recv_timeout(PATIENCE);
             let request = request.unwrap_or_else(|_| panic!("no {wanted} among {taken:?}"));
             let event: Json = serde_json::from_str(request.split_once("\r\n\r\n").unwrap().1).unwrap();
             taken.insert(event["type"].as_str().unwrap().to_owned(), event["data"].clone());
@@ -488,7 +475,7 @@ fn a_repeated_request_must_wait_for_the_first_and_payments_agree_with_the_wallet
     world.open_account("alice");
     world.buy("c-1", "alice", "12.50");
     let status = || world.shop("GET", "/v1/payments/c-1-o", "", "").json()["payment_order_status"].take();
-    wait_for("the seller is paid", || (status() == "SUCCESS").then_some(()));
+    wait::found("the seller is paid", || (status() == "SUCCESS").then_some(()));
     let (text, output) = world.run(&["compare"], "");
     assert!(
         output.status.success() && text.contains("1 postings compared, 0 differences"),
@@ -503,14 +490,16 @@ fn a_repeated_request_must_wait_for_the_first_and_payments_agree_with_the_wallet
     let body = json!({"checkout_id": "c-2", "buyer_info": null, "credit_card_info": null, "payment_orders": [order]}).to_string();
     let post = || world.shop("POST", "/v1/payments", "Idempotency-Key: k-1\r\n", &body);
     std::thread::scope(|scope| {
-        let first = scope.spawn(post);
-        // Until the service works at it.
-        std::thread::park_timeout(Duration::from_secs(1));
-        let answer = post();
+        let (sender, answers) = std::sync::mpsc::channel();
+        for sender in [sender.clone(), sender] {
+            scope.spawn(move || sender.send(post()));
+        }
+        // Whichever arrives second is answered first.
+        let answer = answers.recv().unwrap();
         assert_eq!((answer.status, answer.header("retry-after")), (429, Some("1")), "{answer:?}");
         assert_eq!(answer.json()["code"], "requestInProgress");
         writer.batch("COMMIT").unwrap();
-        let first = first.join().unwrap();
+        let first = answers.recv().unwrap();
         assert_eq!(first.status, 201, "{first:?}");
         let again = post();
         assert_eq!((again.status, again.body), (201, first.body));

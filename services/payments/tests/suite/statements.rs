@@ -7,6 +7,7 @@ use payments::time::Time;
 use proptest::prelude::*;
 use serde_json::json;
 use std::io::Cursor;
+use std::ops::Range;
 
 const CAMT: &str = include_str!("../statements/bank.xml");
 const MT940: &str = include_str!("../statements/bank.sta");
@@ -231,6 +232,56 @@ fn a_refusal_names_the_line_and_the_remedy() {
     }
 }
 
+/// Replaces a range of the file, and checks that the reader either rejects it or reads only amounts that the original has.
+#[track_caller]
+fn assert_no_wrong_amount(text: &str, original: &[Statement], range: Range<usize>, replacement: &[u8]) {
+    let mut damaged = text.as_bytes().to_vec();
+    damaged.splice(range.clone(), replacement.iter().copied());
+    let Ok(statements) = statement::read(&mut Cursor::new(&damaged), Spelling::default()) else { return };
+    let damaged = String::from_utf8_lossy(&damaged);
+    // Adyen's fee is the gross amount less the net amount, and the report has nothing else that confirms the gross amount. If that is
+    // damaged, reconciliation finds that it differs from the payment.
+    let has_checked_fees = original[0].format != Format::Adyen;
+    let amounts = |line: &statement::Line| (line.net, if has_checked_fees { line.fee } else { Amount::ZERO });
+    let mut unread: Vec<_> = original.iter().flat_map(|whole| &whole.lines).map(amounts).collect();
+    if text == CAMT {
+        // A batch whose parts do not make its total is read as one line.
+        unread.push((Amount::parse("80.00").unwrap(), Amount::ZERO));
+    }
+    for statement in &statements {
+        for line in &statement.lines {
+            let found = unread.iter().position(|whole| *whole == amounts(line));
+            unread.swap_remove(found.unwrap_or_else(|| panic!("{range:?}: {line:?} in\n{damaged}")));
+        }
+        let balances = |statement: &Statement| {
+            [statement.opening, statement.closing].map(|balance| Some(balance?.amount))
+        };
+        for (nth, amount) in balances(statement).into_iter().enumerate() {
+            let is_known = amount.is_none() || original.iter().any(|whole| balances(whole)[nth] == amount);
+            assert!(is_known, "{range:?}: the balance {amount:?} in\n{damaged}");
+        }
+    }
+}
+
+/// Random bytes are rarely a part of a number or a separator, so half are taken from those.
+fn damaging_byte() -> impl Strategy<Value = u8> {
+    prop_oneof![any::<u8>(), prop::sample::select(&b"0123456789,.-/:\"<>\nCD"[..])]
+}
+
+#[test]
+fn no_wrong_amount_is_read_if_one_character_in_or_beside_a_number_is_damaged() {
+    for text in [CAMT, MT940, BAI2, STRIPE, ADYEN] {
+        let original = read(text).unwrap();
+        let is_near_digit =
+            |at: &usize| text.as_bytes()[at.saturating_sub(1)..].iter().take(3).any(u8::is_ascii_digit);
+        for at in (0..text.len()).filter(is_near_digit) {
+            for replacement in ["", "7", ",", "-"] {
+                assert_no_wrong_amount(text, &original, at..at + 1, replacement.as_bytes());
+            }
+        }
+    }
+}
+
 /// Movements of one day: cents, and whether they came in.
 fn movements() -> impl Strategy<Value = Vec<(u32, bool)>> {
     prop::collection::vec((1..10_000_000_u32, any::<bool>()), 0..20)
@@ -272,11 +323,9 @@ proptest! {
     }
 
     #[test]
-    fn damaged_files_never_stop_the_reader(file in 0..5_usize, at in any::<prop::sample::Index>(), bytes in prop::collection::vec(any::<u8>(), 0..8), removed in 0..40_usize) {
-        let mut text = [CAMT, MT940, BAI2, STRIPE, ADYEN][file].as_bytes().to_vec();
+    fn damaged_files_never_stop_the_reader(file in 0..5_usize, at in any::<prop::sample::Index>(), bytes in prop::collection::vec(damaging_byte(), 0..8), removed in 0..40_usize) {
+        let text = [CAMT, MT940, BAI2, STRIPE, ADYEN][file];
         let at = at.index(text.len());
-        let end = (at + removed).min(text.len());
-        text.splice(at..end, bytes);
-        let _ = statement::read(&mut Cursor::new(text), Spelling::default());
+        assert_no_wrong_amount(text, &read(text).unwrap(), at..(at + removed).min(text.len()), &bytes);
     }
 }

@@ -6,21 +6,16 @@ use crate::conformance;
 use crate::conformance::{Clock, Consumer, content, group, publication, subscription};
 use bus::aeron::MediaDriver;
 use bus::{AeronOptions, Delivery, GroupTransport, Publication, Subscription};
-use std::io::Write;
 use std::net::SocketAddr;
 use std::process::Command;
+use testing::skip::{needs, skip};
 use wire::Nanos;
 
 /// Starts a driver for one test; `None` if there is none on this machine.
 fn driver() -> Option<(MediaDriver, GroupTransport)> {
-    let program = match MediaDriver::find() {
-        Ok(program) => program,
-        Err(reason) => {
-            // Written to the terminal directly, since the test runner hides the output of tests that pass.
-            let mut terminal = std::io::stderr();
-            writeln!(terminal, "skipped: {reason}").unwrap();
-            return None;
-        }
+    let Ok(program) = MediaDriver::find() else {
+        skip(needs::AERON);
+        return None;
     };
     let driver = MediaDriver::start(&program).unwrap();
     let directory = driver.directory().to_owned();

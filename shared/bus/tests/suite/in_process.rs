@@ -8,15 +8,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 use testing::own_process;
+use testing::ports::free_port;
+use testing::wait::{self, PATIENCE};
 
 const ANY_PORT: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0);
 /// Groups of this test, on ports that the kernel has just given to it.
 const GROUP: Ipv4Addr = Ipv4Addr::new(239, 255, 78, 1);
 const INTERNAL_GROUP: Ipv4Addr = Ipv4Addr::new(239, 255, 78, 2);
-
-fn free_port() -> u16 {
-    UdpSocket::bind(ANY_PORT).unwrap().local_addr().unwrap().port()
-}
 
 /// A member of the group that is no socket of `bus`, as in another process.
 fn member_elsewhere(group: SocketAddrV4) -> UdpSocket {
@@ -25,17 +23,17 @@ fn member_elsewhere(group: SocketAddrV4) -> UdpSocket {
     socket.bind(&SocketAddr::V4(group).into()).unwrap();
     let socket = UdpSocket::from(socket);
     socket.join_multicast_v4(group.ip(), &Ipv4Addr::LOCALHOST).unwrap();
-    socket.set_read_timeout(Some(Duration::from_millis(200))).unwrap();
+    socket.set_read_timeout(Some(PATIENCE)).unwrap();
     socket
 }
 
-/// Everything that arrives within some milliseconds.
-fn receive_all(socket: &mut DatagramSocket) -> Vec<(SocketAddr, Vec<u8>)> {
+/// Waits for so many datagrams, and returns them with all others that are there.
+fn receive(socket: &mut DatagramSocket, count: usize) -> Vec<(SocketAddr, Vec<u8>)> {
     let mut received = Vec::new();
-    for _ in 0..20 {
+    wait::until("the datagrams arrive", || {
         while socket.recv(|from, bytes| received.push((from, bytes.to_vec()))).unwrap() > 0 {}
-        std::thread::park_timeout(Duration::from_millis(1));
-    }
+        received.len() >= count
+    });
     received
 }
 
@@ -61,24 +59,28 @@ fn each_datagram_arrives_once_and_other_processes_receive_groups_that_are_not_in
         assert_eq!(sender.send(&batch, group.into()).unwrap(), SendOutcome::Sent);
     }
     let expected = [&b"hello"[..], b"aaa", b"bbb", b"cc"].map(|bytes| (from, bytes.to_vec()));
-    for member in &mut members {
-        assert_eq!(receive_all(member), expected);
-    }
     let mut buffer = [0; 100];
-    let length = elsewhere[0].recv(&mut buffer).unwrap();
-    assert_eq!(&buffer[..length], b"hello");
+    // When the kernel has delivered them elsewhere, it has also delivered the copies that the members must drop.
+    for (_, bytes) in &expected {
+        let length = elsewhere[0].recv(&mut buffer).unwrap();
+        assert_eq!(&buffer[..length], bytes);
+    }
+    for member in &mut members {
+        assert_eq!(receive(member, expected.len()), expected);
+    }
+    elsewhere[1].set_nonblocking(true).unwrap();
     assert!(elsewhere[1].recv(&mut buffer).is_err(), "all members of this group are in the process");
 
     // A peer of this process, then one elsewhere, and an answer from there.
     let mut peer = DatagramSocket::bind(ANY_PORT, options).unwrap();
     sender.send_to(b"near", peer.local_addr().into()).unwrap();
-    assert_eq!(receive_all(&mut peer), [(from, b"near".to_vec())]);
+    assert_eq!(receive(&mut peer, 1), [(from, b"near".to_vec())]);
     let far = UdpSocket::bind(ANY_PORT).unwrap();
     sender.send_to(b"far", far.local_addr().unwrap()).unwrap();
     let (length, back) = far.recv_from(&mut buffer).unwrap();
     assert_eq!((&buffer[..length], back), (&b"far"[..], from));
     far.send_to(b"answer", back).unwrap();
-    assert_eq!(receive_all(&mut sender), [(far.local_addr().unwrap(), b"answer".to_vec())]);
+    assert_eq!(receive(&mut sender, 1), [(far.local_addr().unwrap(), b"answer".to_vec())]);
 
     // A closed socket is no destination any more, though several senders know it, and its port can be used again.
     let address = peer.local_addr();
@@ -87,7 +89,7 @@ fn each_datagram_arrives_once_and_other_processes_receive_groups_that_are_not_in
     other_sender.send_to(b"other", address.into()).unwrap();
     drop(peer);
     let again = UdpSocket::bind(address).unwrap();
-    again.set_read_timeout(Some(Duration::from_millis(200))).unwrap();
+    again.set_read_timeout(Some(PATIENCE)).unwrap();
     sender.send_to(b"again", address.into()).unwrap();
     assert_eq!(again.recv(&mut buffer).unwrap(), 5);
 
@@ -113,7 +115,7 @@ fn a_sleeping_reader_is_woken(sender: &mut DatagramSocket) {
     send();
     assert_eq!(woken.load(Ordering::SeqCst), 1, "one wake-up is enough");
     reader.awake();
-    assert_eq!(receive_all(&mut socket).len(), 3);
+    assert_eq!(receive(&mut socket, 1).len(), 3);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use bus::{
     Delivery, GapConfig, GroupTransport, MulticastPublication, MulticastSubscription, Publication,
     PublicationConfig, PublisherConfig, Session, SocketOptions, StreamKind, Subscription,
 };
-use std::net::{Ipv4Addr, SocketAddrV4, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddrV4};
 use testing::allocations::{self, CountingAllocator};
 use wire::Nanos;
 
@@ -14,7 +14,7 @@ static ALLOCATOR: CountingAllocator = CountingAllocator;
 #[test]
 fn publishing_polling_and_repairing_allocate_nothing() {
     let any = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0);
-    let port = UdpSocket::bind(any).unwrap().local_addr().unwrap().port();
+    let port = testing::ports::free_port();
     let [high, low] = port.to_be_bytes();
     let group = SocketAddrV4::new(Ipv4Addr::new(239, 255, high, low), port);
     let session = Session::new(*b"TST", StreamKind::Sequenced, 1).unwrap();

@@ -5,7 +5,7 @@ use bus::shared_memory::{self, SharedMemoryConfig};
 use bus::{DatagramSocket, SocketOptions, in_process};
 use node::{Clock, Idle, IdleStrategy};
 use std::collections::BTreeMap;
-use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::os::fd::AsRawFd;
 use std::process::{Child, Command, Stdio};
 use testing::own_process;
@@ -178,7 +178,7 @@ fn processes_share_memory_and_reach_others_through_the_network() {
         let test = "processes_share_memory_and_reach_others_through_the_network";
         return own_process::run(&[], module_path!(), test);
     }
-    let port = UdpSocket::bind(ANY_PORT).unwrap().local_addr().unwrap().port();
+    let port = testing::ports::free_port();
     let memory = format!("test-{}", std::process::id());
     share_memory(&memory, port);
     let mut test = Test { member: Member::open(port), memory, port, children: BTreeMap::new() };

@@ -4,35 +4,28 @@ use bus::{DatagramSocket, Delivery, Outbox, Publication as _, StreamKind, Subscr
 use cluster::{Message, NodeHeartbeat, Role};
 use node::configuration::{Durability, ProcessEntry, Streams};
 use node::{Clock, Configuration, ControlGroup, NodeEntry};
-use std::net::{Ipv4Addr, SocketAddrV4, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::Path;
 use std::time::Duration;
+use testing::ports::free_port;
 use wire::{Ack, Epoch, Incarnation, Nanos, NodeId, Position, Rules, Seq, Term};
 
 /// Polls until an expected message must have arrived, and the pause between two.
-const MAX_POLLS: usize = 2_000;
+const MAX_POLLS: u128 = testing::wait::PATIENCE.as_millis() / PAUSE.as_millis();
 const PAUSE: Duration = Duration::from_millis(2);
 
-/// The default cluster with more text, on groups and ports of its own. The ports are held until all are
-/// chosen.
+/// The default cluster with more text, on groups and ports of its own.
 fn cluster(more: &str) -> Configuration {
     let text =
         std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../cluster.toml")).unwrap();
     let mut cluster = Configuration::parse(Path::new("cluster.toml"), &format!("{text}\n{more}")).unwrap();
-    let mut held = Vec::new();
-    let mut port = || {
-        let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-        let port = socket.local_addr().unwrap().port();
-        held.push(socket);
-        port
-    };
     for node in &mut cluster.nodes {
-        node.address.set_port(port());
+        node.address.set_port(free_port());
         if let Some(commands) = &mut node.commands {
-            commands.set_port(port());
+            commands.set_port(free_port());
         }
     }
-    let mut group = |last| SocketAddrV4::new(Ipv4Addr::new(239, 255, 77, last), port());
+    let group = |last| SocketAddrV4::new(Ipv4Addr::new(239, 255, 77, last), free_port());
     cluster.streams = Streams {
         sequenced: group(1),
         events: group(2),

@@ -12,6 +12,7 @@
 use super::order_path::{self, HostArgs};
 use anyhow::Context;
 use hdrhistogram::Histogram;
+use launcher::Ports;
 use node::{Clock, ThreadConfig, quantity};
 use socket2::{Domain, Protocol, Socket, Type};
 use std::collections::VecDeque;
@@ -322,15 +323,13 @@ pub struct Baseline {
 impl Baseline {
     /// Starts this program again for each process.
     pub fn start(this_program: &Path) -> anyhow::Result<Self> {
-        let free_udp =
-            || Ok::<_, std::io::Error>(UdpSocket::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?.port());
-        let free_tcp = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?.port();
+        let mut ports = Ports::default();
         let [_, _, a, b] = std::process::id().to_be_bytes();
         let group = |last, port| SocketAddrV4::new(Ipv4Addr::new(239, 254, a ^ last, b), port);
-        let (commands, events) = (group(1, free_udp()?), group(2, free_udp()?));
+        let (commands, events) = (group(1, ports.udp()?), group(2, ports.udp()?));
         let acks = group(3, events.port());
-        let at = SocketAddrV4::new(Ipv4Addr::LOCALHOST, free_udp()?);
-        let listen = SocketAddrV4::new(Ipv4Addr::LOCALHOST, free_tcp);
+        let at = SocketAddrV4::new(Ipv4Addr::LOCALHOST, ports.udp()?);
+        let listen = SocketAddrV4::new(Ipv4Addr::LOCALHOST, ports.tcp()?);
         let log = |which| BaselineProcess::Log { which, commands, events, acks };
         let roles: Vec<BaselineProcess> = (0..LOGGERS as u8)
             .map(log)
@@ -378,15 +377,15 @@ impl Baseline {
 
     /// Starts a single process that answers at once: sockets and nothing else.
     pub fn echo(this_program: &Path, priority: u8) -> anyhow::Result<Self> {
-        let free = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?.port();
+        let free = Ports::default().tcp()?;
         let listen = SocketAddrV4::new(Ipv4Addr::LOCALHOST, free);
         Self::of(this_program, listen, &[BaselineProcess::Echo { listen, priority }])
     }
 
     /// The same, with a UDP round trip to a second process before each answer.
     pub fn echo_over_udp(this_program: &Path) -> anyhow::Result<Self> {
-        let listen = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?.port();
-        let peer = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?.port();
+        let listen = Ports::default().tcp()?;
+        let peer = Ports::default().udp()?;
         let [listen, at] = [listen, peer].map(|port| SocketAddrV4::new(Ipv4Addr::LOCALHOST, port));
         let roles = [BaselineProcess::Reflect { at }, BaselineProcess::EchoOver { listen, peer: at }];
         Self::of(this_program, listen, &roles)

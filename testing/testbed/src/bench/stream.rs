@@ -10,6 +10,7 @@ use bus::{
     Publication as _, PublicationConfig, PublisherConfig, Session, SocketOptions, StreamKind,
     Subscription as _, mold,
 };
+use launcher::Ports;
 use launcher::Transport;
 use node::process::StopOnDrop;
 use node::{Clock, Configuration, Duty, Shutdown, ThreadConfig};
@@ -120,7 +121,7 @@ fn carrier_of(network: &str) -> anyhow::Result<GroupTransport> {
 
 /// A multicast group for this run alone. Aeron requires an odd address.
 fn group() -> anyhow::Result<SocketAddrV4> {
-    let port = UdpSocket::bind(ANY_PORT)?.local_addr()?.port();
+    let port = Ports::default().udp()?;
     let [high, low] = port.to_be_bytes();
     Ok(SocketAddrV4::new(Ipv4Addr::new(239, 253, high, low | 1), port))
 }

@@ -1,7 +1,6 @@
 //! The session-level acceptance definitions of the QuickFIX project, run against the real gateway of a whole cluster.
 //!
 //! The definitions are test data outside the project, see their README. Without them or without python3, the test is skipped.
-#![allow(clippy::print_stderr, reason = "why a test was skipped must be seen")]
 
 use crate::support::Cluster;
 use launcher::LocalPlan;
@@ -53,15 +52,12 @@ fn run(port: u16, comp_id: &str, echo: bool, names: &[String]) -> Child {
 
 #[test]
 fn the_gateway_passes_the_acceptance_definitions() {
-    let list = match std::fs::read_to_string(data().join("applicable.txt")) {
-        Ok(list) => list,
-        Err(error) => {
-            eprintln!("skipped: the acceptance definitions are not here ({}: {error})", data().display());
-            return;
-        }
+    let Ok(list) = std::fs::read_to_string(data().join("applicable.txt")) else {
+        return testing::skip::skip(
+            "QuickFIX's acceptance definitions (in shared/fix beside the repository)",
+        );
     };
-    if let Err(error) = Command::new("python3").arg("--version").output() {
-        eprintln!("skipped: the acceptance definitions need python3, which does not start ({error})");
+    if !testing::skip::has_python() {
         return;
     }
     let (slow, quick): (Vec<_>, Vec<_>) =

@@ -2,12 +2,13 @@
 
 use crate::operators::Operator;
 use crate::support::Cluster;
-use crate::support::client::{Client, wait_until};
+use crate::support::client::Client;
 use crate::support::web::{HttpClient, Response};
 use crate::web_api::code;
 use crate::web_bots::{list, operate, place, with};
 use launcher::{LocalPlan, Shape, token_of};
 use serde_json::{Value, json};
+use testing::wait;
 
 const ALL_SCOPES: [&str; 5] = ["read", "trade", "transfer", "withdraw", "keys"];
 /// Ids as other systems make them. 20 bytes hold only the last one.
@@ -24,9 +25,7 @@ struct Venue(Cluster);
 /// It repeats a request after 503, which says that nothing was done.
 fn post(client: &HttpClient, path: &str, body: &Value) -> Response {
     let mut answer = None;
-    wait_until(node::Clock::start(), path, || {
-        answer.insert(client.request("POST", path, None, &body.to_string())).status != 503
-    });
+    wait::until(path, || answer.insert(client.request("POST", path, None, &body.to_string())).status != 503);
     answer.unwrap()
 }
 
@@ -73,7 +72,7 @@ impl Venue {
     }
 
     fn wait_until(&self, what: &str, is_so: impl FnMut() -> bool) {
-        wait_until(self.0.cluster.clock(), what, is_so);
+        wait::until(what, is_so);
     }
 
     fn answering(&self, client: HttpClient, path: &str) -> HttpClient {

@@ -3,6 +3,7 @@
 
 use crate::support;
 use crate::support::Cluster;
+use crate::support::PATIENCE;
 use cluster::Role;
 use journal::{Expected, Stream, scan_with_archive};
 use launcher::LocalPlan;
@@ -13,8 +14,6 @@ use std::process::Command;
 use testbed::load::{self, Pace, Plan, RunLength, plan_for_cluster};
 use wire::calendar::Date;
 use wire::{Frame, Nanos};
-
-const PATIENCE: Nanos = Nanos(40 * Nanos::SECOND.0);
 
 fn output(arguments: &[&str]) -> Vec<u8> {
     let output = Command::new(support::lockstep()).arg("at").args(arguments).output().unwrap();

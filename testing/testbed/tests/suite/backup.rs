@@ -1,12 +1,11 @@
 //! `lockstep backup` and `lockstep restore`, and the archive as the only thing that is left.
 
-use crate::support::client::wait_until;
 use crate::support::hosts::{Hosts, flip, text_of};
 use launcher::Ports;
-use node::Clock;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::process::{Child, Command, Stdio};
+use testing::wait;
 
 const SMALL_SEGMENTS: &str = "[log]\nsegment = \"64KiB\"\n";
 const OPERATOR: &str = "--by test --why test --yes";
@@ -119,9 +118,9 @@ fn the_archive_alone_restores_a_cluster_and_no_empty_one_opens_beside_it() {
     hosts.start_all();
     let orders = hosts.place(1, "order", 3_000);
     let failing = |hosts: &Hosts| hosts.metric("logger-1", "lockstep_archive_failing");
-    wait_until(Clock::start(), "the missing archive is reported", || failing(&hosts) == Some(1.0));
+    wait::until("the missing archive is reported", || failing(&hosts) == Some(1.0));
     std::fs::create_dir(hosts.path("store")).unwrap();
-    wait_until(Clock::start(), "segments are archived", || {
+    wait::until("segments are archived", || {
         hosts.files("store/logger-1/log", ".seg").len() > 3 && failing(&hosts) == Some(0.0)
     });
     lose_all_data(&mut hosts);
@@ -134,7 +133,7 @@ fn the_archive_alone_restores_a_cluster_and_no_empty_one_opens_beside_it() {
     hosts.console("restore --from store --accept-loss");
     hosts.start_all();
     assert_eq!(hosts.count_open(1, &orders[..200]), 200);
-    wait_until(Clock::start(), "the archive continues elsewhere", || {
+    wait::until("the archive continues elsewhere", || {
         !hosts.files("store/logger-1/log-2", ".seg").is_empty()
     });
     assert_eq!(hosts.files("store/logger-1/log", ".seg"), archived);
@@ -189,7 +188,7 @@ fn a_backup_in_a_bucket_is_continued_and_restored() {
         ("MINIO_UPDATE", "off"),
     ]);
     let Ok(_server) = server.stdout(Stdio::null()).spawn().map(Minio) else {
-        return eprintln!("skipped: minio is not installed");
+        return testing::skip::skip("MinIO (the package minio-server of conda-forge)");
     };
     let console = |hosts: &Hosts, line: &str, allow_http: &str| {
         let mut command = hosts.command(0);
@@ -207,7 +206,7 @@ fn a_backup_in_a_bucket_is_continued_and_restored() {
     hosts.console("snapshot");
     let backup = "backup --to s3://venue/lockstep/daily";
     assert!(console(&hosts, backup, "false").unwrap_err().contains("AWS_ALLOW_HTTP"));
-    wait_until(Clock::start(), "the store has started", || console(&hosts, backup, "true").is_ok());
+    wait::until("the store has started", || console(&hosts, backup, "true").is_ok());
     // So much that a segment travels in parts.
     for seed in 1..=30 {
         hosts.console(&format!("load --clients CLIENT2,CLIENT3 --seconds 2 --seed {seed}"));
@@ -265,9 +264,7 @@ fn a_bucket_is_reached_through_the_proxy_of_the_environment() {
             });
             let mut client =
                 command.args(["restore", "--from", "s3://venue/x"]).stderr(Stdio::null()).spawn().unwrap();
-            wait_until(Clock::start(), "the client acts", || {
-                first.is_finished() || client.try_wait().unwrap().is_some()
-            });
+            wait::until("the client acts", || first.is_finished() || client.try_wait().unwrap().is_some());
             let _ = client.kill();
             client.wait().unwrap();
             if !first.is_finished() {

@@ -1,8 +1,7 @@
 //! Bits that change in the files of loggers.
 
-use crate::support::client::wait_until;
 use crate::support::hosts::{Hosts, flip};
-use node::Clock;
+use testing::wait;
 
 const SMALL_SEGMENTS: &str = "[log]\nsegment = \"64KiB\"\ndurability = \"synced\"\n";
 
@@ -49,11 +48,9 @@ fn a_running_logger_finds_and_repairs_damage_in_its_log_its_events_and_its_snaps
     let intact = files.clone().map(|file| std::fs::read(file).unwrap());
     files.iter().for_each(|file| flip(file, 500));
     for (file, intact) in files.iter().zip(intact) {
-        wait_until(Clock::start(), "the file is repaired", || {
-            std::fs::read(file).is_ok_and(|bytes| bytes == intact)
-        });
+        wait::until("the file is repaired", || std::fs::read(file).is_ok_and(|bytes| bytes == intact));
     }
-    wait_until(Clock::start(), "the repairs are counted", || {
+    wait::until("the repairs are counted", || {
         hosts.metric("logger-2", "lockstep_logger_repairs_total") == Some(3.0)
     });
     hosts.place(2, "after", 1);
@@ -65,7 +62,5 @@ fn damage_without_a_good_copy_is_reported() {
     hosts.start_all();
     hosts.place(1, "order", 1_000);
     flip(&hosts.files("data/logger-1/log", ".seg")[0], 5_000);
-    wait_until(Clock::start(), "it is reported", || {
-        hosts.metric("logger-1", "lockstep_logger_damaged_files") == Some(1.0)
-    });
+    wait::until("it is reported", || hosts.metric("logger-1", "lockstep_logger_damaged_files") == Some(1.0));
 }

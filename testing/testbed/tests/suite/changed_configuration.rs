@@ -1,12 +1,13 @@
 //! A configuration that changes during operation: `lockstep check` names contradictions to the log, and new entries take effect.
 
 use crate::support;
-use crate::support::client::{Client, value, wait_until};
+use crate::support::client::{Client, value};
 use crate::support::{Cluster, binaries};
 use launcher::{LocalCluster, LocalPlan};
 use node::{Configuration, Shutdown};
 use std::path::Path;
 use std::process::{Command, Output};
+use testing::wait;
 
 /// Long enough that a slow node on a busy test machine does not count as failed.
 const TIMING: &str = "[timing]\nfailover = \"600ms\"\ntakeover = \"400ms\"\nstatus = \"20ms\"\n";
@@ -40,7 +41,7 @@ fn a_new_member_trades_after_a_restart_and_swapped_session_ids_are_reported() {
     let running = Cluster::start(&LocalPlan { more: TIMING.to_owned(), ..LocalPlan::default() });
     let path = running.cluster.configuration().path.clone();
     // The loggers store events a moment after clients have received them.
-    wait_until(running.cluster.clock(), "the log defines what the configuration says", || {
+    wait::until("the log defines what the configuration says", || {
         let same = check(&path);
         same.status.success() && text(&same.stdout).contains("says the same as the log")
     });

@@ -2,6 +2,7 @@
 //!
 //! The clusters run one after the other: otherwise they would compete for cores, and a node without a core looks like a dead one.
 
+use crate::support::PATIENCE;
 use crate::support::binaries;
 use cluster::Role;
 use launcher::{LocalCluster, LocalPlan, Shape};
@@ -9,7 +10,6 @@ use node::{Configuration, Shutdown};
 use std::sync::{Mutex, PoisonError};
 use testbed::chaos::fault::{Expectation, Injection, Selector};
 use testbed::chaos::{ChaosReport, Fault, FaultKind, Settings, cluster_plan, run, shaped_plan};
-use wire::Nanos;
 
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
 
@@ -17,8 +17,6 @@ static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
 const FAILOVER: &str = "600ms";
 /// Requests per second.
 const RATE: u64 = 200;
-/// The limit for each wait.
-const PATIENCE: Nanos = Nanos(40 * Nanos::SECOND.0);
 
 /// Injects these faults. No promise may be broken.
 fn must_survive(faults: Vec<Fault>, times: u64) -> ChaosReport {

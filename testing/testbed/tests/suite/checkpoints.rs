@@ -2,7 +2,7 @@
 //! those that have read all events.
 
 use crate::support::Cluster;
-use crate::support::client::wait_until;
+use crate::support::PATIENCE;
 use crate::support::market::{FeedKind, fetch_state};
 use crate::support::web::HttpClient;
 use cluster::Role;
@@ -11,9 +11,8 @@ use node::{Configuration, NodeEntry, Shutdown};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use testbed::load::{self, Pace, Plan, RunLength, fix_addresses};
-use wire::Nanos;
+use testing::wait;
 
-const PATIENCE: Nanos = Nanos(90 * Nanos::SECOND.0);
 const WRITTEN: &str = "checkpoint written";
 /// Until then a publisher rejects those who join late.
 const LIVE: &str = "the feed continues";
@@ -67,12 +66,11 @@ impl Followers {
             self.cluster.cluster.start_node(&self.node(name)).unwrap();
         }
         self.settle();
-        let clock = self.cluster.cluster.clock();
         let mut before = before.into_iter();
         names.map(|name| {
             let before = before.next().unwrap();
             let is_live = || !name.starts_with("publisher") || self.log(name)[before..].contains(LIVE);
-            wait_until(clock, "the publisher sends", is_live);
+            wait::until("the publisher sends", is_live);
             self.log(name).split_off(before)
         })
     }
@@ -132,12 +130,11 @@ fn a_start_with_a_checkpoint_leads_to_the_same_feeds_answers_and_files() {
         ..LocalPlan::default()
     };
     let mut test = Followers { cluster: Cluster::start(&plan), plan };
-    let clock = test.cluster.cluster.clock();
     test.settle();
     test.trade(2_000);
     let first = ["publisher-1", "web-1", "reporter-1"];
     for name in first {
-        wait_until(clock, "a checkpoint is written", || test.log(name).contains(WRITTEN));
+        wait::until("a checkpoint is written", || test.log(name).contains(WRITTEN));
     }
     test.trade(500);
     test.cluster.cluster.kill("publisher-1").unwrap();

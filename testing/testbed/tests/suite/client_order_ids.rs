@@ -2,12 +2,13 @@
 
 use crate::support;
 use crate::support::Cluster;
-use crate::support::client::{Client, value, wait_until};
+use crate::support::client::{Client, value};
 use launcher::LocalPlan;
 use node::Shutdown;
 use std::net::TcpStream;
 use std::process::Command;
 use std::time::Duration;
+use testing::wait;
 
 /// Ids that the engines remember, and a timing for busy test machines.
 const SECTIONS: &str = "
@@ -86,7 +87,7 @@ fn a_gateway_begins_with_the_index_of_another_one_that_runs() {
     };
     let mut running = Cluster::start(&plan);
     let [first, second] = running.fix_addresses()[..] else { panic!("there are two gateways") };
-    let (configuration, clock) = (running.cluster.configuration().clone(), running.cluster.clock());
+    let configuration = running.cluster.configuration().clone();
     let [one, other] = ["gateway-1", "gateway-2"].map(|name| configuration.node(name).unwrap().clone());
     let ids = |node| configuration.data_of(node).join("ids");
     let mut client = Client::log_on(first);
@@ -97,7 +98,7 @@ fn a_gateway_begins_with_the_index_of_another_one_that_runs() {
     // The first gateway writes its index when it stops, and goes on with it.
     running.cluster.stop_node("gateway-1").unwrap();
     running.cluster.start_node(&one).unwrap();
-    wait_until(clock, "the gateway listens", || TcpStream::connect(first).is_ok());
+    wait::until("the gateway listens", || TcpStream::connect(first).is_ok());
     running.cluster.stop_node("gateway-2").unwrap();
     std::fs::remove_dir_all(ids(&other)).unwrap();
     let mut client = Client::log_on_when_ready(first);
@@ -119,7 +120,7 @@ fn a_gateway_begins_with_the_index_of_another_one_that_runs() {
     drop(client);
 
     running.cluster.start_node(&other).unwrap();
-    wait_until(clock, "the gateway listens", || TcpStream::connect(second).is_ok());
+    wait::until("the gateway listens", || TcpStream::connect(second).is_ok());
     let mut client = Client::log_on_when_ready(second);
     for name in ["order-0", "order-299", "before the copy", "behind the copy"] {
         assert_duplicate(&mut client, name);

@@ -1,13 +1,12 @@
 //! The example clients in `examples` work against a cluster. Each test is skipped where its tools are absent.
 
-#![allow(clippy::print_stdout, reason = "why a test was skipped must be seen")]
-
 use crate::support::Cluster;
-use crate::support::client::wait_until;
 use crate::support::web::HttpClient;
 use launcher::{LocalPlan, token_of};
 use std::path::PathBuf;
 use std::process::Command;
+use testing::skip::{has, needs};
+use testing::wait;
 
 fn examples() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../examples")
@@ -18,7 +17,7 @@ fn try_client(program: &str) {
     let cluster = Cluster::start(&LocalPlan { webs: 1, ..LocalPlan::default() });
     let address = cluster.cluster.configuration().node("web-1").unwrap().api.unwrap();
     let web = HttpClient { address, token: None };
-    wait_until(cluster.cluster.clock(), "the web node knows what is traded", || web.has_instruments());
+    wait::until("the web node knows what is traded", || web.has_instruments());
     let tried = Command::new("python3")
         .arg(examples().join(program))
         .envs([("API", format!("http://{address}")), ("TOKEN", token_of(1))])
@@ -29,24 +28,16 @@ fn try_client(program: &str) {
     cluster.stop();
 }
 
-fn has_python(check: &str) -> bool {
-    let has = Command::new("python3").args(["-c", check]).output().is_ok_and(|tried| tried.status.success());
-    if !has {
-        println!("skipped: `{check}` fails with python3");
-    }
-    has
-}
-
 #[test]
 fn the_unified_calls_of_ccxt_work() {
-    if has_python("import ccxt") {
+    if has("ccxt (pip install ccxt)", "python3", &["-c", "import ccxt"]) {
         try_client("ccxt/try_it.py");
     }
 }
 
 #[test]
 fn the_typed_client_works_and_is_the_one_that_the_description_yields() {
-    if !has_python("import sys; assert sys.version_info >= (3, 11)") {
+    if !has(needs::PYTHON, "python3", &["-c", "import sys; assert sys.version_info >= (3, 11)"]) {
         return;
     }
     let directory = tempfile::tempdir().unwrap();

@@ -2,14 +2,11 @@
 //!
 //! They need root, or Aeron's media driver. Without, they are skipped.
 
-#![allow(clippy::print_stderr, reason = "a skipped test says why")]
-
 use crate::manual::repository;
 use crate::support;
 use std::process::{Command, Stdio};
+use testing::skip::{needs, script_skipped, skip};
 
-/// Exit status of a script if the machine cannot run it.
-const SKIPPED: i32 = 77;
 /// A node that waits for a core on a busy machine must not count as failed.
 const CHAOS_OPTIONS: &str = "--times 1 --rate 200 --failover 800ms --patience 60";
 
@@ -23,8 +20,10 @@ fn run(line: &str, expected: &str) {
         .output()
         .unwrap();
     let text = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
-    if output.status.code() == Some(SKIPPED) || text.contains("there is no media driver") {
-        eprintln!("skipped: {}", text.lines().last().unwrap_or_default());
+    if text.contains("there is no media driver") {
+        return skip(needs::AERON);
+    }
+    if script_skipped(&output) {
         return;
     }
     assert!(output.status.success() && text.contains(expected), "{line}: {}\n{text}", output.status);

@@ -3,6 +3,7 @@
 //! The tests run one after the other, since each needs the whole machine.
 
 use crate::support;
+use crate::support::PATIENCE;
 use checker::{Inputs, Logger};
 use cluster::status::Detail;
 use launcher::{LocalCluster, LocalPlan};
@@ -14,11 +15,10 @@ use std::process::{Command, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use testbed::cluster::checker_inputs;
 use testbed::load::{self, Files, Pace, Plan, Report, RunLength, fix_addresses};
-use wire::{Epoch, Incarnation, Nanos};
+use wire::{Epoch, Incarnation};
 
 /// The limit for each wait, also on a slow machine.
 const WATCHDOG: std::time::Duration = std::time::Duration::from_secs(60);
-const PATIENCE: Nanos = Nanos(60_000_000_000);
 
 static MACHINE: Mutex<()> = Mutex::new(());
 
@@ -200,15 +200,10 @@ fn drive_when_open(cluster: &LocalCluster, plan: &LocalPlan, directory: &Path) -
         amount: RunLength::Requests(500),
         ..Plan::new(gateways, plan.comp_ids(), plan.instruments.clone())
     };
-    for _ in 0..200 {
-        match load::run(&load, &Shutdown::default(), &mut |_| {}) {
-            Ok(report) => {
-                return (report, Files { requests: Some(directory.join("none")), executions: None });
-            }
-            Err(_) => std::thread::park_timeout(std::time::Duration::from_millis(50)),
-        }
-    }
-    panic!("the gateway did not open again");
+    let report = testing::wait::found("the gateway opens again", || {
+        load::run(&load, &Shutdown::default(), &mut |_| {}).ok()
+    });
+    (report, Files { requests: Some(directory.join("none")), executions: None })
 }
 
 #[test]

@@ -5,19 +5,19 @@
 //! `cargo test -p testbed --test suite engine_panic::`.
 
 use crate::support;
+use crate::support::PATIENCE;
 use crate::support::binaries;
-use crate::support::client::{Client, wait_until};
+use crate::support::client::Client;
 use cluster::Role;
 use cluster::status::Detail;
 use launcher::LocalCluster;
 use node::{Configuration, NodeEntry, Shutdown};
 use std::process::{Command, Output};
 use testbed::chaos::cluster_plan;
+use testing::wait;
 use wire::Nanos;
 
 const FAILOVER: &str = "600ms";
-/// The limit for each wait.
-const PATIENCE: Nanos = Nanos(40 * Nanos::SECOND.0);
 
 fn quarantine(config: &std::path::Path, seq: u64) -> Output {
     let mut command = Command::new(support::lockstep());
@@ -44,7 +44,7 @@ fn an_order_that_makes_all_engines_panic_is_skipped_after_an_operator_has_quaran
     let engines: Vec<NodeEntry> = configuration.nodes_of(Role::Engine).cloned().collect();
     for engine in &engines {
         let note = configuration.data_of(engine).join("poison");
-        wait_until(clock, "both have noted it", || note.exists());
+        wait::until("both have noted it", || note.exists());
     }
     for engine in &engines {
         cluster.kill(&engine.name).unwrap(); // it has ended, or will do so soon
@@ -52,7 +52,7 @@ fn an_order_that_makes_all_engines_panic_is_skipped_after_an_operator_has_quaran
     }
     let mut seq = None;
     for engine in &engines {
-        wait_until(clock, "each stops before it", || {
+        wait::until("each stops before it", || {
             cluster.poll().unwrap();
             let status = cluster.board().status(engine.id).map(|status| status.detail.clone());
             let Some(Detail::Engine { stopped, ready: false, .. }) = status else { return false };

@@ -1,10 +1,11 @@
 //! Two of three loggers keep a journal of events, as `lockstep init` configures them. Hosts and journals are lost.
 
-use crate::support::client::{Client, wait_until};
+use crate::support::client::Client;
 use crate::support::hosts::Hosts;
 use follower::{EventPosition, FollowError, Follower, Received, View};
 use node::Clock;
 use std::convert::Infallible;
+use testing::wait;
 use wire::{Event, Outbound, event};
 
 /// An engine keeps only the latest events, so it cannot fill a journal.
@@ -29,7 +30,7 @@ fn follow(hosts: &Hosts, at_least: usize) -> Result<Contents, FollowError<Infall
     let mut follower =
         Follower::new(hosts.configuration.loggers(), EventPosition::default()).beginning_with(2);
     let (mut events, mut result) = (Contents::default(), Ok(Received::Nobody));
-    wait_until(Clock::start(), "the follower has all events", || {
+    wait::until("the follower has all events", || {
         result = follower.receive(&mut events);
         result.is_err() || matches!(result, Ok(Received::Quiet)) && events.0.len() >= at_least
     });
@@ -90,7 +91,7 @@ fn a_journal_that_begins_later_says_so_and_completes_no_index_of_ids() {
     let mut hosts = Hosts::new(1, &settings);
     hosts.start_all();
     hosts.place(1, "order", 2_000);
-    wait_until(Clock::start(), "segments are archived", || {
+    wait::until("segments are archived", || {
         hosts.console("snapshot");
         !hosts.files("data/logger-1/log/archive", ".seg").is_empty()
     });

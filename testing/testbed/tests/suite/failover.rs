@@ -1,12 +1,13 @@
 //! Failovers with the default of `engine.standby`: those that wait for no timeout, and the one that two engines pay for it.
 
 use crate::support::Cluster;
-use crate::support::client::{Client, value, wait_until};
+use crate::support::client::{Client, value};
 use cluster::status::Detail;
 use cluster::{EngineMode, Role};
 use launcher::{LocalCluster, LocalPlan};
 use node::{NodeEntry, Shutdown};
 use rustix::process::Signal;
+use testing::wait;
 use wire::Nanos;
 
 fn nodes(cluster: &LocalCluster, role: Role) -> Vec<NodeEntry> {
@@ -20,7 +21,7 @@ fn find(
     is_match: impl Fn(&cluster::status::Status) -> bool,
 ) -> NodeEntry {
     let mut found = None;
-    wait_until(cluster.clock(), "a node has that status", || {
+    wait::until("a node has that status", || {
         cluster.poll().unwrap();
         found = nodes(cluster, role)
             .into_iter()
@@ -42,7 +43,7 @@ fn log(cluster: &LocalCluster, node: &NodeEntry) -> String {
 fn start(more: &str) -> (Cluster, Client) {
     let mut running = Cluster::start(&LocalPlan { more: more.to_owned(), ..LocalPlan::default() });
     let cluster = &mut running.cluster;
-    wait_until(cluster.clock(), "both engines publish", || {
+    wait::until("both engines publish", || {
         nodes(cluster, Role::Engine).iter().all(|engine| log(cluster, engine).contains("publishing events"))
     });
     let client = Client::log_on_when_ready(running.fix_addresses()[0]);
@@ -57,7 +58,7 @@ fn a_killed_engine_and_a_killed_sequencer_are_replaced_without_a_timeout() {
     cluster.kill(&leading.name).unwrap();
     client.order_until("without-the-leader", |answer| answer.contains("|150=0|"));
     let noticed = |supervisor: &NodeEntry| log(cluster, supervisor).contains("its connection is closed");
-    wait_until(cluster.clock(), "the supervisors have noticed the exit", || {
+    wait::until("the supervisors have noticed the exit", || {
         nodes(cluster, Role::Supervisor).iter().all(noticed)
     });
 
@@ -106,7 +107,7 @@ fn two_engines_with_a_large_book_recover_from_an_epoch_that_is_lost() {
 
     client.wait_for_report("lost", '0');
     for engine in &engines {
-        wait_until(cluster.clock(), "it has found its state void", || {
+        wait::until("it has found its state void", || {
             log(cluster, engine).contains("rebuilding from the log")
         });
         find(cluster, Role::Engine, |status| {

@@ -11,11 +11,8 @@ use hotfix::{Application, Message, fix44};
 use launcher::LocalPlan;
 use std::net::SocketAddrV4;
 use std::path::Path;
-use std::time::Duration;
+use testing::wait::PATIENCE;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
-
-/// The limit for each wait, also on a slow machine.
-const PATIENCE: Duration = Duration::from_secs(30);
 
 /// The messages that the client sends.
 #[derive(Clone)]

@@ -2,7 +2,6 @@
 //! archived while they were down.
 
 use crate::support::Cluster;
-use crate::support::client::wait_until;
 use crate::support::web::HttpClient;
 use cluster::Role;
 use launcher::LocalPlan;
@@ -10,6 +9,7 @@ use node::process::StopOnDrop;
 use node::{NodeEntry, Shutdown};
 use rustix::process::Signal;
 use testbed::load::{self, Pace, Plan, RunLength, plan_for_cluster};
+use testing::wait;
 use wire::Nanos;
 
 /// Small segments and many snapshots, so that the log is archived soon.
@@ -47,11 +47,11 @@ fn followers_are_ready_exactly_while_they_have_all_events() {
     // Without API keys, so that all sessions are free for the load.
     let plan = LocalPlan { reporters: 1, publishers: 1, more: MORE.to_owned(), ..LocalPlan::default() };
     let mut cluster = Cluster::start(&plan);
-    let (clock, configuration) = (cluster.cluster.clock(), cluster.cluster.configuration().clone());
+    let configuration = cluster.cluster.configuration().clone();
     let followers: Vec<_> =
         [Role::Reporter, Role::Publisher].into_iter().flat_map(|role| configuration.nodes_of(role)).collect();
     let all_are_ready = || followers.iter().all(|node| is_ready(node));
-    wait_until(clock, "the followers are ready", all_are_ready);
+    wait::until("the followers are ready", all_are_ready);
     let trading = trade_on(&cluster);
     followers.iter().for_each(|node| cluster.cluster.kill(&node.name).unwrap());
     let archived = || {
@@ -59,16 +59,16 @@ fn followers_are_ready_exactly_while_they_have_all_events() {
         let archives = loggers.map(|logger| configuration.data_of(logger).join("log/archive"));
         archives.into_iter().all(|archive| std::fs::read_dir(archive).is_ok_and(|files| files.count() > 1))
     };
-    wait_until(clock, "the log is archived", archived);
+    wait::until("the log is archived", archived);
     followers.iter().for_each(|node| cluster.cluster.start_node(node).unwrap());
-    wait_until(clock, "the followers are ready under steady flow", all_are_ready);
+    wait::until("the followers are ready under steady flow", all_are_ready);
 
     // Without any logger they are not ready.
     let loggers: Vec<_> = configuration.nodes_of(Role::Logger).map(|logger| logger.name.clone()).collect();
     loggers.iter().for_each(|logger| cluster.cluster.signal(logger, Signal::STOP).unwrap());
-    wait_until(clock, "none is ready", || followers.iter().all(|node| !is_ready(node)));
+    wait::until("none is ready", || followers.iter().all(|node| !is_ready(node)));
     loggers.iter().for_each(|logger| cluster.cluster.signal(logger, Signal::CONT).unwrap());
-    wait_until(clock, "the followers are ready again", all_are_ready);
+    wait::until("the followers are ready again", all_are_ready);
     drop(trading);
     cluster.stop();
 }

@@ -1,6 +1,6 @@
 //! A full disk ends no node, whether it holds the log lines or the journal.
-#![allow(clippy::print_stderr, reason = "a skipped test says why")]
 
+use crate::support::PATIENCE;
 use crate::support::binaries;
 use launcher::LocalPlan;
 use node::{Clock, Configuration};
@@ -9,13 +9,8 @@ use std::fs::File;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
+use testing::skip::script_skipped;
 use watch::board::StatusBoard;
-use wire::Nanos;
-
-/// Exit status if the machine cannot run a scenario.
-const SKIPPED: i32 = 77;
-/// The limit for each wait.
-const PATIENCE: Nanos = Nanos(30 * Nanos::SECOND.0);
 
 #[test]
 fn a_node_continues_when_its_log_lines_cannot_be_written() {
@@ -53,8 +48,7 @@ fn a_logger_with_a_full_disk_stores_nothing_and_continues_when_there_is_space_ag
         .unwrap();
     let output =
         String::from_utf8_lossy(&chaos.stdout).into_owned() + &*String::from_utf8_lossy(&chaos.stderr);
-    if chaos.status.code() == Some(SKIPPED) {
-        eprint!("{output}");
+    if script_skipped(&chaos) {
         return;
     }
     assert!(chaos.status.success(), "{output}");

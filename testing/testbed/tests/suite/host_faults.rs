@@ -1,16 +1,17 @@
 //! What hosts and service managers do to a process: signals, limits, and logs that are not read.
 
-use crate::support::client::{Client, wait_until};
+use crate::support::client::Client;
 use crate::support::hosts::text_of;
 use crate::support::{Cluster, lockstep};
 use launcher::{LocalPlan, Shape, metrics};
-use node::{Clock, Configuration};
+use node::Configuration;
 use rustix::process::{Pid, Signal, kill_process};
 use std::io::Write;
 use std::net::SocketAddrV4;
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::process::{Child, Command, Stdio};
+use testing::wait;
 
 /// A cluster in one process, started as a service manager does. It is killed on drop.
 struct Host {
@@ -32,7 +33,7 @@ impl Host {
 
     fn wait_for_gateway(&mut self, status: u16, words: &str) -> SocketAddrV4 {
         let gateway = self.configuration.node("gateway-1").unwrap();
-        wait_until(Clock::start(), &format!("/readyz is {status}"), || {
+        wait::until(&format!("/readyz is {status}"), || {
             assert_eq!(self.process.try_wait().unwrap(), None, "the process has ended");
             answers(gateway.metrics.unwrap(), status, words)
         });
@@ -69,7 +70,7 @@ fn a_process_trades_and_stops_although_its_log_is_not_read() {
     let mut host = Host::start("true", OwnedFd::from(writer).into());
     host.trade();
     kill_process(Pid::from_child(&host.process), Signal::TERM).unwrap();
-    wait_until(Clock::start(), "it ends", || host.process.try_wait().unwrap().is_some());
+    wait::until("it ends", || host.process.try_wait().unwrap().is_some());
     assert!(host.process.wait().unwrap().success());
 }
 
@@ -104,15 +105,13 @@ fn an_idle_gateway_without_a_majority_of_the_loggers_is_not_ready_and_rejects_or
     let gateway = cluster.configuration().node("gateway-1").unwrap().metrics.unwrap();
     cluster.kill("logger-1").unwrap();
     cluster.kill("logger-2").unwrap();
-    wait_until(cluster.clock(), "the gateway is not ready", || {
-        answers(gateway, 503, "no majority of the loggers")
-    });
+    wait::until("the gateway is not ready", || answers(gateway, 503, "no majority of the loggers"));
     client.order("shed");
     client.wait_for_report("shed", '8');
 
     let logger = cluster.configuration().node("logger-1").unwrap().clone();
     cluster.start_node(&logger).unwrap();
-    wait_until(cluster.clock(), "the gateway is ready again", || answers(gateway, 200, "ready"));
+    wait::until("the gateway is ready again", || answers(gateway, 200, "ready"));
     client.order_until("taken", |report| report.contains("|150=0|"));
 }
 

@@ -2,17 +2,13 @@
 //!
 //! The tests need root and a kernel with network namespaces; without them they are skipped.
 
-#![allow(clippy::print_stderr, reason = "a skipped test says why")]
-
 use crate::support;
 use node::Configuration;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::sync::{Mutex, PoisonError};
 use testbed::cluster::checker_inputs;
-
-/// Exit status if the machine cannot run a lab.
-const SKIPPED: i32 = 77;
+use testing::skip::{SKIP_STATUS, script_skipped};
 
 /// The tests run one after the other: two clusters would compete for cores, and nodes that only wait for one would count as failed.
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
@@ -34,8 +30,7 @@ impl Lab {
         let lab = Self { id, directory: tempfile::tempdir().unwrap() };
         let data = lab.directory.path().to_str().unwrap().to_owned();
         let up = lab.run(&[&["up", "--data", &data], options].concat());
-        if up.status.code() == Some(SKIPPED) {
-            eprint!("{}", String::from_utf8_lossy(&up.stderr));
+        if script_skipped(&up) {
             return None;
         }
         assert!(up.status.success(), "{}", text_of(&up));
@@ -183,8 +178,7 @@ fn the_majority_of_a_partitioned_cluster_continues_and_the_minority_rejoins_it()
         .stdin(Stdio::null())
         .output()
         .unwrap();
-    if chaos.status.code() == Some(SKIPPED) {
-        eprint!("{}", String::from_utf8_lossy(&chaos.stderr));
+    if script_skipped(&chaos) {
         return;
     }
     let output = text_of(&chaos);
@@ -202,7 +196,7 @@ fn the_script_names_what_is_missing_if_a_machine_cannot_run_a_lab() {
         .env("PATH", directory.path())
         .output()
         .unwrap();
-    assert_eq!(up.status.code(), Some(SKIPPED), "{}", text_of(&up));
+    assert_eq!(up.status.code(), Some(SKIP_STATUS), "{}", text_of(&up));
     let output = text_of(&up);
     assert!(
         output.contains("apt-get install iproute2 nftables") || output.contains("needs root"),

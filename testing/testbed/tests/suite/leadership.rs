@@ -1,11 +1,10 @@
 //! Changes of the leader with a host that is stopped, hardly runs, or waits for its disk.
 
-use crate::support::client::wait_until;
 use crate::support::hosts::Hosts;
-use node::Clock;
 use rustix::process::Signal;
 use std::thread::park_timeout;
 use std::time::Duration;
+use testing::wait;
 
 #[test]
 fn a_leader_that_is_stopped_is_replaced_before_it_ends() {
@@ -53,6 +52,6 @@ fn a_gateway_trades_while_the_logger_in_its_process_waits_for_the_disk() {
     hosts.console(&format!("promote sequencer-{} --by test --why test --yes", 6 - leader - stalled));
     hosts.place(stalled, "after", 20);
     let unsynced = hosts.path(&format!("data/logger-{stalled}/promise.new"));
-    wait_until(Clock::start(), "the logger waits for its disk", || unsynced.exists());
+    wait::until("the logger waits for its disk", || unsynced.exists());
     hosts.place(stalled, "later", 20);
 }

@@ -1,11 +1,11 @@
 //! The console's commands for the ledger: names, ids and rights; and a currency with 18 decimals from the deposit to the statement.
 
-use crate::support::client::wait_until;
 use crate::support::web::HttpClient;
 use crate::support::{self, Cluster};
 use launcher::{LocalPlan, Shape, token_of};
 use serde_json::{Value, json};
 use std::process::Command;
+use testing::wait;
 
 const ETHER: &str = "[[currency]]\nid = 2\ncode = \"ETH\"\ndecimals = 18\n";
 const NAME: &str = r#"o'brien "\"#;
@@ -21,12 +21,12 @@ fn deposits_are_executed_once_and_amounts_keep_18_decimals() {
     let client =
         HttpClient { address: configuration.node("web-1").unwrap().api.unwrap(), token: Some(token_of(1)) };
     let post = |path: &str, body: Value| {
-        wait_until(running.cluster.clock(), path, || {
+        wait::until(path, || {
             client.request("POST", &format!("/v1/wallet/{path}"), None, &body.to_string()).status < 300
         });
     };
     let wait_for = |account: &str, pointer: &str, expected: &str| {
-        wait_until(running.cluster.clock(), expected, || {
+        wait::until(expected, || {
             client.get(&format!("/v1/wallet/accounts/{account}")).body.pointer(pointer)
                 == Some(&json!(expected))
         });

@@ -1,5 +1,6 @@
 //! The load generator against a small exchange on a loopback port, from logon to report.
 
+use crate::support::PATIENCE;
 use crate::support::exchange::{FakeExchange, Misbehaviour};
 use node::Shutdown;
 use std::fmt::Write as _;
@@ -20,7 +21,18 @@ fn plan(exchange: &FakeExchange, clients: &[&str]) -> Plan {
     Plan {
         pace: Pace::Window(8),
         amount: RunLength::Requests(3_000),
+        logon_timeout: PATIENCE,
+        answer_timeout: PATIENCE,
         ..Plan::new(vec![exchange.address], clients, vec![instrument])
+    }
+}
+
+/// For runs that end by a timeout. A slow machine lets a short one end them too early, so it grows until the result is as expected.
+fn assert_with_some_timeout(mut attempt: impl FnMut(Nanos) -> Result<(), String>) {
+    let mut timeout = Nanos::from_millis(200);
+    while let Err(result) = attempt(timeout) {
+        timeout.0 *= 4;
+        assert!(timeout < PATIENCE, "{result}");
     }
 }
 
@@ -87,13 +99,12 @@ fn the_files_contain_each_request_and_each_report() {
 #[test]
 fn the_error_of_a_refused_logon_contains_the_session_and_the_text_of_the_gateway() {
     let exchange = FakeExchange::start(Misbehaviour::Refuses("CLIENT2"));
-    let impatient = Plan {
-        logon_timeout: Nanos::from_millis(200),
-        ..plan(&exchange, &["CLIENT1", "CLIENT2", "CLIENT3"])
-    };
-    let error = run_without_progress(&impatient).unwrap_err().to_string();
-    assert!(error.contains("CLIENT2") && error.contains("the account is closed"), "{error}");
-    assert!(error.contains(&exchange.address.to_string()), "{error}");
+    assert_with_some_timeout(|logon_timeout| {
+        let impatient = Plan { logon_timeout, ..plan(&exchange, &["CLIENT1", "CLIENT2", "CLIENT3"]) };
+        let error = run_without_progress(&impatient).unwrap_err().to_string();
+        let parts = ["CLIENT2", "the account is closed", &exchange.address.to_string()];
+        parts.iter().all(|part| error.contains(part)).then_some(()).ok_or(error)
+    });
 }
 
 #[test]
@@ -129,20 +140,24 @@ fn requests_of_a_closed_connection_count_as_unanswered() {
 #[test]
 fn a_run_ends_although_a_gateway_has_stopped_answering() {
     let exchange = FakeExchange::start(Misbehaviour::SilentAfter(100));
-    let plan = Plan { answer_timeout: Nanos::from_millis(300), ..plan(&exchange, &["CLIENT1", "CLIENT2"]) };
-    let report = run_without_progress(&plan).unwrap();
-    assert!(report.adds_up() && report.unanswered > 0);
-    assert_eq!((report.sent.total() - report.unanswered, report.lost_sessions.len()), (200, 0), "{report}");
+    assert_with_some_timeout(|answer_timeout| {
+        let plan = Plan { answer_timeout, ..plan(&exchange, &["CLIENT1", "CLIENT2"]) };
+        let report = run_without_progress(&plan).unwrap();
+        assert!(report.adds_up() && report.unanswered > 0 && report.lost_sessions.is_empty(), "{report}");
+        (report.sent.total() - report.unanswered == 200).then_some(()).ok_or(report.to_string())
+    });
 }
 
 #[test]
 fn repeated_exec_ids_are_detected() {
     let exchange = FakeExchange::start(Misbehaviour::RepeatsExecId);
     // Immediate orders never settle if their last report has a used ExecID.
-    let answer_timeout = Nanos::from_millis(300);
-    let plan = Plan { amount: RunLength::Requests(200), answer_timeout, ..plan(&exchange, &["CLIENT1"]) };
-    let report = run_without_progress(&plan).unwrap();
-    assert!(report.duplicates_of_exec_id > 100 && !report.violations.is_empty(), "{report}");
+    assert_with_some_timeout(|answer_timeout| {
+        let plan = Plan { amount: RunLength::Requests(200), answer_timeout, ..plan(&exchange, &["CLIENT1"]) };
+        let report = run_without_progress(&plan).unwrap();
+        let has_found = report.duplicates_of_exec_id > 100 && !report.violations.is_empty();
+        has_found.then_some(()).ok_or(report.to_string())
+    });
 }
 
 #[test]

@@ -2,18 +2,17 @@
 //! the cluster of `lockstep demo --keep`.
 //!
 //! The second test needs `bash`, `curl` and `python3`; without them it is skipped.
-#![allow(clippy::print_stderr, reason = "why a test was skipped must be seen")]
 
 use crate::support;
-use crate::support::client::wait_until;
 use crate::support::web::HttpClient;
-use node::{Clock, Configuration};
+use node::Configuration;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Stdio};
+use testing::wait;
 
 /// The pages whose shell blocks are run, in this order.
 const TRIED_PAGES: [&str; 5] = [
@@ -319,7 +318,7 @@ impl Demo {
     fn stop(mut self) {
         kill_process(Pid::from_child(&self.process), Signal::INT).unwrap();
         let mut status = None;
-        wait_until(Clock::start(), "the demo ends", || {
+        wait::until("the demo ends", || {
             status = self.process.try_wait().unwrap();
             status.is_some()
         });
@@ -400,16 +399,13 @@ fn run_page(demo: &Demo, page: &Page) -> String {
 
 #[test]
 fn clients_and_operators_can_paste_the_commands_of_the_manual() {
-    for program in ["bash", "curl", "python3"] {
-        if let Err(error) = Command::new(program).arg("--version").output() {
-            eprintln!("skipped: the manual's commands need {program}, which does not start ({error})");
-            return;
-        }
+    if !support::has_tools_of_manual() {
+        return;
     }
     let demo = Demo::start();
     let api = demo.variables().split_once("API=http://").unwrap().1.split(' ').next().unwrap();
     let web = HttpClient { address: api.parse().unwrap(), token: None };
-    wait_until(Clock::start(), "others want to trade", || {
+    wait::until("others want to trade", || {
         let book = web.get("/v1/marketdata/orderBook/L2?symbol=AMZN&depth=5").body;
         ["bids", "asks"].iter().all(|side| book[side].as_array().is_some_and(|levels| levels.len() == 5))
     });

@@ -1,7 +1,5 @@
 //! The manual's links lead somewhere, its generated pages agree with the programs, and the rest stays short.
 
-#![allow(clippy::print_stderr, reason = "why a test was skipped must be seen")]
-
 use crate::manual::{page_names, repository};
 use crate::support;
 use std::collections::BTreeSet;
@@ -121,8 +119,7 @@ fn the_pages_for_users_stay_short() {
 
 #[test]
 fn the_generated_pages_agree_with_the_programs() {
-    if let Err(error) = Command::new("python3").arg("--version").output() {
-        eprintln!("skipped: scripts/reference needs python3, which does not start ({error})");
+    if !testing::skip::has_python() {
         return;
     }
     let mut command = Command::new(repository().join("scripts/reference"));

@@ -4,6 +4,7 @@
 use crate::consumer::Consumer;
 use crate::consumer::levels::Levels;
 use crate::support;
+use crate::support::PATIENCE;
 use crate::support::market::{FeedKind, FeedListener, fetch_state};
 use bus::mold::Packet;
 use bus::{DatagramSocket, SocketOptions};
@@ -15,10 +16,9 @@ use publisher::{DepthFeed, Feed};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use testbed::load::{self, Pace, Plan, RunLength, fix_addresses};
+use testing::skip::{needs, skip};
+use wire::Event;
 use wire::terms::Side;
-use wire::{Event, Nanos};
-
-const PATIENCE: Nanos = Nanos(60 * Nanos::SECOND.0);
 
 /// All orders and trades from the events of the cluster's loggers.
 struct Truth {
@@ -87,7 +87,6 @@ fn check_levels(received: &Consumer, books: &Books) {
 }
 
 /// Starts the sample consumer of the specification, which ends after some messages. `None` without python3.
-#[expect(clippy::print_stderr, reason = "who skips says so")]
 pub(crate) fn sample_consumer(publisher: &NodeEntry) -> Option<Child> {
     let listen = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/market-kit/listen.py");
     let started = Command::new("python3")
@@ -103,7 +102,7 @@ pub(crate) fn sample_consumer(publisher: &NodeEntry) -> Option<Child> {
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn();
-    started.inspect_err(|error| eprintln!("skipped: the sample consumer needs python3 ({error})")).ok()
+    started.inspect_err(|_| skip(needs::PYTHON)).ok()
 }
 
 /// Trades until the sample consumer has received enough messages, however late it started.

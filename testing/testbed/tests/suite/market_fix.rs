@@ -1,7 +1,6 @@
 //! Market data over FIX from a publisher's process: to QuickFIX in both versions, under TLS, and to a member that does not read.
-#![allow(clippy::print_stderr, reason = "why a test was skipped must be seen")]
 
-use crate::support::client::{Client, value, wait_until};
+use crate::support::client::{Client, value};
 use crate::support::{self, binaries};
 use crate::tls::Authority;
 use gateway::credentials::{HashingCost, line};
@@ -12,9 +11,10 @@ use std::net::{Ipv4Addr, SocketAddrV4, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
-use std::time::Duration;
+use testing::skip::{has, needs};
+use testing::wait;
+use testing::wait::PATIENCE;
 
-const PATIENCE: Duration = Duration::from_secs(120);
 const BOOK: &str = "263=1|264=0|265=1|267=3|269=0|269=1|269=2|146=1|55=AMZN|";
 
 fn plan(more: &str) -> LocalPlan {
@@ -50,11 +50,11 @@ fn answer_to_logon(mut stream: impl Read + Write, comp_id: &str, more: &str) -> 
     let logon = format!("{logon}10={:03}\x01", logon.bytes().fold(0_u8, u8::wrapping_add));
     let is_late =
         |error: &std::io::Error| matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut);
-    wait_until(Clock::start(), "the Logon is sent", || {
+    wait::until("the Logon is sent", || {
         !stream.write_all(logon.as_bytes()).is_err_and(|error| is_late(&error))
     });
     let (mut bytes, mut count) = ([0; 1_000], 0);
-    wait_until(Clock::start(), "an answer or the end", || match stream.read(&mut bytes) {
+    wait::until("an answer or the end", || match stream.read(&mut bytes) {
         Ok(read) => {
             count = read;
             true
@@ -66,7 +66,7 @@ fn answer_to_logon(mut stream: impl Read + Write, comp_id: &str, more: &str) -> 
 
 /// Waits until the publisher has caught up, so that it accepts a Logon.
 fn wait_for_publisher<S: Read + Write>(connect: impl Fn() -> S, more: &str) {
-    wait_until(Clock::start(), "the publisher accepts a Logon", || {
+    wait::until("the publisher accepts a Logon", || {
         answer_to_logon(connect(), "CLIENT1", more).contains("|35=A|")
     });
 }
@@ -114,9 +114,7 @@ impl Drop for QuickFix {
 #[test]
 fn quickfix_gets_books_trades_and_status_in_both_versions_with_its_password() {
     let python = std::env::var("LOCKSTEP_PYTHON").unwrap_or_else(|_| "python3".to_owned());
-    if !Command::new(&python).args(["-c", "import quickfix"]).output().is_ok_and(|done| done.status.success())
-    {
-        eprintln!("skipped: {python} has no package `quickfix`; LOCKSTEP_PYTHON names another interpreter");
+    if !has(needs::QUICKFIX, &python, &["-c", "import quickfix"]) {
         return;
     }
     let directory = tempfile::tempdir().unwrap();
@@ -192,7 +190,7 @@ fn under_tls_a_member_logs_on_only_as_its_certificate_says_and_over_one_connecti
     let (mut cluster, address) = start(&plan, directory.path(), "market_fix_tls", "");
     let connect = |name: &str| {
         let mut stream = authority.connect(address, name);
-        wait_until(Clock::start(), "the handshake", || {
+        wait::until("the handshake", || {
             stream.conn.complete_io(&mut stream.sock).is_ok() && !stream.conn.is_handshaking()
         });
         stream

@@ -52,11 +52,9 @@ fn messages_that_are_no_longer_in_the_ring_come_from_the_disk() {
 
 #[test]
 fn wireshark_recognises_moldudp64_without_errors() {
-    let Ok(version) = Command::new("tshark").arg("--version").output() else {
-        println!("skipped: there is no tshark here");
+    if !testing::skip::has("tshark (apt-get install tshark)", "tshark", &["--version"]) {
         return;
-    };
-    assert!(version.status.success());
+    }
     let directory = tempfile::tempdir().unwrap();
     let (_, node, mut channel, _stop) = start_channel(&directory);
     let group = node.feed.unwrap();
@@ -65,17 +63,17 @@ fn wireshark_recognises_moldudp64_without_errors() {
     channel.publish(&messages(1..1_001), 1, Clock::start().now()).unwrap();
     // A capture of raw IPv4 packets in the format of libpcap.
     let mut capture = [0xa1b2_c3d4_u32, 0x0004_0002, 0, 0, 1 << 16, 101].map(u32::to_le_bytes).concat();
-    let (mut packets, mut quiet) = (0, 0);
-    while quiet < 20 {
+    let (mut packets, mut messages) = (0, 0);
+    testing::wait::until("all messages arrive", || {
         let mut keep = |_, datagram: &[u8]| {
             capture.extend(record(group, datagram));
             packets += 1;
+            // MoldUDP64 has the count after the session and the sequence number.
+            messages += u16::from_be_bytes([datagram[18], datagram[19]]);
         };
-        if hears.recv(&mut keep).unwrap() == 0 {
-            quiet += 1;
-            std::thread::park_timeout(std::time::Duration::from_millis(5));
-        }
-    }
+        while hears.recv(&mut keep).unwrap() > 0 {}
+        messages >= 1_000
+    });
     let path = directory.path().join("feed.pcap");
     std::fs::write(&path, capture).unwrap();
     let read = Command::new("tshark")

@@ -2,17 +2,17 @@
 
 use crate::support;
 use crate::support::Cluster;
-use crate::support::client::wait_until;
+use crate::support::PATIENCE;
 use launcher::LocalPlan;
-use node::{Clock, Shutdown};
+use node::Shutdown;
 use std::net::SocketAddr;
 use testbed::clients::abusive::{self, AbusiveClient, Behaviour};
 use testbed::clients::idle::{self, IdleClients};
 use testbed::load::{self, Pace, Plan, RunLength};
+use testing::wait;
 use wire::Nanos;
 
 const IDLE: u32 = 300;
-const PATIENCE: Nanos = Nanos(40 * Nanos::SECOND.0);
 
 #[test]
 fn a_client_is_served_beside_abusive_and_idle_ones() {
@@ -36,14 +36,11 @@ fn a_client_is_served_beside_abusive_and_idle_ones() {
     let report = load::run(&trading, &shutdown, &mut |_| {}).unwrap();
     assert!(report.is_clean() && report.sent.total() > 100, "{report}");
 
-    let clock = Clock::start();
-    wait_until(clock, "the client that never reads is logged out, and connects again", || {
+    wait::until("the client that never reads is logged out, and connects again", || {
         never.counters().connections > 1
     });
-    wait_until(clock, "connections without a Logon are closed", || {
-        unauthenticated.counters().connections > 2
-    });
-    wait_until(clock, "garbage is read and dropped", || garbage.counters().garbage > 1 << 20);
+    wait::until("connections without a Logon are closed", || unauthenticated.counters().connections > 2);
+    wait::until("garbage is read and dropped", || garbage.counters().garbage > 1 << 20);
     let (all, some) = (reads.counters(), slow.counters());
     assert_eq!(all.connections, 1, "many requests are no abuse");
     assert!(0 < some.bytes_read && some.bytes_read < all.bytes_read, "{some} beside {all}");

@@ -1,6 +1,7 @@
 //! Mistakes of operators and clients are refused with a clear reason, and disturb no one else.
 
 use crate::support;
+use crate::support::PATIENCE;
 use crate::support::{Cluster, binaries};
 use fix::tags::{self, msg_type};
 use fix::{Config, MemoryOutbox, Output, Session};
@@ -14,7 +15,6 @@ use std::time::Duration;
 use wire::Nanos;
 
 /// The limit for each wait, also on a slow machine.
-const PATIENCE: Nanos = Nanos(30_000_000_000);
 const READ_TIMEOUT: Duration = Duration::from_millis(10);
 
 /// The configuration of a cluster that is not running.
@@ -281,7 +281,7 @@ impl Client {
 /// Sends bytes over an unauthenticated connection. The gateway must close it without a message.
 fn assert_connection_closed(address: SocketAddrV4, bytes: &[u8]) {
     let mut stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
+    stream.set_read_timeout(Some(testing::wait::PATIENCE)).unwrap();
     stream.write_all(bytes).unwrap();
     let mut output = Vec::new();
     match stream.read_to_end(&mut output) {
@@ -327,11 +327,11 @@ fn clients_trade_beside_unauthenticated_connections_that_send_garbage() {
 }
 
 impl Client {
-    /// Connects until the gateway accepts the session, that is, until it has noticed the end of the last connection. That must happen long
+    /// Connects until the gateway accepts the session, that is, until it has noticed the end of the last connection. That must happen
     /// before the heartbeat timeout (30 s).
     fn connect_with_reset(address: SocketAddrV4, comp_id: &str) -> Self {
         let clock = Clock::start();
-        let until = clock.now().saturating_add(Nanos(PATIENCE.0 / 2));
+        let until = clock.now().saturating_add(Nanos(25 * Nanos::SECOND.0));
         loop {
             let mut stream = TcpStream::connect(address).unwrap();
             stream.set_read_timeout(Some(READ_TIMEOUT)).unwrap();

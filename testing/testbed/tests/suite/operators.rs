@@ -2,13 +2,13 @@
 
 use crate::support;
 use crate::support::Cluster;
-use crate::support::client::{Client, wait_until};
+use crate::support::client::Client;
 use cluster::Role;
 use launcher::LocalPlan;
-use node::Clock;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
+use testing::wait;
 
 /// Long enough that a slow node on a busy test machine does not count as failed.
 const TIMING: &str = "[timing]\nfailover = \"600ms\"\ntakeover = \"400ms\"\nstatus = \"20ms\"\n";
@@ -159,7 +159,7 @@ fn the_address_of_the_least_busy_gateway_is_printed() {
     for busy in [0, 1] {
         let client = Client::log_on(gateways[busy]);
         let other = format!("{}\n", gateways[1 - busy]);
-        wait_until(Clock::start(), "the other gateway to be named", || named() == other);
+        wait::until("the other gateway to be named", || named() == other);
         drop(client);
     }
     cluster.stop();

@@ -1,13 +1,13 @@
 //! Passwords: made by `lockstep credential`, checked by a gateway, and changed during operation.
 
 use crate::support;
-use crate::support::{Cluster, client};
+use crate::support::Cluster;
 use launcher::LocalPlan;
-use node::Clock;
 use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
+use testing::wait;
 
 /// Runs `lockstep` with these arguments and this standard input.
 fn lockstep(arguments: &[&str], input: &str) -> Output {
@@ -75,9 +75,7 @@ fn clients_log_on_with_their_passwords_and_a_changed_password_is_valid_without_a
     // The gateway logs who was refused, and no secret.
     let log = cluster.cluster.configuration().data.join("gateway-1/node.log");
     let log_text = || std::fs::read_to_string(&log).unwrap();
-    client::wait_until(Clock::start(), "the refusal stands in the log", || {
-        log_text().contains("wrong Username(553)")
-    });
+    wait::until("the refusal stands in the log", || log_text().contains("wrong Username(553)"));
     for secret in ["horse", "staple", "the other's secret", "argon2id"] {
         assert!(!log_text().contains(secret), "{secret} stands in {}", log_text());
     }

@@ -3,8 +3,7 @@
 use crate::support;
 use crate::support::Cluster;
 use crate::support::browser::Browser;
-use crate::support::client::wait_until;
-use crate::support::marketplace::{Process, free_address};
+use crate::support::marketplace::Process;
 use crate::support::web::HttpClient;
 use cluster::Role;
 use launcher::{LocalPlan, token_of};
@@ -13,6 +12,8 @@ use std::net::SocketAddrV4;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
+use testing::ports::free_address;
+use testing::wait;
 
 const CALLER: &str = "0123456789abcdef0123456789abcdef";
 
@@ -45,7 +46,7 @@ fn balance(wallet: &HttpClient, account: &str) -> Option<String> {
 /// Lets an account go below zero.
 fn allow_overdraft(cluster: &Cluster, wallet: &HttpClient, account: &str) {
     let path = format!("/v1/wallet/accounts/{account}");
-    wait_until(cluster.cluster.clock(), account, || wallet.get(&path).status == 200);
+    wait::until(account, || wallet.get(&path).status == 200);
     let number = wallet.get(&path).body["number"].to_string();
     let config = cluster.cluster.configuration().path.clone();
     let output = Command::new(support::lockstep())
@@ -98,8 +99,7 @@ fn what_a_buyer_pays_is_in_the_sellers_account_of_the_cluster() {
 
     // The buyer is sent to the provider's page, and pays there.
     let page = || shop.get("/pay/c-1").header("location").map(str::to_owned);
-    let clock = cluster.cluster.clock();
-    wait_until(clock, "the provider has a page", || page().is_some());
+    wait::until("the provider has a page", || page().is_some());
     let url = page().unwrap();
     let path = url.strip_prefix(&format!("http://{provider}")).unwrap();
     let buyer = HttpClient { address: provider, token: None };
@@ -109,8 +109,8 @@ fn what_a_buyer_pays_is_in_the_sellers_account_of_the_cluster() {
 
     let state =
         || shop.try_request("GET", "/v1/payments/o-1", None, "").map_or(Value::Null, |answer| answer.body);
-    wait_until(clock, "the seller is paid", || state()["payment_order_status"] == "SUCCESS");
-    wait_until(clock, "the seller has all of it", || state()["held_amount"] == "0.00");
+    wait::until("the seller is paid", || state()["payment_order_status"] == "SUCCESS");
+    wait::until("the seller has all of it", || state()["held_amount"] == "0.00");
     let amounts =
         ["alice", "clearing-sandbox", "payments-held"].map(|account| balance(&wallet, account).unwrap());
     let cents = amounts.map(|text| (text.parse::<f64>().unwrap() * 100.0).round() as i64);
@@ -151,13 +151,12 @@ fn a_buyer_pays_in_a_browser_and_the_seller_trades_with_the_money() {
         .output()
         .unwrap();
     assert!(paid.status.success(), "{}", String::from_utf8_lossy(&paid.stderr));
-    let clock = cluster.cluster.clock();
     let cents = |account: &str| -> i128 {
         let text = balance(&wallet, account).unwrap_or_default();
         let (whole, fraction) = text.split_once('.').unwrap_or((&text, ""));
         format!("{whole}{:0<2.2}", fraction).parse().unwrap_or_default()
     };
-    wait_until(clock, "the seller is paid", || cents("alice") == 1_250);
+    wait::until("the seller is paid", || cents("alice") == 1_250);
 
     // The seller's trading account gets the money, and buys.
     let trading = wallet.get("/v1/account").body["accounts"][0]["id"].as_str().unwrap().to_owned();
@@ -165,10 +164,10 @@ fn a_buyer_pays_in_a_browser_and_the_seller_trades_with_the_money() {
     let transfer = json!({"from_account": "alice", "to_account": trading, "amount": "12.50", "currency": "USD", "transaction_id": "t-1"});
     let transferred = wallet.request("POST", "/v1/wallet/balance_transfer", None, &transfer.to_string());
     assert_eq!(transferred.status, 200, "{transferred:?}");
-    wait_until(clock, "the money can be traded with", || cents(&trading) == before + 1_250);
+    wait::until("the money can be traded with", || cents(&trading) == before + 1_250);
     let order = json!({"symbol": "AMZN", "side": "buy", "price": "10.00", "quantity": "1"}).to_string();
     assert_eq!(wallet.request("POST", "/v1/order", None, &order).status, 201);
-    wait_until(clock, "the order withholds money", || cents(&trading) < before + 1_250);
+    wait::until("the order withholds money", || cents(&trading) < before + 1_250);
     cluster.stop();
 }
 
@@ -203,7 +202,6 @@ fn money_leaves_the_cluster_only_with_its_permission() {
         let body = json!({"account": account}).to_string();
         assert_eq!(wallet.request("POST", "/v1/wallet/accounts", None, &body).status, 201);
     }
-    let clock = cluster.cluster.clock();
     let state =
         |path: &str| shop.try_request("GET", path, None, "").map_or(Value::Null, |answer| answer.body);
     let has = |account: &str, cents: i64| {
@@ -216,12 +214,12 @@ fn money_leaves_the_cluster_only_with_its_permission() {
     let body = json!({"checkout_id": "c-1", "payment_orders": [order]}).to_string();
     assert_eq!(shop.request("POST", "/v1/payments", None, &body).status, 201);
     let page = || shop.get("/pay/c-1").header("location").map(str::to_owned);
-    wait_until(clock, "the provider has a page", || page().is_some());
+    wait::until("the provider has a page", || page().is_some());
     let url = page().unwrap();
     let buyer = HttpClient { address: provider, token: None };
     let path = url.strip_prefix(&format!("http://{provider}")).unwrap();
     assert!(buyer.request("POST", path, None, "result=pay").status < 400);
-    wait_until(clock, "the seller and the marketplace are paid", || has("alice", 1800) && has("market", 200));
+    wait::until("the seller and the marketplace are paid", || has("alice", 1800) && has("market", 200));
 
     // The exchange learns who may be paid out, and by whom that was decided.
     let pay_out = |id: &str, cents: &str, destination: &str| {
@@ -237,22 +235,22 @@ fn money_leaves_the_cluster_only_with_its_permission() {
     };
     let status = || wallet.get("/v1/wallet/accounts/alice").body["status"].clone();
     verify("unverified");
-    wait_until(clock, "alice only receives", || status() == "receive_only");
+    wait::until("alice only receives", || status() == "receive_only");
     verify("full");
-    wait_until(clock, "alice pays too", || status() == "open");
+    wait::until("alice pays too", || status() == "open");
     for (id, destination, end) in
         [("p-1", "ba_1", "PAID"), ("p-2", "ba_failed", "FAILED"), ("p-3", "ba_returned", "RETURNED")]
     {
         assert_eq!(pay_out(id, "5.00", destination).status, 201);
-        wait_until(clock, end, || state(&format!("/v1/pay-outs/{id}"))["pay_out_status"] == end);
+        wait::until(end, || state(&format!("/v1/pay-outs/{id}"))["pay_out_status"] == end);
     }
     assert!(has("alice", 1300) && has("clearing-sandbox", -1500));
 
     // The buyer's bank takes 20.00 back, and the provider 15.00 for it.
     let payment = url.rsplit('/').next().unwrap().replace("cs_", "pi_");
     assert!(buyer.request("POST", &format!("/disputes/{payment}"), None, "result=open").status < 400);
-    wait_until(clock, "the seller owes the rest", || has("alice", 0) && has("payments-debts", -2000));
-    wait_until(clock, "the marketplace returns its commission", || has("market", 0));
+    wait::until("the seller owes the rest", || has("alice", 0) && has("payments-debts", -2000));
+    wait::until("the marketplace returns its commission", || has("market", 0));
     assert_eq!(state("/v1/accounts/alice")["debts"][0]["amount"], "20.00");
     assert!(has("clearing-sandbox", 500) && has("payments-fees", 1500));
     cluster.stop();

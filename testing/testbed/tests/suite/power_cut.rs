@@ -2,8 +2,9 @@
 //! operator otherwise.
 
 use crate::support;
+use crate::support::PATIENCE;
 use crate::support::binaries;
-use crate::support::client::{Client, wait_until};
+use crate::support::client::Client;
 use cluster::Role;
 use cluster::status::Detail;
 use launcher::LocalCluster;
@@ -15,14 +16,13 @@ use std::time::Duration;
 use testbed::chaos::cluster_plan;
 use testbed::chaos::power_cut::PowerCuts;
 use testbed::load::{self, Pace, Plan, RunLength, plan_for_cluster};
-use wire::{Incarnation, Nanos};
+use testing::wait;
+use wire::Incarnation;
 
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
 
 /// Long enough that a slow node on a busy test machine does not count as failed.
 const FAILOVER: &str = "600ms";
-/// The limit for each wait.
-const PATIENCE: Nanos = Nanos(40 * Nanos::SECOND.0);
 
 /// The incarnations of the loggers, from their status.
 fn incarnations(cluster: &LocalCluster) -> Vec<Incarnation> {
@@ -151,8 +151,7 @@ fn an_operator_continues_without_two_loggers_while_the_sequencer_runs() {
     for name in ["logger-2", "logger-3"] {
         cluster.start_node(configuration.node(name).unwrap()).unwrap();
     }
-    let clock = cluster.clock();
-    wait_until(clock, "an epoch has opened in which all loggers vote", || {
+    wait::until("an epoch has opened in which all loggers vote", || {
         cluster.poll().unwrap();
         cluster.board().leader().is_some_and(|leader| leader.epoch.0 >= 3)
     });

@@ -1,16 +1,16 @@
 //! The pages that begin with `lockstep up` are run as a reader pastes them, and must print what they show.
 //!
 //! It needs `bash`, `curl`, `jq` and `python3`; without them it is skipped.
-#![allow(clippy::print_stderr, reason = "why a test was skipped must be seen")]
 
 use crate::manual::{Page, line_shape, repository};
 use crate::support;
-use crate::support::client::wait_until;
-use crate::support::marketplace::{Process, free_address};
-use node::Clock;
+use crate::support::marketplace::Process;
 use rustix::process::{Pid, Signal, kill_process};
 use std::collections::BTreeSet;
 use std::process::Command;
+use testing::ports::free_address;
+use testing::skip::{has, needs};
+use testing::wait;
 
 const PAGES: [&str; 6] = [
     "docs/start/trade.md",
@@ -30,13 +30,7 @@ curl() { command curl --silent --show-error "$@"; }
 const TIMEOUT: &str = "300";
 
 fn has_tools() -> bool {
-    for program in ["bash", "curl", "jq", "python3"] {
-        if let Err(error) = Command::new(program).arg("--version").output() {
-            eprintln!("skipped: the commands of the manual need {program}, which does not start ({error})");
-            return false;
-        }
-    }
-    true
+    support::has_tools_of_manual() && has(needs::JQ, "jq", &["--version"])
 }
 
 /// Runs `lockstep up` in an empty folder, and the script in a second terminal there. Returns what that prints.
@@ -48,7 +42,7 @@ fn run_beside_cluster(script: &str) -> String {
     }
     let mut up = Command::new(support::lockstep());
     let mut cluster = Process::start(up.arg("up").current_dir(&directory), &directory.path().join("up.log"));
-    wait_until(Clock::start(), "the cluster is up", || read("up.log").contains("lockstep load"));
+    wait::until("the cluster is up", || read("up.log").contains("lockstep load"));
     let printed = read("up.log");
     let variables = printed.lines().find(|line| line.trim_start().starts_with("export ")).unwrap();
 

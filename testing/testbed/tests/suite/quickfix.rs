@@ -2,7 +2,6 @@
 //! continues by itself, and knows the outcome of each of its orders.
 //!
 //! The test needs the Python package `quickfix`; `LOCKSTEP_PYTHON` names an interpreter with it, if `python3` does not have it.
-#![allow(clippy::print_stderr, reason = "why a test was skipped must be seen")]
 
 use crate::support;
 use crate::support::Cluster;
@@ -12,6 +11,7 @@ use serde_json::Value;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use testing::skip::{has, needs};
 
 /// The longest allowed silence of the exchange, in seconds. It is below two heartbeat intervals, the time that a client waits for a
 /// missing message.
@@ -78,9 +78,7 @@ fn operator(cluster: &Cluster, words: &[&str]) {
 #[test]
 fn a_quickfix_client_trades_through_each_change_of_gateway_and_into_the_next_day() {
     let python = std::env::var("LOCKSTEP_PYTHON").unwrap_or_else(|_| "python3".to_owned());
-    let has_it = Command::new(&python).args(["-c", "import quickfix"]).output();
-    if !has_it.is_ok_and(|done| done.status.success()) {
-        eprintln!("skipped: {python} has no package `quickfix`; LOCKSTEP_PYTHON names another interpreter");
+    if !has(needs::QUICKFIX, &python, &["-c", "import quickfix"]) {
         return;
     }
     let more = "[[session]]\nid = 50\ncomp_id = \"BROKER\"\nreset = \"daily\"\n".to_owned();

@@ -1,20 +1,18 @@
 //! The copy of the log at another site is equal frame by frame, whichever processes are killed on the way; and a cluster can continue with
 //! it.
 
+use crate::support::PATIENCE;
 use crate::support::binaries;
 use journal::{Expected, ScannedRecord};
 use launcher::{LocalCluster, LocalPlan};
-use node::{Clock, Configuration, Shutdown};
+use node::{Configuration, Shutdown};
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 use testbed::cluster::other_site::OtherSite;
 use testbed::load::{self, Pace, Plan, RunLength, plan_for_cluster};
-use wire::Nanos;
-
-/// The limit for each wait.
-const PATIENCE: Nanos = Nanos(60 * Nanos::SECOND.0);
+use testing::wait;
 
 /// All messages of a journal.
 fn messages(dir: &Path) -> Vec<Vec<u8>> {
@@ -34,15 +32,6 @@ fn plan(cluster: &Configuration, seed: u64, seconds: u64) -> Plan {
         answer_timeout: PATIENCE,
         seed,
         ..plan_for_cluster(cluster)
-    }
-}
-
-fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let clock = Clock::start();
-    let until = clock.now().saturating_add(PATIENCE);
-    while !is_so() {
-        assert!(clock.now() < until, "timeout: {what}");
-        std::thread::park_timeout(Duration::from_millis(20));
     }
 }
 
@@ -72,7 +61,7 @@ fn another_site_has_an_equal_copy_of_the_log_in_spite_of_killed_processes_and_co
     // The other site starts late and is killed twice; the relay is killed once.
     for round in 0..3 {
         other_site.start().unwrap();
-        wait_until("something is shipped", || {
+        wait::until("something is shipped", || {
             // The directory is there before its first segment.
             let mut is_shipped = false;
             let scanned = journal::scan(&copy.join("log"), Expected::default(), 0, &mut |_| {
@@ -94,9 +83,9 @@ fn another_site_has_an_equal_copy_of_the_log_in_spite_of_killed_processes_and_co
     let report = trading.join().unwrap();
     assert_eq!(report.unanswered, 0, "{report}");
     let events = messages(&logger.join("events")).len();
-    wait_until("the copy has all events", || messages(&copy.join("events")).len() >= events);
+    wait::until("the copy has all events", || messages(&copy.join("events")).len() >= events);
     let frames = messages(&logger.join("log")).len();
-    wait_until("the copy has all frames", || messages(&copy.join("log")).len() >= frames);
+    wait::until("the copy has all frames", || messages(&copy.join("log")).len() >= frames);
     cluster.stop().unwrap();
     other_site.kill();
     let (original, copied) = (messages(&logger.join("log")), messages(&copy.join("log")));

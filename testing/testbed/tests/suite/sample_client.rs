@@ -1,6 +1,5 @@
 //! The sample client of the broker's kit trades on a cluster, is killed, and receives the missed reports after its next logon.
 //! Without python3 the test is skipped.
-#![allow(clippy::print_stderr, reason = "why a test was skipped must be seen")]
 
 use crate::support::Cluster;
 use crate::support::client::Client;
@@ -45,8 +44,7 @@ impl Drop for Sample {
 
 #[test]
 fn the_sample_client_trades_and_receives_missed_reports_after_it_was_killed() {
-    if let Err(error) = Command::new("python3").arg("--version").output() {
-        eprintln!("skipped: the sample client needs python3, which does not start ({error})");
+    if !testing::skip::has_python() {
         return;
     }
     let more =

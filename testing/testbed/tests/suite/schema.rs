@@ -2,10 +2,11 @@
 //! against the schema. Without `schemathesis` the test is skipped.
 
 use crate::support::Cluster;
-use crate::support::client::wait_until;
 use crate::support::web::HttpClient;
 use launcher::{LocalPlan, token_of};
 use std::process::Command;
+use testing::skip::{has, needs};
+use testing::wait;
 
 /// A valid request can still violate a rule of the exchange, or exceed a limit of rate or size. A batch or bulk is answered though some of its
 /// requests are malformed. The schema cannot say which operations of a group need ids. A read waits for a position that the log has
@@ -33,14 +34,13 @@ checks.positive_data_acceptance.enabled = false
 
 #[test]
 fn the_web_node_conforms_to_the_schema_of_its_interface() {
-    if Command::new("schemathesis").arg("--version").output().is_err() {
-        println!("skipped: there is no schemathesis (pip install schemathesis)");
+    if !has(needs::SCHEMATHESIS, "schemathesis", &["--version"]) {
         return;
     }
     let cluster = Cluster::start(&LocalPlan { webs: 1, ..LocalPlan::default() });
     let address = cluster.cluster.configuration().node("web-1").unwrap().api.unwrap();
     let browser = HttpClient { address, token: None };
-    wait_until(cluster.cluster.clock(), "the web node knows what is traded", || {
+    wait::until("the web node knows what is traded", || {
         browser.get("/v1/marketdata/instruments").body["instruments"]
             .as_array()
             .is_some_and(|all| !all.is_empty())

@@ -1,7 +1,5 @@
 //! The commands with which a new user begins, in an empty folder with nothing but `lockstep`.
 
-#![allow(clippy::print_stderr, reason = "why a test was skipped must be seen")]
-
 use crate::support;
 use rustix::process::{Pid, Signal, kill_process};
 use std::io::{BufRead, BufReader};
@@ -118,17 +116,9 @@ impl Installation {
     }
 }
 
-/// Whether the programs that the printed commands need are installed.
-fn has_tools() -> bool {
-    let missing = ["bash", "curl", "python3"]
-        .into_iter()
-        .find(|tool| Command::new(tool).arg("--version").output().is_err());
-    missing.inspect(|tool| eprintln!("skipped: the first steps need {tool}")).is_none()
-}
-
 #[test]
 fn the_commands_that_a_first_run_prints_give_a_fill_and_a_transfer_among_unrelated_files() {
-    if !has_tools() {
+    if !support::has_tools_of_manual() {
         return;
     }
     let installed = Installation::new();
@@ -178,7 +168,7 @@ fn the_commands_that_a_first_run_prints_give_a_fill_and_a_transfer_among_unrelat
 
 #[test]
 fn a_new_wallet_transfers_money_without_an_instrument() {
-    if !has_tools() {
+    if !support::has_tools_of_manual() {
         return;
     }
     let installed = Installation::new();

@@ -3,6 +3,7 @@
 //! snapshot.
 
 use crate::support;
+use crate::support::PATIENCE;
 use crate::support::binaries;
 use cluster::Role;
 use cluster::status::Detail;
@@ -23,9 +24,6 @@ fn alone() -> MutexGuard<'static, ()> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner)
 }
-
-/// The limit for each wait.
-const PATIENCE: Nanos = Nanos(60 * Nanos::SECOND.0);
 
 /// Small segments, a snapshot every few hundred frames, and small rings, so that archived frames are only in the archives. The failover
 /// timeout is long enough for a busy test machine.

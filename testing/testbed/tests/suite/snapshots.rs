@@ -1,6 +1,7 @@
 //! A killed engine recovers from the newest valid snapshot, skips a damaged one, catches up with the others, and takes over when the hot
 //! one is killed.
 
+use crate::support::PATIENCE;
 use crate::support::binaries;
 use cluster::Role;
 use cluster::status::Detail;
@@ -11,12 +12,9 @@ use std::time::Duration;
 use testbed::chaos::cluster_plan;
 use testbed::load::{self, Pace, Plan, RunLength, plan_for_cluster};
 use watch::board::StatusBoard;
-use wire::Nanos;
 
 /// Long enough that a slow node on a busy test machine does not count as failed.
 const FAILOVER: &str = "600ms";
-/// The limit for each wait.
-const PATIENCE: Nanos = Nanos(40 * Nanos::SECOND.0);
 /// Rounds of orders after which a snapshot is overdue.
 const MAX_ROUNDS: u64 = 50;
 

@@ -1,7 +1,7 @@
 //! A gateway that only accepts TLS, and clients that their certificates identify.
 
 use crate::support::binaries;
-use crate::support::client::{Client, value, wait_until};
+use crate::support::client::{Client, value};
 use crate::support::web::HttpClient;
 use launcher::{LocalCluster, LocalPlan, token_of};
 use node::{Clock, Configuration, Shutdown};
@@ -13,6 +13,7 @@ use serde_json::json;
 use std::io::{Read, Write};
 use std::net::SocketAddrV4;
 use std::sync::Arc;
+use testing::wait;
 
 /// A certificate authority for all nodes and clients, as in a small venue.
 pub(crate) struct Authority {
@@ -95,12 +96,10 @@ fn a_client_can_only_log_on_under_the_comp_id_of_its_certificate() {
     let sum = logon.bytes().fold(0_u8, u8::wrapping_add);
     logon += &format!("10={sum:03}\x01");
     other.write_all(logon.as_bytes()).unwrap();
-    wait_until(Clock::start(), "the gateway says goodbye and nothing else", || {
-        match other.read(&mut [0; 100]) {
-            Ok(0) => true,
-            Ok(_) => panic!("it was told something"),
-            Err(_) => false,
-        }
+    wait::until("the gateway says goodbye and nothing else", || match other.read(&mut [0; 100]) {
+        Ok(0) => true,
+        Ok(_) => panic!("it was told something"),
+        Err(_) => false,
     });
 
     client.order("two");
@@ -142,7 +141,7 @@ fn a_web_node_logs_on_only_at_gateways_with_a_certificate_of_its_authority() {
         cluster.wait_until_ready(&Shutdown::default()).unwrap();
         let address = cluster.configuration().node("web-1").unwrap().api.unwrap();
         let browser = HttpClient { address, token: Some(token_of(1)) };
-        wait_until(cluster.clock(), "the web node knows what is traded", || browser.has_instruments());
+        wait::until("the web node knows what is traded", || browser.has_instruments());
         let answer = browser.request("POST", "/v1/order", Some("one"), &order);
         assert_eq!(answer.status, status, "{authority}: {answer:?}");
         cluster.stop().unwrap();

@@ -1,13 +1,13 @@
 //! Many requests to the ledger in one HTTP request: their order, their answers and their limits, also while gateways are killed.
 
 use crate::support::Cluster;
-use crate::support::client::wait_until;
 use crate::support::web::{HttpClient, Response};
 use launcher::{LocalPlan, token_of};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use testbed::wallet::NO_RATE_LIMITS;
+use testing::wait;
 
 /// The trading account of the web node's key, behind that of the only client.
 const TREASURY: &str = "2";
@@ -17,7 +17,7 @@ fn start(more: &str) -> (Cluster, HttpClient) {
     let cluster = Cluster::start(&plan);
     let address = cluster.cluster.configuration().node("web-1").unwrap().api.unwrap();
     let client = HttpClient { address, token: Some(token_of(1)) };
-    wait_until(cluster.cluster.clock(), "the web node has the exchange's state", || client.has_instruments());
+    wait::until("the web node has the exchange's state", || client.has_instruments());
     (cluster, client)
 }
 
@@ -139,10 +139,9 @@ fn the_order_of_a_bulk_survives_the_death_of_its_gateway() {
     };
     std::thread::scope(|scope| {
         let passing = scope.spawn(pass_round);
-        let clock = cluster.cluster.clock();
         let go_on = || {
             let enough = rounds.load(Ordering::Acquire) + 2;
-            wait_until(clock, "the dollar goes round", || {
+            wait::until("the dollar goes round", || {
                 passing.is_finished() || rounds.load(Ordering::Acquire) >= enough
             });
         };
@@ -171,7 +170,7 @@ fn a_request_goes_to_another_gateway_if_its_own_falls_silent() {
     for gateway in ["gateway-1", "gateway-2"] {
         cluster.cluster.signal(gateway, Signal::STOP).unwrap();
         let transfer = [json!({ "transfer": terms(TREASURY, "alice", "1", gateway) })];
-        wait_until(cluster.cluster.clock(), "the transfer is executed", || {
+        wait::until("the transfer is executed", || {
             bulk(&client, &transfer).body["results"][0]["status"] == 200
         });
         cluster.cluster.signal(gateway, Signal::CONT).unwrap();

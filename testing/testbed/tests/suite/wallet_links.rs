@@ -1,15 +1,15 @@
 //! Two clusters with a coordinator that is never stopped. Each is restored from an earlier backup, and `--repair` settles what it has lost.
 
-use crate::support::client::wait_until;
 use crate::support::web::HttpClient;
 use crate::support::{binaries, lockstep};
 use launcher::{LocalCluster, LocalPlan, Shape, token_of};
-use node::{Clock, Configuration, Shutdown};
+use node::{Configuration, Shutdown};
 use serde_json::{Value, json};
 use std::fs::File;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use testbed::wallet::{COORDINATORS_TOKEN, NO_RATE_LIMITS, start_clusters};
+use testing::wait;
 
 const OPERATOR: [&str; 7] = ["--by", "test", "--why", "test", "--yes", "--patience", "60"];
 /// The trading account of the web node's participant.
@@ -39,7 +39,7 @@ impl Site {
     /// Repeats a request until it has an outcome, which must be a success.
     fn request(&self, token: &str, method: &str, path: &str, body: &str) -> Value {
         let mut answer = None;
-        wait_until(Clock::start(), path, || {
+        wait::until(path, || {
             let response = self.client(token).try_request(method, &format!("/v1/wallet{path}"), None, body);
             answer = response.ok().filter(|response| !matches!(response.status, 429 | 503 | 504));
             answer.is_some()
@@ -75,7 +75,7 @@ impl Site {
 
     fn wait_until_carried(&self) {
         let is_empty = || self.request(COORDINATORS_TOKEN, "GET", "/sent", "")["sent"] == json!([]);
-        wait_until(Clock::start(), "all transfers have ended", is_empty);
+        wait::until("all transfers have ended", is_empty);
     }
 
     fn console(&self, arguments: &[&str]) {
@@ -152,7 +152,7 @@ fn restored_clusters_stop_their_transfers_until_one_command_has_repaired_them() 
     let wait_for_stop = |lost: &str| {
         let is_logged =
             || std::fs::read_to_string(&log).unwrap().contains(&format!("{lost} has lost history"));
-        wait_until(Clock::start(), "the coordinator reports the loss", is_logged);
+        wait::until("the coordinator reports the loss", is_logged);
     };
     let coordinate = |flag: &str, succeeds: bool, expected: &[&str]| {
         let (is_done, output) = run(&["coordinate", flag], &config);

@@ -1,11 +1,11 @@
 //! What readers of the wallet see: whole transfers, final past balances, totals, searches, and the same from a node that was replaced.
 
 use crate::support::Cluster;
-use crate::support::client::wait_until;
 use crate::support::wallet::{self, TREASURY, WalletKey, dollars, position, terms};
 use crate::support::web::WebSocketClient;
 use launcher::LocalPlan;
 use serde_json::{Value, json};
+use testing::wait;
 
 const REFERENCE: &str = "abababababababababababababababab";
 const TRANSFER: &str = "/balance_transfer";
@@ -136,7 +136,7 @@ fn a_replaced_node_denies_nothing(Cluster { cluster, .. }: &mut Cluster, [one, o
     assert_eq!(other.read("/accounts"), one.read("/accounts"));
     for path in past {
         let mut answer = Value::Null;
-        wait_until(one.clock, "the node is current", || {
+        wait::until("the node is current", || {
             answer = other.client.get(&format!("/v1/wallet{path}")).body;
             answer["code"] != "notCurrent"
         });
@@ -149,7 +149,7 @@ fn a_replaced_node_denies_nothing(Cluster { cluster, .. }: &mut Cluster, [one, o
     cluster.stop_node("web-2").unwrap();
     std::fs::remove_file(obstacle).unwrap();
     cluster.start_node(&node).unwrap();
-    wait_until(one.clock, "the node has fetched the history", || log().contains("the history is complete"));
+    wait::until("the node has fetched the history", || log().contains("the history is complete"));
     one.read("/accounts?consistent=true");
     let expected = past.map(|path| one.read(path));
     assert_eq!(past.map(|path| other.read(path)), expected);

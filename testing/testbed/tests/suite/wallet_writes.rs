@@ -3,7 +3,6 @@
 
 use crate::manual::Page;
 use crate::support;
-use crate::support::client::wait_until;
 use crate::support::web::{HttpClient, Response};
 use launcher::{LocalCluster, LocalPlan, Shape, token_of};
 use node::{Configuration, Shutdown};
@@ -11,6 +10,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::io::Write;
 use testbed::wallet::NO_RATE_LIMITS;
+use testing::wait;
 
 /// The participant of the first web node's key, and its trading account.
 const SHOP: &str = "2";
@@ -20,13 +20,13 @@ const REMEMBERED_IDS: usize = 1_024;
 const SECOND_TOKEN: &str = "the-shop-at-the-second-web-node--";
 
 /// A client of the wallet.
-struct Wallet(HttpClient, node::Clock);
+struct Wallet(HttpClient);
 
 impl Wallet {
     /// Sends a request until its outcome is known.
     fn request(&self, method: &str, path: &str, key: Option<&str>, body: &str) -> Response {
         let mut last = None;
-        wait_until(self.1, &format!("{method} {path} {body} is answered"), || {
+        wait::until(&format!("{method} {path} {body} is answered"), || {
             last = self.0.try_request(method, &format!("/v1/wallet{path}"), key, body).ok();
             let unknown = |status: &Value| [429, 503, 504].iter().any(|unknown| status == unknown);
             last.as_ref().is_some_and(|answer| {
@@ -155,8 +155,8 @@ impl Venue {
         let wallet = |node: &str, token: String| {
             let address = cluster.configuration().node(node).unwrap().api.unwrap();
             let client = HttpClient { address, token: Some(token) };
-            wait_until(cluster.clock(), "the web node has the exchange's state", || client.has_instruments());
-            Wallet(client, cluster.clock())
+            wait::until("the web node has the exchange's state", || client.has_instruments());
+            Wallet(client)
         };
         let (shop, other) = (wallet("web-1", token_of(1)), wallet("web-2", token_of(2)));
         let shop_elsewhere = wallet("web-2", SECOND_TOKEN.to_owned());

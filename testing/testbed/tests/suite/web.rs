@@ -1,7 +1,7 @@
 //! Web nodes of a cluster: orders over HTTP are executed like all others, exactly once, also during failovers.
 
 use crate::support::Cluster;
-use crate::support::client::{Client, value, wait_until};
+use crate::support::client::{Client, value};
 use crate::support::web::{HttpClient, WebSocketClient};
 use cluster::Role;
 use follower::{EventPosition, Follower, Received, View};
@@ -17,6 +17,7 @@ use std::net::SocketAddrV4;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use testbed::load::{self, Pace, Plan, RunLength, fix_addresses};
+use testing::wait;
 use web::ExchangeState;
 use wire::{Event, Nanos, SessionId};
 
@@ -223,9 +224,7 @@ fn public(cluster: &Cluster) -> SocketAddrV4 {
 /// Waits until the web nodes' sessions are logged on and they have the instruments.
 fn wait_for_web(cluster: &Cluster) {
     for browser in browsers(cluster) {
-        wait_until(cluster.cluster.clock(), "the web node knows what is traded", || {
-            browser.has_instruments()
-        });
+        wait::until("the web node knows what is traded", || browser.has_instruments());
     }
 }
 
@@ -397,11 +396,8 @@ fn a_web_node_answers_only_from_the_current_state_and_its_channels_continue_unde
     let plan = LocalPlan { webs: 1, ..LocalPlan::default() };
     let mut cluster = Cluster::start(&plan);
     wait_for_web(&cluster);
-    let (clock, trader, public_client) = (
-        cluster.cluster.clock(),
-        browsers(&cluster).remove(0),
-        HttpClient { address: public(&cluster), token: None },
-    );
+    let (trader, public_client) =
+        (browsers(&cluster).remove(0), HttpClient { address: public(&cluster), token: None });
     let web = cluster.cluster.configuration().node("web-1").unwrap().clone();
     let monitoring = HttpClient { address: web.metrics.unwrap(), token: None };
     let is_ready =
@@ -412,18 +408,18 @@ fn a_web_node_answers_only_from_the_current_state_and_its_channels_continue_unde
         }
     };
     let book = "/v1/marketdata/orderBook/L2?symbol=AMZN";
-    wait_until(clock, "the web node is ready", is_ready);
+    wait::until("the web node is ready", is_ready);
     let trading = trade_on(&cluster, &plan);
     let event_of_book = || public_client.get(book).body["seq"].as_u64().unwrap_or(0);
     let begun = event_of_book();
-    wait_until(clock, "the book changes", || event_of_book() > begun + 100);
+    wait::until("the book changes", || event_of_book() > begun + 100);
     let before = event_of_book();
 
     // It restarts while no logger sends events.
     cluster.cluster.kill("web-1").unwrap();
     all_loggers(&cluster, Signal::STOP);
     cluster.cluster.start_node(&web).unwrap();
-    wait_until(clock, "the web node listens", || {
+    wait::until("the web node listens", || {
         public_client.try_request("GET", "/v1/openapi.json", None, "").is_ok()
     });
     let order = json!({ "symbol": "AMZN", "side": "buy", "price": "10.00", "quantity": "1" }).to_string();
@@ -458,13 +454,13 @@ fn a_web_node_answers_only_from_the_current_state_and_its_channels_continue_unde
     assert!(whole["after"].is_null() && whole["seq"].as_u64().unwrap() >= before, "{before}: {whole}");
     stream.receive_until(|message| message["channel"] == "book" && message["after"].is_u64());
     stream.receive_until(|message| message["channel"] == "trades" && message["after"].is_u64());
-    wait_until(clock, "the web node is ready again", is_ready);
-    wait_until(clock, "the book is available again", || public_client.get(book).status == 200);
+    wait::until("the web node is ready again", is_ready);
+    wait::until("the book is available again", || public_client.get(book).status == 200);
     assert!(trader.get("/v1/order").status == 200);
 
     // A running web node that loses the loggers does not answer from its old state.
     all_loggers(&cluster, Signal::STOP);
-    wait_until(clock, "the book is unavailable", || public_client.get(book).status == 503);
+    wait::until("the book is unavailable", || public_client.get(book).status == 503);
     let message = stream.receive_until(|message| !message["error"].is_null());
     assert_eq!(message["error"]["status"], 503, "{message}");
     all_loggers(&cluster, Signal::CONT);

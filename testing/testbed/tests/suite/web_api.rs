@@ -1,7 +1,6 @@
 //! What traders and their programs do with the interface of a web node, and what happens at the limits of its input.
 
 use crate::support::Cluster;
-use crate::support::client::wait_until;
 use crate::support::web::{HttpClient, Response, WebSocketClient};
 use cluster::Role;
 use launcher::{LocalPlan, token_of};
@@ -9,7 +8,7 @@ use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use testing::wait;
 use tungstenite::protocol::frame::coding::CloseCode;
 use tungstenite::{Message, client};
 
@@ -36,7 +35,7 @@ pub(crate) fn exchange(traders: usize, more: &str) -> Exchange {
     };
     let traders: Vec<_> = nodes.enumerate().map(client).collect();
     for trader in &traders {
-        wait_until(cluster.cluster.clock(), "the web node knows what is traded", || trader.has_instruments());
+        wait::until("the web node knows what is traded", || trader.has_instruments());
     }
     Exchange { cluster, traders, _alone: alone }
 }
@@ -195,7 +194,7 @@ fn executions_and_movements_add_up_and_open_as_text_in_spreadsheets() {
     let deposits = buyer.get("/v1/movement?type=deposit");
     assert_eq!(deposits.body["movements"].as_array().unwrap().len(), 5, "money and four kinds of shares");
 
-    wait_until(cluster.cluster.clock(), "the seller's node has the trade", || {
+    wait::until("the seller's node has the trade", || {
         !seller.get("/v1/execution").body["executions"].as_array().unwrap().is_empty()
     });
     let table = raw(seller, "GET /v1/order?status=all&format=csv HTTP/1.1\r\n");
@@ -240,7 +239,7 @@ fn orders_can_be_entered_over_a_websocket() {
 /// Sends a request as it is, with the rest of a head, and returns everything that comes back.
 fn raw(client: &HttpClient, request: &str) -> String {
     let mut stream = TcpStream::connect(client.address).unwrap();
-    stream.set_read_timeout(Some(Duration::from_secs(40))).unwrap();
+    stream.set_read_timeout(Some(testing::wait::PATIENCE)).unwrap();
     let token = client.token.as_deref().unwrap_or_default();
     let head = format!("{request}Host: here\r\nConnection: close\r\nAuthorization: Bearer {token}\r\n\r\n");
     // The server may have answered and closed before everything is sent.
@@ -284,7 +283,7 @@ fn input_beyond_the_limits_is_refused_with_a_description() {
     // A closed WebSocket is answered, and a message that is too long says so.
     let open = || {
         let stream = TcpStream::connect(trader.address).unwrap();
-        stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+        stream.set_read_timeout(Some(testing::wait::PATIENCE)).unwrap();
         client(format!("ws://{}/v1/stream", trader.address), stream).unwrap().0
     };
     let mut closed = open();

@@ -1,11 +1,11 @@
 //! What trading programs rely on: the order of their requests, an answer to each, and streams and histories without gaps.
 
 use crate::support::Cluster;
-use crate::support::client::wait_until;
 use crate::support::web::{HttpClient, WebSocketClient};
 use crate::web_api::{Exchange, buy, code, exchange};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+use testing::wait;
 
 const HIGH_RATES: &str = "[web]\nmax_rate = 100000\nmax_key_rate = 100000\n";
 
@@ -71,16 +71,16 @@ pub(crate) fn operate(cluster: &Cluster, command: &[&str]) {
     cluster.cluster.console(&[command, &["--by", "test", "--why", "test", "--yes"]].concat()).unwrap();
 }
 
-fn wait_for_node(cluster: &Cluster, trader: &HttpClient) {
+fn wait_for_node(trader: &HttpClient) {
     let answers =
         || trader.try_request("GET", "/v1/account", None, "").is_ok_and(|answer| answer.status == 200);
-    wait_until(cluster.cluster.clock(), "the web node answers", answers);
+    wait::until("the web node answers", answers);
 }
 
 pub(crate) fn start_web_node(cluster: &mut Cluster, trader: &HttpClient) {
     let node = cluster.cluster.configuration().node("web-1").unwrap().clone();
     cluster.cluster.start_node(&node).unwrap();
-    wait_for_node(cluster, trader);
+    wait_for_node(trader);
 }
 
 fn subscribe_orders(trader: &HttpClient, after: &Value) -> WebSocketClient {
@@ -317,7 +317,7 @@ fn histories_page_forward() {
 
     let candles =
         |more: &str| trader.get(&format!("/v1/marketdata/candles?symbol=AMZN&resolution=1s{more}")).body;
-    wait_until(cluster.cluster.clock(), "trades have made three candles", || {
+    wait::until("trades have made three candles", || {
         place(trader, &sell("10.00", "1"));
         place(trader, &buy("10.00", "1"));
         list(&candles(""), "candles").len() >= 3

@@ -1,12 +1,11 @@
 //! The orders of a program that has died are cancelled, also if its web node has died too.
 
-use crate::support::Cluster;
-use crate::support::client::wait_until;
 use crate::support::web::{HttpClient, WebSocketClient};
 use crate::web_api::{Exchange, buy, code, exchange};
 use crate::web_bots::{batch, list, place};
 use rustix::process::Signal;
 use serde_json::{Value, json};
+use testing::wait;
 
 /// Longer than any test.
 const HOUR_MS: u64 = 3_600_000;
@@ -32,14 +31,14 @@ fn guarded(trader: &HttpClient, timeout: u64) -> WebSocketClient {
     stream
 }
 
-fn wait_for_bids(cluster: &Cluster, observer: &HttpClient, bids: &Value) {
+fn wait_for_bids(observer: &HttpClient, bids: &Value) {
     let has = || observer.get("/v1/marketdata/orderBook/L2?symbol=AMZN").body["bids"] == *bids;
-    wait_until(cluster.cluster.clock(), "the book has these bids", has);
+    wait::until("the book has these bids", has);
 }
 
-fn wait_past(cluster: &Cluster, trader: &HttpClient, time: &Value) {
+fn wait_past(trader: &HttpClient, time: &Value) {
     let is_past = || trader.get("/v1/time").body["time"].as_u64() > time.as_u64().map(|time| time + 500);
-    wait_until(cluster.cluster.clock(), "the deadline has passed", is_past);
+    wait::until("the deadline has passed", is_past);
 }
 
 #[test]
@@ -53,14 +52,14 @@ fn a_dead_mans_switch_cancels_without_a_web_node_unless_it_is_renewed_or_turned_
         let renewed = batch(trader, &[json!({ "cancelAllAfter": { "timeout": then } })]);
         assert_eq!((&renewed[0]["status"], renewed[0]["cancelTime"].is_null()), (&json!(200), then == 0));
         let order = place(trader, &buy("10.00", "1"));
-        wait_past(&cluster, trader, &first);
+        wait_past(trader, &first);
         assert_eq!(trader.get("/v1/order").body["orders"][0], order);
     }
     let too_long = trader.request("POST", "/v1/order/cancelAllAfter", None, r#"{"timeout": 86400001}"#);
     assert_eq!((code(&too_long), too_long.text("field")), ((400, "invalidField"), "timeout"));
     cancel_after(trader, 1_500);
     cluster.cluster.kill("web-1").unwrap();
-    wait_for_bids(&cluster, other, &json!([["9.0000", "1"]]));
+    wait_for_bids(other, &json!([["9.0000", "1"]]));
     cluster.stop();
 }
 
@@ -71,7 +70,7 @@ fn orders_are_cancelled_when_their_websocket_or_its_node_is_gone() {
     let (none, one) = (json!([]), json!([["10.0000", "1"]]));
     let rest = || {
         place(trader, &buy("10.00", "1"));
-        wait_for_bids(&cluster, other, &one);
+        wait_for_bids(other, &one);
     };
     rest();
     let mut stream = guarded(trader, 40_000);
@@ -85,12 +84,12 @@ fn orders_are_cancelled_when_their_websocket_or_its_node_is_gone() {
     // The last order is in flight when the connection ends.
     stream.send(&json!({ "place": buy("10.00", "1") }));
     drop(stream);
-    wait_for_bids(&cluster, other, &none);
+    wait_for_bids(other, &none);
 
     // A client that answers no ping.
     rest();
     let _silent = guarded(trader, 1_000);
-    wait_for_bids(&cluster, other, &none);
+    wait_for_bids(other, &none);
     cluster.stop();
 }
 
@@ -100,13 +99,13 @@ fn the_earlier_of_both_deadlines_counts() {
     let [trader, other] = &traders[..] else { panic!("two were planned") };
     let rest = || {
         place(trader, &buy("10.00", "1"));
-        wait_for_bids(&cluster, other, &json!([["10.0000", "1"]]));
+        wait_for_bids(other, &json!([["10.0000", "1"]]));
     };
     // The connection's renewals do not put off the key's switch.
     rest();
     let mut stream = guarded(trader, 12_000);
     cancel_after(trader, 4_000);
-    wait_until(cluster.cluster.clock(), "the switch has cancelled the order", || {
+    wait::until("the switch has cancelled the order", || {
         stream.answer_ping();
         trader.get("/v1/order").body["orders"] == json!([])
     });
@@ -114,7 +113,7 @@ fn the_earlier_of_both_deadlines_counts() {
     rest();
     cancel_after(trader, HOUR_MS);
     cluster.cluster.signal("web-1", Signal::STOP).unwrap();
-    wait_for_bids(&cluster, other, &json!([]));
+    wait_for_bids(other, &json!([]));
     cluster.cluster.signal("web-1", Signal::CONT).unwrap();
     cluster.stop();
 }

@@ -1,6 +1,5 @@
 //! An API key is the same at every web node: one in the nodes' files, and one that an operator creates while the cluster runs.
 
-use crate::support::client::wait_until;
 use crate::support::web::{HttpClient, WebSocketClient};
 use crate::support::{Cluster, binaries};
 use crate::web_api::{buy, code};
@@ -8,6 +7,7 @@ use crate::web_bots::{list, operate, place};
 use launcher::{LocalCluster, LocalPlan, Shape, token_of};
 use node::{Configuration, Shutdown};
 use serde_json::{Value, json};
+use testing::wait;
 
 /// Two web nodes. Each has a session for the same token of participant 2, and a trusted one.
 fn start() -> Cluster {
@@ -49,7 +49,7 @@ fn client(cluster: &Cluster, web: usize, token: &str) -> HttpClient {
     let is_known = || {
         client.try_request("GET", "/v1/account", None, "").is_ok_and(|it| it.body["accounts"][0].is_object())
     };
-    wait_until(cluster.cluster.clock(), "the web node knows the key", is_known);
+    wait::until("the web node knows the key", is_known);
     client
 }
 
@@ -65,7 +65,7 @@ fn create_key(cluster: &Cluster, scopes: &str) -> (String, String) {
     (after("API key "), after("token: "))
 }
 
-fn wait_for_orders(cluster: &Cluster, client: &HttpClient, expected: &[&Value]) {
+fn wait_for_orders(client: &HttpClient, expected: &[&Value]) {
     let ids = |orders: &mut dyn Iterator<Item = &Value>| {
         orders.map(|order| order["id"].clone()).collect::<Vec<_>>()
     };
@@ -74,11 +74,11 @@ fn wait_for_orders(cluster: &Cluster, client: &HttpClient, expected: &[&Value]) 
         answer.status == 200
             && ids(&mut list(&answer.body, "orders").iter()) == ids(&mut expected.iter().copied())
     };
-    wait_until(cluster.cluster.clock(), "the web node lists these orders", has);
+    wait::until("the web node lists these orders", has);
 }
 
 /// What a client does at one node counts at the other one.
-fn trade_at_both(cluster: &Cluster, [one, other]: &[HttpClient; 2]) {
+fn trade_at_both([one, other]: &[HttpClient; 2]) {
     for (round, [here, there]) in [[one, other], [other, one]].into_iter().enumerate() {
         let (key, body) = (format!("once-{round}"), buy("10.00", "5").to_string());
         let first = here.request("POST", "/v1/order", Some(&key), &body);
@@ -87,20 +87,18 @@ fn trade_at_both(cluster: &Cluster, [one, other]: &[HttpClient; 2]) {
         let other_order = there.request("POST", "/v1/order", Some(&key), &buy("10.00", "6").to_string());
         assert_eq!(code(&other_order), (422, "idempotencyKeyReused"));
         let second = place(there, &buy("9.00", "1"));
-        [here, there]
-            .into_iter()
-            .for_each(|client| wait_for_orders(cluster, client, &[&second, &first.body]));
+        [here, there].into_iter().for_each(|client| wait_for_orders(client, &[&second, &first.body]));
         let cancelled = there.request("DELETE", &format!("/v1/order/byClientOrderId/{key}"), None, "");
         assert_eq!(cancelled.text("status"), "cancelled");
         assert_eq!(here.request("DELETE", "/v1/order", None, "").status, 200);
-        wait_for_orders(cluster, there, &[]);
+        wait_for_orders(there, &[]);
     }
 }
 
 #[test]
 fn a_key_in_the_files_of_two_web_nodes_has_the_same_orders_at_both() {
     let cluster = start();
-    trade_at_both(&cluster, &clients(&cluster, &token_of(1)));
+    trade_at_both(&clients(&cluster, &token_of(1)));
     cluster.stop();
 }
 
@@ -113,7 +111,7 @@ fn a_web_node_that_gets_a_key_later_has_its_earlier_orders() {
     // The other node's last checkpoint is to include the order, which is not yet one of its own keys'.
     let other = client(&cluster, 2, &token_of(4));
     let later_order = place(&other, &buy("9.00", "1"));
-    wait_for_orders(&cluster, &other, &[&later_order]);
+    wait_for_orders(&other, &[&later_order]);
     assert_eq!(other.request("DELETE", "/v1/order", None, "").status, 200);
 
     cluster.cluster.stop().unwrap();
@@ -121,10 +119,10 @@ fn a_web_node_that_gets_a_key_later_has_its_earlier_orders() {
     cluster.cluster = LocalCluster::start(configuration, binaries()).unwrap();
     cluster.cluster.wait_until_ready(&Shutdown::default()).unwrap();
     let [_, later] = clients(&cluster, &token_of(1));
-    wait_for_orders(&cluster, &later, &[&first.body]);
+    wait_for_orders(&later, &[&first.body]);
     let again = later.request("POST", "/v1/order", Some("early"), &body);
     assert_eq!((again.status, &again.body["id"]), (200, &first.body["id"]), "{again:?}");
-    wait_for_orders(&cluster, &later, &[&first.body]);
+    wait_for_orders(&later, &[&first.body]);
     cluster.stop();
 }
 
@@ -136,7 +134,7 @@ fn a_key_of_the_log_works_at_every_web_node_within_its_scopes_until_it_is_revoke
     let too_early = customer[0].request("POST", "/v1/order", None, &buy("10.00", "1").to_string());
     assert_eq!(code(&too_early), (403, "notPermitted"), "the node's session is not trusted yet");
     ["NODE1", "NODE2"].into_iter().for_each(|session| operate(&cluster, &["trust", session]));
-    trade_at_both(&cluster, &customer);
+    trade_at_both(&customer);
 
     let post =
         |client: &HttpClient, path: &str, body: Value| client.request("POST", path, None, &body.to_string());
@@ -160,14 +158,14 @@ fn a_key_of_the_log_works_at_every_web_node_within_its_scopes_until_it_is_revoke
     cluster.cluster = LocalCluster::start(configuration, binaries()).unwrap();
     cluster.cluster.wait_until_ready(&Shutdown::default()).unwrap();
     let customer = clients(&cluster, &token);
-    wait_for_orders(&cluster, &customer[1], &[&open]);
+    wait_for_orders(&customer[1], &[&open]);
     let mut stream = WebSocketClient::open(customer[1].address);
     stream.send(&json!({ "subscribe": "orders", "token": token }));
     stream.receive_until(|message| message["orders"].is_array());
 
     operate(&cluster, &["revoke-key", &number]);
     for client in &customer {
-        wait_until(cluster.cluster.clock(), "the key is refused", || client.get("/v1/account").status == 401);
+        wait::until("the key is refused", || client.get("/v1/account").status == 401);
     }
     let [desk, _] = clients(&cluster, &token_of(1));
     let sold = place(&desk, &json!({ "symbol": "AMZN", "side": "sell", "price": "8.00", "quantity": "1" }));
@@ -192,7 +190,7 @@ fn one_key_lists_and_cancels_the_orders_of_another_and_stops_their_participant()
     let listed = |path: &str| {
         list(&risk.get(path).body, "orders").iter().map(|order| order["id"].clone()).collect::<Vec<_>>()
     };
-    wait_until(cluster.cluster.clock(), "the other node has the orders", || listed(ORDERS).len() == 3);
+    wait::until("the other node has the orders", || listed(ORDERS).len() == 3);
     let next = risk.get(&format!("{ORDERS}?limit=2")).text("next").to_owned();
     assert_eq!(listed(&format!("{ORDERS}?before={next}")), [orders[0]["id"].clone()]);
     assert!(listed("/v1/order").is_empty(), "a key's own orders stay apart");
@@ -206,7 +204,7 @@ fn one_key_lists_and_cancels_the_orders_of_another_and_stops_their_participant()
         assert_eq!(code(&delete(&risk, &unknown)), (404, "unknownOrder"));
     }
     assert_eq!(delete(&risk, &path(&orders[1])).body["cancelled"], 1);
-    wait_for_orders(&cluster, &bot, &[&orders[2], &orders[0]]);
+    wait_for_orders(&bot, &[&orders[2], &orders[0]]);
     assert_eq!(delete(&risk, "").body["cancelled"], 2);
 
     let turn = |body: Value| risk.request("POST", "/v1/participant/killSwitch", None, &body.to_string());
@@ -219,6 +217,6 @@ fn one_key_lists_and_cancels_the_orders_of_another_and_stops_their_participant()
     );
     assert_eq!(turn(json!({ "on": false })).body["cancelled"], 0);
     place(&bot, &buy("8.00", "1"));
-    wait_for_orders(&cluster, &stranger, &[&foreign]);
+    wait_for_orders(&stranger, &[&foreign]);
     cluster.stop();
 }

@@ -1,11 +1,10 @@
 //! Webhooks for postings, against receivers on this machine: order, signatures, retries, two web nodes, a restart, and lost history.
 
-use crate::support::client::wait_until;
 use crate::support::web::HttpClient;
 use crate::support::{self, Cluster};
 use http_common::webhooks::Signer;
 use launcher::{LocalCluster, LocalPlan, Shape, token_of};
-use node::{Clock, Shutdown};
+use node::Shutdown;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -13,6 +12,7 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
+use testing::wait;
 
 const SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 /// The participant of the key at web-1, and the number of its trading account.
@@ -81,7 +81,7 @@ impl Receiver {
     }
 
     fn wait_for(&self, transfer: &str, confirmations: usize) {
-        wait_until(Clock::start(), transfer, || {
+        wait::until(transfer, || {
             self.attempts_of(transfer).iter().filter(|attempt| attempt.is_confirmed).count() >= confirmations
         });
     }
@@ -103,7 +103,7 @@ impl Receiver {
 
 /// Sends a request until it is executed.
 fn execute(client: &HttpClient, path: &str, body: &Value) {
-    wait_until(Clock::start(), path, || {
+    wait::until(path, || {
         let response = client.try_request("POST", &format!("/v1/wallet/{path}"), None, &body.to_string());
         response.is_ok_and(|response| response.status < 300)
     });
@@ -158,7 +158,7 @@ fn postings_arrive_in_order_through_failures_of_receivers_web_nodes_and_history(
     receiver.is_down.store(true, Ordering::SeqCst);
     transfer(&client, "first");
     transfer(&client, "second");
-    wait_until(Clock::start(), "a retry", || receiver.attempts_of("first").len() >= 2);
+    wait::until("a retry", || receiver.attempts_of("first").len() >= 2);
     running.cluster.kill("web-1").unwrap();
     assert!(receiver.attempts_of("second").is_empty());
     receiver.is_down.store(false, Ordering::SeqCst);

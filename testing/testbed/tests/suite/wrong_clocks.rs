@@ -1,8 +1,9 @@
 //! Hosts whose clocks are wrong from their start, or are set while they run.
 
-use crate::support::client::{value, wait_until};
+use crate::support::client::value;
 use crate::support::hosts::{Hosts, text_of};
 use node::Clock;
+use testing::wait;
 use wire::Nanos;
 
 const DAY: i64 = 86_400;
@@ -36,14 +37,14 @@ fn a_host_that_is_a_year_ahead_never_leads_and_nothing_expires() {
     hosts.set_clock(wrong, 365 * DAY);
     hosts.start(wrong);
     let sequencer = format!("sequencer-{wrong}");
-    wait_until(Clock::start(), "the offset is a metric", || {
+    wait::until("the offset is a metric", || {
         hosts
             .metric(&sequencer, "lockstep_clock_offset_seconds")
             .is_some_and(|ahead| (ahead - (365 * DAY) as f64).abs() < 60.0)
     });
     // The metric is set a moment before the problem.
-    wait_until(Clock::start(), "the sequencer is not ready", || !hosts.is_ready(&sequencer));
-    wait_until(Clock::start(), "status shows it", || {
+    wait::until("the sequencer is not ready", || !hosts.is_ready(&sequencer));
+    wait::until("status shows it", || {
         let status = hosts.status();
         let mut nodes = status["nodes"].as_array().into_iter().flatten();
         nodes.any(|node| {
@@ -74,7 +75,7 @@ fn a_step_of_the_leaders_clock_is_not_adopted() {
         hosts.start_all();
         let (orders, leader) = (hosts.place(1, "day", 3), hosts.leader());
         hosts.set_clock(leader, DAY);
-        wait_until(Clock::start(), "the step is a metric", || {
+        wait::until("the step is a metric", || {
             hosts
                 .metric(&format!("sequencer-{leader}"), "lockstep_clock_step_seconds")
                 .is_some_and(|step| step > 1e4)
@@ -106,7 +107,7 @@ fn a_log_that_has_run_ahead_returns_to_the_present() {
     hosts.set_clock(1, 0);
     hosts.start(1);
     assert!(seconds_ahead(&hosts, 1, "ahead") > 29 * DAY);
-    wait_until(Clock::start(), "it is a metric", || {
+    wait::until("it is a metric", || {
         hosts.metric("sequencer-1", "lockstep_sequencer_log_ahead_seconds") > Some(1e6)
     });
 

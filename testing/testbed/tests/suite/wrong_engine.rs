@@ -4,8 +4,9 @@
 //! `RUSTFLAGS="--cfg lockstep_planted" CARGO_TARGET_DIR=target/planted cargo build --bins`, then the same with
 //! `cargo test -p testbed --test suite wrong_engine::`.
 
+use crate::support::PATIENCE;
 use crate::support::binaries;
-use crate::support::client::{Client, value, wait_until};
+use crate::support::client::{Client, value};
 use cluster::EngineMode::{self, Hot};
 use cluster::status::Detail;
 use cluster::{Disputes, DivergencePoint, Role};
@@ -16,11 +17,10 @@ use std::path::{Path, PathBuf};
 use testbed::chaos::cluster_plan;
 use testbed::cluster::checker_inputs;
 use testbed::load::{self, Files, Pace, Plan, RunLength, fix_addresses};
+use testing::wait;
 use wire::Nanos;
 
 const FAILOVER: &str = "600ms";
-/// The limit for each wait.
-const PATIENCE: Nanos = Nanos(40 * Nanos::SECOND.0);
 const HOT: &str = "engine-1";
 const WARM: &str = "engine-2";
 /// The logger that is asked first for its log.
@@ -50,14 +50,12 @@ impl DivergenceTest {
         let address = configuration.nodes_of(Role::Gateway).find_map(|node| node.fix).unwrap();
         let mut test = Self { cluster, client: Client::log_on(address), configuration, shutdown };
         let clock = test.cluster.clock();
-        wait_until(clock, "an engine is hot", || {
-            [HOT, WARM].into_iter().any(|name| test.mode(name) == Some(Hot))
-        });
+        wait::until("an engine is hot", || [HOT, WARM].into_iter().any(|name| test.mode(name) == Some(Hot)));
         if test.mode(WARM) == Some(Hot) {
             // It was up first, so the supervisors have chosen it.
             let other = test.configuration.node(WARM).unwrap().clone();
             test.cluster.kill(WARM).unwrap();
-            wait_until(clock, "the other one takes over", || test.mode(HOT) == Some(Hot));
+            wait::until("the other one takes over", || test.mode(HOT) == Some(Hot));
             test.cluster.start_node(&other).unwrap();
         }
         test.wait_until_hot(HOT);
@@ -100,14 +98,14 @@ impl DivergenceTest {
         self.cluster.signal(ASKED, Signal::STOP).unwrap();
         self.client.order("DOUBLE_QTY");
         let order = value(&self.client.wait_for_report("DOUBLE_QTY", '0'), 37).parse().unwrap();
-        wait_until(clock, "a dispute is opened", || self.disputes().open.is_some());
+        wait::until("a dispute is opened", || self.disputes().open.is_some());
         let refused = self.client.order_until("refused", |answer| answer.contains("|150=8|"));
         assert!(refused.contains("trading is halted: the engines disagree"), "{refused}");
         self.client.cancel("cancel", "rests");
         self.client.wait_for_report("cancel", '4');
         assert!(self.disputes().open.is_some(), "it is undecided still");
         self.cluster.signal(ASKED, Signal::CONT).unwrap();
-        wait_until(clock, "the dispute is decided", || self.disputes().open.is_none());
+        wait::until("the dispute is decided", || self.disputes().open.is_none());
         let taken = self.client.order_until("taken", |answer| answer.contains("|150=0|"));
         assert_eq!(value(&taken, 38), "10");
         order
@@ -130,7 +128,7 @@ impl DivergenceTest {
     /// Waits until this engine is ready, warm or hot.
     fn wait_until_ready(&mut self, name: &str) {
         let (clock, id) = (self.cluster.clock(), self.configuration.node(name).unwrap().id);
-        wait_until(clock, "it is ready", || {
+        wait::until("it is ready", || {
             self.cluster.poll().unwrap();
             let status = self.cluster.board().status(id).map(|status| &status.detail);
             matches!(status, Some(Detail::Engine { ready: true, .. }))
@@ -140,7 +138,7 @@ impl DivergenceTest {
     /// Waits until this engine is the only hot one.
     fn wait_until_hot(&mut self, name: &str) {
         let clock = self.cluster.clock();
-        wait_until(clock, "it is the hot one", || {
+        wait::until("it is the hot one", || {
             [HOT, WARM].into_iter().all(|other| (self.mode(other) == Some(Hot)) == (other == name))
         });
     }

@@ -1,7 +1,8 @@
 //! Manual bookings, by command and on the page Mismatches.
 
-use super::{World, wait_for, with_databases};
+use super::{World, with_databases};
 use payments::database::Value;
+use testing::wait;
 
 /// Another program's sale of 500.00, and a refund of 30.00 that the bank paid.
 const REPORT: &str = "balance_transaction_id,created_utc,currency,gross,fee,net,reporting_category,source_id\n\
@@ -185,17 +186,17 @@ fn the_service_sends_what_the_wallet_did_not_answer_and_a_rejection_holds_up_not
         |to| world.output(&["book", &id, "--config", "away.toml", "--to", to, "--by", "anna", "--why", "w"]);
 
     assert!(book("no-such-account").contains("the wallet has not answered"));
-    wait_for("both rejections are mismatches", || {
+    wait::found("both rejections are mismatches", || {
         let open = open_mismatches(&world);
         let has = |words| open.iter().any(|(_, explanation)| explanation.contains(words));
         (has("no-such-account was rejected") && has("from alice to clearing-sandbox for \"a fee\""))
             .then_some(())
     });
     book("other-sales");
-    wait_for("the service has sent it", || (world.balance("other-sales") == "500.00").then_some(()));
+    wait::found("the service has sent it", || (world.balance("other-sales") == "500.00").then_some(()));
     assert_eq!((open_mismatches(&world).len(), &*world.balance("payments-fees")), (1, "2.00"));
     let mut connection = world.connect("payments.db");
-    wait_for("all entries are confirmed", || {
+    wait::found("all entries are confirmed", || {
         connection
             .query("SELECT 1 FROM ledger_entry WHERE confirmed_at IS NULL", &[])
             .unwrap()

@@ -1,7 +1,8 @@
 //! Pay-outs, refunds, disputes and statements on the pages.
 
-use super::{World, send, wait_for, with_databases};
+use super::{World, send, with_databases};
 use serde_json::{Value as Json, json};
+use testing::wait;
 
 const SETTINGS: &str = "[pay_out]\nafter = \"0d\"\n[commission]\naccount = \"market\"\nshare = \"10%\"";
 
@@ -13,7 +14,7 @@ fn trade(world: &World) -> String {
     let order = |seller: &str, amount: &str| json!({"payment_order_id": format!("o-{seller}"), "seller_account": seller, "amount": amount, "currency": "EUR"});
     world.buy_orders("c-1", &[order("alice", "100.00"), order("bob", "777.00")]);
     let wait = |path: &str, words: &str| {
-        wait_for(path, || world.shop("GET", path, "", "").body.contains(words).then_some(()));
+        wait::found(path, || world.shop("GET", path, "", "").body.contains(words).then_some(()));
     };
     for seller in ["alice", "bob"] {
         let path = format!("/v1/payments/o-{seller}");
@@ -31,7 +32,7 @@ fn trade(world: &World) -> String {
         send(&world.sandbox, "POST", &format!("/disputes/{payment}"), "", "result=open").unwrap().status,
         303
     );
-    wait_for("both owe money", || (world.output(&["debtors"]).lines().count() >= 2).then_some(()));
+    wait::found("both owe money", || (world.output(&["debtors"]).lines().count() >= 2).then_some(()));
     let disputes = world.output(&["disputes"]);
     disputes
         .split([' ', ':'])
@@ -213,7 +214,7 @@ fn a_failed_refund_and_a_reversed_transfer_are_on_the_pages_and_the_statement() 
         };
         let wait_for_balance = |amount: &str| {
             let closing = format!("closing balance {amount},");
-            wait_for(amount, || world.run(&["statement", "alice"], "").0.contains(&closing).then_some(()));
+            wait::found(amount, || world.run(&["statement", "alice"], "").0.contains(&closing).then_some(()));
             assert_eq!(world.balance("alice"), amount);
         };
         world.buy("c-1", "alice", "100.00");
@@ -221,7 +222,7 @@ fn a_failed_refund_and_a_reversed_transfer_are_on_the_pages_and_the_statement() 
         at_provider("/dashboard/next-refund", "result=refuse");
         post("/v1/payments/c-1-o/refunds", json!({"refund_id": "r-1", "amount": "10.00"}));
         let statement = || world.output(&["statement", "alice", "--from", "2020-01-01", "--output", "csv"]);
-        wait_for("the refund is returned", || {
+        wait::found("the refund is returned", || {
             statement().contains(",returned_refund,r-1,c-1,a refund has failed,10.00,").then_some(())
         });
         let urls =

@@ -9,7 +9,6 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
 /// PostgreSQL does not run as root, so it gets this user.
 const NOBODY: u32 = 65_534;
@@ -35,7 +34,7 @@ fn unprivileged(program: &Path) -> Command {
 }
 
 impl Server {
-    /// Starts the server; `None` if PostgreSQL is not installed.
+    /// Starts the server. Skips the test if PostgreSQL is not installed.
     #[allow(dead_code, reason = "not every test file needs it")]
     pub(crate) fn start() -> Option<Self> {
         Self::start_with(5432, &[], &[])
@@ -43,12 +42,7 @@ impl Server {
 
     /// Starts a server with further settings, and with these files, given by name and content, in its directory.
     pub(crate) fn start_with(port: u16, settings: &[&str], files: &[(&str, &str)]) -> Option<Self> {
-        let debian = std::fs::read_dir("/usr/lib/postgresql").into_iter().flatten();
-        let debian = debian.map(|version| version.unwrap().path().join("bin"));
-        let path = std::env::var_os("PATH").unwrap_or_default();
-        let has_all =
-            |place: &PathBuf| ["initdb", "postgres"].iter().all(|program| place.join(program).exists());
-        let programs = std::env::split_paths(&path).chain(debian).find(has_all)?;
+        let programs = testing::postgresql::programs()?;
         let home = tempfile::tempdir().unwrap();
         if is_root() {
             std::os::unix::fs::chown(home.path(), Some(NOBODY), Some(NOBODY)).unwrap();
@@ -78,12 +72,9 @@ impl Server {
             .arg(&data)
             .current_dir(home.path());
         let server = Self { home, port, process: postgres.spawn().unwrap() };
-        let mut patience = 600;
-        while payments::database::Connection::open(&server.address()).is_err() {
-            assert!(patience > 0, "it does not start");
-            patience -= 1;
-            std::thread::park_timeout(Duration::from_millis(50));
-        }
+        testing::wait::until("PostgreSQL starts", || {
+            payments::database::Connection::open(&server.address()).is_ok()
+        });
         Some(server)
     }
 

@@ -6,27 +6,19 @@ use http_common::client::HttpClient;
 use payments::money::Amount;
 use payments::provider::Response;
 use serde_json::{Value, json};
-use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
+use testing::wait::Deadline;
 
 pub(crate) const TOKEN: &str = "0123456789abcdef0123456789abcdef";
 /// The token of a second caller.
 pub(crate) const OTHER_TOKEN: &str = "fedcba9876543210fedcba9876543210";
 pub(crate) const HOOK_SECRET: &str = "hook";
-/// How long something is waited for, in steps of 50 ms.
-const PATIENCE: u32 = 600;
 
 /// An address that is reserved for a process which is about to start.
 pub(crate) fn free_address() -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = listener.local_addr().unwrap();
-    // The side that closes first stays in TIME_WAIT. For that minute the kernel gives the port to no other test, but a
-    // server with SO_REUSEADDR can bind it.
-    let _client = std::net::TcpStream::connect(address).unwrap();
-    drop(listener.accept().unwrap());
-    address.to_string()
+    testing::ports::free_address().to_string()
 }
 
 pub(crate) fn json_of(response: &Response) -> Value {
@@ -130,10 +122,9 @@ impl World {
 
     async fn wait_until_ready(&self) {
         for url in [&self.service, &self.sandbox].map(|address| format!("http://{address}/")) {
-            let mut steps = 0;
+            let deadline = Deadline::start();
             while self.http.send("GET", &url, &[], String::new()).await.is_err() {
-                steps += 1;
-                assert!(steps < PATIENCE, "{url} does not answer: {}", self.log());
+                assert!(deadline.is_ahead(), "{url} does not answer: {}", self.log());
                 pause().await;
             }
         }
@@ -147,7 +138,8 @@ impl World {
     pub(crate) async fn ask(&self, method: &str, path: &str, body: &str) -> Response {
         let authorization = format!("Bearer {TOKEN}");
         let url = format!("http://{}{path}", self.service);
-        for _ in 0..PATIENCE {
+        let deadline = Deadline::start();
+        while deadline.is_ahead() {
             let headers = [("authorization", authorization.as_str())];
             match self.http.send(method, &url, &headers, body.to_owned()).await {
                 Ok(response) if response.status != 503 => return response,
@@ -163,7 +155,8 @@ impl World {
 
     /// Waits until a field has this value, and returns all of it.
     pub(crate) async fn wait_for(&self, path: &str, field: &str, value: &str) -> Value {
-        for _ in 0..PATIENCE {
+        let deadline = Deadline::start();
+        while deadline.is_ahead() {
             let found = self.get(path).await;
             if found[field] == value {
                 return found;
@@ -202,7 +195,8 @@ impl World {
     }
 
     pub(crate) async fn wait_for_balance(&self, account: &str, expected: &str) {
-        for _ in 0..PATIENCE {
+        let deadline = Deadline::start();
+        while deadline.is_ahead() {
             if self.balance(account).await == amount(expected) {
                 return;
             }

@@ -17,7 +17,7 @@ use wire::command::{CancelOrder, Side, Tick};
 use wire::frame::{self, Origin};
 use wire::*;
 
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const TIMEOUT: Duration = testing::wait::PATIENCE;
 /// The key of clusters that have one.
 pub(crate) const KEY: Key = Key::new([7; 32]);
 

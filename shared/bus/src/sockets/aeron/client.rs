@@ -320,8 +320,8 @@ mod tests {
     /// Clients of Aeron Archive cause 0x0F0B to 0x0F0D.
     #[test]
     fn messages_of_the_driver_that_the_library_does_not_know_are_skipped() {
-        let Ok(program) = MediaDriver::find().inspect_err(|reason| eprintln!("skipped: {reason}")) else {
-            return;
+        let Ok(program) = MediaDriver::find() else {
+            return testing::skip::skip(testing::skip::needs::AERON);
         };
         let driver = MediaDriver::start(&program).unwrap();
         let mut client = Client::open(driver.directory().display().to_string()).unwrap();

@@ -1,7 +1,6 @@
 //! A client of the bank. It sends each request to either web node, and records what it has asked and what was answered.
 
 use super::checker::{Balance, Change, Demand, History, Read, Write};
-use crate::support::client::wait_until;
 use crate::support::wallet::{WalletKey, dollars, position, terms};
 use crate::support::web::Response;
 use rand::rngs::SmallRng;
@@ -9,6 +8,7 @@ use rand::seq::index::sample;
 use rand::{Rng, SeedableRng};
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use testing::wait;
 
 /// The accounts are named `a0`, `a1` and so on.
 pub(super) const ACCOUNTS: usize = 6;
@@ -78,7 +78,7 @@ impl<'a> Client<'a> {
     /// Sends a request to one web node after the other until it has an outcome.
     fn request(&mut self, method: &str, path: &str, body: &Value) -> Response {
         let mut response = None;
-        wait_until(self.bank.keys[0].clock, &format!("{method} {path} {body} has an outcome"), || {
+        wait::until(&format!("{method} {path} {body} has an outcome"), || {
             response = self.bank.keys[self.random.random_range(0..2)].attempt(method, path, body);
             response.is_some()
         });

@@ -5,7 +5,6 @@ mod checker;
 mod client;
 
 use crate::support::Cluster;
-use crate::support::client::wait_until;
 use crate::support::wallet::{self, TREASURY, WalletKey, dollars, terms};
 use checker::{Balance, Demand, History, Read};
 use client::{ACCOUNTS, Bank, Client, STARTING_BALANCE, index, name};
@@ -14,6 +13,7 @@ use launcher::{LocalCluster, LocalPlan};
 use serde_json::json;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use testbed::chaos::health::{self, EndedProcesses};
+use testing::wait;
 
 const CLIENTS: u64 = 4;
 /// Invocations and answers between a kill and the restart, and after the restart.
@@ -34,7 +34,7 @@ fn kill_in_turn(Cluster { cluster, .. }: &mut Cluster, bank: &Bank) {
     let mut ended = EndedProcesses::new();
     let let_clients_work = |cluster: &mut LocalCluster| {
         let enough = bank.ticks.load(Ordering::SeqCst) + TICKS_PER_PHASE;
-        wait_until(clock, "the clients get answers", || {
+        wait::until("the clients get answers", || {
             cluster.poll().unwrap();
             bank.ticks.load(Ordering::SeqCst) >= enough
         });
@@ -49,7 +49,7 @@ fn kill_in_turn(Cluster { cluster, .. }: &mut Cluster, bank: &Bank) {
     ];
     for (role, name) in victims {
         let_clients_work(cluster);
-        wait_until(clock, "every node works", || {
+        wait::until("every node works", || {
             cluster.poll().unwrap();
             health::missing(&configuration, cluster.board(), &ended, 2, clock.now()).is_empty()
         });

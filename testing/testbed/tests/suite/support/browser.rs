@@ -1,7 +1,7 @@
 //! A real browser, driven by the packages of `services/web/page`.
-#![allow(clippy::print_stdout, reason = "why a test was skipped must be seen")]
 
 use std::path::{Path, PathBuf};
+use testing::skip::{needs, skip};
 
 /// What drives it.
 pub(crate) struct Browser {
@@ -24,9 +24,7 @@ impl Browser {
         let has_packages = page.join("node_modules/@playwright/test/cli.js").exists();
         let found = program("node").zip(program("chromium")).filter(|_| has_packages);
         if found.is_none() {
-            println!(
-                "skipped: this needs node, chromium, and the packages of the page (`npm ci` in services/web/page)"
-            );
+            skip(needs::BROWSER);
         }
         found.map(|(node, chromium)| Self { node, chromium, page })
     }

@@ -1,13 +1,11 @@
 //! A minimal FIX client for tests: it sends what the test passes to it and collects what arrives, but answers nothing by itself.
 
+use crate::support::PATIENCE;
 use node::Clock;
 use std::io::{Read, Write};
 use std::net::{SocketAddrV4, TcpStream};
 use std::time::Duration;
-use wire::Nanos;
-
-/// The limit for each wait.
-const PATIENCE: Nanos = Nanos(40 * Nanos::SECOND.0);
+use testing::wait;
 
 /// A connection, with or without TLS.
 pub(crate) trait Stream: Read + Write {}
@@ -33,7 +31,7 @@ impl Client {
         let until = Clock::start().now().saturating_add(PATIENCE);
         loop {
             let mut stream = None;
-            wait_until(Clock::start(), "the gateway listens", || {
+            wait::until("the gateway listens", || {
                 stream = Self::try_connect(address).ok();
                 stream.is_some()
             });
@@ -206,13 +204,4 @@ pub(crate) fn value(message: &str, tag: u32) -> &str {
     let from = format!("|{tag}=");
     let at = message.find(&from).unwrap_or_else(|| panic!("no {tag} in {message}")) + from.len();
     message[at..].split('|').next().unwrap_or_default()
-}
-
-/// Waits until a condition holds.
-pub(crate) fn wait_until(clock: Clock, what: &str, mut is_done: impl FnMut() -> bool) {
-    let until = clock.now().saturating_add(PATIENCE);
-    while !is_done() {
-        assert!(clock.now() < until, "timeout: {what}");
-        std::thread::park_timeout(Duration::from_millis(10));
-    }
 }

@@ -1,9 +1,9 @@
 //! A cluster with one process for each host, each with its own clock, started and ended as a service manager does.
 
-use super::client::{Client, value, wait_until};
+use super::client::{Client, value};
 use super::lockstep;
 use launcher::{LocalPlan, Shape, metrics};
-use node::{Clock, Configuration};
+use node::Configuration;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -11,6 +11,7 @@ use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output};
+use testing::wait;
 
 /// Timeouts for a busy machine, and limits for little memory.
 const SETTINGS: &str = r#"
@@ -138,7 +139,7 @@ impl Hosts {
     /// Waits until a process has ended.
     pub(crate) fn wait_for_end(&mut self, host: usize) -> ExitStatus {
         let process = self.processes.get_mut(&host).unwrap();
-        wait_until(Clock::start(), "the process ends", || process.try_wait().unwrap().is_some());
+        wait::until("the process ends", || process.try_wait().unwrap().is_some());
         self.processes.remove(&host).unwrap().wait().unwrap()
     }
 
@@ -168,7 +169,7 @@ impl Hosts {
     }
 
     pub(crate) fn wait_for_log(&self, host: usize, words: &str) {
-        wait_until(Clock::start(), words, || self.log(host).contains(words));
+        wait::until(words, || self.log(host).contains(words));
     }
 
     pub(crate) fn status(&self) -> Value {
@@ -179,7 +180,7 @@ impl Hosts {
     /// The host of the leading sequencer, once there is one.
     pub(crate) fn leader(&self) -> usize {
         let mut host = None;
-        wait_until(Clock::start(), "a sequencer leads", || {
+        wait::until("a sequencer leads", || {
             host = self.status()["leader"].as_str().and_then(|name| name.rsplit('-').next()?.parse().ok());
             host.is_some()
         });
@@ -200,7 +201,7 @@ impl Hosts {
     /// A client at a host's gateway, once that is ready.
     pub(crate) fn client(&self, host: usize) -> Client {
         let gateway = format!("gateway-{host}");
-        wait_until(Clock::start(), "the gateway is ready", || self.is_ready(&gateway));
+        wait::until("the gateway is ready", || self.is_ready(&gateway));
         Client::log_on_when_ready(self.configuration.node(&gateway).unwrap().fix.unwrap())
     }
 

@@ -1,5 +1,6 @@
 //! A consumer of a publisher's feeds: it receives the multicast group, requests retransmissions, and fetches the state for late joiners.
 
+use crate::support::PATIENCE;
 use bus::session::SESSION_LEN;
 use bus::{Delivery, Faults, GroupTransport, MulticastSubscription, Session, SocketOptions, Subscription};
 use node::{Clock, Configuration, NodeEntry};
@@ -9,10 +10,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::Duration;
-use wire::Nanos;
-
-/// The limit for each wait.
-const PATIENCE: Nanos = Nanos(60 * Nanos::SECOND.0);
 
 /// A feed of a publisher.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -127,7 +124,7 @@ pub(crate) fn fetch_state(
 ) -> (Vec<u8>, u64) {
     let session: [u8; SESSION_LEN] = feed.session(configuration).to_bytes();
     let mut stream = TcpStream::connect(publisher.address).unwrap();
-    stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+    stream.set_read_timeout(Some(testing::wait::PATIENCE)).unwrap();
     let login = [b"\x00\x2fL" as &[u8], b"anyone", b"no secrets", &session, b"                   1"].concat();
     stream.write_all(&login).unwrap();
     let mut blocks = Vec::new();

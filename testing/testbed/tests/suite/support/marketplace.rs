@@ -1,16 +1,16 @@
 //! A real cluster, the payment service and the sandbox as its provider, on a clock that a test advances by days.
 
-use super::client::wait_until;
 use super::hosts::{Hosts, text_of};
 use super::web::{HttpClient, Response};
 use launcher::token_of;
-use node::Clock;
 use serde_json::{Value, json};
 use std::fs::File;
 use std::io::Write;
-use std::net::{SocketAddrV4, TcpListener, TcpStream};
+use std::net::{SocketAddrV4, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use testing::ports::free_address;
+use testing::wait;
 
 const CALLER: &str = "0123456789abcdef0123456789abcdef";
 const DAY_SECONDS: i64 = 86_400;
@@ -31,16 +31,6 @@ impl Drop for Process {
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
-}
-
-pub(crate) fn free_address() -> SocketAddrV4 {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = listener.local_addr().unwrap();
-    // The side that closes first stays in TIME_WAIT. For that minute the kernel gives the port to no other test, but a
-    // server with SO_REUSEADDR can bind it.
-    let _client = TcpStream::connect(address).unwrap();
-    drop(listener.accept().unwrap());
-    address.to_string().parse().unwrap()
 }
 
 fn cents(amount: &Value) -> i128 {
@@ -109,9 +99,7 @@ impl Marketplace {
         ));
         self.hosts.settle();
         let answers = |client: &HttpClient, path: &str| {
-            wait_until(Clock::start(), path, || {
-                client.try_request("GET", path, None, "").is_ok_and(|it| it.status < 500)
-            });
+            wait::until(path, || client.try_request("GET", path, None, "").is_ok_and(|it| it.status < 500));
         };
         self.wallets.iter().for_each(|wallet| answers(wallet, "/v1/wallet/accounts"));
         answers(&self.provider, "/dashboard");
@@ -128,7 +116,7 @@ impl Marketplace {
     /// Stops everything, and starts it again so many days later.
     pub(crate) fn advance(&mut self, days: i64) {
         // A test may see a transfer in the wallet before the service has recorded it.
-        wait_until(Clock::start(), "the service is idle", || self.is_idle().unwrap_or(false));
+        wait::until("the service is idle", || self.is_idle().unwrap_or(false));
         self.processes.clear();
         self.hosts.stop_all();
         self.days += days;
@@ -141,7 +129,7 @@ impl Marketplace {
     /// Opens an account with one of the two keys, unless it exists, and returns its number.
     pub(crate) fn open_account(&self, key: usize, account: &str) -> String {
         let (body, mut number) = (json!({"account": account}).to_string(), Value::Null);
-        wait_until(Clock::start(), account, || {
+        wait::until(account, || {
             number =
                 self.wallets[key].request("POST", "/v1/wallet/accounts", None, &body).body["number"].clone();
             number.is_number()
@@ -153,14 +141,14 @@ impl Marketplace {
         let (number, flag) = (self.open_account(0, account), if is_allowed { " --overdraft" } else { "" });
         self.hosts.console(&format!("account {number} open{flag} --by test --why test --yes"));
         let path = format!("/v1/wallet/accounts/{account}");
-        wait_until(Clock::start(), account, || self.wallets[0].get(&path).body["overdraft"] == is_allowed);
+        wait::until(account, || self.wallets[0].get(&path).body["overdraft"] == is_allowed);
     }
 
     /// What an account of either key can spend, and what is on hold, in cents.
     pub(crate) fn funds(&self, account: &str) -> [i128; 2] {
         let path = format!("/v1/wallet/accounts/{account}");
         let mut found = None;
-        wait_until(Clock::start(), account, || {
+        wait::until(account, || {
             found = self.wallets.iter().map(|wallet| wallet.get(&path)).find(|answer| answer.status == 200);
             found.is_some()
         });
@@ -169,9 +157,7 @@ impl Marketplace {
     }
 
     pub(crate) fn wait_for_funds(&self, account: &str, expected: [i128; 2]) {
-        wait_until(Clock::start(), &format!("{account} has {expected:?}"), || {
-            self.funds(account) == expected
-        });
+        wait::until(&format!("{account} has {expected:?}"), || self.funds(account) == expected);
     }
 
     pub(crate) fn post(&self, path: &str, body: &Value) -> Response {
@@ -181,7 +167,7 @@ impl Marketplace {
     /// Waits until the service shows this value at a JSON pointer, and returns the whole object.
     pub(crate) fn wait_for(&self, path: &str, pointer: &str, value: &str) -> Value {
         let mut found = Value::Null;
-        wait_until(Clock::start(), &format!("{path} has {value} at {pointer}"), || {
+        wait::until(&format!("{path} has {value} at {pointer}"), || {
             found = self.shop.get(path).body;
             found.pointer(pointer).is_some_and(|it| it == value)
         });
@@ -207,7 +193,7 @@ impl Marketplace {
         let created = self.order(number, seller, amount, "USD");
         assert_eq!(created.status, 201, "{created:?}");
         let mut page = String::new();
-        wait_until(Clock::start(), "the provider has a page", || {
+        wait::until("the provider has a page", || {
             page =
                 self.shop.get(&format!("/pay/c-{number}")).header("location").unwrap_or_default().to_owned();
             page.contains("/hosted/")
@@ -234,7 +220,7 @@ impl Marketplace {
     pub(crate) fn provider_list(&self, name: &str) -> Vec<Value> {
         let mut list = None;
         // It may be over its rate limit.
-        wait_until(Clock::start(), name, || {
+        wait::until(name, || {
             list = self.provider.get(&format!("/v1/{name}?limit=100")).body["data"].as_array().cloned();
             list.is_some()
         });

@@ -18,6 +18,9 @@ use std::net::SocketAddrV4;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
+/// The limit of every wait, for the product's interfaces.
+pub(crate) const PATIENCE: wire::Nanos = wire::Nanos(testing::wait::PATIENCE.as_nanos() as u64);
+
 /// A running cluster. It is killed on drop. It must live in the thread of its test, since the nodes end with the thread that started them.
 pub(crate) struct Cluster {
     pub(crate) cluster: LocalCluster,
@@ -69,4 +72,10 @@ impl Cluster {
         self.cluster.stop().unwrap_or_else(|error| panic!("{error:#}"));
         self.directory
     }
+}
+
+/// Whether the programs that the commands of the manual use are installed. Skips the test if not.
+pub(crate) fn has_tools_of_manual() -> bool {
+    use testing::skip::{has, has_python, needs};
+    has(needs::CURL, "curl", &["--version"]) && has_python()
 }

@@ -1,5 +1,6 @@
 //! Checks of a running cluster as an operator's monitoring makes them.
 
+use crate::support::PATIENCE;
 use cluster::Role;
 use launcher::LocalCluster;
 use launcher::metrics::{OrderLatency, get, samples};
@@ -8,9 +9,6 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
-use wire::Nanos;
-
-const PATIENCE: Nanos = Nanos(60 * Nanos::SECOND.0);
 
 /// All nodes are healthy and ready, and have all metrics that the files in `deploy` use.
 pub(crate) fn all_nodes_are_healthy(cluster: &LocalCluster) {

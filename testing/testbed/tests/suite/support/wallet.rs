@@ -1,12 +1,12 @@
 //! A cluster with two web nodes whose keys belong to one participant, as behind a load balancer.
 
-use super::client::wait_until;
 use super::web::{HttpClient, Response};
 use super::{Cluster, binaries};
 use launcher::{LocalCluster, LocalPlan, token_of};
 use node::{Clock, Configuration, Shutdown};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
+use testing::wait;
 
 /// The trading account of that participant.
 pub(crate) const TREASURY: &str = "2";
@@ -35,7 +35,7 @@ pub(crate) fn start(plan: LocalPlan) -> (Cluster, [WalletKey; 2]) {
     });
     for key in &keys {
         let has_money = || key.get(&format!("/accounts/{TREASURY}")).body["balances"][0].is_object();
-        wait_until(key.clock, "the web node has the accounts", has_money);
+        wait::until("the web node has the accounts", has_money);
     }
     (Cluster { cluster, directory }, keys)
 }
@@ -67,7 +67,7 @@ impl WalletKey {
 
     pub(crate) fn request(&self, method: &str, path: &str, body: &Value) -> Response {
         let mut response = None;
-        wait_until(self.clock, &format!("{method} {path} has an outcome"), || {
+        wait::until(&format!("{method} {path} has an outcome"), || {
             response = self.attempt(method, path, body);
             response.is_some()
         });

@@ -2,11 +2,8 @@
 use serde_json::Value;
 use std::io::{Read, Write};
 use std::net::{SocketAddrV4, TcpStream};
-use std::time::Duration;
+use testing::wait::PATIENCE;
 use tungstenite::{Message, WebSocket, client};
-
-/// The limit for each wait.
-const PATIENCE: Duration = Duration::from_secs(30);
 
 /// The most pings while a message is awaited.
 const MAX_PINGS: usize = 6;

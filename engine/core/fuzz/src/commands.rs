@@ -29,11 +29,11 @@ pub const COMMANDS: usize = 200;
 
 /// Some inputs begin with the set-up of the differential test, some with an empty exchange, and some with the latest rules.
 pub fn run(bytes: &[u8]) {
-    let mut venue = TestVenue::empty(LIMITS);
+    let mut venue = TestVenue::blank(LIMITS);
     let mut wild = Wild(bytes);
     let first = wild.byte();
     if first & 1 == 0 {
-        for command in Generator::prologue() {
+        for command in Generator::under(wire::Rules(1)).prologue() {
             let frame = command.stamp(&mut venue.log, GATEWAY, INCARNATION);
             venue.apply(&frame);
         }

@@ -65,7 +65,8 @@ fn frame_writes_back(bytes: &[u8], frame: &Frame<'_>, command: &OwnedCommand) {
         received: header.timestamp,
     };
     let mut written = [0; MAX_FRAME_LEN];
-    let length = command.write(&mut written, origin);
+    let encoded = command.encoded();
+    let length = wire::frame::write_any(&mut written, origin, encoded.kind(), encoded.body());
     if frame.extension().is_some() {
         // The owned command is the body alone.
         return assert_eq!(written[FRAME_HEADER_LEN..length], bytes[FRAME_HEADER_LEN..length]);

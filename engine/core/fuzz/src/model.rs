@@ -13,7 +13,7 @@ use wire::Rules;
 pub fn run(bytes: &[u8]) {
     let Some((first, rest)) = bytes.split_first() else { return };
     let mut pair = Pair::new(LIMITS, None);
-    for command in Generator::prologue() {
+    for command in Generator::under(Rules(1)).prologue() {
         agree(pair.apply(GATEWAY, INCARNATION, &command));
     }
     let mut latest = Rules(1);

@@ -6,6 +6,7 @@ use test_exchange::support::{
     ALICE, BOB, GATEWAY, INCARNATION, LIMITS, OwnedEvent, SentEvent, TestVenue, accepted, define, logon,
     order, with_terms,
 };
+use wire::Rules;
 use wire::command::{
     CancelOnDisconnect, CancelWhen, GatewayOpen, GatewayPresence, LogoutReason, OperatorAction, OrderType,
     Phase, Presence, ResetSeqNums, SessionLogon, SessionLogout, SetPhase, Side, Tick, TimeInForce,
@@ -19,7 +20,11 @@ const ELSEWHERE: NodeId = NodeId(11);
 
 /// Alice has logged on with this rule, Bob with none. Each has an order.
 fn venue(when: CancelWhen, after_ms: u32) -> (TestVenue, OrderId) {
-    let mut venue = TestVenue::empty(LIMITS);
+    venue_under(exchange::RULES, when, after_ms)
+}
+
+fn venue_under(rules: Rules, when: CancelWhen, after_ms: u32) -> (TestVenue, OrderId) {
+    let mut venue = TestVenue::empty_under(rules, LIMITS);
     venue.send(&define(support::ACME, b"ACME"));
     venue.send(&wanting(when, after_ms));
     venue.send(&logon(BOB));
@@ -164,16 +169,29 @@ fn orders_of_every_kind_are_cancelled_by_their_numbers_in_every_phase() {
 }
 
 #[test]
-fn a_snapshot_contains_pending_cancels_and_is_unchanged_without_them() {
+fn a_snapshot_contains_pending_cancels() {
+    let (mut waiting, _) = venue(CancelWhen::Disconnected, 500);
+    waiting.send(&leaves(LogoutReason::Disconnected));
+    let mut bytes = Vec::new();
+    waiting.replica.machine().snapshot(&mut bytes).expect("a vector takes everything");
+    let restored =
+        Exchange::new(LIMITS).expect("small").restore(&mut bytes.as_slice()).expect("just written");
+    assert_eq!(restored.digest(), waiting.replica.machine().digest());
+    assert_eq!(later(&mut waiting, 500).len(), 1);
+    assert_ne!(restored.digest(), waiting.replica.machine().digest());
+}
+
+#[test]
+fn under_rules_1_a_snapshot_contains_pending_cancels_and_is_unchanged_without_them() {
     let written = |venue: &TestVenue| {
         let mut bytes = Vec::new();
         venue.replica.machine().snapshot(&mut bytes).expect("a vector takes everything");
         bytes
     };
     let layout = |bytes: &[u8]| bytes[8];
-    let (plain, _) = venue(CancelWhen::Never, 0);
+    let (plain, _) = venue_under(Rules(1), CancelWhen::Never, 0);
     assert_eq!(layout(&written(&plain)), 1);
-    let (mut waiting, _) = venue(CancelWhen::Disconnected, 500);
+    let (mut waiting, _) = venue_under(Rules(1), CancelWhen::Disconnected, 500);
     assert_eq!(layout(&written(&waiting)), 4);
     waiting.send(&leaves(LogoutReason::Disconnected));
     let bytes = written(&waiting);

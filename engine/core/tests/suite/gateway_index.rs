@@ -7,7 +7,6 @@ use rand::{Rng, SeedableRng};
 use std::collections::BTreeSet;
 use test_exchange::pair::{Draw, Generator, Pair, WORLD};
 use test_exchange::support::{GATEWAY, INCARNATION};
-use wire::command::RulesVersion;
 use wire::event::{self, PublishingEngine};
 use wire::{ClOrdId, Event, Rules, Seq, SessionId};
 
@@ -54,20 +53,18 @@ impl GatewayIndex {
 
 #[test]
 fn the_index_of_a_gateway_has_exactly_the_ids_that_are_used() {
-    for (seed, rules) in [(1, Rules(2)), (2, Rules(3))] {
+    for (seed, rules) in [(1, Rules(2)), (2, Rules(3)), (3, exchange::RULES)] {
         let directory = tempfile::tempdir().unwrap();
         let published = PublishedIds::default();
         let storage = Directory::open(directory.path()).unwrap();
         let ids = OrderIds::open(storage, 1, [5, 6], LIMITS, published.clone()).unwrap();
         let mut index = GatewayIndex { ids, reader: IdReader::new(published), known: BTreeSet::new() };
         let mut pair = Pair::new(WORLD, None);
-        let first = RulesVersion { rules, reserved: [0; 4] }.into();
-        for command in Generator::prologue().into_iter().chain([first]) {
+        let (mut random, mut generator) = (SmallRng::seed_from_u64(seed), Generator::under(rules));
+        for command in generator.prologue() {
             pair.apply(GATEWAY, INCARNATION, &command).unwrap();
             index.follow(&pair);
         }
-        let (mut random, mut generator) = (SmallRng::seed_from_u64(seed), Generator::new());
-        generator.go_on_under(rules);
         for at in 1..=COMMANDS {
             let draw = Draw::new(std::array::from_fn(|_| random.random()));
             generator.step(&mut pair, draw).unwrap_or_else(|why| panic!("seed {seed}, command {at}: {why}"));

@@ -1,6 +1,6 @@
 //! Ledger batches (docs/internals/ledger.md, sections 8 and 9): examples, and properties that hold whatever the single operations do.
 
-use exchange::{Exchange, Limits, RULES, StateMachine};
+use exchange::{Exchange, Limits, StateMachine};
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
@@ -12,7 +12,7 @@ use wire::attachment::Attachment;
 use wire::batch::*;
 use wire::command::{
     self, AccountStatus, AmountRule, DefineCurrency, HoldAction, MoveAccount, MoveMoney, Overdraft,
-    RulesVersion, SetAccountStatus, Tick, TransferLeg, TransferLegs, TransferMode,
+    SetAccountStatus, Tick, TransferLeg, TransferLegs, TransferMode,
 };
 use wire::extension::LedgerIdCheck;
 use wire::extra::{LedgerBatch, SetLedgerRights};
@@ -123,7 +123,6 @@ struct Books(TestVenue);
 impl Books {
     fn with(limits: Limits) -> Self {
         let mut venue = venue_with_limits(limits, funds);
-        venue.send(&RulesVersion { rules: RULES, reserved: [0; 4] });
         venue.send(&DefineCurrency {
             currency: USD,
             decimals: 18,

@@ -5,11 +5,10 @@ use proptest::prelude::*;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use test_exchange::naive::Fault;
-use test_exchange::pair::{Coverage, Draw, Generator, NUMBERS, OwnedCommand, Pair, Step, WORLD, shortest};
+use test_exchange::pair::{Coverage, Draw, Generator, NUMBERS, Pair, Step, WORLD, shortest};
 use test_exchange::support;
 use test_exchange::support::{GATEWAY, INCARNATION};
 use wire::Frame;
-use wire::command::RulesVersion;
 
 /// So few ids are remembered that requests are forgotten all the time, and so few places exist that they run out.
 const TIGHT: Limits = Limits { names: 8, resting_orders: 4, ..WORLD };
@@ -17,15 +16,8 @@ const TIGHT: Limits = Limits { names: 8, resting_orders: 4, ..WORLD };
 /// The whole state is compared after this many commands.
 const COMPARED_EVERY: usize = 100;
 
-/// The set-up of a small exchange under the latest rules.
-fn prologue() -> Vec<OwnedCommand> {
-    let mut commands = Generator::prologue();
-    commands.push(RulesVersion { rules: exchange::RULES, reserved: [0; 4] }.into());
-    commands
-}
-
 fn generator() -> Generator {
-    Generator::under(exchange::RULES).for_ledger()
+    Generator::new().for_ledger()
 }
 
 /// A run from a seed. Its steps are kept if `steps` is given.
@@ -38,17 +30,17 @@ fn run(
 ) -> Result<Coverage, String> {
     let mut random = SmallRng::seed_from_u64(seed);
     let mut pair = Pair::new(limits, fault);
-    let mut generator = generator();
     let mut apply = |pair: &mut Pair, step: Step| {
         if let Some(steps) = &mut steps {
             steps.push(step);
         }
         pair.apply(step.source, step.incarnation, &step.command)
     };
-    for command in prologue() {
+    for command in generator().prologue() {
         let now = pair.venue.log.now;
         apply(&mut pair, Step { now, source: GATEWAY, incarnation: INCARNATION, command })?;
     }
+    let mut generator = generator();
     for at in 0..commands {
         // Timeouts are whole seconds.
         if random.random_range(0..40) == 0 {
@@ -161,7 +153,26 @@ fn commands() -> usize {
 fn requests_to_the_ledger_give_the_models_events_and_balances() {
     let coverage = agreed(WORLD, 31, commands());
     assert_eq!(missing(&coverage, &OUTCOMES), [""; 0], "{coverage}");
+    assert_eq!(missing(&coverage, &BATCH_OUTCOMES), [""; 0], "{coverage}");
 }
+
+/// What must occur in batches.
+const BATCH_OUTCOMES: [&str; 14] = [
+    "operation of a chain",
+    "operation of a key",
+    "operation of a repair",
+    "compact event",
+    "detail: LinkedFailed",
+    "detail: InvalidChain",
+    "detail: UpperBound",
+    "detail: NoCreditRight",
+    "detail: SetByOperator",
+    "detail: TransitAccount",
+    "detail: ReservedName",
+    "detail: LinkChanged",
+    "detail: KeyNotPermitted",
+    "detail: OverQuota",
+];
 
 #[test]
 fn a_ledger_that_forgets_gives_the_models_events_and_balances() {
@@ -173,7 +184,7 @@ fn a_ledger_that_forgets_gives_the_models_events_and_balances() {
 fn the_comparison_finds_every_fault_of_the_models_ledger() {
     let unnoticed: Vec<Fault> = Fault::LEDGER
         .into_iter()
-        .filter(|fault| (7..10).all(|seed| run(WORLD, Some(*fault), seed, 20_000, None).is_ok()))
+        .filter(|fault| (7..20).all(|seed| run(WORLD, Some(*fault), seed, 20_000, None).is_ok()))
         .collect();
     assert_eq!(unnoticed, []);
 }
@@ -188,7 +199,7 @@ proptest! {
     ) {
         const { assert!(NUMBERS == 28) };
         let mut pair = Pair::new(if tight { TIGHT } else { WORLD }, None);
-        for command in prologue() {
+        for command in generator().prologue() {
             pair.apply(GATEWAY, INCARNATION, &command).map_err(TestCaseError::fail)?;
         }
         let mut generator = generator();

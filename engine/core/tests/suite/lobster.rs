@@ -216,10 +216,9 @@ fn data() -> Option<(PathBuf, PathBuf)> {
 
 /// How many messages give the first levels of the row that follows, and how many there are; `None` without the data. Messages of
 /// type `ignored` are skipped.
-#[expect(clippy::print_stderr, reason = "a skipped test says so")]
 fn count_matching(ignored: Option<u8>) -> Option<(usize, usize)> {
     let Some((messages, rows)) = data() else {
-        eprintln!("skipped: the LOBSTER sample is not in shared/data beside the repository");
+        testing::skip::skip("the LOBSTER sample (in shared/data beside the repository)");
         return None;
     };
     let (messages, rows) = (text(&messages), text(&rows));

@@ -40,7 +40,7 @@ impl Under {
 
 fn world(limits: Limits, fault: Option<Fault>) -> Result<Pair, String> {
     let mut pair = Pair::new(limits, fault);
-    for command in Generator::prologue() {
+    for command in Generator::under(Rules(1)).prologue() {
         pair.apply(GATEWAY, INCARNATION, &command)?;
     }
     Ok(pair)
@@ -56,7 +56,7 @@ fn run(
 ) -> Result<Coverage, String> {
     let mut random = SmallRng::seed_from_u64(seed);
     let mut pair = world(limits, fault)?;
-    let mut generator = Generator::new();
+    let mut generator = Generator::under(Rules(1));
     for at in 0..commands {
         if let Some(command) = under.activated(at) {
             pair.apply(GATEWAY, INCARNATION, &command)?;
@@ -85,9 +85,9 @@ fn agreed(limits: Limits, under: Under, seed: u64, commands: usize) -> Coverage 
 fn explain(limits: Limits, under: Under, seed: u64, commands: usize) -> String {
     let mut random = SmallRng::seed_from_u64(seed);
     let mut pair = Pair::new(limits, None);
-    let mut generator = Generator::new();
+    let mut generator = Generator::under(Rules(1));
     let mut steps: Vec<Step> = Vec::new();
-    for command in Generator::prologue() {
+    for command in generator.prologue() {
         let step = Step { now: pair.venue.log.now, source: GATEWAY, incarnation: INCARNATION, command };
         steps.push(step);
         if let Err(why) = pair.apply(step.source, step.incarnation, &step.command) {
@@ -153,7 +153,7 @@ proptest! {
     #[test]
     fn any_short_sequence_gives_the_models_events_and_books(draws in draws(150), tight in any::<bool>(), latest in 2..=exchange::RULES.0, from in 0_usize..250) {
         let mut pair = world(if tight { TIGHT } else { WORLD }, None).map_err(TestCaseError::fail)?;
-        let mut generator = Generator::new();
+        let mut generator = Generator::under(Rules(1));
         let under = Under { rules: Rules(latest), from: from.saturating_sub(75) };
         for (at, draw) in draws.into_iter().enumerate() {
             if let Some(command) = under.activated(at) {
@@ -176,7 +176,7 @@ fn long_run(under: Under, seeds: [u64; 2]) -> Coverage {
 }
 
 #[test]
-fn a_million_commands_give_the_models_events_and_books() {
+fn a_million_commands_give_the_models_events_and_books_from_rules_1_to_2() {
     let coverage = long_run(FROM_1_TO_2, [20_120_621, 1]);
     assert_eq!(coverage.missing(), [""; 0], "everything that can happen did:\n{coverage}");
     show(&coverage);
@@ -189,26 +189,58 @@ fn a_million_commands_give_the_models_events_and_books_under_rules_1() {
     show(&coverage);
 }
 
+/// A shorter run with the commands that long runs leave out.
+fn run_with_customers(seed: u64) -> Coverage {
+    let (mut random, mut generator) = (SmallRng::seed_from_u64(seed), Generator::new().with_customers());
+    let mut pair = Pair::new(WORLD, None);
+    for command in generator.prologue() {
+        pair.apply(GATEWAY, INCARNATION, &command).expect("engine and model agree");
+    }
+    for at in 1..=40_000 {
+        let draw = Draw::new(std::array::from_fn(|_| random.random()));
+        let verdict = generator.step(&mut pair, draw);
+        let verdict = verdict.and_then(|()| if at % 2_000 == 0 { pair.compare() } else { Ok(()) });
+        verdict.unwrap_or_else(|why| panic!("seed {seed}, command {at}: {why}"));
+    }
+    pair.coverage
+}
+
 #[test]
-fn corridors_calls_and_market_orders_give_the_models_events_and_books() {
-    let coverage = long_run(Under { from: 5_000, ..LATEST }, [20_261_226, 3]);
+fn every_kind_of_command_gives_the_models_events_and_books() {
+    let mut coverage = long_run(Under { from: 5_000, ..LATEST }, [20_261_226, 3]);
+    coverage.merge(&run_with_customers(4 + other_seed()));
+    assert_eq!(coverage.missing_commands(), [""; 0], "the generator and the model know all of `wire`");
     for what in [
         "volatility interruption",
         "random end",
         "price monitoring extension",
         "market order extension",
         "end of the call",
+        "filled with rebate",
+        "filled with base asset",
+        "filled with opened account",
+        "order from an agent",
     ] {
         assert!(coverage.count(what) > 20, "{what}\n{coverage}");
     }
     show(&coverage);
-    let unnoticed =
-        Fault::PRICES.map(|fault| (7..10).all(|seed| run(WORLD, Some(fault), LATEST, seed, 40_000).is_ok()));
-    assert_eq!(unnoticed, [false; 4], "{:?}", Fault::PRICES);
 }
 
 #[test]
-fn a_full_exchange_gives_the_models_events_and_books() {
+fn the_comparison_finds_every_fault_of_the_model_in_prices_markets_and_keys() {
+    // Without a fault these runs agree, so a difference is that of the fault.
+    for seed in 7..10 {
+        agreed(WORLD, LATEST, seed, 40_000);
+    }
+    let is_unnoticed =
+        |fault: &Fault| (7..10).all(|seed| run(WORLD, Some(*fault), LATEST, seed, 40_000).is_ok());
+    let unnoticed: Vec<Fault> =
+        Fault::PRICES.into_iter().chain(Fault::MARKETS).filter(is_unnoticed).collect();
+    assert_eq!(unnoticed, []);
+}
+
+#[test]
+fn a_full_exchange_gives_the_models_events_and_books_under_rules_2() {
     let coverage = agreed(TIGHT, RULES_2, 77 + other_seed(), commands() / 5);
     assert!(coverage.count("new order: BookFull") > 1_000, "{coverage}");
     assert!(coverage.count("Replace: BookFull") > 10, "{coverage}");
@@ -239,11 +271,6 @@ fn the_smallest_exchanges_agree_with_the_model_too() {
             agreed(Limits { names, resting_orders, ..TIGHT }, LATEST, u64::from(names), 1_000);
         }
     }
-}
-
-#[test]
-fn fractional_quantities_give_the_models_events_and_balances() {
-    agreed(WORLD, LATEST, 78 + other_seed(), 40_000);
 }
 
 #[test]

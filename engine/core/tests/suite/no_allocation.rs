@@ -66,7 +66,6 @@ fn a_trading_day_within_the_limits_allocates_nothing() {
 #[test]
 fn forgetting_client_order_ids_allocates_nothing() {
     let mut venue = TestVenue::with_limits(Limits { names: 600, resting_orders: 200, ..LIMITS });
-    venue.send(&RulesVersion { rules: exchange::RULES, reserved: [0; 4] });
     let (mut frames, mut count) = (Vec::new(), 0);
     // Resting orders that never match, so that the state is no small one.
     for n in 0..60 {
@@ -95,7 +94,8 @@ fn forgetting_client_order_ids_allocates_nothing() {
 /// A debug build audits the state after each command while no more orders than these are open, and allocates for that.
 const SMALL_WORLD: usize = 48;
 
-/// Days like those of the differential test, with enough orders that never match.
+/// Days like those of the differential test under rules 1 and 2, with enough orders that never match. Later rules have commands that
+/// allocate by design: they open accounts, create keys and raise limits.
 fn days(limits: Limits, commands: usize) -> (Vec<Vec<u8>>, Digest) {
     let (deep, keeper) = (InstrumentId(7), SessionId(7));
     let mut pair = Pair::new(limits, None);
@@ -104,12 +104,12 @@ fn days(limits: Limits, commands: usize) -> (Vec<Vec<u8>>, Digest) {
         frames.push(command.stamp(&mut pair.venue.log.clone(), source, life));
         pair.apply(source, life, &command).expect("engine and model agree");
     };
-    for command in Generator::prologue() {
+    let (mut generator, mut random) = (Generator::under(Rules(1)), SmallRng::seed_from_u64(5));
+    for command in generator.prologue() {
         take(&mut pair, GATEWAY, INCARNATION, command);
     }
     take(&mut pair, GATEWAY, INCARNATION, define(deep, b"DEEP").into());
     take(&mut pair, GATEWAY, INCARNATION, logon(keeper).into());
-    let (mut generator, mut random) = (Generator::new(), SmallRng::seed_from_u64(5));
     for n in 0..commands {
         if n == commands / 2 {
             take(&mut pair, GATEWAY, INCARNATION, RulesVersion { rules: Rules(2), reserved: [0; 4] }.into());
@@ -139,7 +139,7 @@ fn days_of_every_feature_allocate_nothing() {
         ..LIMITS
     };
     let (frames, digest) = days(limits, 40_000);
-    let mut venue = TestVenue::empty(limits);
+    let mut venue = TestVenue::blank(limits);
     let mut counted = 0;
     for bytes in &frames {
         let found = allocations(&mut venue, std::slice::from_ref(bytes));

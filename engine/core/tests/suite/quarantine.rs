@@ -110,7 +110,6 @@ fn a_quarantined_administrative_command_is_refused_and_changes_nothing() {
 #[test]
 fn a_quarantined_request_to_the_ledger_is_rejected_and_uses_up_no_id() {
     let mut venue = support::venue_with(|_| {});
-    venue.send(&RulesVersion { rules: exchange::RULES, reserved: [0; 4] });
     let request = support::open_account(ALICE, "alice", "open-1");
     let events = skip(&mut venue, &request);
     let [SentEvent { session: ALICE, body: OwnedEvent::TransferRejected(body), .. }] = events[..] else {

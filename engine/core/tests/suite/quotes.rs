@@ -23,7 +23,6 @@ const OTHER: InstrumentId = InstrumentId(2);
 /// Two instruments with tick 5 and lot 10.
 fn start(change: impl Fn(&mut InstrumentTerms)) -> TestVenue {
     let mut venue = venue_with(&change);
-    venue.send(&RulesVersion { rules: Rules(6), reserved: [0; 4] });
     let mut terms = define(OTHER, b"OTHER").terms;
     change(&mut terms);
     venue.send(&DefineInstrument { terms });
@@ -279,7 +278,6 @@ fn random_quotes_keep_the_invariants_also_after_a_restart() {
     for seed in 0..8 {
         let mut random = SmallRng::seed_from_u64(seed);
         let venue = &mut venue_with_limits(limits, funds);
-        venue.send(&RulesVersion { rules: Rules(6), reserved: [0; 4] });
         for account in [SAVINGS, VAULT] {
             venue.money(account, Transfer::Deposit, 3_000_000);
             venue.shares(account, Transfer::Deposit, 150);

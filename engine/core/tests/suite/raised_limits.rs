@@ -1,6 +1,7 @@
 //! Rules 4: limits are raised while the exchange runs, and a new exchange has them from its log.
 
 use exchange::{EventSink, Exchange, Limits, Replica, StateMachine};
+use test_exchange::support::venue_under;
 use test_exchange::support::{
     ACME, ALICE, BANK, BOB, HOUSE, LIMITS, TestVenue, VAULT, account_name, act, define, funds, lines, logon,
     open_account, order, transfer, venue_with_limits,
@@ -24,8 +25,7 @@ fn raise(venue: &mut TestVenue, limit: EngineLimit, value: u32) -> Vec<String> {
 
 #[test]
 fn a_limit_is_only_raised_and_only_under_rules_4() {
-    let mut venue = venue_with_limits(LIMITS, funds);
-    activate(&mut venue, Rules(3));
+    let mut venue = venue_under(Rules(3), LIMITS, funds);
     assert_eq!(raise(&mut venue, EngineLimit::Names, LIMITS.names + 1), REFUSED);
     activate(&mut venue, Rules(4));
     for value in [0, LIMITS.names - 1, LIMITS.names, exchange::limits::MAX_NAMES + 1] {
@@ -40,7 +40,6 @@ fn a_limit_is_only_raised_and_only_under_rules_4() {
 fn each_raised_limit_gives_room_for_more() {
     let limits = Limits { resting_orders: 2, holdings: 2, trades: 1, ..LIMITS };
     let mut venue = venue_with_limits(limits, funds);
-    activate(&mut venue, Rules(4));
     let currency = |number, code| {
         let code = CurrencyCode::new(code).expect("short");
         DefineCurrency { currency: CurrencyId(number), decimals: 2, reserved: [0; 5], code }
@@ -153,8 +152,8 @@ fn a_new_exchange_has_the_limits_of_its_log_and_not_those_of_each_engines_config
 /// Bob's participant has used an id so long ago that the engine has forgotten it. Alice sends a transfer with the same id, which is new among
 /// those of her participant, and her gateway says so. Before it arrives, her session is moved to Bob's participant. Returns the answer.
 fn transfer_of_a_moved_session(rules: Rules, later: Nanos, check: fn(Seq) -> LedgerIdCheck) -> Vec<String> {
-    let mut venue = venue_with_limits(Limits { names: 8, resting_orders: 4, ..LIMITS }, funds);
-    activate(&mut venue, rules);
+    let mut venue =
+        test_exchange::support::venue_under(rules, Limits { names: 8, resting_orders: 4, ..LIMITS }, funds);
     let complete = |venue: &TestVenue| LedgerIdCheck::unused_up_to(venue.log.last.seq);
     venue.run(&open_account(BOB, "bob", "open"));
     venue.run(&open_account(BOB, "shop", "open-2"));
@@ -187,20 +186,21 @@ fn a_transfer_is_not_executed_twice_if_its_session_is_moved_while_it_is_on_its_w
     let unused = LedgerIdCheck::unused_up_to;
     let executed = transfer_of_a_moved_session(Rules(3), Nanos(0), unused);
     assert_eq!(executed, ["rent Immediate: 100, 780 left"], "it is, before rules 4");
-    assert_eq!(transfer_of_a_moved_session(Rules(4), Nanos(0), unused), ["rent refused: IdUnchecked"]);
-    let minute = Nanos(60 * Nanos::SECOND.0);
-    assert_eq!(transfer_of_a_moved_session(Rules(4), minute, unused), ["rent refused: IdUnchecked"]);
-    // A first command that the gateway names may be one of the former participant.
-    let used = LedgerIdCheck::first_used_by;
-    assert_eq!(transfer_of_a_moved_session(Rules(4), Nanos(0), used), ["rent refused: IdUnchecked"]);
-    let settled = transfer_of_a_moved_session(Rules(4), minute, used);
-    assert_eq!(settled, ["rent refused as before: DuplicateClOrdId"]);
+    for rules in [Rules(4), exchange::RULES] {
+        assert_eq!(transfer_of_a_moved_session(rules, Nanos(0), unused), ["rent refused: IdUnchecked"]);
+        let minute = Nanos(60 * Nanos::SECOND.0);
+        assert_eq!(transfer_of_a_moved_session(rules, minute, unused), ["rent refused: IdUnchecked"]);
+        // A first command that the gateway names may be one of the former participant.
+        let used = LedgerIdCheck::first_used_by;
+        assert_eq!(transfer_of_a_moved_session(rules, Nanos(0), used), ["rent refused: IdUnchecked"]);
+        let settled = transfer_of_a_moved_session(rules, minute, used);
+        assert_eq!(settled, ["rent refused as before: DuplicateClOrdId"]);
+    }
 }
 
 #[test]
 fn a_session_that_gets_its_first_participant_counts_as_not_moved() {
     let mut venue = venue_with_limits(LIMITS, funds);
-    activate(&mut venue, Rules(4));
     let late = SessionId(7);
     for participant in [BANK, BANK] {
         venue.run(&AssignSession { session: late, participant });

@@ -19,6 +19,7 @@ use wire::{
 /// Frames of a short trading session.
 fn frames(log: &mut Log) -> Vec<Vec<u8>> {
     let mut frames = vec![
+        log.stamp(GATEWAY, INCARNATION, &RulesVersion { rules: exchange::RULES, reserved: [0; 4] }),
         log.stamp(GATEWAY, INCARNATION, &define(support::ACME, b"ACME")),
         log.stamp(GATEWAY, INCARNATION, &logon(ALICE)),
         log.stamp(GATEWAY, INCARNATION, &logon(BOB)),
@@ -83,7 +84,7 @@ fn apply<S: StateMachine>(replica: &mut Replica<S>, bytes: &[u8]) -> Result<(), 
 
 #[test]
 fn two_replicas_of_one_log_have_the_same_events_and_digests() {
-    let (mut one, mut two) = (TestVenue::empty(LIMITS).replica, TestVenue::empty(LIMITS).replica);
+    let (mut one, mut two) = (TestVenue::blank(LIMITS).replica, TestVenue::blank(LIMITS).replica);
     let mut digests = Vec::new();
     for bytes in frames(&mut Log::new()) {
         apply(&mut one, &bytes).expect("follows");
@@ -97,7 +98,7 @@ fn two_replicas_of_one_log_have_the_same_events_and_digests() {
     }
     digests.sort_unstable();
     digests.dedup();
-    assert_eq!(digests.len(), 153, "every command changes the digest");
+    assert_eq!(digests.len(), 154, "every command changes the digest");
 }
 
 #[test]
@@ -108,7 +109,7 @@ fn announced_frames_and_a_chain_that_was_checked_before_change_no_outcome() {
 }
 
 fn compare_announced(frames: &[Vec<u8>]) {
-    let (mut plain, mut announced) = (TestVenue::empty(LIMITS).replica, TestVenue::empty(LIMITS).replica);
+    let (mut plain, mut announced) = (TestVenue::blank(LIMITS).replica, TestVenue::blank(LIMITS).replica);
     for (at, bytes) in frames.iter().enumerate() {
         let frame = Frame::read(bytes).expect("a whole frame");
         // Some frames are announced late, twice or never.
@@ -127,7 +128,7 @@ fn compare_announced(frames: &[Vec<u8>]) {
 
 #[test]
 fn a_frame_behind_another_position_is_refused_although_its_chain_is_not_computed() {
-    let mut replica = TestVenue::empty(LIMITS).replica;
+    let mut replica = TestVenue::blank(LIMITS).replica;
     let frames = frames(&mut Log::new());
     let frame = |at: usize| Frame::read(&frames[at]).expect("a whole frame");
     replica.apply(&frame(0)).expect("the first frame");
@@ -140,7 +141,7 @@ fn a_frame_behind_another_position_is_refused_although_its_chain_is_not_computed
 
 #[test]
 fn a_replica_stops_before_rules_that_it_does_not_know() {
-    let mut venue = TestVenue::empty(LIMITS);
+    let mut venue = TestVenue::blank(LIMITS);
     let known =
         venue.log.stamp(GATEWAY, INCARNATION, &RulesVersion { rules: exchange::RULES, reserved: [0; 4] });
     apply(&mut venue.replica, &known).expect("these rules are known");
@@ -156,7 +157,7 @@ fn a_replica_stops_before_rules_that_it_does_not_know() {
 
 #[test]
 fn the_sender_of_events_does_not_change_the_digest() {
-    let (mut one, mut two) = (TestVenue::empty(LIMITS).replica, TestVenue::empty(LIMITS).replica);
+    let (mut one, mut two) = (TestVenue::blank(LIMITS).replica, TestVenue::blank(LIMITS).replica);
     for bytes in frames(&mut Log::new()) {
         apply(&mut one, &bytes).expect("follows");
         apply(&mut two, &bytes).expect("follows");
@@ -214,7 +215,7 @@ fn another_event_for_the_same_command_gives_another_digest() {
 
 #[test]
 fn a_frame_that_does_not_follow_is_refused_and_changes_nothing() {
-    let mut replica = TestVenue::empty(LIMITS).replica;
+    let mut replica = TestVenue::blank(LIMITS).replica;
     let frames = frames(&mut Log::new());
     apply(&mut replica, &frames[0]).expect("follows");
     let (digest, last) = (replica.digest(), replica.position());
@@ -238,7 +239,7 @@ fn a_frame_that_does_not_follow_is_refused_and_changes_nothing() {
 
 #[test]
 fn a_stamped_frame_that_this_build_cannot_read_is_refused_by_position() {
-    let mut replica = TestVenue::empty(LIMITS).replica;
+    let mut replica = TestVenue::blank(LIMITS).replica;
     let mut bytes = Log::new().stamp(GATEWAY, INCARNATION, &order(ALICE, "a", Side::Buy, 10, 100));
     // Byte 12 of the body is the side; 9 is invalid.
     bytes[56 + 12] = 9;
@@ -251,7 +252,7 @@ fn a_stamped_frame_that_this_build_cannot_read_is_refused_by_position() {
 
 #[test]
 fn marks_are_set_every_1024_commands_and_the_last_ones_are_kept() {
-    let mut venue = TestVenue::empty(LIMITS);
+    let mut venue = TestVenue::blank(LIMITS);
     let mut digests = Vec::new();
     for n in 1..=MARK_EVERY * (MARKS_KEPT as u64 + 3) + 5 {
         venue.send(&RulesVersion { rules: Rules(0), reserved: [0; 4] });
@@ -267,7 +268,7 @@ fn marks_are_set_every_1024_commands_and_the_last_ones_are_kept() {
 #[test]
 fn a_clone_continues_like_the_original() {
     let frames = frames(&mut Log::new());
-    let mut one = TestVenue::empty(LIMITS).replica;
+    let mut one = TestVenue::blank(LIMITS).replica;
     for bytes in &frames[..80] {
         apply(&mut one, bytes).expect("follows");
     }

@@ -5,6 +5,7 @@ use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use test_exchange::pair::{Draw, Generator, Pair, WORLD};
 use test_exchange::support::{GATEWAY, INCARNATION};
+use wire::Rules;
 
 /// The running digest over all events, and the state's digests after every thousandth command, folded. The release that knew only
 /// rules 1 had these values.
@@ -14,9 +15,9 @@ const RELEASED: (u64, u64) = (16_300_259_365_223_168_295, 13_436_827_938_250_440
 fn a_run_under_rules_1_has_the_digests_of_the_first_release() {
     let mut random = SmallRng::seed_from_u64(1_223);
     let mut pair = Pair::new(WORLD, None);
-    let mut generator = Generator::new();
+    let mut generator = Generator::under(Rules(1));
     let mut states = 0_u64;
-    for command in Generator::prologue() {
+    for command in generator.prologue() {
         pair.apply(GATEWAY, INCARNATION, &command).expect("engine and model agree");
     }
     for at in 1..=30_000 {

@@ -5,6 +5,7 @@ use test_exchange::support::{
     ACME, ALICE, BOB, CAROL, LIMITS, SAVINGS, TestVenue, VAULT, cancel, for_account, funds, lines, order,
     reason, rejected, replace, risk, venue_with, venue_with_limits, with_terms,
 };
+use wire::Rules;
 use wire::command::{Checks, NewOrder, OrderType, Permission, Phase, Side, Transfer};
 use wire::event::RejectReason;
 use wire::{AccountId, InstrumentId, Price, Qty};
@@ -17,7 +18,11 @@ const TEN: i128 = 100_000;
 
 /// Alice's account has 100 euros, Bob's 100 shares.
 fn funded() -> TestVenue {
-    let mut venue = venue_with(funds);
+    funded_under(exchange::RULES)
+}
+
+fn funded_under(rules: Rules) -> TestVenue {
+    let mut venue = support::venue_under(rules, LIMITS, funds);
     venue.money(SAVINGS, Deposit, 10 * TEN);
     venue.shares(VAULT, Deposit, 100);
     venue
@@ -124,8 +129,8 @@ fn an_order_without_funds_or_shares_is_rejected() {
 }
 
 #[test]
-fn a_market_buy_withholds_at_its_protection_price() {
-    let mut venue = funded();
+fn under_rules_5_a_market_buy_withholds_at_its_protection_price() {
+    let mut venue = funded_under(Rules(5));
     let market = |text: &str, qty| with_terms(buy(text, qty, 0), |t| t.order_type = OrderType::Market);
     assert_eq!(
         reason(&venue.send(&market("m", 10))),
@@ -220,7 +225,7 @@ fn the_day_volume_counts_both_sides_and_is_reset_at_the_end_of_the_day() {
     venue.send(&buy("b", 20, 100));
     assert_eq!(reason(&venue.send(&buy("c", 20, 100))), RejectReason::DayVolumeLimit);
     venue.phase(Phase::Closed);
-    assert_eq!(venue.end_day(), ["DayEnded"]);
+    assert_eq!(venue.end_day(), ["DayEnded", "TradingDayBegan"]);
     venue.phase(Phase::Continuous);
     assert_eq!(venue.run(&buy("c", 20, 100)), ["c accepted"]);
 }

@@ -5,6 +5,7 @@ use test_exchange::support::{
     ACME, ALICE, BOB, SAVINGS, TestVenue, VAULT, act, cancel, cl_ord_id, for_account, order, reason, replace,
     venue_with, with_terms,
 };
+use wire::Rules;
 use wire::command::{NewOrder, OrderType, Phase, SetPhase, Side, TimeInForce};
 use wire::event::RejectReason;
 use wire::{InstrumentId, Nanos, Price, Qty};
@@ -121,7 +122,16 @@ fn cancels_pass_in_every_phase_and_replaces_in_all_but_two() {
 
 /// Bids and offers as (quantity, price). Returns price and quantity of the auction, if it trades.
 fn uncrossed(bids: &[(u64, i64)], offers: &[(u64, i64)], reference: i64) -> Option<String> {
-    let mut venue = call();
+    uncrossed_under(exchange::RULES, bids, offers, reference)
+}
+
+fn uncrossed_under(
+    rules: Rules,
+    bids: &[(u64, i64)],
+    offers: &[(u64, i64)],
+    reference: i64,
+) -> Option<String> {
+    let mut venue = support::venue_under(rules, support::LIMITS, |t| t.phase = OpeningAuction);
     if reference != 0 {
         venue.bands(0, 0, 0, reference);
     }
@@ -157,9 +167,17 @@ fn a_surplus_of_bids_takes_the_highest_price_and_one_of_offers_the_lowest() {
 }
 
 #[test]
-fn otherwise_the_nearest_to_the_reference_price_decides_and_the_higher_of_two() {
-    for (reference, price) in [(0, 100), (90, 100), (104, 100), (105, 110), (106, 110), (500, 110)] {
+fn otherwise_the_reference_price_decides_as_far_as_the_limits_allow() {
+    for (reference, price) in [(0, 100), (90, 100), (104, 100), (105, 105), (106, 105), (500, 110)] {
         let events = uncrossed(&[(30, 110)], &[(30, 100)], reference);
+        assert_eq!(events, Some(format!("uncrossed: 30 at {price}")), "reference {reference}");
+    }
+}
+
+#[test]
+fn under_rules_5_the_limit_nearest_to_the_reference_price_decides_and_the_higher_of_two() {
+    for (reference, price) in [(0, 100), (90, 100), (104, 100), (105, 110), (106, 110), (500, 110)] {
+        let events = uncrossed_under(Rules(5), &[(30, 110)], &[(30, 100)], reference);
         assert_eq!(events, Some(format!("uncrossed: 30 at {price}")), "reference {reference}");
     }
 }
@@ -210,8 +228,8 @@ fn icebergs_trade_their_whole_quantity_and_keep_their_priority() {
 }
 
 #[test]
-fn a_market_order_stands_in_the_book_at_its_protection_price_until_trading_begins() {
-    let mut venue = call();
+fn under_rules_5_a_market_order_stands_in_the_book_at_its_protection_price_until_trading_begins() {
+    let mut venue = support::venue_under(Rules(5), support::LIMITS, |t| t.phase = OpeningAuction);
     venue.bands(0, 120, 0, 0);
     venue.send(&market(buy("m", 30, 0)));
     assert_eq!(venue.depth(Buy), [(120, 30, 0)]);

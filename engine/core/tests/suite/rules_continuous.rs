@@ -6,6 +6,7 @@ use test_exchange::support::{
     ALICE, BOB, INCARNATION, LIMITS, OwnedEvent, SentEvent, TestVenue, accepted, book, cancel,
     cancel_rejected, cl_ord_id, define, order, reason, rejected, replace, replace_with_terms, with_terms,
 };
+use wire::Rules;
 use wire::command::{NewOrder, OrderType, ReplaceOrder, Side, TimeInForce};
 use wire::event::{CancelReason, Liquidity, OrderStatus, RejectReason, ResponseTo};
 use wire::{ClOrdId, InstrumentId, NodeId, Notional, OrderId, Price, Qty, SessionId, TradeId};
@@ -303,8 +304,24 @@ fn a_replaced_order_that_crosses_matches_after_the_replace_is_reported() {
 }
 
 #[test]
-fn a_replaced_quantity_counts_what_is_filled_and_must_be_above_it() {
-    let mut venue = TestVenue::new();
+fn a_replaced_quantity_counts_what_is_filled_and_ends_the_order_if_it_is_not_above_it() {
+    for (qty, open) in [(30, &[(100, 10, 1)][..]), (20, &[]), (10, &[])] {
+        let mut venue = TestVenue::new();
+        venue.send(&order(ALICE, "a", Buy, 50, 100));
+        venue.send(&order(BOB, "b", Sell, 20, 100));
+        let events = venue.send(&replace(ALICE, "x", "a", Buy, qty, 100));
+        let leaves = Qty(qty.saturating_sub(20));
+        assert!(
+            matches!(events[0].body, OwnedEvent::Replaced(b) if { b.order.leaves } == leaves),
+            "{events:#?}"
+        );
+        assert_eq!(book(&venue, Buy), open);
+    }
+}
+
+#[test]
+fn under_rules_1_a_replaced_quantity_must_be_above_what_is_filled() {
+    let mut venue = TestVenue::under(Rules(1), LIMITS);
     let id = accepted(&venue.send(&order(ALICE, "a", Buy, 50, 100)));
     venue.send(&order(BOB, "b", Sell, 20, 100));
     let below = (RejectReason::QuantityBelowFilled, id, OrderStatus::PartiallyFilled, ResponseTo::Replace);
@@ -316,8 +333,22 @@ fn a_replaced_quantity_counts_what_is_filled_and_must_be_above_it() {
 }
 
 #[test]
-fn after_a_replace_only_the_new_cl_ord_id_names_the_order() {
-    let mut venue = TestVenue::new();
+fn after_a_replace_both_cl_ord_ids_name_the_order() {
+    for name in ["a", "a2"] {
+        let mut venue = TestVenue::new();
+        let id = accepted(&venue.send(&order(ALICE, "a", Buy, 30, 100)));
+        venue.send(&replace(ALICE, "a2", "a", Buy, 20, 100));
+        assert_eq!(
+            rejected(&venue.send(&order(ALICE, name, Buy, 30, 100))),
+            (RejectReason::DuplicateClOrdId, id)
+        );
+        assert!(matches!(venue.send(&cancel(ALICE, "x", name, Buy))[0].body, OwnedEvent::Cancelled(_)));
+    }
+}
+
+#[test]
+fn under_rules_1_only_the_new_cl_ord_id_names_a_replaced_order() {
+    let mut venue = TestVenue::under(Rules(1), LIMITS);
     let id = accepted(&venue.send(&order(ALICE, "a", Buy, 30, 100)));
     venue.send(&replace(ALICE, "a2", "a", Buy, 20, 100));
     assert_eq!(cancel_rejected(&venue.send(&cancel(ALICE, "x", "a", Buy))).0, RejectReason::UnknownOrder);
@@ -337,7 +368,7 @@ fn a_replace_is_checked_like_a_cancel_and_like_a_new_order() {
         (ReplaceOrder { cl_ord_id: cl_ord_id("a"), ..good }, RejectReason::DuplicateClOrdId),
         (ReplaceOrder { cl_ord_id: cl_ord_id("gone"), ..good }, RejectReason::DuplicateClOrdId),
         (ReplaceOrder { orig_cl_ord_id: cl_ord_id("b"), ..good }, RejectReason::UnknownOrder),
-        (ReplaceOrder { orig_cl_ord_id: cl_ord_id("gone"), ..good }, RejectReason::UnknownOrder),
+        (ReplaceOrder { orig_cl_ord_id: cl_ord_id("gone"), ..good }, RejectReason::TooLate),
         (ReplaceOrder { orig_cl_ord_id: cl_ord_id("done"), ..good }, RejectReason::TooLate),
         (replace_with_terms(good, |t| t.side = Sell), RejectReason::OrderMismatch),
         (replace_with_terms(good, |t| t.instrument = InstrumentId(2)), RejectReason::OrderMismatch),
@@ -450,8 +481,21 @@ fn a_cancel_with_a_used_cl_ord_id_is_rejected() {
 }
 
 #[test]
-fn a_full_book_rejects_resting_orders_but_still_trades() {
-    let mut venue = TestVenue::with_limits(Limits { resting_orders: 2, ..LIMITS });
+fn a_session_without_room_cannot_rest_orders_but_still_trades() {
+    // One owner gets half of the places.
+    let mut venue = TestVenue::with_limits(Limits { resting_orders: 4, ..LIMITS });
+    accepted(&venue.send(&order(ALICE, "a", Sell, 10, 100)));
+    accepted(&venue.send(&order(ALICE, "b", Sell, 10, 105)));
+    let third = order(ALICE, "c", Sell, 10, 110);
+    assert_eq!(reason(&venue.send(&third)), RejectReason::OpenOrdersLimit);
+    assert!(matches!(venue.send(&replace(ALICE, "a2", "a", Sell, 10, 110))[0].body, OwnedEvent::Replaced(_)));
+    assert_eq!(fills(&venue.send(&immediate(BOB, "d", Buy, 10, 105))).len(), 2);
+    accepted(&venue.send(&third));
+}
+
+#[test]
+fn under_rules_2_a_full_book_rejects_resting_orders_but_still_trades() {
+    let mut venue = TestVenue::under(Rules(2), Limits { resting_orders: 2, ..LIMITS });
     venue.send(&order(ALICE, "a", Sell, 10, 100));
     venue.send(&order(ALICE, "b", Sell, 10, 105));
     let would_fill = order(BOB, "c", Buy, 10, 100);
@@ -462,8 +506,8 @@ fn a_full_book_rejects_resting_orders_but_still_trades() {
 }
 
 #[test]
-fn when_cl_ord_ids_run_out_every_open_order_can_still_be_cancelled() {
-    let mut venue = TestVenue::with_limits(Limits { names: 6, ..LIMITS });
+fn under_rules_2_every_open_order_can_be_cancelled_when_cl_ord_ids_run_out() {
+    let mut venue = TestVenue::under(Rules(2), Limits { names: 6, ..LIMITS });
     for text in ["a", "b", "c"] {
         accepted(&venue.send(&order(ALICE, text, Buy, 20, 100)));
     }

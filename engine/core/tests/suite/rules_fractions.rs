@@ -1,6 +1,7 @@
 //! Fractional quantities: what an order and a fill are worth, under rules 3.
 
 use exchange::{Exchange, StateMachine};
+use test_exchange::support::venue_under;
 use test_exchange::support::{
     ALICE, BOB, EUR, LIMITS, OTHER, SAVINGS, TestVenue, VAULT, act, define, for_account, funds, lines, order,
     venue_with,
@@ -33,7 +34,6 @@ fn define_with(
 /// of the instrument.
 fn fractional() -> TestVenue {
     let mut venue = venue_with(funds);
-    rules(&mut venue, 3);
     assert_eq!(define_with(&mut venue, 2, |_| {}), ["InstrumentDefined"]);
     venue.money(SAVINGS, Transfer::Deposit, 1_000_000);
     let (instrument, direction) = (OTHER, Transfer::Deposit);
@@ -64,7 +64,6 @@ fn a_fraction_is_worth_a_fraction_of_the_price() {
 #[test]
 fn a_currency_must_be_as_fine_as_the_value() {
     let mut venue = venue_with(funds);
-    rules(&mut venue, 3);
     assert_eq!(define_with(&mut venue, 3, |_| {}), ["refused: InstrumentRefused"]);
     assert_eq!(define_with(&mut venue, 13, no_currency), ["refused: InstrumentRefused"]);
     assert_eq!(define_with(&mut venue, 12, no_currency), ["InstrumentDefined"]);
@@ -77,8 +76,7 @@ fn no_currency(terms: &mut InstrumentTerms) {
 /// The byte that has the decimals was free before, and an instrument keeps what it was then.
 #[test]
 fn quantities_of_instruments_from_rules_2_stay_whole_numbers() {
-    let mut venue = venue_with(funds);
-    rules(&mut venue, 2);
+    let mut venue = venue_under(Rules(2), LIMITS, funds);
     assert_eq!(define_with(&mut venue, 99, |_| {}), ["InstrumentDefined"]);
     rules(&mut venue, 3);
     venue.money(SAVINGS, Transfer::Deposit, 1_000_000);

@@ -19,9 +19,7 @@ fn venue() -> TestVenue {
 }
 
 fn with_room(limits: Limits) -> TestVenue {
-    let mut venue = venue_with_limits(limits, |_| {});
-    venue.send(&RulesVersion { rules: exchange::RULES, reserved: [0; 4] });
-    venue
+    venue_with_limits(limits, |_| {})
 }
 
 /// Bob uses so many ids that all earlier ones are forgotten, except those of open orders.

@@ -1,9 +1,10 @@
 //! The rules of the ledger (docs/internals/ledger.md) by example.
 
 use test_exchange::support;
+use test_exchange::support::venue_under;
 use test_exchange::support::{
     ALICE, BANK, BOB, CAROL, EUR, HOUSE, LIMITS, SAVINGS, TestVenue, VAULT, account_name, act, cl_ord_id,
-    funds, hold, lines, open_account, resolve, transfer, venue_with_limits,
+    funds, hold, lines, open_account, resolve, transfer,
 };
 use wire::command::*;
 use wire::extension::{Extended, LedgerIdCheck};
@@ -15,13 +16,11 @@ fn ledger() -> TestVenue {
 }
 
 fn ledger_with(limits: exchange::Limits) -> TestVenue {
-    let mut venue = venue_with_limits(limits, funds);
-    assert_eq!(
-        venue.run(&open_account(ALICE, "early", "e")),
-        ["refused: OutOfRange"],
-        "rules 3 are not active"
-    );
-    venue.run(&RulesVersion { rules: Rules(3), reserved: [0; 4] });
+    ledger_under(exchange::RULES, limits)
+}
+
+fn ledger_under(rules: Rules, limits: exchange::Limits) -> TestVenue {
+    let mut venue = venue_under(rules, limits, funds);
     assert_eq!(venue.run(&open_account(ALICE, "alice", "open-1")), ["alice opened as 1048576"]);
     assert_eq!(venue.run(&open_account(BOB, "bob", "open-1")), ["bob opened as 1048577"]);
     venue.money(account(&venue, "alice"), Transfer::Deposit, 1_000);
@@ -144,19 +143,23 @@ fn a_hold_is_posted_in_part_or_voided_once() {
 
 #[test]
 fn a_hold_expires_by_the_clock_of_the_log() {
-    let mut venue = ledger();
-    for number in 0..150 {
-        venue.run(&hold(transfer(ALICE, &format!("h{number}"), "alice", "bob", 1), 60));
+    for (rules, at_once) in [(exchange::RULES, 10_000), (Rules(5), 100)] {
+        let (mut venue, holds) =
+            (ledger_under(rules, exchange::Limits { names: 32_768, ..LIMITS }), at_once + 50);
+        venue.money(account(&venue, "alice"), Transfer::Deposit, holds as i128);
+        for number in 0..holds {
+            venue.send(&hold(transfer(ALICE, &format!("h{number}"), "alice", "bob", 1), 60));
+        }
+        assert_eq!(cash(&venue, "alice"), (1_000, holds as i128));
+        venue.log.now = Nanos(venue.log.now.0 + 60_000_000_000);
+        // Not all at once, so that no command waits long. But none can be posted any more.
+        let events = venue.run(&resolve(ALICE, "p", &format!("h{}", holds - 1), HoldAction::Post, 0));
+        assert_eq!(events.len(), at_once + 1);
+        assert_eq!(events[0], "h0 Expire: 0 moved, 1 released");
+        assert_eq!(events[at_once], "p refused: UnknownHold");
+        assert_eq!(venue.run(&Tick {}).len(), 50);
+        assert_eq!(cash(&venue, "alice"), (1_000 + holds as i128, 0));
     }
-    assert_eq!(cash(&venue, "alice"), (850, 150));
-    venue.log.now = Nanos(venue.log.now.0 + 60_000_000_000);
-    // Not all at once, so that no command waits long. But none can be posted any more.
-    let events = venue.run(&resolve(ALICE, "p", "h149", HoldAction::Post, 0));
-    assert_eq!(events.len(), 101);
-    assert_eq!(events[0], "h0 Expire: 0 moved, 1 released");
-    assert_eq!(events[100], "p refused: UnknownHold");
-    assert_eq!(venue.run(&Tick {}).len(), 50);
-    assert_eq!(cash(&venue, "alice"), (1_000, 0));
 }
 
 #[test]
@@ -301,8 +304,6 @@ fn end_of_sent(session: SessionId, id: &str, sent: &str, action: HoldAction) -> 
 /// Bob's participant carries money to the cluster `paris`.
 fn with_paris() -> TestVenue {
     let mut venue = ledger();
-    assert_eq!(venue.run(&send("early", "alice", 1)), ["refused: OutOfRange"], "rules 4 are not active");
-    venue.run(&RulesVersion { rules: Rules(4), reserved: [0; 4] });
     venue.run(&open_account(BOB, "to-paris", "open-2"));
     let refused = ["s0 refused: AccountNotPermitted (leg 2)"];
     assert_eq!(venue.run(&send("s0", "alice", 1)), refused, "any client can open an account of this name");
@@ -356,24 +357,25 @@ fn move_away(venue: &mut TestVenue, name: &str) -> Vec<String> {
     venue.run(&MoveAccount { account, via, act: act() })
 }
 
-/// The id under which the last command has sent money on.
-fn forwarded(venue: &TestVenue) -> String {
-    format!("~>{:x}", venue.replica.position().seq.0)
+/// The id in this line about money that follows an account.
+fn forwarded(line: &str) -> String {
+    let (id, _) = line.split_once(' ').expect("the id comes first");
+    assert!(id.starts_with("~>F"), "{line}");
+    id.to_owned()
 }
 
 #[test]
 fn the_money_of_a_moved_account_follows_it_and_so_does_each_later_credit() {
     let mut venue = with_paris();
-    assert_eq!(move_away(&mut venue, "alice"), ["refused: OutOfRange"], "rules 5 are not active");
-    venue.run(&RulesVersion { rules: Rules(5), reserved: [0; 4] });
     assert_eq!(move_away(&mut venue, "to-paris"), ["refused: NotPermitted"]);
     let moved = move_away(&mut venue, "alice");
-    let first = forwarded(&venue);
+    let first = forwarded(&moved[0]);
     assert_eq!(moved, [format!("{first} sent to alice: 1000, 0 left"), "AccountMoved".to_owned()]);
     let bob = account(&venue, "bob");
     venue.money(bob, Transfer::Deposit, 100);
     let credited = venue.run(&transfer(BOB, "a", "bob", "alice", 40));
-    let second = forwarded(&venue);
+    let second = forwarded(&credited[1]);
+    assert_ne!(first, second);
     assert_eq!(
         credited,
         ["a Immediate: 40, 60 left".to_owned(), format!("{second} sent to alice: 40, 0 left")]
@@ -391,7 +393,6 @@ fn the_money_of_a_moved_account_follows_it_and_so_does_each_later_credit() {
 #[test]
 fn a_moved_account_refuses_to_pay_and_names_its_cluster_each_time() {
     let mut venue = with_paris();
-    venue.run(&RulesVersion { rules: Rules(5), reserved: [0; 4] });
     move_away(&mut venue, "alice");
     let pay = transfer(ALICE, "pay", "alice", "bob", 1);
     for expected in ["pay refused: AccountMoved (leg 1)", "pay refused as before: AccountMoved (leg 1)"] {
@@ -410,7 +411,6 @@ fn a_moved_account_refuses_to_pay_and_names_its_cluster_each_time() {
 #[test]
 fn money_does_not_go_round_between_two_clusters_that_both_send_an_account_away() {
     let mut venue = with_paris();
-    venue.run(&RulesVersion { rules: Rules(5), reserved: [0; 4] });
     move_away(&mut venue, "alice");
     let followed = TransferMoney { code: 1, ..transfer(BOB, "f", "to-paris", "alice", 5) };
     assert_eq!(venue.run(&followed), ["f refused: AccountStatus (leg 2)"]);
@@ -423,8 +423,19 @@ fn money_does_not_go_round_between_two_clusters_that_both_send_an_account_away()
 }
 
 #[test]
+fn rules_3_have_the_ledger_rules_4_other_clusters_and_rules_5_accounts_that_move() {
+    const REFUSED: [&str; 1] = ["refused: OutOfRange"];
+    assert_eq!(venue_under(Rules(2), LIMITS, funds).run(&open_account(ALICE, "early", "e")), REFUSED);
+    assert_eq!(ledger_under(Rules(3), LIMITS).run(&send("s", "alice", 1)), REFUSED);
+    let mut venue = ledger_under(Rules(4), LIMITS);
+    assert_eq!(venue.run(&send("s", "alice", 1)), ["s refused: UnknownAccount (leg 2)"]);
+    assert_eq!(move_away(&mut venue, "alice"), REFUSED);
+    assert_eq!(move_away(&mut ledger_under(Rules(5), LIMITS), "alice"), ["refused: AccountNotPermitted"]);
+}
+
+#[test]
 fn a_currency_has_up_to_18_decimals_from_rules_6_on() {
-    let mut venue = ledger();
+    let mut venue = ledger_under(Rules(5), LIMITS);
     let (currency, code) = (CurrencyId(2), wire::CurrencyCode::new(b"ETH").unwrap());
     let define = |decimals| DefineCurrency { currency, decimals, reserved: [0; 5], code };
     assert_eq!(venue.run(&define(13)), ["refused: OutOfRange"]);

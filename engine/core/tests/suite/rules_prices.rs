@@ -8,8 +8,8 @@ use test_exchange::support::{
 use wire::attachment::{Amount, ShortSale};
 use wire::auction::{Corridor, PriceControls};
 use wire::command::{
-    Bands, EndDay, InstrumentTerms, NewOrder, OrderType, Phase, RulesVersion, SelfTrade, SetBands, SetPhase,
-    Side, Tick, TimeInForce, Transfer,
+    Bands, EndDay, InstrumentTerms, NewOrder, OrderType, Phase, SelfTrade, SetBands, SetPhase, Side, Tick,
+    TimeInForce, Transfer,
 };
 use wire::extra::SetReference;
 use wire::{Event, Money, Nanos, Price, Qty};
@@ -26,7 +26,6 @@ fn venue(reference: i64, controls: PriceControls, change: impl FnOnce(&mut Instr
         (terms.tick, terms.lot) = (Price(1), Qty(1));
         change(terms);
     });
-    venue.send(&RulesVersion { rules: exchange::RULES, reserved: [0; 4] });
     let bands = Bands { reference: Price(reference), ..Bands::default() };
     venue.send_with(&SetBands { instrument: ACME, reserved: [0; 4], bands, act: act() }, &controls);
     venue
@@ -205,7 +204,7 @@ fn a_busted_price_is_neither_last_nor_reference_and_an_operator_can_set_the_refe
     assert_eq!(prices(&venue), (2010, 2010));
     venue.bust(1);
     assert_eq!(prices(&venue), (0, 1990));
-    let command = OwnedCommand::SetReference(SetReference {
+    let command = OwnedCommand::extra(&SetReference {
         instrument: ACME,
         reserved: [0; 4],
         price: Price(2500),

@@ -95,7 +95,7 @@ fn a_mass_status_request_reports_all_open_orders_by_number() {
         (MassScope::Session, &["1 of 3: a1 is New", "2 of 3: a2 is New", "3 of 3: a3 is New"][..]),
         (MassScope::Instrument, &["1 of 2: a1 is New", "2 of 2: a3 is New"]),
         (MassScope::Account, &["1 of 1: a1 is New"]),
-        (MassScope::Participant, &["all: UnsupportedOrder"]),
+        (MassScope::Participant, &["1 of 3: a1 is New", "2 of 3: a2 is New", "3 of 3: a3 is New"]),
         (MassScope::Everything, &["all: UnsupportedOrder"]),
     ] {
         assert_eq!(venue.run(&mass_status(ALICE, scope)), expected);

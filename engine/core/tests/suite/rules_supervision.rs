@@ -37,7 +37,15 @@ fn a_clients_mass_cancel_cancels_the_orders_of_its_session_and_reports_their_cou
         (MassScope::Session, &["a1 Cancelled: MassCancel", "a2 Cancelled: MassCancel", "x: 2 cancelled"][..]),
         (MassScope::Instrument, &["a1 Cancelled: MassCancel", "x: 1 cancelled"]),
         (MassScope::Account, &["a1 Cancelled: MassCancel", "x: 1 cancelled"]),
-        (MassScope::Participant, &["x refused: UnsupportedOrder"]),
+        (
+            MassScope::Participant,
+            &[
+                "a1 Cancelled: MassCancel",
+                "c Cancelled: MassCancel",
+                "a2 Cancelled: MassCancel",
+                "x: 3 cancelled",
+            ],
+        ),
         (MassScope::Everything, &["x refused: UnsupportedOrder"]),
     ] {
         let mut venue = busy();
@@ -149,7 +157,7 @@ fn traded() -> TestVenue {
 fn a_bust_returns_money_shares_and_fees_and_is_reported_to_the_buyer_first() {
     let mut venue = traded();
     let events = venue.send(&BustTrade { trade: wire::TradeId(1), act: act() });
-    assert_eq!(lines(&events), ["b busted, fee 7200", "s busted, fee 3600"]);
+    assert_eq!(lines(&events), ["b busted, fee 7200", "s busted, fee 3600", "BandsChanged"]);
     assert_eq!((events[0].session, events[1].session), (ALICE, BOB));
     assert_eq!((venue.cash(SAVINGS), venue.cash(VAULT)), ((1_000_000, 0), (0, 0)));
     assert_eq!((venue.position(SAVINGS), venue.position(VAULT)), (0, 100));
@@ -179,15 +187,15 @@ fn a_corrected_trade_is_settled_anew_and_can_be_corrected_again() {
     let mut venue = traded();
     assert_eq!(
         venue.correct(1, 20, 100),
-        ["b corrected to 20 at 100, fee 4000", "s corrected to 20 at 100, fee 2000"]
+        ["b corrected to 20 at 100, fee 4000", "s corrected to 20 at 100, fee 2000", "BandsChanged"]
     );
     assert_eq!((venue.cash(SAVINGS).0, venue.cash(VAULT).0), (1_000_000 - 204_000, 198_000));
     assert_eq!((venue.position(SAVINGS), venue.position(VAULT)), (20, 80));
     for (qty, price) in [(0, 100), (15, 100), (20, 0), (20, 101), (10 << 40, 100), (10, 5 << 40)] {
         assert_eq!(venue.correct(1, qty, price), ["refused: OutOfRange"]);
     }
-    assert_eq!(venue.correct(1, 40, 90).len(), 2);
-    assert_eq!(venue.bust(1).len(), 2);
+    assert_eq!(venue.correct(1, 40, 90).len(), 3);
+    assert_eq!(venue.bust(1).len(), 3);
     assert_eq!((venue.cash(SAVINGS).0, venue.cash(VAULT).0), (1_000_000, 0));
 }
 
@@ -223,7 +231,7 @@ fn the_day_ends_when_all_instruments_are_closed_and_frees_the_cl_ord_ids_of_clos
     venue.phase(Phase::Closed);
     assert_eq!(venue.end_day(), ["refused: MarketNotClosed"], "there is another instrument");
     venue.run(&SetPhase { instrument: support::OTHER, phase: Phase::Closed, reserved: [0; 3], act: act() });
-    assert_eq!(venue.end_day(), ["DayEnded"]);
+    assert_eq!(venue.end_day(), ["DayEnded", "TradingDayBegan"]);
     venue.phase(Phase::Continuous);
     assert_eq!(venue.run(&for_account(SAVINGS, order(ALICE, "a1", Buy, 10, 90))), ["a1 accepted"]);
     for text in ["kept", "keeps"] {
@@ -250,7 +258,7 @@ fn a_definition_that_breaks_a_rule_is_refused_with_its_reason() {
     for (command, why) in [
         (currency(0, 2, code(b"USD")), "OutOfRange"),
         (currency(4, 2, code(b"USD")), "OutOfRange"),
-        (currency(2, 13, code(b"USD")), "OutOfRange"),
+        (currency(2, 19, code(b"USD")), "OutOfRange"),
         (currency(2, 2, CurrencyCode::default()), "OutOfRange"),
         (currency(1, 2, code(b"USD")), "AlreadyDefined"),
         (currency(2, 2, code(b"EUR")), "AlreadyDefined"),

@@ -10,9 +10,7 @@ use wire::command::{
     EpochStart, GatewayOpen, LogoutReason, MAX_LOGGERS, ResetSeqNums, RulesVersion, SessionLogout, Side, Tick,
 };
 use wire::event::{OrderStatus, RejectReason};
-use wire::{
-    Chain, Epoch, Incarnation, InstrumentId, NodeId, OrderId, Price, ReportSeq, Rules, Seq, SessionId,
-};
+use wire::{Chain, Epoch, Incarnation, InstrumentId, NodeId, Price, ReportSeq, Seq, SessionId};
 
 use Side::{Buy, Sell};
 
@@ -30,8 +28,7 @@ fn only_the_gateway_instance_that_owns_a_session_can_send_its_orders() {
         RejectReason::NotLoggedOn,
         "another gateway"
     );
-    accepted(&venue.send(&command));
-    let not_logged_on = (RejectReason::NotLoggedOn, OrderId(0), OrderStatus::Rejected);
+    let not_logged_on = (RejectReason::NotLoggedOn, accepted(&venue.send(&command)), OrderStatus::New);
     let events = cancel_rejected(&venue.send_from(GATEWAY, later, &cancel(ALICE, "x", "a", Buy)));
     assert_eq!((events.0, events.1, events.2), not_logged_on);
     let events = cancel_rejected(&venue.send_from(GATEWAY, later, &replace(ALICE, "x", "a", Buy, 20, 100)));
@@ -133,12 +130,12 @@ fn the_clusters_own_commands_are_announced_to_no_session() {
             if { b.sequencer } == NodeId(1))
     );
     assert_eq!(venue.replica.machine().epoch(), Epoch(1));
-    let events = venue.send(&RulesVersion { rules: Rules(1), reserved: [0; 4] });
+    let events = venue.send(&RulesVersion { rules: exchange::RULES, reserved: [0; 4] });
     assert!(
         matches!(events[..], [SentEvent { session: SessionId(0), body: OwnedEvent::RulesActivated(b), .. }]
-            if { b.rules } == Rules(1))
+            if { b.rules } == exchange::RULES)
     );
-    assert_eq!(venue.replica.machine().rules(), Rules(1));
+    assert_eq!(venue.replica.machine().rules(), exchange::RULES);
     let events = venue.send(&GatewayOpen { version: 1, reserved: [0; 4] });
     assert!(
         matches!(events[..], [SentEvent { session: SessionId(0), body: OwnedEvent::GatewayOpened(b), .. }]

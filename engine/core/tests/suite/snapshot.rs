@@ -15,12 +15,12 @@ const FORGETFUL: Limits = Limits { names: 300, resting_orders: 60, ..WORLD };
 
 /// Frames that use every feature; the second half under rules 2.
 fn frames(seed: u64, commands: usize) -> Vec<Vec<u8>> {
-    frames_under(WORLD, Rules(2), seed, commands)
+    frames_under(WORLD, exchange::RULES, seed, commands)
 }
 
 /// Frames that use every feature; the second half under these rules.
 fn frames_under(limits: Limits, rules: Rules, seed: u64, commands: usize) -> Vec<Vec<u8>> {
-    frames_of(Generator::new(), limits, rules, seed, commands)
+    frames_of(Generator::under(Rules(1)), limits, rules, seed, commands)
 }
 
 fn frames_of(
@@ -39,7 +39,7 @@ fn frames_of(
         all.push(step.command.stamp(&mut log, step.source, step.incarnation));
         pair.apply(step.source, step.incarnation, &step.command).expect("engine and model agree");
     };
-    for command in Generator::prologue() {
+    for command in generator.prologue() {
         let now = pair.venue.log.now;
         take(&mut pair, Step { now, source: GATEWAY, incarnation: INCARNATION, command });
     }
@@ -84,8 +84,10 @@ fn bytes_of(exchange: &Exchange) -> Vec<u8> {
 
 #[test]
 fn a_restored_exchange_gives_the_same_events_as_the_original() {
-    let exchange = restored_again_and_again(WORLD, &frames(11, 12_000));
-    assert_eq!(exchange.names_forgotten(), None);
+    for rules in [exchange::RULES, Rules(2)] {
+        let exchange = restored_again_and_again(WORLD, &frames_under(WORLD, rules, 11, 12_000));
+        assert_eq!(exchange.names_forgotten(), None);
+    }
 }
 
 #[test]
@@ -97,7 +99,7 @@ fn a_restored_exchange_forgets_client_order_ids_like_the_original() {
 
 #[test]
 fn an_exchange_begins_with_the_limits_of_the_snapshot_under_rules_4() {
-    let generator = Generator::new().for_limits();
+    let generator = Generator::under(Rules(1)).for_limits();
     let frames = frames_of(generator, FORGETFUL, exchange::RULES, 16, 12_000);
     let exchange = restored_again_and_again(FORGETFUL, &frames);
     assert!(exchange.limits().names > FORGETFUL.names + 10, "{:?}", exchange.limits());
@@ -135,7 +137,7 @@ fn restored_again_and_again(limits: Limits, frames: &[Vec<u8>]) -> Exchange {
 
 #[test]
 fn a_restored_state_of_rules_1_changes_to_rules_2_like_the_original() {
-    let log = frames(14, 6_000);
+    let log = frames_under(WORLD, Rules(2), 14, 6_000);
     let activates = |bytes: &Vec<u8>| {
         let frame = Frame::read(bytes).expect("stamped by this test");
         matches!(frame.command(), Ok(Command::RulesVersion(body)) if { body.rules } == Rules(2))

@@ -1,12 +1,15 @@
 //! §7 and §8: funds, settlement, limits and permissions. Open quantities and withheld money are summed over the open orders each
 //! time.
 
+use super::ledger::FIRST;
 use super::order::Order;
 use super::trading::{Party, Trade};
 use super::{ClOrdIdUse, Fault, Model, Position};
 use crate::support::OwnedExtension;
-use wire::command::{BustTrade, Checks, CorrectTrade, OperatorAction, Permission, RiskLimits, Side};
-use wire::event::{Liquidity, OrderStatus, RejectReason, TradeBusted, TradeCorrected, TradeSide};
+use wire::command::{
+    AccountStatus, BustTrade, Checks, CorrectTrade, OperatorAction, Overdraft, Permission, RiskLimits, Side,
+};
+use wire::event::{OrderStatus, RejectReason, TradeBusted, TradeCorrected, TradeSide};
 use wire::extension::{ExecutionChange, LastReport, OrderState};
 use wire::{AccountId, CurrencyId, InstrumentId, Money, Notional, Outbound, Price, Qty, TradeId};
 
@@ -27,32 +30,42 @@ impl Model {
         }
     }
 
-    /// value × rate / 1,000,000, rounded down, without overflow.
-    fn part(&self, value: i128, rate: u32) -> i128 {
+    /// value × rate / 1,000,000, rounded towards zero, without overflow.
+    fn part(&self, value: i128, rate: i32) -> i128 {
         let (whole, rest) = (value / 1_000_000, value % 1_000_000);
         let up = if self.fault == Some(Fault::FeeRoundedUp) { 999_999 } else { 0 };
         whole * i128::from(rate) + (rest * i128::from(rate) + up) / 1_000_000
     }
 
     /// The fee of a fill; 0 without checks of funds.
-    pub(super) fn fee(&self, instrument: InstrumentId, role: Liquidity, price: i64, qty: u64) -> i128 {
-        let terms = &self.instruments[&instrument.0].terms;
-        if terms.checks != Checks::Funds {
+    pub(super) fn fee(&self, instrument: InstrumentId, rate: i32, price: i64, qty: u64) -> i128 {
+        if self.checks(instrument) != Checks::Funds {
             return 0;
         }
-        let rate = if role == Liquidity::Maker { terms.maker_fee } else { terms.taker_fee };
         self.part(self.value(instrument, price, qty), rate)
     }
 
-    pub(super) fn with_taker_fee(&self, instrument: InstrumentId, value: i128) -> i128 {
-        value + self.part(value, self.instruments[&instrument.0].terms.taker_fee)
+    pub(super) fn with_taker_fee(&self, order: &Order, value: i128) -> i128 {
+        value + self.part(value, order.fees.taker)
     }
 
-    /// The money that an open buy of this quantity withholds.
-    pub(super) fn required_funds(&self, instrument: InstrumentId, price: i64, qty: u64) -> i128 {
-        let terms = &self.instruments[&instrument.0].terms;
-        let value = self.value(instrument, price, qty);
-        value + self.part(value, { terms.maker_fee }.max(terms.taker_fee))
+    /// The money that an open buy withholds.
+    pub(super) fn required_funds(&self, order: &Order) -> i128 {
+        let value = self.value(order.ask.instrument, order.funded_at, order.leaves());
+        value + self.part(value, { order.fees.maker }.max(order.fees.taker))
+    }
+
+    /// The currency and the amount that an open order withholds; `None` if it withholds shares, or nothing.
+    fn withheld_by(&self, order: &Order) -> Option<(u16, i128)> {
+        let terms = &self.instruments[&order.ask.instrument.0].terms;
+        match order.ask.side {
+            _ if terms.checks != Checks::Funds => None,
+            Side::Buy => Some(({ terms.currency }.0, self.required_funds(order))),
+            Side::Sell if self.fault == Some(Fault::BaseAssetNotWithheld) => None,
+            Side::Sell => self
+                .base_of(order.ask.instrument)
+                .map(|(base, unit)| (base, i128::from(order.leaves()) * unit)),
+        }
     }
 
     /// A planted fault: the money that a cancelled buy has withheld is lost.
@@ -63,22 +76,14 @@ impl Model {
             && self.checks(instrument) == Checks::Funds
         {
             let currency = { self.instruments[&instrument.0].terms.currency }.0;
-            let lost = self.required_funds(instrument, order.funded_at, order.leaves());
+            let lost = self.required_funds(order);
             *self.leaked.entry((order.account, currency)).or_default() += lost;
         }
     }
 
     fn withheld(&self, account: u32, currency: u16) -> i128 {
-        let open: i128 = self
-            .orders
-            .iter()
-            .filter(|o| o.account == account && o.ask.side == Side::Buy)
-            .filter(|o| {
-                let terms = &self.instruments[&o.ask.instrument.0].terms;
-                terms.checks == Checks::Funds && { terms.currency }.0 == currency
-            })
-            .map(|o| self.required_funds(o.ask.instrument, o.funded_at, o.leaves()))
-            .sum();
+        let orders = self.orders.iter().filter(|o| o.account == account).filter_map(|o| self.withheld_by(o));
+        let open: i128 = orders.filter(|(of, _)| *of == currency).map(|(_, amount)| amount).sum();
         let leaked = self.leaked.get(&(account, currency)).copied().unwrap_or(0);
         open + self.held(account, currency) + leaked
     }
@@ -111,6 +116,44 @@ impl Model {
         holding
     }
 
+    /// The same as limits and permissions see it: the position in a base asset is the balance.
+    fn checked_holding(&self, account: u32, instrument: InstrumentId) -> Position {
+        let mut holding = self.holding(AccountId(account), instrument);
+        if let Some((base, unit)) = self.base_of(instrument) {
+            holding.position = self.money.get(&(account, base)).copied().unwrap_or(0) / unit;
+        }
+        holding
+    }
+
+    /// The owner of the order's account, if that exists for its instrument. Opened accounts trade only where funds are checked.
+    pub(super) fn trader_of(&self, order: &Order) -> Option<u32> {
+        let exists = order.account < FIRST || self.checks(order.ask.instrument) == Checks::Funds;
+        self.trading_owner(order.account).filter(|_| exists)
+    }
+
+    /// The owner of an account that operators' commands about trading may name.
+    pub(super) fn trading_owner(&self, account: u32) -> Option<u32> {
+        self.account_owner(account).filter(|_| account < FIRST || self.rules >= 6)
+    }
+
+    /// §7: whether an opened account may trade in an instrument.
+    fn may_trade(&self, account: u32, instrument: InstrumentId) -> bool {
+        let has_own_rights = self.risk.keys().chain(self.permissions.keys()).any(|(of, _)| *of == account);
+        let is_limited = self.account_owner(account).is_some_and(|owner| self.limited.contains(&owner));
+        self.status_of(AccountId(account)) == (AccountStatus::Open, Overdraft::Refused)
+            && !self.currencies_of(instrument).iter().any(|currency| self.has_bounds(account, *currency))
+            && (has_own_rights || !is_limited)
+    }
+
+    /// Under rules 6, a participant with a restricted account stays limited for good.
+    pub(super) fn find_limited(&mut self) {
+        let limits = self.risk.iter().filter(|(_, limits)| **limits != RiskLimits::default());
+        let permissions = self.permissions.iter().filter(|(_, permission)| **permission != Permission::Trade);
+        let accounts = limits.map(|(of, _)| of.0).chain(permissions.map(|(of, _)| of.0));
+        let owners: Vec<u32> = accounts.filter_map(|account| self.account_owner(account)).collect();
+        self.limited.extend(owners);
+    }
+
     pub fn collected(&self, currency: CurrencyId) -> Money {
         Money(self.collected.get(&currency.0).copied().unwrap_or(0))
     }
@@ -123,6 +166,12 @@ impl Model {
     /// Check 16, the part about the account: its permission (§8). `old` is the present order if this is a replace.
     pub(super) fn check_permission(&self, order: &Order, old: Option<&Order>) -> Result<(), RejectReason> {
         let instrument = order.ask.instrument;
+        if self.trader_of(order).is_none() {
+            return Ok(());
+        }
+        if order.account >= FIRST && !self.may_trade(order.account, instrument) {
+            return Err(RejectReason::NotPermitted);
+        }
         let own = self.permissions.get(&(order.account, instrument.0));
         let permission = own.or_else(|| self.permissions.get(&(order.account, InstrumentId::ALL.0)));
         let permission = permission.copied().unwrap_or(Permission::Trade);
@@ -131,7 +180,7 @@ impl Model {
             Permission::Nothing => false,
             Permission::CloseOnly if self.checks(instrument) == Checks::None => false,
             Permission::CloseOnly => {
-                let held = self.holding(AccountId(order.account), instrument);
+                let held = self.checked_holding(order.account, instrument);
                 let before = old.map_or(0, Order::leaves);
                 let (owned, open) = match order.ask.side {
                     Side::Buy => (-held.position, held.open_buys - before),
@@ -159,7 +208,7 @@ impl Model {
         }
         let limits = self.limits_of(order.account, instrument);
         let over = |amount: i128, limit: i128| limit != 0 && amount > limit;
-        let held = self.holding(AccountId(order.account), instrument);
+        let held = self.checked_holding(order.account, instrument);
         let (mut buys, mut sells) = (i128::from(held.open_buys), i128::from(held.open_sells));
         if let Some(old) = old {
             match old.ask.side {
@@ -192,24 +241,14 @@ impl Model {
         if old.is_none() && over(i128::from(held.open_orders) + 1, i128::from(limits.open_orders)) {
             return Err(RejectReason::OpenOrdersLimit);
         }
-        if checks == Checks::Funds {
-            let (before, currency) =
-                (old.map_or(0, Order::leaves), self.instruments[&instrument.0].terms.currency);
-            match order.ask.side {
-                Side::Buy => {
-                    let now = self.required_funds(instrument, order.funded_at, order.leaves());
-                    let withheld =
-                        old.map_or(0, |old| self.required_funds(instrument, old.funded_at, before));
-                    if now + cost - withheld > self.cash(AccountId(order.account), currency).0.0 {
-                        return Err(RejectReason::InsufficientFunds);
-                    }
-                }
-                Side::Sell => {
-                    if qty - i128::from(before) > held.position - i128::from(held.open_sells) {
-                        return Err(RejectReason::InsufficientShares);
-                    }
-                }
+        if let Some((currency, needed)) = self.withheld_by(order) {
+            let withheld = old.and_then(|old| self.withheld_by(old)).map_or(0, |(_, amount)| amount);
+            let cost = if order.ask.side == Side::Buy { cost } else { 0 };
+            if needed + cost - withheld > self.cash(AccountId(order.account), CurrencyId(currency)).0.0 {
+                return Err(RejectReason::InsufficientFunds);
             }
+        } else if checks == Checks::Funds && qty > held.position - sells {
+            return Err(RejectReason::InsufficientShares);
         }
         Ok(())
     }
@@ -222,8 +261,13 @@ impl Model {
         }
         let (buyer, seller) = (trade.buyer.account.0, trade.seller.account.0);
         let qty = i128::from(trade.qty) * way;
-        *self.positions.entry((buyer, trade.instrument.0)).or_default() += qty;
-        *self.positions.entry((seller, trade.instrument.0)).or_default() -= qty;
+        if let Some((base, unit)) = self.base_of(trade.instrument) {
+            *self.money.entry((buyer, base)).or_default() += qty * unit;
+            *self.money.entry((seller, base)).or_default() -= qty * unit;
+        } else {
+            *self.positions.entry((buyer, trade.instrument.0)).or_default() += qty;
+            *self.positions.entry((seller, trade.instrument.0)).or_default() -= qty;
+        }
         if checks == Checks::Funds {
             let currency = { self.instruments[&trade.instrument.0].terms.currency }.0;
             let value = self.value(trade.instrument, trade.price, trade.qty);
@@ -358,8 +402,8 @@ impl Model {
         let was = (trade.price, trade.qty);
         self.settle(&trade, -1);
         (trade.price, trade.qty) = (price, qty);
-        trade.buyer.fee = self.fee(trade.instrument, trade.buyer.liquidity, price, qty);
-        trade.seller.fee = self.fee(trade.instrument, trade.seller.liquidity, price, qty);
+        trade.buyer.fee = self.fee(trade.instrument, trade.buyer.rate, price, qty);
+        trade.seller.fee = self.fee(trade.instrument, trade.seller.rate, price, qty);
         self.settle(&trade, 1);
         let act: OperatorAction = c.act;
         for (party, side) in [(trade.buyer, Side::Buy), (trade.seller, Side::Sell)] {

@@ -1,10 +1,11 @@
 //! §1, §7, §8, §10: administrative commands.
 
 use super::{ClOrdIdUse, Instrument, Model};
+use wire::batch::MovementId;
 use wire::command::{
     CancelFor, Checks, DefineAccount, DefineCurrency, DefineInstrument, DefineParticipant, EndDay,
-    InstrumentTerms, MassCancelFor, MassScope, MoveMoney, MoveShares, Phase, SetBands, SetLead, SetLimits,
-    SetPermission, SetTrading, SetVerification, Trading, Transfer, Verification,
+    InstrumentTerms, MassCancelFor, MassScope, MoveMoney, MoveShares, OperatorAction, Phase, SetBands,
+    SetLead, SetLimits, SetPermission, SetTrading, SetVerification, Trading, Transfer, Verification,
 };
 use wire::event::{
     AccountDefined, AdministrationRefused, BandsChanged, CancelReason, CurrencyDefined, DayEnded,
@@ -12,12 +13,16 @@ use wire::event::{
     PermissionChanged, RejectReason, SessionAssigned, SharesMoved, TradingChanged, TradingDayBegan,
     VerificationChanged,
 };
+use wire::market::HouseFees;
 use wire::{
     ClOrdId, Command, CurrencyCode, InstrumentId, ParticipantId, ParticipantName, Price, Qty, Symbol,
 };
 
 /// The highest price, and the largest quantity.
 const MOST: i64 = 1 << 40;
+
+/// What makes a deposit or withdrawal the same again: account, currency, direction, amount, and whether it is one of fees.
+pub(super) type Movement = (u32, u16, Transfer, i128, bool);
 
 fn are_valid_bands(bands: &wire::command::Bands) -> bool {
     let (low, high) = ({ bands.low }.0, { bands.high }.0);
@@ -109,9 +114,11 @@ impl Model {
             && t.lead.share <= 100
             && t.maker_fee <= 1_000_000
             && t.taker_fee <= 1_000_000;
-        let (Ok(controls), true) = (self.attached_controls(), !taken && currency && sane) else {
+        let market = Some(t).filter(|_| !taken && currency && sane).and_then(|t| self.new_market(t));
+        let (Ok(controls), Some((t, market))) = (self.attached_controls(), market) else {
             return Err(RejectReason::InstrumentRefused);
         };
+        self.markets.insert({ t.instrument }.0, market);
         let mut known = Instrument { terms: t, last: 0, reference: 0, prices: Default::default() };
         known.set_reference({ t.bands.reference }.0, 0);
         known.set_controls(controls.unwrap_or_default());
@@ -177,7 +184,15 @@ impl Model {
     }
 
     fn move_money(&mut self, c: &MoveMoney) -> Result<(), RejectReason> {
-        let (account, currency, amount) = (c.account, c.currency, { c.amount }.0);
+        let (account, currency, amount) = (self.named_account(c.account), c.currency, { c.amount }.0);
+        let id = self.attached.get().value::<MovementId>().map(|id| id.id);
+        let is_fees = self.attached.get().value::<HouseFees>().is_some();
+        let movement = (account.0, currency.0, c.direction, amount, is_fees);
+        match id.and_then(|id| self.movements.get(&id)) {
+            Some(first) if *first == movement => return Err(RejectReason::DuplicateClOrdId),
+            Some(_) => return Err(RejectReason::IdReused),
+            None => {}
+        }
         if !self.is_account(account) {
             return Err(RejectReason::UnknownAccount);
         }
@@ -186,10 +201,12 @@ impl Model {
         }
         let total = self.deposits.get(&currency.0).copied().unwrap_or(0);
         let comes_in = c.direction == Transfer::Deposit;
-        if amount <= 0 || (comes_in && total.checked_add(amount).is_none_or(|total| total > 1 << 100)) {
+        let is_too_much = total.checked_add(amount).is_none_or(|total| total > 1 << 100);
+        if amount <= 0 || (comes_in && !is_fees && is_too_much) {
             return Err(RejectReason::OutOfRange);
         }
-        if !comes_in && amount > self.cash(account, currency).0.0 {
+        let source = if comes_in { self.collected(currency) } else { self.cash(account, currency).0 };
+        if (!comes_in || is_fees) && amount > source.0 {
             return Err(RejectReason::InsufficientFunds);
         }
         if !self.has_room_for(account.0, currency.0) {
@@ -197,7 +214,12 @@ impl Model {
         }
         self.use_currency(account.0, currency.0);
         let moved = if comes_in { amount } else { -amount };
-        *self.deposits.entry(currency.0).or_default() += moved;
+        if is_fees {
+            *self.collected.entry(currency.0).or_default() -= moved;
+        } else {
+            *self.deposits.entry(currency.0).or_default() += moved;
+        }
+        self.movements.extend(id.map(|id| (id, movement)));
         *self.money.entry((account.0, currency.0)).or_default() += moved;
         let (available, withheld) = self.cash(account, currency);
         self.announce(MoneyMoved {
@@ -211,14 +233,15 @@ impl Model {
             act: c.act,
         });
         if comes_in {
-            self.forward_deposit(account.0, currency.0, amount);
+            self.forward_deposit((account.0, currency.0, amount), id);
         }
         Ok(())
     }
 
     fn move_shares(&mut self, c: &MoveShares) -> Result<(), RejectReason> {
-        let (account, instrument, qty) = (c.account, c.instrument, i128::from({ c.qty }.0));
-        if !self.accounts.contains_key(&account.0) {
+        let (account, instrument, qty) =
+            (self.named_account(c.account), c.instrument, i128::from({ c.qty }.0));
+        if self.trading_owner(account.0).is_none() {
             return Err(RejectReason::UnknownAccount);
         }
         if !self.instruments.contains_key(&instrument.0) {
@@ -226,7 +249,7 @@ impl Model {
         }
         let total = self.shares.get(&instrument.0).copied().unwrap_or(0);
         let comes_in = c.direction == Transfer::Deposit;
-        if qty == 0 || (comes_in && total + qty > 1 << 60) {
+        if qty == 0 || self.base_of(instrument).is_some() || (comes_in && total + qty > 1 << 60) {
             return Err(RejectReason::OutOfRange);
         }
         if !self.has_holding(account.0, instrument) {
@@ -256,8 +279,8 @@ impl Model {
     }
 
     fn set_limits(&mut self, c: &SetLimits) -> Result<(), RejectReason> {
-        let (account, instrument) = (c.account, c.instrument);
-        if !self.accounts.contains_key(&account.0) {
+        let (account, instrument) = (self.named_account(c.account), c.instrument);
+        if self.trading_owner(account.0).is_none() {
             return Err(RejectReason::UnknownAccount);
         }
         let one = instrument != InstrumentId::ALL;
@@ -274,6 +297,9 @@ impl Model {
             self.holdings.insert((account.0, instrument.0));
         }
         self.risk.insert((account.0, instrument.0), c.limits);
+        if self.rules >= 6 {
+            self.find_limited();
+        }
         self.announce(LimitsChanged { account, instrument, limits: c.limits, act: c.act });
         Ok(())
     }
@@ -337,20 +363,33 @@ impl Model {
         if verification == Verification::Verified {
             self.unverified.remove(&participant.0);
         } else {
-            self.unverified.insert(participant.0);
+            self.unverified.insert(participant.0, verification);
         }
         if verification == Verification::Suspended {
             for id in self.open_where(|o| o.participant == participant.0) {
                 self.cancel_resting(id, CancelReason::ParticipantStopped, ClOrdId::default());
             }
         }
-        self.announce(VerificationChanged { participant, verification, reserved: [0; 3], act: c.act });
+        self.announce_participant(participant, c.act)
+    }
+
+    /// The event of every change of a participant's verification, rights or fee tier.
+    pub(super) fn announce_participant(
+        &mut self,
+        participant: ParticipantId,
+        act: OperatorAction,
+    ) -> Result<(), RejectReason> {
+        if !self.participants.contains_key(&participant.0) {
+            return Err(RejectReason::UnknownParticipant);
+        }
+        let verification = self.unverified.get(&participant.0).copied().unwrap_or(Verification::Verified);
+        self.announce(VerificationChanged { participant, verification, reserved: [0; 3], act });
         Ok(())
     }
 
     fn set_permission(&mut self, c: &SetPermission) -> Result<(), RejectReason> {
-        let (account, instrument, permission) = (c.account, c.instrument, c.permission);
-        if !self.accounts.contains_key(&account.0) {
+        let (account, instrument, permission) = (self.named_account(c.account), c.instrument, c.permission);
+        if self.trading_owner(account.0).is_none() {
             return Err(RejectReason::UnknownAccount);
         }
         if instrument != InstrumentId::ALL {
@@ -363,6 +402,9 @@ impl Model {
             self.holdings.insert((account.0, instrument.0));
         }
         self.permissions.insert((account.0, instrument.0), permission);
+        if self.rules >= 6 {
+            self.find_limited();
+        }
         self.announce(PermissionChanged { account, instrument, permission, reserved: [0; 7], act: c.act });
         Ok(())
     }
@@ -385,7 +427,7 @@ impl Model {
     }
 
     fn mass_cancel_for(&mut self, c: &MassCancelFor) {
-        let ids = self.in_scope(c.scope, c.subject, None);
+        let ids = self.in_scope(c.scope, c.subject, |_| true);
         for id in &ids {
             self.cancel_resting(*id, CancelReason::Operator, ClOrdId::default());
         }

@@ -48,6 +48,7 @@ impl Model {
         use Phase::{Closed, ClosingAuction, Continuous, Halted, OpeningAuction, PreOpen};
         let (scheduled, is_timed) = (self.is_scheduled(), self.instrument_mut(id).prices.call.is_some());
         match (self.phase(id), c.phase) {
+            _ if self.markets[&id.0].is_delisted => return false,
             (Halted, to) if scheduled && self.fault != Some(Fault::CalendarLiftsHalts) => {
                 if to == Closed {
                     self.close(id);

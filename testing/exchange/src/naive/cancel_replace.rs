@@ -4,7 +4,7 @@ use super::forgetting::Found;
 use super::order::{Ask, LadderKind, Order};
 use super::{ClOrdIdUse, Fault, Model};
 use crate::support::OwnedExtension;
-use wire::attachment::{CancelAfter, NamedOrder};
+use wire::attachment::{CancelAfter, KillSwitch, NamedOrder, OwnSwitch};
 use wire::command::{CancelOrder, MassCancel, MassScope, Phase, ReplaceOrder, TimeInForce};
 use wire::event::{
     CancelReason, CancelRejected, MassCancelRejected, MassCancelled, OrderStatus, RejectReason, Replaced,
@@ -151,6 +151,7 @@ impl Model {
         }
         asked.min = 0;
         self.check_terms(&asked)?;
+        self.check_tick_table(&asked, Some(&old.ask))?;
         let is_filled = asked.qty <= old.cum;
         if is_filled && self.rules < 2 {
             return Err(RejectReason::QuantityBelowFilled);
@@ -240,9 +241,15 @@ impl Model {
         }
     }
 
-    pub(super) fn in_scope(&self, scope: MassScope, subject: u32, session: Option<SessionId>) -> Vec<u64> {
+    /// The open orders in a scope, among those of the sessions that `is_among` selects.
+    pub(super) fn in_scope(
+        &self,
+        scope: MassScope,
+        subject: u32,
+        is_among: impl Fn(SessionId) -> bool,
+    ) -> Vec<u64> {
         let mut ids = self.open_where(|o| {
-            session.is_none_or(|session| o.session == session)
+            is_among(o.session)
                 && match scope {
                     MassScope::Session => o.session == SessionId(subject),
                     MassScope::Instrument => o.ask.instrument == InstrumentId(subject),
@@ -264,6 +271,7 @@ impl Model {
         scope: MassScope,
         instrument: InstrumentId,
         account: AccountId,
+        is_own: impl Fn(SessionId) -> bool,
     ) -> Result<Vec<u64>, RejectReason> {
         if !self.is_logged_on(session) {
             return Err(RejectReason::NotLoggedOn);
@@ -276,24 +284,32 @@ impl Model {
                 return match self.participant_of(session) {
                     _ if self.receives_copies(session) => Err(RejectReason::DropCopyOnly),
                     0 => Err(RejectReason::UnknownParticipant),
-                    participant => Ok(self.in_scope(scope, participant, None)),
+                    participant => Ok(self.in_scope(scope, participant, |_| true)),
                 };
             }
             MassScope::Participant | MassScope::Everything => return Err(RejectReason::UnsupportedOrder),
             MassScope::Instrument => instrument.0,
             MassScope::Account => account.0,
-            MassScope::Session => session.0,
+            MassScope::Session => return Ok(self.in_scope(MassScope::Everything, 0, is_own)),
         };
-        Ok(self.in_scope(scope, subject, Some(session)))
+        Ok(self.in_scope(scope, subject, is_own))
     }
 
     pub(super) fn mass_cancel(&mut self, c: &MassCancel) {
         let (session, scope) = (c.session, c.scope);
         let delay = self.attached.get().value().map(|CancelAfter(ms)| u64::from(ms) * 1_000_000);
-        let selected = self.selected(session, scope, c.instrument, c.account).and_then(|ids| match delay {
-            None => Ok(ids),
-            Some(_) if scope == MassScope::Session => Ok(Vec::new()),
-            Some(_) => Err(RejectReason::UnsupportedOrder),
+        let is_of_participant = scope == MassScope::Participant;
+        let switch = self.attached.get().value::<KillSwitch>().filter(|_| is_of_participant);
+        let named = self.attached.get().value().map(|NamedOrder(id)| id.0).filter(|_| is_of_participant);
+        let selected =
+            self.selected(session, scope, c.instrument, c.account, |of| self.shares_with(session, of));
+        let selected = selected.and_then(|ids| match (delay, switch, named) {
+            (Some(_), ..) if scope == MassScope::Session => Ok(Vec::new()),
+            (Some(_), ..) | (_, Some(_), Some(_)) => Err(RejectReason::UnsupportedOrder),
+            (_, Some(KillSwitch(0)), _) => Ok(Vec::new()),
+            (_, _, Some(id)) if ids.contains(&id) => Ok(vec![id]),
+            (_, _, Some(_)) => Err(RejectReason::UnknownOrder),
+            _ => Ok(ids),
         });
         let ids = match selected {
             Ok(ids) => ids,
@@ -302,10 +318,17 @@ impl Model {
                 return self.report(session, MassCancelRejected { request, scope, reason, reserved: [0; 2] });
             }
         };
+        let sender = self.agent_of(session).unwrap_or(session);
+        let holder = self.attached.get().value::<OwnSwitch>().map_or(0, |_| sender.0);
         match delay {
             None => None,
-            Some(0) => self.deadlines.remove(&session.0),
-            Some(delay) => self.deadlines.insert(session.0, self.now + delay),
+            Some(0) => self.deadlines.remove(&(session.0, holder)),
+            Some(delay) => self.deadlines.insert((session.0, holder), (self.now + delay, delay)),
+        };
+        match switch {
+            None => false,
+            Some(KillSwitch(0)) => self.self_stopped.remove(&self.participant_of(session)),
+            Some(_) => self.self_stopped.insert(self.participant_of(session)),
         };
         for id in &ids {
             self.cancel_resting(*id, CancelReason::MassCancel, ClOrdId::default());

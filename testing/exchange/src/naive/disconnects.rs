@@ -53,17 +53,30 @@ impl Model {
     pub(super) fn cancel_disconnected(&mut self) {
         let late = u64::from(self.fault == Some(Fault::DisconnectCancelsLate));
         let now = self.now;
-        let due_sessions: Vec<u32> = self
+        let gone: Vec<u32> = self
             .disconnects
             .iter()
-            .chain(&self.deadlines)
             .filter(|(_, due)| **due + late <= now)
             .map(|(session, _)| *session)
             .collect();
-        for id in self.open_where(|order| due_sessions.contains(&order.session.0)) {
+        let passed = self.deadlines.iter().filter(|(_, (due, _))| *due + late <= now);
+        let passed: Vec<SessionId> = passed.map(|((owner, _), _)| SessionId(*owner)).collect();
+        let is_due = |session: SessionId| {
+            gone.contains(&session.0) || passed.iter().any(|owner| self.shares_with(*owner, session))
+        };
+        for id in self.open_where(|order| is_due(order.session)) {
             self.cancel_resting(id, CancelReason::ClientGone, ClOrdId::default());
         }
         self.disconnects.retain(|_, due| *due + late > now);
-        self.deadlines.retain(|_, due| *due + late > now);
+        self.deadlines.retain(|_, (due, _)| *due + late > now);
+    }
+
+    /// The time has gone back. A session that has logged out has no delay any more.
+    pub(super) fn shorten_disconnects(&mut self) {
+        for (session, due) in &mut self.disconnects {
+            let rule = self.disconnect_rules.get(session).filter(|rule| rule.when != CancelWhen::Never);
+            *due = (*due).min(self.now + rule.map_or(0, |rule| u64::from(rule.after_ms) * 1_000_000));
+        }
+        self.deadlines.values_mut().for_each(|(due, delay)| *due = (*due).min(self.now + *delay));
     }
 }

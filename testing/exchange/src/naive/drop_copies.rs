@@ -1,10 +1,10 @@
 //! §15: drop copies.
 
 use super::{Fault, Model};
-use crate::support::{OwnedEvent, OwnedExtension};
-use wire::SessionId;
+use crate::support::{OwnedEvent, OwnedExtension, SentEvent};
 use wire::command::{DropCopy, MassScope, SetDropCopy};
 use wire::event::{DropCopyChanged, RejectReason};
+use wire::{Outbound, SessionId};
 
 /// Whose reports are copied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,10 +57,10 @@ impl Model {
         if self.fault != Some(Fault::DuplicateDropCopies) {
             recipients.dedup();
         }
-        for (before, recipient) in (1..).zip(recipients) {
-            let recipient = SessionId(recipient);
-            let report = self.next_report(recipient);
-            self.out.push((recipient, report, *event, Some((before, session)), extension));
+        let copy = Some((Outbound(self.last_event), session));
+        for session in recipients.into_iter().map(SessionId) {
+            let (report, body, more) = (self.next_report(session), *event, extension);
+            self.send(SentEvent { outbound: Outbound(0), session, report, body, copy, agent: None, more });
         }
     }
 

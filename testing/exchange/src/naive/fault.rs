@@ -93,6 +93,20 @@ pub enum Fault {
     CalendarLiftsHalts,
     /// A busted price stays the last and the reference price.
     BustedPriceStays,
+    /// A price need not fit the tick of its band.
+    TickTableIgnored,
+    /// Every participant pays the fees of tier 0.
+    FeeTierIgnored,
+    /// A maker's rebate can exceed the taker's fee.
+    RebateAboveTakerFee,
+    /// A sell does not withhold its base asset.
+    BaseAssetNotWithheld,
+    /// A revoked key can still be used.
+    RevokedKeyActs,
+    /// What a chain has moved before its failure stays moved.
+    FailedChainKeepsMoney,
+    /// The upper bound of a balance does not count the holds for it.
+    UpperBoundIgnoresHolds,
 }
 
 impl Fault {
@@ -142,8 +156,19 @@ impl Fault {
         Self::BustedPriceStays,
     ];
 
-    /// Those of the ledger, which rules 3 to 5 have.
-    pub const LEDGER: [Self; 6] = [
+    /// Those of markets that change, assets and keys, which rules 6 have.
+    pub const MARKETS: [Self; 5] = [
+        Self::TickTableIgnored,
+        Self::FeeTierIgnored,
+        Self::RebateAboveTakerFee,
+        Self::BaseAssetNotWithheld,
+        Self::RevokedKeyActs,
+    ];
+
+    /// Those of the ledger.
+    pub const LEDGER: [Self; 8] = [
+        Self::FailedChainKeepsMoney,
+        Self::UpperBoundIgnoresHolds,
         Self::RepeatedRequestExecuted,
         Self::PartialPostMovesAll,
         Self::HoldExpiresLate,

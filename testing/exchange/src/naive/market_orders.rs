@@ -4,7 +4,7 @@ use super::order::{Ask, Order};
 use super::{Fault, Model};
 use wire::attachment::Amount;
 use wire::command::{Algorithm, Checks, NewOrder, OrderType, Phase, SelfTrade, Side, TimeInForce};
-use wire::event::{CancelReason, Liquidity, OrderView, RejectReason};
+use wire::event::{CancelReason, OrderView, RejectReason};
 use wire::{AccountId, ClOrdId, InstrumentId};
 
 /// What the book has for an order.
@@ -91,7 +91,7 @@ impl Model {
         let offer = if at_once { self.offer(order, qty, None) } else { Offer::default() };
         let price = [offer.last, self.measured_from(&order.ask)].into_iter().find(|price| *price != 0);
         let rest = self.value(instrument, price.unwrap_or(order.limit), qty - offer.qty);
-        (offer.value + rest, self.with_taker_fee(instrument, offer.value))
+        (offer.value + rest, self.with_taker_fee(order, offer.value))
     }
 
     pub(super) fn pays_as_it_trades(&self, order: &Order) -> bool {
@@ -106,10 +106,11 @@ impl Model {
             return order.leaves();
         }
         let (instrument, available) = (order.ask.instrument, self.available(order));
-        let can_pay = |qty| {
-            self.value(instrument, price, qty) + self.fee(instrument, Liquidity::Taker, price, qty)
-                <= available
-        };
+        let can_pay = |qty| self.with_taker_fee(order, self.value(instrument, price, qty)) <= available;
+        // After a change of the lot, what is open need not be whole lots.
+        if can_pay(order.leaves()) {
+            return order.leaves();
+        }
         (0..=40).rev().filter_map(|bit| self.lot(instrument).checked_mul(1 << bit)).fold(0, |qty, more| {
             if more <= order.leaves() - qty && can_pay(qty + more) { qty + more } else { qty }
         })
@@ -120,7 +121,7 @@ impl Model {
         let before = self.orders.len();
         let short = self.unpriced(instrument, Side::Buy).into_iter().filter(|o| o.funded_at < price);
         for order in short.filter(|_| self.checks(instrument) == Checks::Funds).copied().collect::<Vec<_>>() {
-            let funds = |price| self.required_funds(instrument, price, order.leaves());
+            let funds = |price| self.required_funds(&Order { funded_at: price, ..order });
             if funds(price) - funds(order.funded_at) <= self.available(&order) {
                 let at = self.find(order.id);
                 self.orders[at].funded_at = price;
@@ -150,7 +151,7 @@ impl Model {
             _ if self.phase(ask.instrument) != Phase::Continuous => Err(RejectReason::NotInThisPhase),
             _ => {
                 let lot = self.lot(ask.instrument);
-                Ok(self.offer(&self.order_of(c, ask), (1 << 40) / lot * lot, Some(amount.0)).qty)
+                Ok(self.offer(&self.order_of(c, ask), (1 << 40) / lot * lot, Some(amount.0)).qty / lot * lot)
             }
         }
     }

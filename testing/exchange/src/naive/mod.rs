@@ -1,4 +1,4 @@
-//! A second implementation of the exchange, as simple as possible: lists, scans and sorts, written from `docs/internals/matching.md` alone.
+//! A second implementation of the exchange, as simple as possible: lists, scans and sorts, after `docs/internals/matching.md`.
 //! It shares only the types of `wire` with the engine. What follows from the open orders, such as withheld money, is computed
 //! each time and never stored.
 
@@ -6,13 +6,16 @@ mod accounts;
 mod administration;
 mod auction;
 mod cancel_replace;
+mod customers;
 mod disconnects;
 mod drop_copies;
 mod fault;
 mod forgetting;
+mod keys;
 mod ledger;
 mod limits;
 mod market_orders;
+mod markets;
 mod new_order;
 mod order;
 mod prices;
@@ -21,20 +24,25 @@ mod sessions;
 mod status;
 mod trading;
 
-use crate::support::{OwnedEvent, OwnedExtension};
+use crate::support::{OwnedEvent, OwnedExtension, SentEvent};
 use exchange::Limits;
 pub use fault::Fault;
+pub use markets::Market;
 use order::{LadderKind, Order};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use wire::command::{CancelOnDisconnect, InstrumentTerms, Permission, Presence, RiskLimits, Side};
+use wire::command::{
+    CancelOnDisconnect, InstrumentTerms, Permission, Presence, RiskLimits, Side, Verification,
+};
+use wire::customers::FixVersion;
 use wire::event::{
-    CancelReason, Cancelled, EpochStarted, GatewayOpened, OrderStatus, OrderView, RejectReason,
-    RulesActivated,
+    CancelReason, Cancelled, EpochStarted, GatewayOpened, MoneyTransferred, OrderStatus, OrderView,
+    RejectReason, RulesActivated,
 };
 use wire::extension::ChangeIdCheck;
+use wire::keys::{Agent, TokenHash};
 use wire::{
     AccountId, AnyCommand, AttachmentBuffer, Attachments, Chain, ClOrdId, Command, CommandExtension, CompId,
-    ExtraCommand, Frame, Incarnation, InstrumentId, NodeId, ReportSeq, SessionId,
+    ExtraCommand, Frame, Incarnation, InstrumentId, NodeId, Outbound, ReportSeq, SessionId,
 };
 
 /// What a ClOrdID was used for.
@@ -61,10 +69,6 @@ pub struct Position {
 /// One price level: price, shown and hidden quantity, number of orders.
 pub type Level = (i64, u64, u64, u32);
 
-/// One event: session, report number, body; for a drop copy, how many events before it the original is, and whose; and the
-/// extension.
-pub type Outcome = Vec<(SessionId, ReportSeq, OwnedEvent, Option<(u64, SessionId)>, Option<OwnedExtension>)>;
-
 /// A gateway instance.
 type Owner = (NodeId, Incarnation);
 
@@ -86,9 +90,12 @@ pub struct Model {
     rules: u32,
     /// When the trading day began, under rules 2.
     day_began: u64,
-    out: Outcome,
-    /// Number of events of earlier commands.
-    events: u64,
+    /// The events of the present command.
+    out: Vec<SentEvent>,
+    /// The number of the last event.
+    last_event: u64,
+    /// The number of the last compact event.
+    last_compact: u64,
     seq: u64,
     now: u64,
     sender: Owner,
@@ -97,8 +104,8 @@ pub struct Model {
     attached: AttachmentBuffer,
     /// The centres of the corridors, once an order of the present command has met the other side.
     fixed_centres: Option<(i64, i64)>,
-    /// When the sessions' dead man's switches cancel their orders.
-    deadlines: BTreeMap<u32, u64>,
+    /// When dead man's switches cancel the orders, and their delays; by the owner, and the agent whose own switch it is or 0.
+    deadlines: BTreeMap<(u32, u32), (u64, u64)>,
     owners: BTreeMap<u32, Owner>,
     reports: BTreeMap<u32, u32>,
     /// The client's next message number.
@@ -150,13 +157,34 @@ pub struct Model {
     /// By account, and instrument or all.
     risk: BTreeMap<(u32, u32), RiskLimits>,
     /// Participants that are not verified.
-    unverified: BTreeSet<u32>,
+    unverified: BTreeMap<u32, Verification>,
     /// By account, and instrument or all.
     permissions: BTreeMap<(u32, u32), Permission>,
     ledger: ledger::Ledger,
     protections: BTreeMap<(u32, u32), quotes::Protection>,
     /// Sessions whose last fill has reached the limit of their protection.
     to_pull: Vec<SessionId>,
+    markets: BTreeMap<u32, Market>,
+    /// By participant.
+    fee_tiers: BTreeMap<u32, u8>,
+    /// Participants whose own kill switch is on.
+    self_stopped: BTreeSet<u32>,
+    /// Participants of which an operator has restricted an account.
+    limited: BTreeSet<u32>,
+    /// Operators' deposits and withdrawals with an id.
+    movements: BTreeMap<ClOrdId, administration::Movement>,
+    keys: Vec<keys::Key>,
+    /// The token with which a session may act for keys.
+    trusted: BTreeMap<u32, TokenHash>,
+    /// The token of each session's last logon.
+    logon_tokens: BTreeMap<u32, TokenHash>,
+    logged_on_once: BTreeSet<u32>,
+    /// Sessions that operators have created.
+    created_sessions: BTreeMap<u32, FixVersion>,
+    /// The owner of the present request, and the agent that sends it.
+    acting: Option<(SessionId, SessionId)>,
+    /// The chain of the last `EpochStart` or `RulesVersion`, under rules 6.
+    history: u64,
 }
 
 impl Model {
@@ -167,7 +195,8 @@ impl Model {
             rules: 0,
             day_began: 0,
             out: Vec::new(),
-            events: 0,
+            last_event: 0,
+            last_compact: 0,
             seq: 0,
             now: 0,
             sender: (NodeId(0), Incarnation(0)),
@@ -210,36 +239,90 @@ impl Model {
             shares: BTreeMap::new(),
             holdings: BTreeSet::new(),
             risk: BTreeMap::new(),
-            unverified: BTreeSet::new(),
+            unverified: BTreeMap::new(),
             permissions: BTreeMap::new(),
             ledger: ledger::Ledger::default(),
             protections: BTreeMap::new(),
             to_pull: Vec::new(),
+            markets: BTreeMap::new(),
+            fee_tiers: BTreeMap::new(),
+            self_stopped: BTreeSet::new(),
+            limited: BTreeSet::new(),
+            movements: BTreeMap::new(),
+            keys: Vec::new(),
+            trusted: BTreeMap::new(),
+            logon_tokens: BTreeMap::new(),
+            logged_on_once: BTreeSet::new(),
+            created_sessions: BTreeMap::new(),
+            acting: None,
+            history: 0,
         }
     }
 
     /// Executes one command and returns its events, in order.
-    pub fn apply(&mut self, frame: &Frame<'_>) -> Outcome {
-        let (header, extension) = (frame.header(), frame.extension());
-        let (source, incarnation) = (header.source, header.incarnation);
-        let command = &match frame.any_command().expect("the tests write valid commands") {
-            AnyCommand::Base(command) => command,
-            AnyCommand::Extra(_) => Command::Tick(&wire::command::Tick {}),
-        };
+    pub fn apply(&mut self, frame: &Frame<'_>) -> Vec<SentEvent> {
+        let (header, command) =
+            (frame.header(), frame.any_command().expect("the tests write valid commands"));
         (self.seq, self.now, self.sender) =
-            ({ header.sequence }.0, { header.timestamp }.0, (source, incarnation));
+            ({ header.sequence }.0, { header.timestamp }.0, (header.source, header.incarnation));
         (self.chain, self.fixed_centres) = (frame.position().chain, None);
         self.attached.set(if self.rules >= 6 { frame.attachments() } else { Attachments::NONE });
+        if let AnyCommand::Extra(ExtraCommand::ResetTime(_)) = command {
+            self.reset_time();
+        }
         self.expire();
         self.expire_holds();
         self.cancel_disconnected();
         self.end_calls();
         self.forget_ids();
-        match frame.any_command() {
-            Ok(AnyCommand::Extra(ExtraCommand::SetReference(c))) => self.set_reference(c),
-            Ok(AnyCommand::Extra(ExtraCommand::MassQuote(c))) if self.rules >= 6 => self.mass_quote(c),
-            _ => {}
+        let agent = self.attached.get().value::<Agent>();
+        match command {
+            AnyCommand::Base(command) if agent.is_some_and(|Agent(by)| !self.begin_acting(by, &command)) => {}
+            AnyCommand::Base(command) => self.execute(&command, frame.extension()),
+            AnyCommand::Extra(command) => self.execute_extra(command),
         }
+        self.acting = None;
+        self.cancel_disconnected();
+        std::mem::take(&mut self.out)
+    }
+
+    /// The commands of rules 6.
+    fn execute_extra(&mut self, command: ExtraCommand<'_>) {
+        let done = match command {
+            ExtraCommand::LedgerBatch(_) | ExtraCommand::MassQuote(_) if self.rules < 6 => return,
+            ExtraCommand::LedgerBatch(c) => return self.execute_batch(c),
+            ExtraCommand::MassQuote(c) => return self.mass_quote(c),
+            ExtraCommand::ResetTime(_) => return,
+            _ if self.rules < 6 => Err(RejectReason::OutOfRange),
+            ExtraCommand::SetReference(c) => self.set_reference(c),
+            ExtraCommand::SetLedgerRights(c) => self.set_ledger_rights(c),
+            ExtraCommand::CreateKey(c) => self.create_key(c),
+            ExtraCommand::RevokeKey(c) => self.revoke_key(c.key),
+            ExtraCommand::TrustSession(c) => self.trust_session(c),
+            ExtraCommand::CreateCustomer(c) => self.create_customer(c),
+            ExtraCommand::OpenAccountFor(c) => self.open_account_for(c),
+            ExtraCommand::SetSession(c) => self.set_session(c),
+            ExtraCommand::SetMarket(c) => self.set_market(c),
+            ExtraCommand::SetFeeTier(c) => self.set_fee_tier(c),
+            other => panic!("the model lacks the command {other:?}"),
+        };
+        if let Err(reason) = done {
+            self.refuse(command.kind() as u8, reason);
+        }
+    }
+
+    /// §10: what has happened later than now has happened now, and nothing waits longer than its delay.
+    fn reset_time(&mut self) {
+        let now = self.now;
+        self.day_began = self.day_began.min(now);
+        self.numbers_began.values_mut().for_each(|began| *began = now.min(*began));
+        self.moved.values_mut().for_each(|(_, at)| *at = now.min(*at));
+        self.shorten_disconnects();
+        self.shorten_calls();
+    }
+
+    fn execute(&mut self, command: &Command<'_>, extension: Option<CommandExtension<'_>>) {
+        let (source, incarnation) = self.sender;
         self.note_message(command);
         let extension = extension.filter(|_| self.rules >= 2);
         self.ids = extension.and_then(|extension| extension.ids()).filter(|_| self.rules >= 3);
@@ -291,6 +374,7 @@ impl Model {
             Command::NameSession(c) => self.name_session(c),
             Command::Tick(_) | Command::EpochOpen(_) | Command::Snapshot(_) | Command::Quarantine(_) => {}
             Command::EpochStart(c) => {
+                self.begin_history();
                 self.announce(EpochStarted { sequencer: c.sequencer, adopted: c.adopted, reserved: [0; 5] });
             }
             Command::RulesVersion(c) if self.rules >= 2 && c.rules.0 < self.rules => {
@@ -303,8 +387,10 @@ impl Model {
                 }
                 if self.rules < 6 && c.rules.0 >= 6 {
                     self.begin_rules_6();
+                    self.find_limited();
                 }
                 self.rules = c.rules.0;
+                self.begin_history();
                 self.announce(RulesActivated { rules: c.rules, reserved: [0; 4] });
             }
             Command::GatewayOpen(_) => {
@@ -327,9 +413,12 @@ impl Model {
             Command::SetPhase(c) => self.set_phase(c),
             other => self.administer(other),
         }
-        self.cancel_disconnected();
-        self.events += self.out.len() as u64;
-        std::mem::take(&mut self.out)
+    }
+
+    fn begin_history(&mut self) {
+        if self.rules >= 6 {
+            self.history = self.chain.0;
+        }
     }
 
     fn is_valid_session(&self, session: SessionId) -> bool {
@@ -346,14 +435,31 @@ impl Model {
         said: impl Into<OwnedEvent>,
         more: Option<OwnedExtension>,
     ) {
-        let (said, report) = (said.into(), self.next_report(session));
-        self.out.push((session, report, said, None, more));
-        self.report_copies(session, &said, more);
+        let (body, agent) = (said.into(), self.agent_of(session));
+        let report = self.next_report(agent.unwrap_or(session));
+        self.send(SentEvent { outbound: Outbound(0), session, report, body, copy: None, agent, more });
+        self.report_copies(session, &body, more);
+    }
+
+    /// Reports a transfer under the numbers of the last event if that is compact and the session's, else in a new compact one.
+    fn report_compactly(&mut self, session: SessionId, body: MoneyTransferred, may_join: bool) {
+        let is_joinable = |last: &&SentEvent| (last.outbound.0, last.session) == (self.last_compact, session);
+        match self.out.last().filter(is_joinable).copied() {
+            Some(last) if may_join => self.out.push(SentEvent { body: body.into(), ..last }),
+            _ => self.report(session, body),
+        }
+        self.last_compact = self.last_event;
+    }
+
+    /// Numbers an event.
+    fn send(&mut self, event: SentEvent) {
+        self.last_event += 1;
+        self.out.push(SentEvent { outbound: Outbound(self.last_event), ..event });
     }
 
     /// The number of the next event.
     fn next_event(&self) -> u64 {
-        self.events + self.out.len() as u64 + 1
+        self.last_event + 1
     }
 
     /// The number of the next event for a session.
@@ -367,16 +473,17 @@ impl Model {
     }
 
     fn announce(&mut self, said: impl Into<OwnedEvent>) {
-        self.out.push((SessionId(0), ReportSeq(0), said.into(), None, None));
+        self.report(SessionId(0), said);
     }
 
     fn is_logged_on(&self, session: SessionId) -> bool {
-        self.owners.get(&session.0) == Some(&self.sender)
+        self.owners.get(&session.0) == Some(&self.sender) || self.agent_of(session).is_some()
     }
 
     /// 0 for none.
-    fn participant_of(&self, session: SessionId) -> u32 {
-        self.participants_of.get(&session.0).copied().unwrap_or(0)
+    pub fn participant_of(&self, session: SessionId) -> u32 {
+        let of_key = self.key(session).map(|key| key.participant);
+        of_key.or(self.participants_of.get(&session.0).copied()).unwrap_or(0)
     }
 
     /// §11: orders expire before the command is executed.
@@ -506,9 +613,14 @@ impl Model {
         self.participants.iter().filter(|(_, stopped)| **stopped).map(|(number, _)| *number).collect()
     }
 
+    /// The participants whose own kill switch is on.
+    pub fn self_stopped(&self) -> Vec<u32> {
+        self.self_stopped.iter().copied().collect()
+    }
+
     /// The participants who are not verified.
     pub fn unverified(&self) -> Vec<u32> {
-        self.unverified.iter().copied().collect()
+        self.unverified.keys().copied().collect()
     }
 
     /// The accounts that may not do all in an instrument, or in all.

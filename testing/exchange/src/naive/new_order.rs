@@ -188,8 +188,8 @@ impl Model {
 
     /// Check 15.
     fn check_account(&self, order: &Order) -> Result<(), RejectReason> {
-        match self.accounts.get(&order.account) {
-            Some(owner) if *owner == order.participant => Ok(()),
+        match self.trader_of(order) {
+            Some(owner) if owner == order.participant => Ok(()),
             Some(_) => Err(RejectReason::AccountNotPermitted),
             None if self.checks(order.ask.instrument) == Checks::None => Ok(()),
             None => Err(RejectReason::UnknownAccount),
@@ -202,7 +202,7 @@ impl Model {
         if stopped && self.fault != Some(Fault::KillSwitchIgnored) {
             return Err(RejectReason::ParticipantStopped);
         }
-        if self.unverified.contains(&participant) && self.fault != Some(Fault::VerificationIgnored) {
+        if self.unverified.contains_key(&participant) && self.fault != Some(Fault::VerificationIgnored) {
             return Err(RejectReason::NotVerified);
         }
         Ok(())
@@ -228,6 +228,7 @@ impl Model {
             ask,
             limit,
             funded_at: limit,
+            fees: self.fees_of(ask.instrument, self.participant_of(c.session)),
             cum: 0,
             notional: 0,
             shown: 0,
@@ -264,44 +265,66 @@ impl Model {
     /// Checks 4 to 19.
     pub(super) fn check_order(&self, c: &NewOrder, asked: Ask) -> Result<Order, RejectReason> {
         self.check_terms(&asked)?;
+        self.check_tick_table(&asked, None)?;
         self.check_phase(&asked)?;
         self.check_price(&asked)?;
         let (mut order, at_once) = (self.order_of(c, asked.normalized()), self.never_rests(&asked));
         order.funded_at = self.funding_price(&order, at_once);
         self.check_room(&order)?;
         self.check_account(&order)?;
+        if self.self_stopped.contains(&order.participant) {
+            return Err(RejectReason::ParticipantStopped);
+        }
         self.check_participant(order.participant)?;
         self.check_permission(&order, None)?;
         self.check_risk_limits(&order, None, at_once)?;
+        let lacks_room = |currency: &u16| !self.has_room_for(order.account, *currency);
+        if self.checks(asked.instrument) == Checks::Funds
+            && self.currencies_of(asked.instrument).iter().any(lacks_room)
+        {
+            return Err(RejectReason::BookFull);
+        }
         self.check_post_only(&order)?;
         Ok(order)
+    }
+
+    /// An order or a quote has passed its checks.
+    pub(super) fn accept(&mut self, order: Order) {
+        let instrument = order.ask.instrument;
+        if self.checks(instrument) != Checks::None {
+            self.holdings.insert((order.account, instrument.0));
+        }
+        if self.checks(instrument) == Checks::Funds {
+            for currency in self.currencies_of(instrument) {
+                self.use_currency(order.account, currency);
+            }
+        }
+        self.use_id(order.session, order.cl_ord_id, ClOrdIdUse::Open(order.id));
+        self.report(order.session, Accepted { order: order.view() });
+        self.route(order, true);
+    }
+
+    pub(super) fn rejected_view(c: &NewOrder) -> OrderView {
+        OrderView {
+            order: OrderId(0),
+            terms: c.terms,
+            status: OrderStatus::Rejected,
+            reserved: [0; 3],
+            cum: Qty(0),
+            leaves: Qty(0),
+            notional: Notional(0),
+            cl_ord_id: c.cl_ord_id,
+            account: c.account,
+        }
     }
 
     pub(super) fn new_order(&mut self, c: &NewOrder) {
         let qty = self.quantity_of(c);
         let c = &NewOrder { terms: Terms { qty: qty.map_or(c.terms.qty, Qty), ..c.terms }, ..*c };
         match self.check_new(c, qty.err()) {
-            Ok(order) => {
-                let ask = order.ask;
-                if self.checks(ask.instrument) != Checks::None {
-                    self.holdings.insert((order.account, ask.instrument.0));
-                }
-                self.use_id(order.session, order.cl_ord_id, ClOrdIdUse::Open(order.id));
-                self.report(order.session, Accepted { order: order.view() });
-                self.route(order, true);
-            }
+            Ok(order) => self.accept(order),
             Err((reason, original)) => {
-                let order = OrderView {
-                    order: OrderId(0),
-                    terms: c.terms,
-                    status: OrderStatus::Rejected,
-                    reserved: [0; 3],
-                    cum: Qty(0),
-                    leaves: Qty(0),
-                    notional: Notional(0),
-                    cl_ord_id: c.cl_ord_id,
-                    account: c.account,
-                };
+                let order = Self::rejected_view(c);
                 let (other, original) = match self.look_up_own(c.session, c.cl_ord_id) {
                     Found::Order(other) if self.rules >= 2 => (Some(other), other.order),
                     Found::Ended(id) if self.rules >= 2 => (None, OrderId(id)),

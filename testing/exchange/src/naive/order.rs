@@ -2,6 +2,7 @@
 
 use wire::command::{OrderType, PostOnly, SelfTrade, Side, Terms, TimeInForce};
 use wire::event::{OrderStatus, OrderView};
+use wire::market::Fees;
 use wire::{AccountId, ClOrdId, InstrumentId, Nanos, Notional, OrderId, Price, Qty, SessionId};
 
 /// The terms of an order as plain numbers.
@@ -133,6 +134,8 @@ pub(super) struct Order {
     pub(super) limit: i64,
     /// The price at which money is withheld for a buy.
     pub(super) funded_at: i64,
+    /// The rates of its participant when it was accepted.
+    pub(super) fees: Fees,
     pub(super) cum: u64,
     pub(super) notional: u128,
     /// The shown part of the open quantity.

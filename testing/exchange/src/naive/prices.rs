@@ -144,23 +144,31 @@ impl Model {
         self.instruments.values().any(|known| known.prices.call.is_some())
     }
 
-    fn announce_bands(&mut self, instrument: InstrumentId, act: OperatorAction) {
+    pub(super) fn announce_bands(&mut self, instrument: InstrumentId, act: OperatorAction) {
         let known = self.instrument_mut(instrument);
         known.terms.bands.reference = Price(known.reference);
         let bands = known.terms.bands;
         self.announce(BandsChanged { instrument, reserved: [0; 4], bands, act });
     }
 
-    pub(super) fn set_reference(&mut self, c: &SetReference) {
+    pub(super) fn set_reference(&mut self, c: &SetReference) -> Result<(), RejectReason> {
         let (price, last_trade) = ({ c.price }.0, self.last_trade);
-        match self.instruments.get_mut(&{ c.instrument }.0) {
-            _ if self.rules < 6 => self.refuse(0x5A, RejectReason::OutOfRange),
-            None => self.refuse(0x5A, RejectReason::UnknownInstrument),
-            Some(known) if (1..=1 << 40).contains(&price) && price % { known.terms.tick }.0 == 0 => {
-                known.set_reference(price, last_trade);
-                self.announce_bands(c.instrument, c.act);
+        let known = self.instruments.get_mut(&{ c.instrument }.0).ok_or(RejectReason::UnknownInstrument)?;
+        if !(1..=1 << 40).contains(&price) || price % { known.terms.tick }.0 != 0 {
+            return Err(RejectReason::OutOfRange);
+        }
+        known.set_reference(price, last_trade);
+        self.announce_bands(c.instrument, c.act);
+        Ok(())
+    }
+
+    /// The time has gone back: no call lasts longer from now than one can.
+    pub(super) fn shorten_calls(&mut self) {
+        for Prices { controls, call, .. } in self.instruments.values_mut().map(|known| &mut known.prices) {
+            let longest_ms = controls.interruption_ms.max(controls.extension_ms) + controls.random_end_ms;
+            if let Some((ends, _)) = call {
+                *ends = (*ends).min(self.now + u64::from(longest_ms) * MILLISECOND);
             }
-            Some(_) => self.refuse(0x5A, RejectReason::OutOfRange),
         }
     }
 

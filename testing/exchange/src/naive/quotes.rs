@@ -1,10 +1,10 @@
 //! §9, "Quotes": mass quotes and market-maker protection.
 
+use super::Model;
 use super::order::{Ask, Order};
-use super::{ClOrdIdUse, Model};
 use std::collections::BTreeSet;
-use wire::command::{Checks, MassScope, NewOrder, Side, Terms};
-use wire::event::{Accepted, CancelReason, MassCancelled, Restated};
+use wire::command::{MassScope, NewOrder, Side, Terms};
+use wire::event::{CancelReason, MassCancelled, Restated};
 use wire::extra::MassQuote;
 use wire::quotes::{QuoteAction, QuoteEntry};
 use wire::{ClOrdId, OrderId, Outbound, SessionId};
@@ -124,13 +124,7 @@ impl Model {
             account: c.account,
         };
         let Ok(order) = self.check_order(&request, Ask::of(&terms)) else { return };
-        let order = Order { id: OrderId::of_quote(event).0, ..order };
-        if self.checks(terms.instrument) != Checks::None {
-            self.holdings.insert((order.account, { terms.instrument }.0));
-        }
-        self.use_id(order.session, order.cl_ord_id, ClOrdIdUse::Open(order.id));
-        self.report(order.session, Accepted { order: order.view() });
-        self.route(order, true);
+        self.accept(Order { id: OrderId::of_quote(event).0, ..order });
     }
 
     /// An order has a fill in continuous trading.
@@ -139,7 +133,7 @@ impl Model {
         if !OrderId(order.id).is_quote() || protection.fills == 0 {
             return;
         }
-        if protection.times.first().is_some_and(|first| now >= first + protection.window) {
+        if protection.times.first().is_some_and(|first| now < *first || now >= first + protection.window) {
             protection.times.clear();
         }
         protection.times.push(now);

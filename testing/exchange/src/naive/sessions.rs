@@ -22,13 +22,13 @@ pub(super) struct Delivery {
 }
 
 impl Model {
-    fn last_event(&self, session: SessionId) -> u32 {
+    fn last_report(&self, session: SessionId) -> u32 {
         self.reports.get(&session.0).copied().unwrap_or(0)
     }
 
     /// The next event of the session is for its gateway only.
     fn skip_event(&mut self, session: SessionId) {
-        let last = self.last_event(session);
+        let last = self.last_report(session);
         if let Some(delivery) = self.deliveries.get_mut(&session.0)
             && delivery.told == last
         {
@@ -64,7 +64,7 @@ impl Model {
         } else {
             let awaited = if reset { 1 } else { (*expected).max(1) };
             *expected = if seq == awaited { seq.saturating_add(1) } else { awaited };
-            let last = self.last_event(session);
+            let last = self.last_report(session);
             let delivery = self.deliveries.entry(session.0).or_insert(Delivery {
                 told: last,
                 doubtful: last,
@@ -99,6 +99,8 @@ impl Model {
         let (gateway, incarnation) = self.sender;
         self.skip_event(session);
         self.report(session, SessionOpened { gateway, reset: c.reset, reserved: 0, incarnation });
+        self.logged_on_once.insert(session.0);
+        self.show_token(session);
     }
 
     /// Rules 2: a client can reset its numbers once in its session day.
@@ -126,7 +128,7 @@ impl Model {
     }
 
     fn reset_numbers(&mut self, session: SessionId, act: OperatorAction) {
-        let last = self.last_event(session);
+        let last = self.last_report(session);
         let was_owned = self.owners.remove(&session.0).is_some();
         if let Some(delivery) = self.deliveries.get_mut(&session.0) {
             (delivery.marked, delivery.numbered, delivery.orphans) = (0, 0, 0);
@@ -167,7 +169,7 @@ impl Model {
     }
 
     pub(super) fn mark(&mut self, c: &SessionMark) {
-        let last = self.last_event(c.session);
+        let last = self.last_report(c.session);
         if self.is_logged_on(c.session)
             && let Some(delivery) = self.deliveries.get_mut(&{ c.session }.0)
             && c.numbered >= delivery.numbered
@@ -193,6 +195,9 @@ impl Model {
     }
 
     pub(super) fn note(&mut self, session: SessionId, seq: u32) {
+        if self.agent_of(session).is_some() {
+            return;
+        }
         if self.is_logged_on(session) {
             let expected = self.expected.entry(session.0).or_default();
             *expected = (*expected).max(seq.saturating_add(1));

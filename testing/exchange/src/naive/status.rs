@@ -97,7 +97,7 @@ impl Model {
 
     pub(super) fn mass_status(&mut self, c: &MassStatusRequest) {
         let (session, scope, instrument, request) = (c.session, c.scope, c.instrument, c.request);
-        let found = match self.selected(session, scope, instrument, c.account) {
+        let found = match self.selected(session, scope, instrument, c.account, |of| of == session) {
             Ok(ids) if ids.is_empty() => Err(RejectReason::UnknownOrder),
             found => found,
         };

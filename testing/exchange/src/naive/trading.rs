@@ -14,7 +14,8 @@ pub(super) struct Party {
     pub(super) order: OrderId,
     pub(super) account: AccountId,
     pub(super) name: ClOrdId,
-    pub(super) liquidity: Liquidity,
+    /// The fee, in millionths of the value.
+    pub(super) rate: i32,
     pub(super) fee: i128,
     /// The event that reported the trade last, and its kind; only under rules 2.
     pub(super) told_by: (u64, LastReport),
@@ -156,7 +157,7 @@ impl Model {
     /// Whether the order could be filled with this quantity at once, and pay for it.
     fn can_fill(&self, order: &Order, least: u64) -> bool {
         let offer = self.offer(order, least, None);
-        let cost = self.with_taker_fee(order.ask.instrument, offer.value);
+        let cost = self.with_taker_fee(order, offer.value);
         offer.qty == least && (!self.pays_as_it_trades(order) || cost <= self.available(order))
     }
 
@@ -340,12 +341,17 @@ impl Model {
             known.prices.centre = price;
         }
         let ids = [first.id, second.id];
+        let mut rates = [first.fees.taker, second.fees.taker];
+        if roles[0] == Liquidity::Maker {
+            let lowest = if self.fault == Some(Fault::RebateAboveTakerFee) { i32::MIN } else { -rates[1] };
+            rates[0] = { first.fees.maker }.max(lowest);
+        }
         let mut parties = Vec::new();
         for (at, order) in [first, second].into_iter().enumerate() {
             order.cum += qty;
             order.shown = order.shown.saturating_sub(qty);
             order.notional += qty as u128 * price as u128;
-            let fee = self.fee(instrument, roles[at], price, qty);
+            let fee = self.fee(instrument, rates[at], price, qty);
             if order.leaves() == 0 {
                 self.cl_ord_ids
                     .insert((order.session, order.cl_ord_id), ClOrdIdUse::Closed(order.id, order.view()));
@@ -374,7 +380,7 @@ impl Model {
                 order: OrderId(order.id),
                 account: AccountId(order.account),
                 name: order.cl_ord_id,
-                liquidity: roles[at],
+                rate: rates[at],
                 fee,
                 told_by,
             };

@@ -4,13 +4,14 @@ use super::generator::act;
 use super::{Draw, Generator, OwnedCommand};
 use crate::naive::Model;
 use crate::support::cl_ord_id;
-use wire::attachment::{Amount, CancelAfter, NamedOrder, ShortSale};
+use wire::attachment::{Amount, CancelAfter, KillSwitch, NamedOrder, OwnSwitch, ShortSale};
 use wire::auction::{Corridor, PriceControls};
 use wire::command::{MassCancel, MassScope, NewOrder, Side, Terms};
 use wire::event::OrderView;
-use wire::extra::{MassQuote, SetReference};
+use wire::extra::{MassQuote, ResetTime, SetReference};
 use wire::quotes::{EntryName, Protection, QuoteAction, QuoteEntry, QuoteSide};
-use wire::{Money, OrderId, Price, Qty};
+use wire::{AttachmentKind, Money, OrderId, Price, Qty, SessionId};
+use zerocopy::IntoBytes;
 
 /// Narrow corridors and short calls, rarely invalid ones.
 fn controls(d: &mut Draw) -> PriceControls {
@@ -28,7 +29,12 @@ fn controls(d: &mut Draw) -> PriceControls {
 
 /// Quotes around the price of this order, or at the prices of the session's quotes. `pick` is below 20, and `bits` has 16.
 fn mass_quote(model: &Model, order: &NewOrder, pick: u64, bits: u64) -> OwnedCommand {
-    let NewOrder { session, client_seq, terms, cl_ord_id: id, account } = *order;
+    let NewOrder { session, client_seq, mut terms, cl_ord_id: id, account } = *order;
+    // With many sessions and instruments, a session would rarely meet its own quote by chance.
+    let own = model.open().find(|(owner, open)| *owner == session && { open.order }.is_quote());
+    if let Some((_, open)) = own.filter(|_| pick.is_multiple_of(2)) {
+        terms.instrument = open.terms.instrument;
+    }
     let side = |side, distance: i64, lots: u64| {
         let is_own = |open: &OrderView| {
             { open.order }.is_quote() && (open.terms.instrument, open.terms.side) == (terms.instrument, side)
@@ -63,18 +69,54 @@ fn mass_quote(model: &Model, order: &NewOrder, pick: u64, bits: u64) -> OwnedCom
         is_quiet: false,
         reserved: [0; 3],
     };
-    OwnedCommand::MassQuote(command, entry)
+    OwnedCommand::extra(&command).with_bytes(AttachmentKind::QuoteEntries, entry.as_bytes())
+}
+
+/// A mass cancel of the whole participant that turns its kill switch or names an order, rarely both.
+fn for_participant(model: &Model, request: MassCancel, d: &mut Draw) -> OwnedCommand {
+    let mut command = OwnedCommand::from(MassCancel { scope: MassScope::Participant, ..request });
+    let (turns_switch, names_order) = d.weighed(&[(4, (true, false)), (8, (false, true)), (1, (true, true))]);
+    if turns_switch {
+        command = command.with(&KillSwitch(d.of(&[0, 1])));
+    }
+    let order = model.open().nth(d.below(model.open_orders() as u64) as usize);
+    if names_order {
+        command.with(&NamedOrder(order.map_or(OrderId(1), |(_, order)| order.order)))
+    } else {
+        command
+    }
 }
 
 impl Generator {
+    /// Continues soon what rules 6 can stop.
+    pub(super) fn go_on_under_rules_6(&mut self, model: &Model, d: &mut Draw) -> Option<OwnedCommand> {
+        let stopped = model.self_stopped();
+        let of_stopped = |session: &SessionId| stopped.contains(&model.participant_of(*session));
+        let session = (1..=4).map(SessionId).chain(self.further_sessions.iter().copied()).find(of_stopped);
+        if let Some(session) = session.filter(|_| d.one_in(20)) {
+            let request = MassCancel { session, scope: MassScope::Participant, ..self.mass_cancel(d) };
+            return Some(OwnedCommand::from(request).with(&KillSwitch(0)));
+        }
+        self.keep_markets_open(model, d).or_else(|| self.keep_keys_usable(model, d))
+    }
+
     pub(super) fn of_rules_6(&mut self, model: &Model, d: &mut Draw) -> OwnedCommand {
-        let kind = d.weighed(&[(3, 0), (1, 1), (12, 2), (12, 3), (8, 4), (1, 5), (20, 6)]);
+        match d.weighed(&[(1_000, 0), (40, 1), (25, 2), (2, 3)]) {
+            0 => self.with_attachment(model, d),
+            1 => self.change_market(d),
+            2 => self.customers_and_keys(model, d),
+            _ => OwnedCommand::extra(&ResetTime { act: act() }),
+        }
+    }
+
+    fn with_attachment(&mut self, model: &Model, d: &mut Draw) -> OwnedCommand {
+        let kind = d.weighed(&[(3, 0), (1, 1), (12, 2), (12, 3), (8, 4), (2, 5), (20, 6)]);
         let (pick, size) = (d.below(20), d.below(1 << 16));
         let command = match kind {
             0 => self.bands(d),
             1 => {
                 let price = Price(d.weighed(&[(8, 1_000), (4, 985), (1, 1_001), (1, 0)]));
-                OwnedCommand::SetReference(SetReference {
+                OwnedCommand::extra(&SetReference {
                     instrument: self.any_instrument(d),
                     reserved: [0; 4],
                     price,
@@ -83,19 +125,19 @@ impl Generator {
             }
             2 | 3 | 6 => self.new_order(model, d),
             4 => self.cancel(model, d),
-            _ => self.mass_cancel(d),
+            _ => self.mass_cancel(d).into(),
         };
         match command {
-            OwnedCommand::SetBands(bands) => OwnedCommand::ControlledBands(bands, controls(d)),
+            OwnedCommand::SetBands(_) => command.with(&controls(d)),
             OwnedCommand::NewOrder(order) if kind == 2 => {
                 // The first instrument's currency has two decimals more than its prices.
                 let unit = if { order.terms.instrument }.0 == 1 { 200 } else { 2 };
                 let terms = Terms { qty: Qty(if pick == 0 { 10 } else { 0 }), ..order.terms };
                 let amount = if pick == 1 { 0 } else { i128::from(size) * unit };
-                OwnedCommand::OrderByAmount(NewOrder { terms, ..order }, Amount(Money(amount)))
+                OwnedCommand::from(NewOrder { terms, ..order }).with(&Amount(Money(amount)))
             }
             OwnedCommand::NewOrder(order) if kind == 6 => mass_quote(model, &order, pick, size),
-            OwnedCommand::NewOrder(order) => OwnedCommand::ShortOrder(order, ShortSale(b'5')),
+            OwnedCommand::NewOrder(_) => command.with(&ShortSale(b'5')),
             OwnedCommand::CancelOrder(mut cancel) => {
                 let named = model.open().find(|(_, order)| order.cl_ord_id == cancel.orig_cl_ord_id);
                 let number = named
@@ -104,11 +146,14 @@ impl Generator {
                 if pick < 8 {
                     cancel.orig_cl_ord_id = cl_ord_id("NONE");
                 }
-                OwnedCommand::NumberedCancel(cancel, NamedOrder(number))
+                OwnedCommand::from(cancel).with(&NamedOrder(number))
             }
+            OwnedCommand::MassCancel(request) if pick >= 14 => for_participant(model, request, d),
             OwnedCommand::MassCancel(request) => {
                 let scope = if pick == 0 { request.scope } else { MassScope::Session };
-                OwnedCommand::DeadMansSwitch(MassCancel { scope, ..request }, CancelAfter(size as u32 % 4))
+                let switch =
+                    OwnedCommand::from(MassCancel { scope, ..request }).with(&CancelAfter(size as u32 % 4));
+                if pick % 2 == 1 { switch.with(&OwnSwitch(1)) } else { switch }
             }
             other => other,
         }

@@ -1,9 +1,10 @@
-//! Which events and reasons a run of commands has produced, so that a test can require all of them.
+//! Which commands, events and reasons a run has had, so that a test can require all of them.
 
-use crate::support::OwnedEvent;
+use crate::support::{OwnedEvent, SentEvent};
 use std::collections::BTreeMap;
+use wire::batch::{ActionKind, Operations};
 use wire::event::{CancelReason, Liquidity, RejectReason};
-use wire::{EventKind, Rules};
+use wire::{CommandKind, EventKind, ExtraCommandKind, Frame, Rules};
 
 /// The count of each kind of event, reason and liquidity role.
 #[derive(Clone, Debug, Default)]
@@ -114,6 +115,45 @@ impl Coverage {
         *self.0.entry(what).or_default() += 1;
     }
 
+    /// Counts a command, unless it was refused as administration, and the operations of a batch that were executed.
+    pub fn note_command(&mut self, frame: &Frame<'_>, events: &[SentEvent]) {
+        if !events.iter().any(|event| matches!(event.body, OwnedEvent::AdministrationRefused(_))) {
+            self.add(format!("executed {}", frame.any_command().expect("it was executed").name()));
+        }
+        for operation in Operations::of(frame.attachments()).into_iter().flat_map(Operations::iter) {
+            let is_turned_down = |event: &SentEvent| match event.body {
+                OwnedEvent::TransferRejected(b) => b.id == operation.id(),
+                OwnedEvent::TransferRepeated(b) => b.id == operation.id(),
+                _ => false,
+            };
+            if !events.iter().any(is_turned_down) {
+                self.add(format!("executed operation {:?}", operation.action.kind()));
+                let features = [
+                    ("chain", operation.is_linked),
+                    ("key", operation.acts_for().is_some()),
+                    ("repair", operation.booked_for().is_some()),
+                ];
+                for (feature, _) in features.into_iter().filter(|(_, has)| *has) {
+                    self.add(format!("operation of a {feature}"));
+                }
+            }
+        }
+        if events.iter().any(|event| event.agent.is_some() && matches!(event.body, OwnedEvent::Accepted(_))) {
+            self.add("order from an agent".to_owned());
+        }
+        if events.windows(2).any(|pair| pair[0].outbound == pair[1].outbound) {
+            self.add("compact event".to_owned());
+        }
+    }
+
+    /// The kinds of commands and operations that `wire` has, and of which the run has executed none.
+    pub fn missing_commands(&self) -> Vec<String> {
+        let base = CommandKind::ALL.iter().map(|kind| format!("executed {kind:?}"));
+        let extra = ExtraCommandKind::ALL.iter().map(|kind| format!("executed {kind:?}"));
+        let operations = ActionKind::ALL.iter().map(|kind| format!("executed operation {kind:?}"));
+        base.chain(extra).chain(operations).filter(|what| self.count(what) == 0).collect()
+    }
+
     pub fn note(&mut self, event: &OwnedEvent, is_copy: bool) {
         if is_copy {
             return self.add(COPY.to_owned());
@@ -135,6 +175,7 @@ impl Coverage {
             OwnedEvent::TransferRejected(b) => {
                 let again = if { b.first }.0 == 0 { "" } else { " again" };
                 self.add(format!("request {:#x}{again}: {:?}", b.kind, b.reason));
+                b.detail().into_iter().for_each(|detail| self.add(format!("detail: {detail:?}")));
             }
             OwnedEvent::PhaseChanged(b) if b.act.by.as_bytes() == b"exchange" => {
                 self.add(format!("{}", b.act.why));
@@ -151,7 +192,17 @@ impl Coverage {
             OwnedEvent::Cancelled(b) => self.add(format!("cancelled: {:?}", b.reason)),
             OwnedEvent::Restated(b) if { b.order.order }.is_quote() => self.add("quote reduced".to_owned()),
             OwnedEvent::MassCancelled(b) if { b.request }.is_empty() => self.add("quotes pulled".to_owned()),
-            OwnedEvent::Filled(b) => self.add(format!("filled: {:?}", b.liquidity)),
+            OwnedEvent::Filled(b) => {
+                self.add(format!("filled: {:?}", b.liquidity));
+                let features = [
+                    ("rebate", { b.fee }.0 < 0),
+                    ("base asset", super::markets::WITH_BASE.contains(&{ b.order.terms.instrument })),
+                    ("opened account", { b.order.account }.0 >= 1 << 20),
+                ];
+                for (feature, _) in features.into_iter().filter(|(_, has)| *has) {
+                    self.add(format!("filled with {feature}"));
+                }
+            }
             _ => {}
         }
     }

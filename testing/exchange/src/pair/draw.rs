@@ -22,6 +22,19 @@ impl Draw {
         number
     }
 
+    /// Numbers of their own for a part of a large command. They follow from all of these, and are zeros if the next one is.
+    pub fn fork(&mut self) -> Self {
+        let mix = |state: u64, number: u16| {
+            (state ^ u64::from(number)).wrapping_mul(0x9E37_79B9_7F4A_7C15).rotate_left(29)
+        };
+        let mut state = self.numbers.into_iter().fold(self.at as u64, mix);
+        let is_zero = self.next() == 0 && self.at <= NUMBERS || self.numbers == [0; NUMBERS];
+        Self::new(std::array::from_fn(|at| {
+            state = mix(state, at as u16);
+            if is_zero { 0 } else { state as u16 }
+        }))
+    }
+
     /// From 0 to `end`, which is excluded.
     pub fn below(&mut self, end: u64) -> u64 {
         (u64::from(self.next()) * end) >> 16

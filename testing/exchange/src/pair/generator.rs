@@ -1,5 +1,7 @@
 //! Generates commands from raw numbers: which command, from which gateway, and when.
 
+use super::keys::with_sender;
+use super::markets::WITH_BASE;
 use super::{Draw, OwnedCommand, Pair, Step};
 use crate::naive::Model;
 use crate::support::{CALENDAR, GATEWAY, INCARNATION, cl_ord_id};
@@ -25,18 +27,26 @@ pub struct Generator {
     ledger_share: u64,
     /// One in so many commands raises a limit, under rules 4.
     raise_share: u64,
+    /// Whether operators create customers and sessions.
+    pub(super) creates_customers: bool,
     /// Number of ids used for requests to the ledger.
     pub(super) asked: u64,
     pub(super) requests: super::ledger::SentRequests,
+    /// Number of tokens used for API keys.
+    pub(super) tokens: u64,
+    /// Under rules 6: the sessions and keys beyond those of the prologue that send requests now.
+    pub(super) further_sessions: Vec<SessionId>,
+    /// While an operation of a batch is drawn: whose it is.
+    pub(super) sender: Option<SessionId>,
 }
 
 /// How many ClOrdIDs are remembered.
 const RECENT: usize = 96;
 
 impl Generator {
-    /// A generator for rules 1.
+    /// A generator for the newest rules.
     pub fn new() -> Self {
-        Self::under(Rules(1))
+        Self::under(exchange::RULES)
     }
 
     /// A generator for rules up to this version.
@@ -48,8 +58,12 @@ impl Generator {
             latest,
             ledger_share: 12,
             raise_share: 2_000,
+            creates_customers: false,
             asked: 0,
             requests: Default::default(),
+            tokens: 0,
+            further_sessions: Vec::new(),
+            sender: None,
         }
     }
 
@@ -63,15 +77,25 @@ impl Generator {
         Self { raise_share: 60, ..self }
     }
 
+    /// The same with operators who create customers and sessions. Those are numbered from 100,000 on, so every audit and digest
+    /// afterwards walks through large tables. That is too slow for long runs.
+    pub fn with_customers(self) -> Self {
+        Self { creates_customers: true, ..self }
+    }
+
     /// From now on, also generates what these rules have.
     pub fn go_on_under(&mut self, latest: Rules) {
         self.latest = latest;
     }
 
-    /// The commands that set up a small exchange in which all features are used.
-    pub fn prologue() -> Vec<OwnedCommand> {
+    /// The commands that set up a small exchange in which all features are used, under the generator's rules.
+    pub fn prologue(&self) -> Vec<OwnedCommand> {
         let act = act();
         let mut all: Vec<OwnedCommand> = Vec::new();
+        // An engine follows rules 1 without this command, and the digests of a release pin that run.
+        if self.latest > Rules(1) {
+            all.push(RulesVersion { rules: self.latest, reserved: [0; 4] }.into());
+        }
         for (number, decimals, code) in [(1, 4, b"EUR"), (2, 2, b"USD")] {
             let code = CurrencyCode::new(code).expect("short");
             all.push(
@@ -144,45 +168,27 @@ impl Generator {
         pair.venue.log.now.0 += if call_ends { 700_000 } else { pause };
         self.now = pair.venue.log.now.0 + 1;
         let (source, incarnation, command) = self.next(&pair.model, &mut draw);
+        if command.encoded().kind() == wire::ExtraCommandKind::ResetTime as u8 {
+            pair.venue.log.now.0 -= draw.of(&[30, 3_000, 2_000_000]).min(pair.venue.log.now.0 / 2);
+        }
         Step { now: pair.venue.log.now, source, incarnation, command }
     }
 
     fn next(&mut self, model: &Model, d: &mut Draw) -> (NodeId, Incarnation, OwnedCommand) {
-        let command = self.command(model, d);
+        let has_rules_6 = self.latest >= Rules(6);
+        self.further_sessions =
+            if has_rules_6 { self.further_sessions(model, &mut d.fork()) } else { Vec::new() };
+        let command = if has_rules_6 { self.command(model, &mut d.fork()) } else { self.command(model, d) };
         let command = if self.latest >= Rules(2) { extended(command, d) } else { command };
-        let session = match &command {
-            OwnedCommand::SetPhase(_) | OwnedCommand::EndDay(_) if self.latest >= Rules(6) && d.one_in(2) => {
-                return (CALENDAR.0, CALENDAR.1, command);
-            }
-            OwnedCommand::NewOrder(c)
-            | OwnedCommand::OrderByAmount(c, _)
-            | OwnedCommand::ShortOrder(c, _) => c.session,
-            OwnedCommand::CancelOrder(c) | OwnedCommand::NumberedCancel(c, _) => c.session,
-            OwnedCommand::ReplaceOrder(c) => c.session,
-            OwnedCommand::ResentOrder(c) => c.body.session,
-            OwnedCommand::ResentCancel(c) => c.body.session,
-            OwnedCommand::ResentReplace(c) => c.body.session,
-            OwnedCommand::FaultyCancel(c) => c.body.session,
-            OwnedCommand::FaultyReplace(c) => c.body.session,
-            OwnedCommand::MassCancel(c) | OwnedCommand::DeadMansSwitch(c, _) => c.session,
-            OwnedCommand::MassQuote(c, _) => c.session,
-            OwnedCommand::StatusRequest(c) => c.session,
-            OwnedCommand::MassStatusRequest(c) => c.session,
-            OwnedCommand::OpenAccount(c) => c.session,
-            OwnedCommand::TransferMoney(c) => c.session,
-            OwnedCommand::ResolveHold(c) => c.session,
-            OwnedCommand::TransferLegs(c) => c.session,
-            OwnedCommand::SendMoney(c) => c.session,
-            OwnedCommand::ResolveSent(c) => c.session,
-            OwnedCommand::CheckedSendMoney(c) => c.body.session,
-            OwnedCommand::CheckedResolveSent(c) => c.body.session,
-            OwnedCommand::CheckedOpenAccount(c) => c.body.session,
-            OwnedCommand::CheckedTransferMoney(c) => c.body.session,
-            OwnedCommand::CheckedResolveHold(c) => c.body.session,
-            OwnedCommand::CheckedTransferLegs(c) => c.body.session,
-            _ => SessionId(0),
-        };
+        if has_rules_6
+            && matches!(command, OwnedCommand::SetPhase(_) | OwnedCommand::EndDay(_))
+            && d.one_in(2)
+        {
+            return (CALENDAR.0, CALENDAR.1, command);
+        }
         let command = if self.latest >= Rules(3) { checked(command, model, d) } else { command };
+        let command = if has_rules_6 { with_sender(command, d) } else { command };
+        let session = command.sender().unwrap_or(SessionId(0));
         let (source, incarnation) = model.owner(session).unwrap_or((GATEWAY, INCARNATION));
         if d.one_in(200) { (NodeId(11), incarnation, command) } else { (source, incarnation, command) }
     }
@@ -191,6 +197,17 @@ impl Generator {
         if let Some(command) = self.go_on(model, d) {
             return command;
         }
+        // There are more decisions than a draw has numbers.
+        let mut further;
+        let d = if self.latest >= Rules(6) {
+            if let Some(command) = self.go_on_under_rules_6(model, &mut d.fork()) {
+                return command;
+            }
+            further = d.fork();
+            &mut further
+        } else {
+            d
+        };
         if self.latest >= Rules(4) && d.one_in(self.raise_share) {
             return raise_limit(model, d);
         }
@@ -198,7 +215,7 @@ impl Generator {
             return self.ledger(model, d);
         }
         if self.latest >= Rules(6) && d.one_in(10) {
-            return self.of_rules_6(model, d);
+            return self.of_rules_6(model, &mut d.fork());
         }
         match d.weighed(&[
             (570, 0),
@@ -215,7 +232,7 @@ impl Generator {
             0 => self.new_order(model, d),
             1 => self.cancel(model, d),
             2 => self.replace(model, d),
-            3 => self.mass_cancel(d),
+            3 => self.mass_cancel(d).into(),
             4 => self.session(d),
             5 => self.operator(model, d),
             6 => system(d, self.latest),
@@ -310,11 +327,20 @@ impl Generator {
 
     /// A session, rarely an invalid one.
     pub(super) fn any_session(&mut self, d: &mut Draw) -> SessionId {
+        if let Some(sender) = self.sender {
+            return sender;
+        }
+        if !self.further_sessions.is_empty() && d.one_in(8) {
+            return d.of(&self.further_sessions);
+        }
         SessionId(d.weighed(&[(120, 1), (120, 2), (120, 3), (60, 4), (1, 0), (1, 5), (1, 999)]))
     }
 
     /// An instrument, rarely one that does not exist.
     pub(super) fn any_instrument(&mut self, d: &mut Draw) -> InstrumentId {
+        if self.latest >= Rules(6) && d.one_in(4) {
+            return d.of(&WITH_BASE);
+        }
         InstrumentId(d.weighed(&[
             (120, 1),
             (100, 2),
@@ -352,7 +378,7 @@ impl Generator {
     }
 }
 
-fn logon(session: SessionId) -> OwnedCommand {
+pub(super) fn logon(session: SessionId) -> OwnedCommand {
     SessionLogon {
         session,
         client_seq: 1,
@@ -415,6 +441,11 @@ fn checked(command: OwnedCommand, model: &Model, d: &mut Draw) -> OwnedCommand {
 }
 
 fn system(d: &mut Draw, latest: Rules) -> OwnedCommand {
+    if latest >= Rules(6) && d.one_in(16) {
+        // For the exchange it is a command without effect: the engine around it leaves out the one that it names.
+        return Quarantine { seq: Seq(1), chain: Chain(0), epoch: Epoch(1), reserved: [0; 4], act: act() }
+            .into();
+    }
     match d.weighed(&[(8, 0), (1, 1), (1, 2), (1, 3), (1, 4), (1, 5), (2, 6)]) {
         0 => Tick {}.into(),
         6 => {

@@ -4,8 +4,11 @@ use super::generator::act;
 use super::{Draw, Generator, OwnedCommand, Pair, same};
 use crate::naive::Model;
 use crate::support::cl_ord_id;
+use wire::batch::{LedgerRights, MovementId, NamedAccount};
 use wire::command::*;
 use wire::extension::{Extended, LedgerIdCheck};
+use wire::extra::SetLedgerRights;
+use wire::market::HouseFees;
 use wire::{AccountId, AccountName, ClOrdId, CurrencyId, Money, ParticipantId, Rules, Seq, SessionId};
 
 /// How many requests are remembered, to send them again.
@@ -13,7 +16,10 @@ const RECENT_REQUESTS: usize = 24;
 
 /// What a request to the ledger needs to be sent again.
 #[derive(Clone, Debug, Default)]
-pub(super) struct SentRequests(Vec<OwnedCommand>);
+pub(super) struct SentRequests {
+    commands: Vec<OwnedCommand>,
+    last_batch: Option<OwnedCommand>,
+}
 
 impl Generator {
     /// A request to the ledger, or an operator's command for one of its accounts.
@@ -21,7 +27,18 @@ impl Generator {
         if d.one_in(12) {
             return self.ledger_operator(model, d);
         }
-        let command = if !self.requests.0.is_empty() && d.one_in(12) {
+        if self.latest >= Rules(6) && d.one_in(3) {
+            let again = self.requests.last_batch.filter(|_| d.one_in(8));
+            let batch = again.unwrap_or_else(|| self.batch(model, &mut d.fork()));
+            return *self.requests.last_batch.insert(batch);
+        }
+        let command = self.request(model, d);
+        checked(command, model, d)
+    }
+
+    /// A request that is a command of its own, or can be an operation.
+    pub(super) fn request(&mut self, model: &Model, d: &mut Draw) -> OwnedCommand {
+        let command = if !self.requests.commands.is_empty() && d.one_in(12) {
             self.sent_again(d)
         } else {
             let of_rules_4 = if self.latest >= Rules(4) { 16 } else { 0 };
@@ -31,19 +48,19 @@ impl Generator {
                 2 => self.resolution(model, d),
                 4 => self.sending(model, d),
                 5 => self.end_of_sent(model, d),
-                _ => self.legs(model, d),
+                _ => self.legs(model, d).into(),
             }
         };
-        if self.requests.0.len() == RECENT_REQUESTS {
-            self.requests.0.remove(0);
+        if self.requests.commands.len() == RECENT_REQUESTS {
+            self.requests.commands.remove(0);
         }
-        self.requests.0.push(command);
-        checked(command, model, d)
+        self.requests.commands.push(command);
+        command
     }
 
     /// The same request once more, rarely with another field.
     fn sent_again(&mut self, d: &mut Draw) -> OwnedCommand {
-        let mut command = d.of(&self.requests.0);
+        let mut command = d.of(&self.requests.commands);
         if let OwnedCommand::TransferMoney(body) = &mut command
             && d.one_in(4)
         {
@@ -52,7 +69,7 @@ impl Generator {
         command
     }
 
-    fn request_id(&mut self, d: &mut Draw) -> ClOrdId {
+    pub(super) fn request_id(&mut self, d: &mut Draw) -> ClOrdId {
         if d.one_in(80) {
             return ClOrdId::default();
         }
@@ -61,21 +78,26 @@ impl Generator {
         cl_ord_id(&format!("{reserved}{}", self.asked))
     }
 
-    fn opening(&mut self, d: &mut Draw) -> OwnedCommand {
-        let session = self.any_session(d);
+    pub(super) fn opening(&mut self, d: &mut Draw) -> OwnedCommand {
+        let (session, name) = (self.any_session(d), self.new_account_name(d));
+        OpenAccount { session, client_seq: 5, name, request: self.request_id(d) }.into()
+    }
+
+    /// Mostly a valid name, which may be taken.
+    pub(super) fn new_account_name(&mut self, d: &mut Draw) -> AccountName {
         let number = d.below(60);
         let text = match d.below(40) {
             0 => "bank".to_owned(),
             1 => "123".to_owned(),
             2 => String::new(),
+            3..8 if self.latest >= Rules(6) => format!("to-c{}", number % 8),
             _ => format!("w{number}"),
         };
-        let name = AccountName::new(text.as_bytes()).unwrap_or_default();
-        OpenAccount { session, client_seq: 5, name, request: self.request_id(d) }.into()
+        AccountName::new(text.as_bytes()).unwrap_or_default()
     }
 
     /// An account of a participant (0: of any), by name; rarely one that does not exist.
-    fn account_name(&mut self, model: &Model, d: &mut Draw, participant: u32) -> AccountName {
+    pub(super) fn account_name(&mut self, model: &Model, d: &mut Draw, participant: u32) -> AccountName {
         let mut names: Vec<AccountName> = model
             .opened_accounts()
             .into_iter()
@@ -96,13 +118,13 @@ impl Generator {
         d.weighed(&[(40, 5_000), (30, 70_000), (10, 900_000), (6, 40_000_000)]) + d.below(1_000) as i64
     }
 
-    fn any_currency(&mut self, d: &mut Draw) -> CurrencyId {
+    pub(super) fn any_currency(&mut self, d: &mut Draw) -> CurrencyId {
         CurrencyId(d.weighed(&[(60, 1), (40, 2), (1, 3), (1, 0)]))
     }
 
-    fn transfer(&mut self, model: &Model, d: &mut Draw) -> TransferMoney {
+    pub(super) fn transfer(&mut self, model: &Model, d: &mut Draw) -> TransferMoney {
         let session = self.any_session(d);
-        let own = if d.one_in(40) { 0 } else { session.0 };
+        let own = if d.one_in(20) { 0 } else { usual_participant(model, session) };
         let amount = i128::from(self.any_amount(d));
         let mode = if d.one_in(3) { TransferMode::Hold } else { TransferMode::Immediate };
         TransferMoney {
@@ -123,7 +145,8 @@ impl Generator {
     }
 
     fn resolution(&mut self, model: &Model, d: &mut Draw) -> OwnedCommand {
-        let holds = model.holds();
+        let mut holds = model.holds();
+        holds.retain(|hold| self.sender.is_none_or(|sender| model.participant_of(sender) == hold.0));
         let (participant, hold, held) = if holds.is_empty() || d.one_in(20) {
             (1, cl_ord_id("t1"), 100)
         } else {
@@ -138,7 +161,7 @@ impl Generator {
         ResolveHold { session, client_seq: 5, id, hold, amount, action, reserved: [0; 7] }.into()
     }
 
-    fn sending(&mut self, model: &Model, d: &mut Draw) -> OwnedCommand {
+    pub(super) fn sending(&mut self, model: &Model, d: &mut Draw) -> OwnedCommand {
         let TransferMoney { session, client_seq, id, debit, amount, currency, code, reference, .. } =
             self.transfer(model, d);
         let via = self.cluster_account(model, d);
@@ -182,21 +205,21 @@ impl Generator {
         ResolveSent { session, client_seq: 5, id, participant, sent, action, reason, reserved: [0; 2] }.into()
     }
 
-    fn legs(&mut self, model: &Model, d: &mut Draw) -> OwnedCommand {
+    pub(super) fn legs(&mut self, model: &Model, d: &mut Draw) -> TransferLegs {
         let session = self.any_session(d);
         let count = d.weighed(&[(10, 2), (20, 3), (10, 4), (5, 5), (5, 6), (1, 1), (1, 0), (1, 7)]);
         let mut accounts = [AccountName::default(); MAX_LEGS];
         let mut amounts = [0; MAX_LEGS - 1];
         for (leg, account) in accounts.iter_mut().take(usize::from(count)).enumerate() {
             let pays = leg == 0 || d.one_in(6);
-            *account = self.account_name(model, d, if pays { session.0 } else { 0 });
+            *account = self.account_name(model, d, if pays { usual_participant(model, session) } else { 0 });
             if let Some(amount) = amounts.get_mut(leg) {
                 let part = if d.one_in(60) { 0 } else { self.any_amount(d) };
                 *amount = if pays { -6 * part } else { part };
             }
         }
         let (id, currency) = (self.request_id(d), self.any_currency(d));
-        TransferLegs { session, client_seq: 5, id, currency, count, reserved: 0, accounts, amounts }.into()
+        TransferLegs { session, client_seq: 5, id, currency, count, reserved: 0, accounts, amounts }
     }
 
     fn ledger_operator(&mut self, model: &Model, d: &mut Draw) -> OwnedCommand {
@@ -204,6 +227,38 @@ impl Generator {
             model.opened_accounts().iter().map(|(account, ..)| *account).collect();
         accounts.extend([AccountId(2), AccountId(4), AccountId(5), AccountId(9), AccountId(1 << 21)]);
         let account = d.of(&accounts);
+        if self.latest < Rules(6) {
+            return self.for_account(model, d, account);
+        }
+        if d.one_in(10) {
+            let (participant, rights) = (self.any_participant(d), LedgerRights { bits: d.below(9) as u8 });
+            return OwnedCommand::extra(&SetLedgerRights {
+                participant,
+                rights,
+                reserved: [0; 3],
+                act: act(),
+            });
+        }
+        let mut command = self.for_account(model, d, account);
+        if let OwnedCommand::MoveMoney(body) = command {
+            if d.one_in(4) {
+                // Few ids and amounts, so that some are the same again.
+                let id = cl_ord_id(&format!("m{}", self.asked / 400));
+                let same = MoveMoney { account: AccountId(2), amount: Money(d.of(&[500, 600])), ..body };
+                command = OwnedCommand::from(same).with(&MovementId { id });
+            }
+            if d.one_in(8) {
+                command = command.with(&HouseFees(1));
+            }
+        }
+        if d.one_in(8) {
+            command.with(&NamedAccount { name: self.account_name(model, d, 0) })
+        } else {
+            command
+        }
+    }
+
+    fn for_account(&mut self, model: &Model, d: &mut Draw, account: AccountId) -> OwnedCommand {
         if d.one_in(2) {
             let direction = d.weighed(&[(5, Transfer::Deposit), (2, Transfer::Withdrawal)]);
             let (currency, amount) = (self.any_currency(d), Money(i128::from(self.any_amount(d))));
@@ -221,7 +276,10 @@ impl Generator {
             (2, AccountStatus::Frozen),
             (closing, AccountStatus::Closed),
         ]);
-        let overdraft = d.weighed(&[(3, Overdraft::Refused), (1, Overdraft::Allowed)]);
+        let is_for_cluster =
+            |(of, name, _): &(AccountId, AccountName, _)| *of == account && name.cluster().is_some();
+        let allowed = if model.opened_accounts().iter().any(is_for_cluster) { 30 } else { 1 };
+        let overdraft = d.weighed(&[(3, Overdraft::Refused), (allowed, Overdraft::Allowed)]);
         SetAccountStatus { account, status, overdraft, reserved: [0; 2], act: act() }.into()
     }
 }
@@ -230,18 +288,29 @@ fn account_name(text: &str) -> AccountName {
     AccountName::new(text.as_bytes()).expect("short and printable")
 }
 
-/// Adds what a gateway's index says of the id: mostly that it is unused.
+/// The sessions of the prologue begin with the participant of their own number.
+fn usual_participant(model: &Model, session: SessionId) -> u32 {
+    if session.0 <= 4 { session.0 } else { model.participant_of(session) }
+}
+
+/// What a gateway's index says of an id: mostly that it is unused.
+pub(super) fn id_check(model: &Model, d: &mut Draw) -> LedgerIdCheck {
+    let forgotten = model.forgotten_request();
+    match d.below(20) {
+        0 => LedgerIdCheck::unused_up_to(Seq(forgotten.saturating_sub(1))),
+        1 => LedgerIdCheck::first_used_by(Seq(forgotten.max(1))),
+        2 => LedgerIdCheck::first_used_by(Seq(forgotten + 1)),
+        _ => LedgerIdCheck::unused_up_to(Seq(forgotten + d.below(3))),
+    }
+}
+
+/// Adds that to a command, unless its gateway has no index.
 fn checked(command: OwnedCommand, model: &Model, d: &mut Draw) -> OwnedCommand {
     let forgotten = model.forgotten_request();
     if forgotten == 0 && !d.one_in(10) || d.one_in(40) {
         return command;
     }
-    let extension = match d.below(20) {
-        0 => LedgerIdCheck::unused_up_to(Seq(forgotten.saturating_sub(1))),
-        1 => LedgerIdCheck::first_used_by(Seq(forgotten.max(1))),
-        2 => LedgerIdCheck::first_used_by(Seq(forgotten + 1)),
-        _ => LedgerIdCheck::unused_up_to(Seq(forgotten + d.below(3))),
-    };
+    let extension = id_check(model, d);
     match command {
         OwnedCommand::OpenAccount(body) => Extended { body, extension }.into(),
         OwnedCommand::TransferMoney(body) => Extended { body, extension }.into(),

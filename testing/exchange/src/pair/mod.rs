@@ -1,10 +1,14 @@
 //! Differential test: engine and model execute the same commands, and must have the same events and state.
 
 mod attached;
+mod batches;
 mod coverage;
 mod draw;
+mod encoded;
 mod generator;
+mod keys;
 mod ledger;
+mod markets;
 mod operators;
 mod owned_command;
 mod shrink;
@@ -12,16 +16,18 @@ mod traders;
 
 pub use coverage::Coverage;
 pub use draw::{Draw, NUMBERS};
+pub use encoded::Encoded;
 pub use generator::Generator;
 pub use owned_command::OwnedCommand;
 pub use shrink::{Step, shortest};
 
-use crate::naive::{Fault, Model};
-use crate::support::{OwnedEvent, SentEvent, TestVenue};
+use crate::naive::{Fault, Market, Model};
+use crate::support::{OwnedEvent, TestVenue};
 use exchange::Limits;
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use wire::command::{Side, Transfer};
+use wire::market::HouseFees;
 use wire::{AccountId, CurrencyId, Frame, Incarnation, InstrumentId, NodeId};
 
 /// The registry sizes that are compared. Numbers above them are used too, and refused.
@@ -49,7 +55,6 @@ pub struct Pair {
     pub venue: TestVenue,
     pub model: Model,
     pub coverage: Coverage,
-    outbound: u64,
     /// Deposits less withdrawals, by the events of the engine.
     money: BTreeMap<u16, i128>,
     shares: BTreeMap<u32, i128>,
@@ -58,10 +63,9 @@ pub struct Pair {
 impl Pair {
     pub fn new(limits: Limits, fault: Option<Fault>) -> Self {
         Self {
-            venue: TestVenue::empty(limits),
+            venue: TestVenue::blank(limits),
             model: Model::new(limits, fault),
             coverage: Coverage::default(),
-            outbound: 0,
             money: BTreeMap::new(),
             shares: BTreeMap::new(),
         }
@@ -80,25 +84,20 @@ impl Pair {
         let frame = Frame::read(&bytes).expect("just stamped");
         let want = self.model.apply(&frame);
         for at in 0..got.len().max(want.len()) {
-            let want = want.get(at).map(|(session, report, event, copy, more)| SentEvent {
-                outbound: wire::Outbound(self.outbound + 1 + at as u64),
-                session: *session,
-                report: *report,
-                body: *event,
-                copy: copy.map(|(before, of)| (wire::Outbound(self.outbound + 1 + at as u64 - before), of)),
-                more: *more,
-            });
-            if got.get(at) != want.as_ref() {
-                let got = got.get(at);
+            let (got, want) = (got.get(at), want.get(at));
+            if got != want {
                 return Err(format!(
                     "{owned:?}\nevent {at}\nthe engine says {got:?}\nthe model says  {want:?}"
                 ));
             }
         }
-        self.outbound += got.len() as u64;
+        self.coverage.note_command(&frame, &got);
+        let is_from_outside = frame.attachments().value::<HouseFees>().is_none();
         for events in &got {
             self.coverage.note(&events.body, events.copy.is_some());
-            self.count_deposits(&events.body);
+            if is_from_outside {
+                self.count_deposits(&events.body);
+            }
         }
         Ok(())
     }
@@ -144,6 +143,13 @@ impl Pair {
             terms
         };
         same("terms", id, &without_reference(known.terms), &without_reference(terms))?;
+        let market = exchange.market_terms(id).map(|terms| Market {
+            ticks: terms.ticks().to_vec(),
+            fees: terms.fee_tiers().to_vec(),
+            base: terms.base.0,
+            is_delisted: terms.is_delisted,
+        });
+        same("market", id, &market.as_ref(), &self.model.market(id))?;
         for side in [Side::Buy, Side::Sell] {
             same("book", id, &book.queue(side).collect::<Vec<_>>(), &self.model.queue(id, side))?;
             let levels: Vec<_> =
@@ -172,7 +178,8 @@ impl Pair {
             same("sum of money", currency, &sum, self.money.get(&currency.0).unwrap_or(&0))?;
             same("deposits", currency, &exchange.deposited(currency).0, &sum)?;
         }
-        for account in (1..ACCOUNTS).map(AccountId) {
+        let opened = exchange.opened_accounts().map(|(account, ..)| account);
+        for account in (1..ACCOUNTS).map(AccountId).chain(opened) {
             for instrument in (0..INSTRUMENTS).map(InstrumentId) {
                 let held = exchange.holding(account, instrument);
                 let got = crate::naive::Position {

@@ -31,10 +31,17 @@ impl Generator {
     }
 
     fn any_account(&mut self, d: &mut Draw) -> AccountId {
+        if self.latest >= Rules(6) && d.one_in(4) {
+            // The first opened ones trade.
+            return AccountId((1 << 20) + d.below(8) as u32);
+        }
         AccountId(d.weighed(&[(20, 1), (20, 2), (20, 3), (20, 4), (20, 5), (1, 0), (1, 6)]))
     }
 
-    fn any_participant(&mut self, d: &mut Draw) -> ParticipantId {
+    pub(super) fn any_participant(&mut self, d: &mut Draw) -> ParticipantId {
+        if self.latest >= Rules(6) && d.one_in(12) {
+            return ParticipantId(wire::customers::FIRST_CREATED + d.below(2) as u32);
+        }
         ParticipantId(d.weighed(&[(20, 1), (20, 2), (20, 3), (1, 0), (1, 4), (1, 99)]))
     }
 

@@ -1,19 +1,18 @@
 //! Commands as owned values.
 
+use super::Encoded;
 use crate::support::Log;
-use wire::attachment::{Amount, CancelAfter, NamedOrder, ShortSale};
-use wire::auction::PriceControls;
+use wire::attachment::Attachment;
 use wire::command::*;
 use wire::event::RejectReason;
 use wire::extension::{
     ChangeIdCheck, Extended, GatewayRefusal, IdCheck, LedgerIdCheck, PossibleResend, Resent,
 };
-use wire::extra::{MassQuote, SetReference};
-use wire::frame::{self, Origin};
-use wire::quotes::QuoteEntry;
+use wire::frame;
+use wire::keys::Agent;
 use wire::{
-    AttachmentBuffer, ClOrdId, Command, ExtraCommandKind, Incarnation, MAX_FRAME_LEN, NodeId, RefusalText,
-    SessionId,
+    AnyCommand, AttachmentBuffer, AttachmentKind, Attachments, ClOrdId, Command, CommandBody, ExtraCommand,
+    ExtraCommandBody, Incarnation, MAX_FRAME_LEN, NodeId, RefusalText, SessionId,
 };
 use zerocopy::IntoBytes;
 
@@ -41,10 +40,11 @@ pub type CheckedSendMoney = Extended<SendMoney, LedgerIdCheck>;
 pub type CheckedResolveSent = Extended<ResolveSent, LedgerIdCheck>;
 
 macro_rules! owned_command {
-    ($($name:ident)*; $($extended:ident)*; $($attached:ident($body:ty, $attachment:ty))*) => {
+    ($($name:ident)*; $($extended:ident)*) => {
         /// A command as an owned value.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum OwnedCommand { $($name($name),)* $($extended($extended),)* $($attached($body, $attachment),)* SetReference(SetReference), MassQuote(MassQuote, QuoteEntry) }
+        #[allow(clippy::large_enum_variant, reason = "tests copy commands, so none is boxed")]
+        pub enum OwnedCommand { $($name($name),)* $($extended($extended),)* Encoded(Encoded) }
 
         $(impl From<$name> for OwnedCommand {
             fn from(body: $name) -> Self {
@@ -65,35 +65,12 @@ macro_rules! owned_command {
         }
 
         impl OwnedCommand {
-            /// Encodes it as a frame without a sequence number, and returns the length.
-            pub fn write(&self, to: &mut [u8; MAX_FRAME_LEN], origin: Origin) -> usize {
+            pub fn encoded(&self) -> Encoded {
                 match self {
-                    $(Self::$name(body) => frame::write(to, origin, body),)*
-                    $(Self::$extended(body) => frame::write(to, origin, body),)*
-                    $(Self::$attached(body, attachment) => {
-                        let length = frame::write(to, origin, body);
-                        let mut bytes = to[..length].to_vec();
-                        frame::attach(&mut bytes, AttachmentBuffer::of(attachment).get());
-                        to[..bytes.len()].copy_from_slice(&bytes);
-                        bytes.len()
-                    })*
-                    Self::SetReference(body) => frame::write_any(to, origin, ExtraCommandKind::SetReference as u8, body.as_bytes()),
-                    Self::MassQuote(body, entry) => {
-                        let length = frame::write_any(to, origin, ExtraCommandKind::MassQuote as u8, body.as_bytes());
-                        let (mut bytes, mut attached) = (to[..length].to_vec(), AttachmentBuffer::default());
-                        attached.add_bytes(wire::AttachmentKind::QuoteEntries, entry.as_bytes());
-                        frame::attach(&mut bytes, attached.get());
-                        to[..bytes.len()].copy_from_slice(&bytes);
-                        bytes.len()
-                    }
+                    $(Self::$name(body) => Encoded::new(<$name>::KIND as u8, body.as_bytes(), Attachments::NONE),)*
+                    $(Self::$extended(body) => Encoded::new(<$extended>::KIND as u8, body.as_bytes(), Attachments::NONE),)*
+                    Self::Encoded(encoded) => *encoded,
                 }
-            }
-
-            /// The sequenced frame.
-            pub fn stamp(&self, log: &mut Log, source: NodeId, incarnation: Incarnation) -> Vec<u8> {
-                let mut bytes = [0; MAX_FRAME_LEN];
-                let length = self.write(&mut bytes, Log::origin(source, incarnation));
-                log.stamp_frame(bytes[..length].to_vec())
             }
         }
     };
@@ -106,12 +83,68 @@ owned_command! {
     OpenAccount TransferMoney ResolveHold TransferLegs SetAccountStatus SendMoney ResolveSent RaiseLimit MoveAccount;
     ResentOrder ResentCancel ResentReplace FaultyCancel FaultyReplace
     CheckedOrder CheckedCancel CheckedReplace CheckedStatus CheckedResentOrder CheckedResentCancel CheckedResentReplace
-    CheckedOpenAccount CheckedTransferMoney CheckedResolveHold CheckedTransferLegs CheckedSendMoney CheckedResolveSent;
-    ControlledBands(SetBands, PriceControls) OrderByAmount(NewOrder, Amount) ShortOrder(NewOrder, ShortSale)
-    NumberedCancel(CancelOrder, NamedOrder) DeadMansSwitch(MassCancel, CancelAfter)
+    CheckedOpenAccount CheckedTransferMoney CheckedResolveHold CheckedTransferLegs CheckedSendMoney CheckedResolveSent
 }
 
 impl OwnedCommand {
+    /// A command of rules 6.
+    pub fn extra<B: ExtraCommandBody>(body: &B) -> Self {
+        Self::Encoded(Encoded::new(B::KIND as u8, body.as_bytes(), Attachments::NONE))
+    }
+
+    /// The same command with one more attachment.
+    pub fn with<A: Attachment>(self, value: &A) -> Self {
+        self.with_bytes(A::KIND, value.as_bytes())
+    }
+
+    pub fn with_bytes(self, kind: AttachmentKind, value: &[u8]) -> Self {
+        let (before, mut attached) = (self.encoded(), AttachmentBuffer::default());
+        attached.set(before.attached());
+        attached.add_bytes(kind, value);
+        Self::Encoded(Encoded::new(before.kind(), before.body(), attached.get()))
+    }
+
+    /// The sequenced frame.
+    pub fn stamp(&self, log: &mut Log, source: NodeId, incarnation: Incarnation) -> Vec<u8> {
+        let (encoded, mut bytes) = (self.encoded(), [0; MAX_FRAME_LEN]);
+        let length =
+            frame::write_any(&mut bytes, Log::origin(source, incarnation), encoded.kind(), encoded.body());
+        let mut bytes = bytes[..length].to_vec();
+        frame::attach(&mut bytes, encoded.attached());
+        log.stamp_frame(bytes)
+    }
+
+    /// The session or key whose request this is, if an agent could send it.
+    pub fn owner(&self) -> Option<SessionId> {
+        let encoded = self.encoded();
+        let AnyCommand::Base(command) = encoded.command() else { return None };
+        match command {
+            Command::NewOrder(c) => Some(c.session),
+            Command::CancelOrder(c) => Some(c.session),
+            Command::ReplaceOrder(c) => Some(c.session),
+            Command::MassCancel(c) => Some(c.session),
+            Command::StatusRequest(c) => Some(c.session),
+            Command::MassStatusRequest(c) => Some(c.session),
+            Command::OpenAccount(c) => Some(c.session),
+            Command::TransferMoney(c) => Some(c.session),
+            Command::ResolveHold(c) => Some(c.session),
+            Command::TransferLegs(c) => Some(c.session),
+            Command::SendMoney(c) => Some(c.session),
+            Command::ResolveSent(c) => Some(c.session),
+            _ => None,
+        }
+    }
+
+    /// The session over which this request comes.
+    pub fn sender(&self) -> Option<SessionId> {
+        let encoded = self.encoded();
+        match encoded.command() {
+            AnyCommand::Extra(ExtraCommand::MassQuote(c)) => Some(c.session),
+            AnyCommand::Extra(ExtraCommand::LedgerBatch(c)) => Some(c.session),
+            _ => encoded.attached().value().map(|Agent(agent)| agent).or(self.owner()),
+        }
+    }
+
     /// The same request as a possible resend; other commands are unchanged.
     pub fn resent(self) -> Self {
         let extension = PossibleResend::Yes;

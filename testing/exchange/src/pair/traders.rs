@@ -5,7 +5,7 @@ use crate::naive::Model;
 use crate::support::{self, cl_ord_id};
 use wire::command::*;
 use wire::event::OrderView;
-use wire::{AccountId, ClOrdId, InstrumentId, Nanos, Price, Qty, SessionId};
+use wire::{AccountId, ClOrdId, InstrumentId, Nanos, Price, Qty, Rules, SessionId};
 
 use OrderType::{Limit, Market, Stop, StopLimit};
 use TimeInForce::{AtTheClose, AtTheOpen, Day, FillOrKill, GoodTillCancel, GoodTillDate, ImmediateOrCancel};
@@ -130,7 +130,15 @@ impl Generator {
     }
 
     fn account(&mut self, model: &Model, d: &mut Draw, session: SessionId) -> AccountId {
-        let own = model.accounts_of(session);
+        let mut own = model.accounts_of(session);
+        if self.latest >= Rules(6) {
+            // Each takes holdings, so only one of those that were opened trades.
+            let participant = model.participant_of(session);
+            let mut opened = model.opened_accounts().into_iter().filter(|(.., owner)| owner.0 == participant);
+            let first = opened.find(|(account, ..)| model.status_of(*account).0 != AccountStatus::Closed);
+            own = own.repeat(3);
+            own.extend(first.map(|(account, ..)| account.0));
+        }
         if d.one_in(60) {
             AccountId(d.of(&[0, 1, 2, 3, 4, 5, 6]))
         } else if own.is_empty() {
@@ -249,7 +257,7 @@ impl Generator {
         .into()
     }
 
-    pub(super) fn mass_cancel(&mut self, d: &mut Draw) -> OwnedCommand {
+    pub(super) fn mass_cancel(&mut self, d: &mut Draw) -> MassCancel {
         let session = self.any_session(d);
         MassCancel {
             session,
@@ -260,6 +268,5 @@ impl Generator {
             account: AccountId(d.below(7) as u32),
             cl_ord_id: self.fresh(d, session),
         }
-        .into()
     }
 }

@@ -10,14 +10,14 @@ pub use owned_event::{OwnedEvent, OwnedExtension, SentEvent};
 pub use venue::*;
 use wire::attachment::Attachment;
 use wire::command::{
-    CancelOrder, DefineInstrument, InstrumentTerms, NewOrder, ReplaceOrder, ResetSeqNums,
+    CancelOrder, DefineInstrument, InstrumentTerms, NewOrder, ReplaceOrder, ResetSeqNums, RulesVersion,
     SequenceNumberRequest, SessionLogon, Side, Terms,
 };
 use wire::event::{self, OrderStatus, PublishingEngine, RejectReason, ResponseTo};
 use wire::frame::{self, Origin};
 use wire::{
     AccountId, AnyCommand, AttachmentBuffer, Attachments, ClOrdId, Command, CommandBody, Epoch, Event, Frame,
-    Incarnation, InstrumentId, MAX_FRAME_LEN, Nanos, NodeId, OrderId, Position, Price, Qty, SessionId,
+    Incarnation, InstrumentId, MAX_FRAME_LEN, Nanos, NodeId, OrderId, Position, Price, Qty, Rules, SessionId,
     SourceSeq, Symbol,
 };
 
@@ -117,6 +117,7 @@ pub fn sent_events(replica: &Replica<Exchange>) -> Vec<SentEvent> {
                     report: header.report,
                     body: data.into(),
                     copy: header.copied(),
+                    agent: header.agent(),
                     more: event.extension().map(OwnedExtension::from),
                 });
             })
@@ -136,7 +137,19 @@ pub struct TestVenue {
 }
 
 impl TestVenue {
+    /// An exchange under the newest rules, with nothing defined.
     pub fn empty(limits: Limits) -> Self {
+        Self::empty_under(exchange::RULES, limits)
+    }
+
+    pub fn empty_under(rules: Rules, limits: Limits) -> Self {
+        let mut venue = Self::blank(limits);
+        venue.send(&RulesVersion { rules, reserved: [0; 4] });
+        venue
+    }
+
+    /// An exchange whose log is empty, for tests that write all of it. It follows rules 1 until they activate others.
+    pub fn blank(limits: Limits) -> Self {
         let exchange = Exchange::new(limits).expect("the test's limits can be granted");
         let sink = EventSink::with_capacity(limits.events_reserved as usize);
         Self::of(Replica::new(exchange, sink))
@@ -147,7 +160,12 @@ impl TestVenue {
     }
 
     pub fn with_limits(limits: Limits) -> Self {
-        let mut venue = Self::empty(limits);
+        Self::under(exchange::RULES, limits)
+    }
+
+    /// For tests of earlier rules.
+    pub fn under(rules: Rules, limits: Limits) -> Self {
+        let mut venue = Self::empty_under(rules, limits);
         venue.send(&define(ACME, b"ACME"));
         venue.send(&logon(ALICE));
         venue.send(&logon(BOB));

@@ -81,5 +81,7 @@ pub struct SentEvent {
     pub body: OwnedEvent,
     /// For a drop copy: the original event, and its session.
     pub copy: Option<(Outbound, SessionId)>,
+    /// The session that has sent the request for its owner, and gets this answer.
+    pub agent: Option<SessionId>,
     pub more: Option<OwnedExtension>,
 }

@@ -4,7 +4,7 @@ use super::{ACME, ALICE, BOB, LIMITS, SentEvent, TestVenue, define, lines, logon
 use wire::command::*;
 use wire::{
     AccountId, AccountName, ClOrdId, CurrencyCode, CurrencyId, InstrumentId, Money, OperatorName,
-    ParticipantId, ParticipantName, Price, Qty, ReasonText, SessionId, TradeId,
+    ParticipantId, ParticipantName, Price, Qty, ReasonText, Rules, SessionId, TradeId,
 };
 
 /// A third session, of Alice's participant.
@@ -36,7 +36,16 @@ pub fn venue_with(change: impl FnOnce(&mut InstrumentTerms)) -> TestVenue {
 
 /// The same with other limits.
 pub fn venue_with_limits(limits: exchange::Limits, change: impl FnOnce(&mut InstrumentTerms)) -> TestVenue {
-    let mut venue = TestVenue::empty(limits);
+    venue_under(exchange::RULES, limits, change)
+}
+
+/// The same for tests of earlier rules.
+pub fn venue_under(
+    rules: Rules,
+    limits: exchange::Limits,
+    change: impl FnOnce(&mut InstrumentTerms),
+) -> TestVenue {
+    let mut venue = TestVenue::empty_under(rules, limits);
     let code = CurrencyCode::new(b"EUR").expect("short");
     venue.send(&DefineCurrency { currency: EUR, decimals: 4, reserved: [0; 5], code });
     for (participant, account, text) in [(HOUSE, SAVINGS, b"HOUSE"), (BANK, VAULT, b"BANK!")] {

@@ -4,7 +4,7 @@ use crate::binary::{self, connection::BinaryConnection};
 use crate::fix::reports::{self, ReportContext};
 use crate::session::delivery::{DeliveryDecision, DeliveryMark, DeliveryMarks, ReportDelivery};
 use crate::session::held::HeldRequest;
-use crate::session::poss_dup::PossDupRequests;
+use crate::session::poss_dup::{PossDupRequests, is_never_reported};
 use crate::session::refusal_log::{self, UnrecordedRefusals};
 use crate::session::{ClientConfig, ConnectionId};
 use archive::ReportRange;
@@ -531,7 +531,8 @@ impl ClientSession {
         let mut reported = Vec::new();
         for event in events(fetched) {
             let event = event?;
-            if is_for_fix(&event) && write(&mut scratch, &event)? {
+            // An event that had no message would take the number of one that had, and the client would never get that one.
+            if is_for_fix(&event) && !is_never_reported(&event.data()?) && write(&mut scratch, &event)? {
                 reported.push(event);
             }
         }

@@ -65,6 +65,24 @@ pub(crate) fn refused_upto(session: SessionId, client_seq: u64) -> StatusRequest
     }
 }
 
+/// If the event answers a question of a gateway: the id that it asked about, and the reason of a rejection.
+fn own_answer(data: &EventData<'_>) -> Option<(ClOrdId, Option<RejectReason>)> {
+    let (asked, request, reason) = match data {
+        EventData::StatusReported(reported) => (reported.asked, reported.request, None),
+        EventData::DoneReported(reported) => (reported.asked, reported.request, None),
+        EventData::StatusRejected(rejected) => (rejected.asked, rejected.request, Some(rejected.reason)),
+        _ => return None,
+    };
+    (request.as_bytes() == OWN_REQUEST_ID).then_some((asked, reason))
+}
+
+/// Whether the event is an answer to a gateway's question that no gateway passes on to the client.
+pub(crate) fn is_never_reported(data: &EventData<'_>) -> bool {
+    own_answer(data).is_some_and(|(_, reason)| {
+        !matches!(reason, Some(RejectReason::UnknownOrder | RejectReason::IdUnchecked))
+    })
+}
+
 /// Whether the engine still has the id of a request: it drops all ids when a trading day ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum IdRetention {
@@ -287,20 +305,11 @@ impl PossDupRequests {
     /// Takes an event of the session. Returns whether it needs no report, since it answers a question of a
     /// gateway.
     pub(crate) fn handle_event(&mut self, data: &EventData<'_>) -> bool {
-        let (asked, request, reason) = match data {
-            EventData::StatusReported(reported) => (reported.asked, reported.request, None),
-            EventData::DoneReported(reported) => (reported.asked, reported.request, None),
-            EventData::StatusRejected(rejected) => (rejected.asked, rejected.request, Some(rejected.reason)),
-            _ => return false,
-        };
-        if request.as_bytes() != OWN_REQUEST_ID {
-            return false;
-        }
+        let Some((asked, reason)) = own_answer(data) else { return false };
         let known = self.asked.remove(&asked);
         // Another gateway may have asked, and its client left before the answer came. Then the client has to
         // learn from this event that there is no such order.
-        let is_open = matches!(reason, Some(RejectReason::UnknownOrder | RejectReason::IdUnchecked));
-        let is_handled = known.is_some() || !is_open;
+        let is_handled = known.is_some() || is_never_reported(data);
         match reason {
             Some(RejectReason::UnknownOrder) => self.unknown.extend(known.flatten()),
             Some(RejectReason::IdUnchecked) => self.unchecked.extend(known.flatten()),

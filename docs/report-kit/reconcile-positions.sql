@@ -1,6 +1,7 @@
 WITH held AS (SELECT * FROM positions WHERE day = getvariable('day')),
 known AS (
     SELECT * FROM trade_rows WHERE log_sequence <= (SELECT max(log_sequence) FROM held)
+    AND symbol NOT IN (SELECT symbol FROM instruments WHERE base_currency IS NOT NULL)
     QUALIFY row_number() OVER (PARTITION BY trade ORDER BY log_event DESC) = 1
 ),
 moved AS (

@@ -30,3 +30,4 @@ CREATE VIEW books AS
     SELECT * EXCLUDE (d, quantity_decimals) REPLACE (
         scaled(quantity, d) AS quantity, scaled(shown, d) AS shown, scaled(filled, d) AS filled, scaled(open, d) AS open)
     FROM (SELECT *, quantity_decimals AS d FROM files('books/*/*.parquet'));
+CREATE VIEW instruments AS FROM files('instruments/*/*.parquet');

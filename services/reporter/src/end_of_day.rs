@@ -1,4 +1,4 @@
-//! The end of a day: balances, positions and open orders, from the engine's own state.
+//! The end of a day: balances, positions, open orders and instruments, from the engine's own state.
 
 use crate::cells::Amount;
 use crate::days::TradingDay;
@@ -6,7 +6,7 @@ use crate::file::{self, EventRange};
 use crate::long_ids::Strings;
 use crate::parts::File;
 use crate::record_builder::{RecordBuilder, some};
-use crate::records::{Balance, OpenOrder, Position, Queue, StatePosition};
+use crate::records::{Balance, Listing, OpenOrder, Position, Queue, StatePosition};
 use crate::table::TableData;
 use exchange::{Exchange, Replica};
 use follower::EventPosition;
@@ -70,7 +70,12 @@ pub fn files(
         });
     }
     let (books, range) = (books(exchange, time, log), EventRange { cluster, from: Outbound(1), upto });
-    let tables = [("balances", balances), ("positions", positions), ("books", books)];
+    let tables = [
+        ("balances", balances),
+        ("positions", positions),
+        ("books", books),
+        ("instruments", instruments(exchange, time, log)),
+    ];
     let write = |(name, table): (&str, TableData)| {
         let bytes = file::write(&table, range).expect("a table has the columns of its rows");
         File { path: format!("{name}/day={day}/midnight.parquet"), bytes: bytes.into() }
@@ -81,6 +86,17 @@ pub fn files(
 fn strings(exchange: &Exchange) -> Strings {
     let with_key = |string: &str| Some((ClOrdId::key_of(string.as_bytes()).ok()?, Bytes(string.into())));
     exchange.long_ids().filter_map(with_key).collect()
+}
+
+fn instruments(exchange: &Exchange, time: Nanos, log: StatePosition) -> TableData {
+    let code = |currency| exchange.currency(currency).map(|(code, _)| code);
+    let mut table = TableData::of::<Listing>();
+    for terms in exchange.instruments().map(|known| known.terms) {
+        let (symbol, instrument, currency) = (terms.symbol, terms.instrument, code(terms.currency));
+        let base_currency = exchange.market_terms(instrument).and_then(|market| code(market.base));
+        table.push(&Listing { time, symbol, instrument, currency, base_currency, log });
+    }
+    table
 }
 
 fn books(exchange: &Exchange, time: Nanos, log: StatePosition) -> TableData {

@@ -284,6 +284,22 @@ rows! {
         account_name: Option<AccountName>,
     }
 
+    /// A row of `instruments`: how an instrument's trades are settled, from the engine's state at the end of a day.
+    Listing {
+        /// The end of the day.
+        time: Nanos,
+        /// The instrument's symbol.
+        symbol: Symbol,
+        /// The instrument's id.
+        instrument: InstrumentId,
+        /// The currency of its prices.
+        currency: Option<CurrencyCode>,
+        /// The currency that its quantities count. Its trades move that money instead of shares.
+        base_currency: Option<CurrencyCode>,
+        /// The last executed frame.
+        log: StatePosition,
+    }
+
     /// A row of `positions`: an account's position in an instrument at the end of a day, from the engine's
     /// state.
     Position {

@@ -69,7 +69,7 @@ fn blank(directory: &Path) -> ExchangeState {
     state.with_traders([(SessionId(1), Some(OWNERS[0]))]).with_history(directory.into())
 }
 
-fn apply(state: &mut ExchangeState, events: &[Vec<u8>]) {
+pub(super) fn apply(state: &mut ExchangeState, events: &[Vec<u8>]) {
     for event in events {
         state.apply(&Event::read(event).unwrap()).unwrap();
         for pending in state.history.pending_writes() {
@@ -86,7 +86,7 @@ fn replayed(events: &[Vec<u8>]) -> (ExchangeState, TempDir) {
     (state, directory)
 }
 
-fn postings(state: &ExchangeState, owner: ParticipantId) -> std::io::Result<Vec<Posting>> {
+pub(super) fn postings(state: &ExchangeState, owner: ParticipantId) -> std::io::Result<Vec<Posting>> {
     postings_after(&state.history.log(LogKey::Postings(owner)), Outbound(0), usize::MAX)
         .map(|page| page.postings)
 }
@@ -99,8 +99,9 @@ fn contents(state: &ExchangeState) -> impl PartialEq + std::fmt::Debug {
     (OWNERS.map(|owner| postings(state, owner).unwrap()), funds, holds, state.lacks_history())
 }
 
-/// The checkpoint that release 0.1 writes after these events. Its files go into the directory.
-fn released_checkpoint(events: &[Vec<u8>], directory: &Path) -> Vec<u8> {
+/// A checkpoint in the layout of release 0.1 after these events, for positions that the files in `released.rs` do not have. Its history
+/// goes into the directory.
+fn checkpoint_with_short_postings(events: &[Vec<u8>], directory: &Path) -> Vec<u8> {
     let (mut state, _files) = replayed(events);
     for owner in OWNERS {
         let mut bytes = Vec::new();
@@ -146,13 +147,14 @@ fn totals_are_the_sums_of_what_was_paid_and_received() {
 }
 
 #[test]
-fn a_released_checkpoint_opens_whole_wherever_it_was_written() {
+fn short_postings_are_converted_wherever_the_checkpoint_was_written() {
     let events = events();
     let (expected, _files) = replayed(&events);
     // One of these is in the middle of a transfer with legs.
     for at in 400..406 {
         let directory = tempdir().unwrap();
-        let mut state = restored(&released_checkpoint(&events[..at], directory.path()), directory.path());
+        let mut state =
+            restored(&checkpoint_with_short_postings(&events[..at], directory.path()), directory.path());
         apply(&mut state, &events[at..]);
         assert_eq!(contents(&state), contents(&expected), "after {at} events");
         let mut checkpoint = Vec::new();
@@ -167,7 +169,7 @@ fn a_node_without_the_files_denies_nothing_and_is_complete_after_a_rebuild() {
     let (expected, _files) = replayed(&events);
     let mut present = Vec::new();
     replayed(&events[..at]).0.save(&mut present);
-    let released = released_checkpoint(&events[..at], tempdir().unwrap().path());
+    let released = checkpoint_with_short_postings(&events[..at], tempdir().unwrap().path());
     for (checkpoint, is_partial) in [(present, false), (released, true)] {
         let (directory, second) = (tempdir().unwrap(), tempdir().unwrap());
         let mut state = restored(&checkpoint, directory.path());

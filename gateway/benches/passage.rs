@@ -123,7 +123,13 @@ impl TestSetup {
         let ports = exchange::ports(&hub, GATEWAY, 1_024, &log_source);
         let mut setup = Self {
             now: START,
-            core: exchange::Core::new(&hub, START, vec![GATEWAY], ::exchange::Limits::default()),
+            core: exchange::Core::new(
+                &hub,
+                START,
+                vec![GATEWAY],
+                ::exchange::Limits::default(),
+                ::exchange::RULES,
+            ),
             network: Network::default(),
             node: GatewayNode::new(&config(), exchange::settings(GATEWAY, 1, 4_096), ports),
             client: Session::new(

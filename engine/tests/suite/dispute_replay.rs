@@ -10,10 +10,7 @@ use engine::{
 };
 use node::Clock;
 use std::time::Duration;
-use test_exchange::support;
-use test_exchange::support::{
-    ALICE, BOB, GATEWAY, INCARNATION, LIMITS, Log, TestVenue, define, logon, order,
-};
+use test_exchange::support::{ALICE, BOB, GATEWAY, INCARNATION, LIMITS, Log, TestVenue, order};
 use wire::command::Side;
 use wire::{Digest, Frame, Nanos, Position, Seq};
 
@@ -21,11 +18,7 @@ const FRAMES: usize = 40;
 
 fn history() -> Vec<Vec<u8>> {
     let mut log = Log::new();
-    let mut frames = vec![
-        log.stamp(GATEWAY, INCARNATION, &define(support::ACME, b"ACME")),
-        log.stamp(GATEWAY, INCARNATION, &logon(ALICE)),
-        log.stamp(GATEWAY, INCARNATION, &logon(BOB)),
-    ];
+    let mut frames = crate::harness::history::opening(&mut log);
     frames.extend((frames.len()..FRAMES).map(|n| {
         let (session, side) = if n.is_multiple_of(2) { (ALICE, Side::Buy) } else { (BOB, Side::Sell) };
         log.stamp(GATEWAY, INCARNATION, &order(session, &format!("o{n}"), side, 30, 100))
@@ -35,7 +28,7 @@ fn history() -> Vec<Vec<u8>> {
 
 /// The state after these frames, one of which may be left out, and the digest behind each of them.
 fn executed(frames: &[Vec<u8>], skipped: Option<usize>) -> (Replica<engine::Exchange>, Vec<Digest>) {
-    let mut replica = TestVenue::empty(LIMITS).replica;
+    let mut replica = TestVenue::blank(LIMITS).replica;
     let mut digests = Vec::new();
     for (at, bytes) in frames.iter().enumerate() {
         let frame = Frame::read(bytes).expect("whole");

@@ -39,7 +39,7 @@ fn snapshot(log: &mut Log) -> Vec<u8> {
 
 /// The state after this history.
 fn alone(history: &[Vec<u8>]) -> Replica<engine::Exchange> {
-    let mut replica = TestVenue::empty(LIMITS).replica;
+    let mut replica = TestVenue::blank(LIMITS).replica;
     for bytes in history {
         replica.apply(&Frame::read(bytes).expect("whole")).expect("follows");
     }

@@ -2,7 +2,7 @@
 //! change has voided frames.
 
 use crate::harness;
-use crate::harness::history::{opening, start_epoch};
+use crate::harness::history::{opening, opening_under, start_epoch};
 use crate::harness::{NAMES, NODE, OTHER, Rig, TOKEN, position};
 use bus::{Session, StreamKind};
 use cluster::Message;
@@ -10,7 +10,7 @@ use engine::{EngineNode, MARK_EVERY, MatchingThread, ReceivingThread, SharedMatc
 use node::Duty;
 use test_exchange::support::{ALICE, BOB, GATEWAY, INCARNATION, LIMITS, Log, TestVenue, order};
 use wire::command::{Side, Tick};
-use wire::{Digest, Epoch, Event, Frame, Incarnation, Outbound, Position, Seq, Term};
+use wire::{Digest, Epoch, Event, Frame, Incarnation, Outbound, Position, Rules, Seq, Term};
 
 const RING: usize = 64;
 
@@ -27,7 +27,7 @@ fn trades(log: &mut Log, name: &str, number: usize) -> Vec<Vec<u8>> {
 
 /// The digest and the next event of an engine that executes only this history.
 fn alone(history: &[Vec<u8>]) -> (Digest, Outbound) {
-    let mut replica = TestVenue::empty(LIMITS).replica;
+    let mut replica = TestVenue::blank(LIMITS).replica;
     for bytes in history {
         replica.apply(&Frame::read(bytes).expect("whole")).expect("follows");
     }
@@ -44,9 +44,13 @@ fn events_of(epoch: u32) -> Session {
 
 /// A warm engine that has executed ten committed frames and has received five uncommitted ones.
 fn warm() -> (Rig, Log, Vec<Vec<u8>>) {
+    warm_under(engine::RULES)
+}
+
+fn warm_under(rules: Rules) -> (Rig, Log, Vec<Vec<u8>>) {
     let (mut rig, mut log) = (Rig::new(LIMITS, RING), Log::new());
-    let mut history = opening(&mut log);
-    history.extend(trades(&mut log, "c", 6));
+    let mut history = opening_under(rules, &mut log);
+    history.extend(trades(&mut log, "c", 5));
     let committed = log.last;
     history.extend(trades(&mut log, "u", 5));
     rig.sequence(1, &history);
@@ -376,8 +380,8 @@ fn beside_a_hot_engine_with_names(rig: &mut Rig, names: u64) -> anyhow::Result<u
 }
 
 #[test]
-fn an_engine_with_other_limits_than_the_hot_one_stops_and_names_them() {
-    let (mut rig, ..) = warm();
+fn before_rules_4_an_engine_with_other_limits_than_the_hot_one_stops_and_names_them() {
+    let (mut rig, ..) = warm_under(Rules(3));
     rig.name_hot(2, OTHER, 1);
     assert!(beside_a_hot_engine_with_names(&mut rig, u64::from(LIMITS.names)).is_ok());
     let error = beside_a_hot_engine_with_names(&mut rig, 7).expect_err("it would reject other orders");
@@ -391,11 +395,11 @@ fn an_engine_with_other_limits_than_the_hot_one_stops_and_names_them() {
 }
 
 #[test]
-fn an_engine_ignores_the_limits_of_warm_engines_and_of_earlier_processes() {
-    let (mut rig, ..) = warm();
+fn before_rules_4_an_engine_ignores_the_limits_of_warm_engines_and_of_earlier_processes() {
+    let (mut rig, ..) = warm_under(Rules(3));
     rig.name_hot(2, NODE, TOKEN);
     assert!(beside_a_hot_engine_with_names(&mut rig, 7).is_ok());
-    let (mut rig, ..) = warm();
+    let (mut rig, ..) = warm_under(Rules(3));
     rig.name_hot(2, OTHER, 99);
     assert!(beside_a_hot_engine_with_names(&mut rig, 7).is_ok(), "the process with these limits is gone");
 }

@@ -28,7 +28,7 @@ fn history(log: &mut Log) -> Vec<Vec<u8>> {
 }
 
 /// The index of the poisonous order: a buy that a later sell would match.
-const POISON: usize = 8;
+const POISON: usize = 9;
 
 /// The command that quarantines a position.
 fn quarantine(log: &mut Log, poisoned: Position) -> Vec<u8> {
@@ -39,7 +39,7 @@ fn quarantine(log: &mut Log, poisoned: Position) -> Vec<u8> {
 
 /// The digest and the next event after this history, without the command at `skipped`.
 fn alone(history: &[Vec<u8>], skipped: Option<usize>) -> (Digest, Outbound) {
-    let mut replica: Replica<_> = TestVenue::empty(LIMITS).replica;
+    let mut replica: Replica<_> = TestVenue::blank(LIMITS).replica;
     for (at, bytes) in history.iter().enumerate() {
         let frame = Frame::read(bytes).expect("whole");
         if Some(at) == skipped { replica.skip(&frame) } else { replica.apply(&frame) }.expect("follows");

@@ -31,14 +31,14 @@ fn frames_under(rules: Rules, seed: u64, commands: usize, every: usize) -> Vec<V
     let mut random = SmallRng::seed_from_u64(seed);
     let mut pair = Pair::new(WORLD, None);
     let mut log = support::Log::new();
-    let mut generator = Generator::new();
+    let mut generator = Generator::under(Rules(1));
     let mut all = Vec::new();
     let mut take = |pair: &mut Pair, step: Step| {
         log.now = step.now;
         all.push(step.command.stamp(&mut log, step.source, step.incarnation));
         pair.apply(step.source, step.incarnation, &step.command).expect("engine and model agree");
     };
-    for command in Generator::prologue() {
+    for command in generator.prologue() {
         let now = pair.venue.log.now;
         take(&mut pair, Step { now, source: GATEWAY, incarnation: INCARNATION, command });
     }
@@ -313,6 +313,9 @@ struct Defined {
 
 impl Defined {
     fn apply(&mut self, event: &Event<'_>) {
+        if event.compact_transfers().is_some() {
+            return;
+        }
         match event.data().expect("known") {
             EventData::CurrencyDefined(event) => {
                 self.currencies.insert(event.currency, event.decimals);

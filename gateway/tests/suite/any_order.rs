@@ -6,7 +6,7 @@ use crate::network::Network;
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 use wire::event::EventData;
-use wire::{Command, Frame};
+use wire::{Command, Frame, Rules};
 
 #[derive(Clone, Debug)]
 enum Act {
@@ -207,6 +207,57 @@ fn clients_view(harness: &Harness) -> BTreeMap<(usize, u64), u64> {
     cum
 }
 
+fn check(
+    rules: Rules,
+    acts: &[Act],
+    network: Network,
+    lose: u64,
+    in_flight_limit: u64,
+) -> Result<(), TestCaseError> {
+    let mut harness =
+        Harness::with(HarnessConfig { gateways: 2, in_flight_limit, rules, ..HarnessConfig::default() });
+    harness.hub.lose(lose, network.seed);
+    harness.network = network;
+    let mut requests = Requests::default();
+    for client in 0..CLIENTS {
+        harness.connect(client, client % 2);
+    }
+    harness.settle();
+    for act in acts {
+        perform(&mut harness, &mut requests, act);
+    }
+    come_to_rest(&mut harness);
+
+    let executed = executed(&harness);
+    for (client, name) in requests.asked.keys() {
+        let answers: Vec<_> = harness
+            .received(*client)
+            .iter()
+            .filter(|message| message.get(11) == name || message.get(379) == name)
+            .filter(|message| {
+                let asked = !message.get(41).is_empty();
+                matches!(message.get(35), "9" | "j")
+                    || matches!(message.get(150), "0" | "8" | "5")
+                    || message.get(150) == "4" && asked
+            })
+            .collect();
+        // If a client leaves before it gets a gateway's own refusal, the next gateway refuses the request
+        // again. Requests that reached the exchange have one answer.
+        let done = answers.iter().filter(|message| matches!(message.get(150), "0" | "5" | "4")).count();
+        let is_executed = executed.contains(&(*client, name.clone()));
+        let right = !answers.is_empty() && (is_executed || done == 0) && (answers.len() <= 1 || done == 0);
+        prop_assert!(right, "client {} asked {}: {:?}", client, name, answers);
+    }
+    for message in (0..CLIENTS).flat_map(|client| harness.received(client)) {
+        // Such an answer reaches a client only to say that its order does not exist.
+        prop_assert!(message.get(790) != "~gateway~" || message.get(37) == "NONE", "{}", message);
+    }
+    prop_assert_eq!(clients_view(&harness), engines_view(&harness));
+    prop_assert_eq!(harness.core.engine.machine().audit(), Ok(()));
+    prop_assert_eq!(harness.core.engine.position().seq.0, harness.core.frames.len() as u64);
+    Ok(())
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 256, rng_seed: proptest::test_runner::RngSeed::Fixed(41), ..ProptestConfig::default() })]
 
@@ -215,42 +266,23 @@ proptest! {
         acts in proptest::collection::vec(act(), 20..120), network in network(), lose in 0u64..20,
         in_flight_limit in prop::sample::select(vec![12u64, 1_000]), is_latest in prop::bool::weighted(0.75),
     ) {
-        let mut harness = Harness::with(HarnessConfig { gateways: 2, in_flight_limit, ..HarnessConfig::default() });
-        if is_latest {
-            harness = harness.under_latest_rules();
-        }
-        harness.hub.lose(lose, network.seed);
-        harness.network = network;
-        let mut requests = Requests::default();
-        for client in 0..CLIENTS {
-            harness.connect(client, client % 2);
-        }
-        harness.settle();
-        for act in &acts {
-            perform(&mut harness, &mut requests, act);
-        }
-        come_to_rest(&mut harness);
-
-        let executed = executed(&harness);
-        for (client, name) in requests.asked.keys() {
-            let answers: Vec<_> = harness
-                .received(*client)
-                .iter()
-                .filter(|message| message.get(11) == name || message.get(379) == name)
-                .filter(|message| {
-                    let asked = !message.get(41).is_empty();
-                    matches!(message.get(35), "9" | "j") || matches!(message.get(150), "0" | "8" | "5") || message.get(150) == "4" && asked
-                })
-                .collect();
-            // If a client leaves before it gets a gateway's own refusal, the next gateway refuses the request
-            // again. Requests that reached the exchange have one answer.
-            let done = answers.iter().filter(|message| matches!(message.get(150), "0" | "5" | "4")).count();
-            let is_executed = executed.contains(&(*client, name.clone()));
-            let right = !answers.is_empty() && (is_executed || done == 0) && (answers.len() <= 1 || done == 0);
-            prop_assert!(right, "client {} asked {}: {:?}", client, name, answers);
-        }
-        prop_assert_eq!(clients_view(&harness), engines_view(&harness));
-        prop_assert_eq!(harness.core.engine.machine().audit(), Ok(()));
-        prop_assert_eq!(harness.core.engine.position().seq.0, harness.core.frames.len() as u64);
+        let rules = if is_latest { ::exchange::RULES } else { Rules(1) };
+        check(rules, &acts, network, lose, in_flight_limit)?;
     }
+}
+
+/// The second gateway asks the engine about requests that the client has sent again, and passes none of the answers on. The client logs
+/// out before it has the report on its last cancel, which precedes those answers, and asks the first gateway for it.
+#[test]
+fn answers_to_a_gateways_own_questions_do_not_displace_a_report_that_is_sent_again() {
+    use Act::*;
+    let order = |kind| Order { client: 0, side: 1, qty: 1, price: 190, kind };
+    let (cancel, to_second) = (Cancel { client: 0, back: 0 }, Connect { client: 0, gate: 1 });
+    let at_first =
+        [Turns(2), order(3), Turns(8), HangUp(1), LogOut(2), Turns(7), cancel.clone(), order(7), Turns(9)];
+    let moving = [to_second.clone(), Turns(3), HangUp(0), to_second];
+    let replace = Replace { client: 0, back: 2, qty: 1, price: 190 };
+    let at_second = [order(3), order(0), replace, Turns(8), cancel, Turns(4), LogOut(0), Turns(3)];
+    let acts = [&at_first[..], &moving, &at_second].concat();
+    check(Rules(1), &acts, Network::new(6, 2, 11, 13_888_649_375_949_401_994), 17, 12).unwrap();
 }

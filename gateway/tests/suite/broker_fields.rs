@@ -4,8 +4,7 @@ use crate::harness::{Harness, HarnessConfig};
 use fix::Version;
 
 fn harness(version: Version) -> Harness {
-    let mut harness = Harness::with(HarnessConfig { gateways: 2, version, ..HarnessConfig::default() })
-        .under_latest_rules();
+    let mut harness = Harness::with(HarnessConfig { gateways: 2, version, ..HarnessConfig::default() });
     harness.log_on([0, 1]);
     harness
 }

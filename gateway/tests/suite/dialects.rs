@@ -88,10 +88,12 @@ fn a_corrected_or_busted_trade_refers_to_its_fill() {
     let (price, qty) = (Price(900), Qty(4));
     harness.core.submit(harness.now, &CorrectTrade { trade, price, qty, act: act() });
     harness.settle();
-    harness.expect_message(0, &format!("20=2|19={fill}|150=2|39=2|32=4|31=9.00"));
+    // The order is no longer filled, and does not return to the book.
+    let correction =
+        harness.expect_message(0, &format!("20=2|19={fill}|150=4|39=4|32=4|31=9.00|14=4|151=0")).number(17);
     harness.core.submit(harness.now, &BustTrade { trade, act: act() });
     harness.settle();
-    harness.expect_message(0, &format!("20=1|19={fill}|150=4|39=4|32=4|31=9.00"));
+    harness.expect_message(0, &format!("20=1|19={correction}|150=4|39=4|32=4|31=9.00"));
 }
 
 #[test]

@@ -152,6 +152,8 @@ pub(crate) struct Core {
     pub(crate) committed: Position,
     pub(crate) engine: Replica<Exchange>,
     limits: Limits,
+    /// The rules with which the log begins.
+    rules: Rules,
     /// The events of that log.
     pub(crate) events: Vec<Vec<u8>>,
     applied: usize,
@@ -183,7 +185,7 @@ pub(crate) struct Core {
 }
 
 impl Core {
-    pub(crate) fn new(hub: &Hub, now: Nanos, gateways: Vec<NodeId>, limits: Limits) -> Self {
+    pub(crate) fn new(hub: &Hub, now: Nanos, gateways: Vec<NodeId>, limits: Limits, rules: Rules) -> Self {
         let stamper = Stamper::new(NodeId(1), Epoch(1), Position::GENESIS, Nanos(0));
         let mut core = Self {
             hub: hub.clone(),
@@ -195,6 +197,7 @@ impl Core {
             committed: Position::GENESIS,
             engine: fresh_engine(limits),
             limits,
+            rules,
             events: Vec::new(),
             applied: 0,
             leads: true,
@@ -295,7 +298,7 @@ impl Core {
         };
         self.submit(now, &start);
         if parent == Position::GENESIS {
-            self.submit(now, &RulesVersion { rules: Rules(1), reserved: [0; 4] });
+            self.submit(now, &RulesVersion { rules: self.rules, reserved: [0; 4] });
             self.define_market(now);
         }
         (self.parent, self.lead_at) = (parent, now);
@@ -347,11 +350,20 @@ impl Core {
 
     /// The same for an operator's command of rules 6.
     pub(crate) fn submit_extra<B: wire::ExtraCommandBody>(&mut self, now: Nanos, body: &B) {
+        self.stamp_operator_command(now, cluster::AdminCommand::of_extra(body));
+    }
+
+    /// The same where the exchange tells an operator from the calendar.
+    pub(crate) fn submit_as_operator<B: CommandBody>(&mut self, now: Nanos, body: &B) {
+        self.stamp_operator_command(now, cluster::AdminCommand::of(body));
+    }
+
+    fn stamp_operator_command(&mut self, now: Nanos, command: cluster::AdminCommand) {
         let Self { intake, frames, frame_stream, .. } = self;
         let of_operators =
             |frame: &&Vec<u8>| { wire::Frame::read(frame).unwrap().header().source } == wire::OPERATORS;
         let number = frames.iter().filter(of_operators).count() as u64 + 1;
-        let command = cluster::OperatorCommand { number, command: cluster::AdminCommand::of_extra(body) };
+        let command = cluster::OperatorCommand { number, command };
         intake.stamp_operator_command(now, &command, &mut |frame| keep(frame, frames, frame_stream)).unwrap();
     }
 

@@ -1,13 +1,12 @@
 //! Quantities with decimals, under rules 3.
 
 use crate::harness::Harness;
-use wire::command::{DefineInstrument, InstrumentTerms, RulesVersion};
+use wire::command::{DefineInstrument, InstrumentTerms};
 use wire::{InstrumentId, Price, Qty, Symbol};
 
 /// BTC has prices in cents, and quantities with four decimals in steps of 0.0100.
 fn with_bitcoin() -> Harness {
     let mut harness = Harness::new();
-    harness.core.submit(harness.now, &RulesVersion { rules: ::exchange::RULES, reserved: [0; 4] });
     let symbol = Symbol::new(b"BTC").unwrap();
     let terms = InstrumentTerms::plain(InstrumentId(9), symbol, 2, Price(1), Qty(100));
     harness.core.submit(harness.now, &DefineInstrument { terms: terms.with_quantity_decimals(4) });

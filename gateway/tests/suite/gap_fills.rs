@@ -3,7 +3,7 @@
 use crate::harness::{Harness, HarnessConfig};
 
 fn gap_filling_client(config: HarnessConfig) -> Harness {
-    let mut harness = Harness::with(HarnessConfig { gateways: 2, ..config }).under_latest_rules();
+    let mut harness = Harness::with(HarnessConfig { gateways: 2, ..config });
     harness.gap_fill(0);
     harness.log_on([0]);
     harness
@@ -53,7 +53,8 @@ fn a_request_behind_a_real_gap_is_answered_although_the_gap_fill_covers_it() {
 
 #[test]
 fn before_rules_6_a_gateway_asks_again_for_what_it_may_have_refused_and_loses_no_new_request() {
-    let mut harness = Harness::with(HarnessConfig { gateways: 2, ..HarnessConfig::default() });
+    let mut harness =
+        Harness::with(HarnessConfig { gateways: 2, rules: wire::Rules(5), ..HarnessConfig::default() });
     harness.gap_fill(0);
     harness.log_on([0]);
     harness.stop_reading(0);

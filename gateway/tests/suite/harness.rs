@@ -100,6 +100,8 @@ pub(crate) struct HarnessConfig {
     pub(crate) followed_ids: Option<FollowedIndex>,
     /// The limits of the engine.
     pub(crate) engine: Limits,
+    /// The rules of the exchange: those of a new cluster, unless a test is about earlier ones.
+    pub(crate) rules: Rules,
 }
 
 pub(crate) const UNLIMITED: SessionLimits =
@@ -131,6 +133,7 @@ impl Default for HarnessConfig {
             used_ids: None,
             followed_ids: None,
             engine: exchange::engine_limits(),
+            rules: ::exchange::RULES,
         }
     }
 }
@@ -223,6 +226,11 @@ impl Harness {
         Self::with(HarnessConfig::default())
     }
 
+    /// For tests of earlier rules.
+    pub(crate) fn under(rules: Rules) -> Self {
+        Self::with(HarnessConfig { rules, ..HarnessConfig::default() })
+    }
+
     /// Everything is up, and no client is connected. Client `n` (from 0) has session `n + 1` and CompID
     /// `CLIENT{n + 1}`.
     pub(crate) fn with(config: HarnessConfig) -> Self {
@@ -242,7 +250,7 @@ impl Harness {
         let mut harness = Self {
             now: START,
             network: Network::default(),
-            core: Core::new(&hub, START, ids.clone(), config.engine),
+            core: Core::new(&hub, START, ids.clone(), config.engine, config.rules),
             gateways: ids
                 .iter()
                 .map(|id| TestGateway::new(&hub, &config, &log_source, *id, u64::from(id.0)))
@@ -259,11 +267,10 @@ impl Harness {
         harness
     }
 
-    /// The exchange follows the rules of a new cluster from here on.
-    pub(crate) fn under_latest_rules(mut self) -> Self {
-        self.core.submit(self.now, &command::RulesVersion { rules: ::exchange::RULES, reserved: [0; 4] });
+    /// Activates later rules.
+    pub(crate) fn activate(&mut self, rules: Rules) {
+        self.core.submit(self.now, &command::RulesVersion { rules, reserved: [0; 4] });
         self.settle();
-        self
     }
 
     // -- time -----------------------------------------------------------------------------------------------

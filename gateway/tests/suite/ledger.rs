@@ -8,12 +8,8 @@ use wire::extension::LedgerIdCheck;
 use wire::{AccountId, AccountName, Attachments, ClOrdId, CurrencyId, Money, Rules, Seq};
 
 /// Clients 0 and 1 belong to the participant with account 11, client 2 to the one with account 21.
-fn with_rules(rules: u32) -> Harness {
-    let mut harness = Harness::with(HarnessConfig { gateways: 2, ..HarnessConfig::default() });
-    for rules in 2..=rules {
-        harness.core.submit(harness.now, &RulesVersion { rules: Rules(rules), reserved: [0; 4] });
-    }
-    harness.settle();
+fn with_rules(rules: Rules) -> Harness {
+    let mut harness = Harness::with(HarnessConfig { gateways: 2, rules, ..HarnessConfig::default() });
     harness.log_on([0, 1, 2]);
     harness
 }
@@ -29,7 +25,11 @@ fn expect(harness: &mut Harness, client: usize, msg_type: &str, line: &str, repo
 
 /// Alice belongs to clients 0 and 1 and has 100 USD, Bob belongs to client 2.
 fn with_accounts() -> Harness {
-    let mut harness = with_rules(3);
+    with_accounts_under(::exchange::RULES)
+}
+
+fn with_accounts_under(rules: Rules) -> Harness {
+    let mut harness = with_rules(rules);
     expect(&mut harness, 0, "UA", "5001=a|5002=alice", &["35=UX|5001=a|372=UA|5015=0|5002=alice"]);
     expect(&mut harness, 2, "UA", "5001=a|5002=bob", &["35=UX|5001=a|372=UA|5015=0|5002=bob"]);
     let funded = "5015=0|372=UT|5017=11|5005=100.0000|15=USD|5006=1";
@@ -39,7 +39,7 @@ fn with_accounts() -> Harness {
 
 #[test]
 fn earlier_rules_have_no_ledger_and_the_text_says_how_to_get_it() {
-    let mut harness = with_rules(2);
+    let mut harness = with_rules(Rules(2));
     let refusal = "35=j|372=UA|379=a|380=3|58=accounts, transfers and holds begin with rules 3: an operator activates them with `lockstep rules 3`";
     expect(&mut harness, 0, "UA", "5001=a|5002=alice", &[refusal]);
 }
@@ -92,7 +92,7 @@ fn a_refusal_names_the_reason_or_the_field() {
             "35=j|58=TransferReference(5010) must be a UUID, or 32 hexadecimal digits",
         ),
         (8, transfer("alice", "bob", "one"), "35=3|371=5005|373=6"),
-        (9, transfer("alice", &"x".repeat(90), "1"), "35=3|371=5004|373=5"),
+        (9, transfer("alice", &"x".repeat(300), "1"), "35=3|371=5004|373=5"),
     ] {
         expect(&mut harness, 0, "UT", &format!("5001=r{at}|{line}"), &[answer]);
     }
@@ -130,12 +130,12 @@ fn several_legs_are_reported_one_by_one_and_balances_of_others_are_not_shown() {
     let reports = [
         "372=UL|5015=0|5005=-10.0000|5019=90.0000|5022=1|5023=3",
         "5005=9.0000|5019=|5020=|5022=2|5023=3",
-        "5016=12|5005=1.0000|5019=|5022=3|5023=3",
+        "5016=12|5005=1.0000|5019=1.0000|5022=3|5023=3",
     ];
     expect(&mut harness, 0, "UL", legs, &reports);
     let text = "35=j|58=LegAmount(5014): the amounts of all legs must add up to zero";
     expect(&mut harness, 0, "UL", "5001=m|15=USD|5013=2|5002=alice|5014=-10|5002=bob|5014=9", &[text]);
-    let text = "35=j|58=NoLedgerLegs(5013) must be 2 to 6";
+    let text = "35=j|58=NoLedgerLegs(5013) must be 2 to 32";
     expect(&mut harness, 0, "UL", "5001=n|15=USD|5013=1|5002=alice|5014=-10", &[text]);
     expect(&mut harness, 0, "UL", "5001=n|15=USD", &["35=3|371=5013|373=1"]);
 }
@@ -183,7 +183,7 @@ fn an_overloaded_exchange_refuses_transfers_but_lets_holds_end() {
 
 #[test]
 fn money_for_another_cluster_is_withheld_until_its_coordinator_posts_or_voids_it() {
-    let mut harness = with_rules(4);
+    let mut harness = with_rules(Rules(4));
     expect(&mut harness, 0, "UA", "5001=a|5002=alice", &["5015=0"]);
     expect(&mut harness, 2, "UA", "5001=a|5002=to-paris", &["5015=0|5016=1048577"]);
     let (account, status, overdraft) = (AccountId(1_048_577), AccountStatus::Open, Overdraft::Allowed);
@@ -219,7 +219,7 @@ fn money_for_another_cluster_is_withheld_until_its_coordinator_posts_or_voids_it
 
 #[test]
 fn a_moved_account_refuses_to_pay_and_names_its_cluster() {
-    let mut harness = with_rules(5);
+    let mut harness = with_rules(Rules(5));
     expect(&mut harness, 0, "UA", "5001=a|5002=alice", &["5015=0|5016=1048576"]);
     expect(&mut harness, 2, "UA", "5001=a|5002=to-paris", &["5015=0|5016=1048577"]);
     let (account, status, overdraft) = (AccountId(1_048_577), AccountStatus::Open, Overdraft::Allowed);
@@ -235,7 +235,7 @@ fn a_moved_account_refuses_to_pay_and_names_its_cluster() {
 
 #[test]
 fn transfers_to_other_clusters_begin_with_rules_4() {
-    let mut harness = with_rules(3);
+    let mut harness = with_rules(Rules(3));
     let text = "35=j|380=3|58=transfers to other clusters begin with rules 4: an operator activates them with `lockstep rules 4`";
     expect(&mut harness, 0, "UT", "5001=s|5003=alice|5004=pierre|5005=1|15=USD|5027=paris", &[text]);
 }
@@ -270,7 +270,7 @@ pub(crate) fn push_transfer(
 
 #[test]
 fn a_batch_is_answered_operation_by_operation_and_shows_only_own_balances() {
-    let mut harness = with_accounts();
+    let mut harness = with_accounts_under(Rules(5));
     let mut batch = Vec::new();
     push_transfer(&mut batch, "b1", ("11", "alice"), 10_000, false);
     push_transfer(&mut batch, "b2", ("alice", "bob"), 10_000, false);
@@ -279,8 +279,7 @@ fn a_batch_is_answered_operation_by_operation_and_shows_only_own_balances() {
     harness.send_batch(0, 9, &batch);
     harness.settle();
     assert!(harness.expect_message(0, "35=j|372=UB|379=9|380=3").to_string().contains("lockstep rules 6"));
-    harness.core.submit(harness.now, &RulesVersion { rules: Rules(6), reserved: [0; 4] });
-    harness.settle();
+    harness.activate(::exchange::RULES);
     harness.send_batch(0, 9, &batch);
     harness.settle();
     harness.expect_message(0, "35=UX|5030=9|5031=1|5001=b1|372=UT|5015=0|5035=101.0000");
@@ -296,7 +295,7 @@ fn a_batch_is_answered_operation_by_operation_and_shows_only_own_balances() {
 
 #[test]
 fn the_largest_batch_passes() {
-    let mut harness = with_rules(6);
+    let mut harness = with_rules(Rules(6));
     expect(&mut harness, 0, "UA", "5001=a|5002=alice", &["5015=0"]);
     let mut batch = Vec::new();
     for number in 0..MAX_OPERATIONS {
@@ -313,7 +312,7 @@ fn the_largest_batch_passes() {
 
 #[test]
 fn legs_and_posts_keep_code_and_reference_and_there_may_be_32_legs() {
-    let mut harness = with_rules(6);
+    let mut harness = with_rules(Rules(6));
     let label = "5009=7|5010=000102030405060708090a0b0c0d0e0f";
     let mut legs = String::new();
     for number in 1..32 {

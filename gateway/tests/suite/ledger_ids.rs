@@ -7,8 +7,8 @@ use crate::message::FixMessage;
 use ::exchange::Limits;
 use identifiers::{IdReader, IndexLimits, OrderIds, PublishedIds};
 use std::fmt;
-use wire::command::{EndDay, Phase, RulesVersion, SetPhase};
-use wire::{InstrumentId, Rules};
+use wire::InstrumentId;
+use wire::command::{EndDay, Phase, SetPhase};
 
 /// So small that files are written and merged.
 const LIMITS: IndexLimits = IndexLimits { recent_ids: 32, waiting_tables: 8, filter_bytes: 1 << 12 };
@@ -66,10 +66,6 @@ fn a_request_to_the_ledger_is_executed_once_for_good_although_the_engine_forgets
     let config =
         HarnessConfig { followed_ids: Some(index.clone()), engine, gateways: 2, ..HarnessConfig::default() };
     let mut harness = Harness::with(config);
-    for rules in [Rules(2), ::exchange::RULES] {
-        harness.core.submit(harness.now, &RulesVersion { rules, reserved: [0; 4] });
-    }
-    harness.settle();
     harness.log_on([0, 1]);
 
     let first = [

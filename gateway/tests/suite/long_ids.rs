@@ -2,22 +2,20 @@
 
 use crate::harness::{Harness, HarnessConfig};
 use wire::ClOrdId;
-use wire::command::RulesVersion;
 
 const ORDER: &str = "3f0e6f0a-2d57-4f7b-9c54-0a1b2c3d4e5f";
 const CHANGED: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
 const CANCEL: &str = "web_3f0e6f0a2d574f7b9c540a1b2c3d4e5f";
 
-fn with_rules_3(gateways: usize) -> Harness {
+fn logged_on(gateways: usize) -> Harness {
     let mut harness = Harness::with(HarnessConfig { gateways, ..HarnessConfig::default() });
-    harness.core.submit(harness.now, &RulesVersion { rules: ::exchange::RULES, reserved: [0; 4] });
     harness.log_on([0]);
     harness
 }
 
 #[test]
 fn every_answer_has_the_id_as_it_was_sent() {
-    let mut harness = with_rules_3(1);
+    let mut harness = logged_on(1);
     let mut expect = |msg_type: &str, line: String, answer: String| {
         harness.send(0, msg_type, &line);
         harness.settle();
@@ -43,7 +41,7 @@ fn every_answer_has_the_id_as_it_was_sent() {
 
 #[test]
 fn an_id_that_does_not_fit_is_refused_with_what_would() {
-    let mut harness = with_rules_3(1);
+    let mut harness = logged_on(1);
     let id = "a".repeat(40);
     // No string travels with the id of a request that the gateway answers.
     harness.send(0, "x", &format!("320={id}|559=0|55=ABC"));
@@ -55,7 +53,7 @@ fn an_id_that_does_not_fit_is_refused_with_what_would() {
 
 #[test]
 fn the_log_has_no_such_id_before_rules_3() {
-    let mut harness = Harness::new();
+    let mut harness = Harness::under(wire::Rules(2));
     harness.log_on([0]);
     harness.send(0, "D", &format!("11={ORDER}|55=ABC|54=1|38=1|40=2|44=1"));
     harness.settle();
@@ -68,7 +66,7 @@ fn the_log_has_no_such_id_before_rules_3() {
 
 #[test]
 fn a_refusal_that_was_lost_with_a_gateway_is_sent_by_the_next_one() {
-    let mut harness = with_rules_3(2);
+    let mut harness = logged_on(2);
     harness.stop_reading(0);
     harness.send(0, "D", &format!("11={ORDER}|55=NIX|54=1|38=1|40=2|44=1"));
     harness.settle();

@@ -263,9 +263,11 @@ fn while_a_dispute_is_open_new_orders_and_replaces_are_refused_with_the_reason_a
     let refused =
         harness.expect_message(0, &format!("35=8|150=8|39=8|11=new|37=NONE|103=0|55=ABC|54=1|38=5|{TEXT}"));
     assert!(refused.get(17).starts_with('G'), "it stands in no log: {refused}");
-    harness.expect_message(0, &format!("35=9|11=more|41=rests|37=NONE|434=2|102=2|{TEXT}"));
+    // The rejection of a replace passes through the log, which knows the order's status.
+    let text = "58=trading is halted while the engines disagree; cancels still pass, try again later";
+    harness.expect_message(0, &format!("35=9|11=more|41=rests|39=0|434=2|102=2|{text}"));
     assert_eq!((harness.gateway(0).shed().total(), harness.gateway(0).is_halted()), (1, true));
-    // No request has reached the exchange, and the order is unchanged.
+    // The order is unchanged.
     harness.send(0, "F", "11=c|41=rests|55=ABC|54=2");
     harness.send(1, "q", "11=all|530=7");
     harness.settle();

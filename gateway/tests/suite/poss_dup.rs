@@ -31,7 +31,7 @@ pub(crate) fn end_day(harness: &mut Harness) {
 #[test]
 fn refusals_that_were_lost_with_a_gateway_are_sent_by_the_next_one() {
     for gate in [0, 1] {
-        let mut harness = two_gateways().under_latest_rules();
+        let mut harness = two_gateways();
         harness.log_on([0]);
         harness.stop_reading(0);
         harness.send(0, "D", "11=bad|55=NIX|54=1|38=1|40=2|44=1");
@@ -53,8 +53,7 @@ fn refusals_that_were_lost_with_a_gateway_are_sent_by_the_next_one() {
 #[test]
 fn refusals_that_were_lost_just_after_a_day_began_are_answered_too() {
     let limits = node::configuration::SessionLimits { in_flight: 1, ..crate::harness::UNLIMITED };
-    let mut harness =
-        Harness::with(HarnessConfig { gateways: 2, limits, ..HarnessConfig::default() }).under_latest_rules();
+    let mut harness = Harness::with(HarnessConfig { gateways: 2, limits, ..HarnessConfig::default() });
     harness.log_on([0]);
     end_day(&mut harness);
     harness.stop_reading(0);
@@ -153,8 +152,7 @@ fn an_order_for_a_former_day_is_refused_and_one_that_outlives_its_day_is_accepte
 fn many_possible_duplicates_leave_room_for_new_requests() {
     const ORDERS: usize = 60;
     let mut harness =
-        Harness::with(HarnessConfig { gateways: 2, in_flight_limit: 20, ..HarnessConfig::default() })
-            .under_latest_rules();
+        Harness::with(HarnessConfig { gateways: 2, in_flight_limit: 20, ..HarnessConfig::default() });
     harness.log_on([0]);
     harness.stop_reading(0);
     for n in 0..ORDERS {

@@ -185,7 +185,9 @@ fn request(harness: &mut Harness, msg_type: &str, line: &str) {
 
 fn set_phase(harness: &mut Harness, instrument: u32, phase: Phase) {
     let instrument = InstrumentId(instrument);
-    harness.core.submit(harness.now, &SetPhase { instrument, phase, reserved: [0; 3], act: act() });
+    harness
+        .core
+        .submit_as_operator(harness.now, &SetPhase { instrument, phase, reserved: [0; 3], act: act() });
     harness.settle();
 }
 

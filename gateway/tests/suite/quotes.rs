@@ -5,8 +5,7 @@ use fix::Version;
 
 /// The first client quotes, and the third one trades with it.
 fn start(version: Version) -> Harness {
-    let mut harness =
-        Harness::with(HarnessConfig { version, ..HarnessConfig::default() }).under_latest_rules();
+    let mut harness = Harness::with(HarnessConfig { version, ..HarnessConfig::default() });
     harness.log_on([0, 2]);
     harness
 }
@@ -92,7 +91,7 @@ fn what_cannot_be_carried_out_is_refused_as_a_whole() {
     quote(harness, "117=no-window|5037=3", &[entry]);
     harness.expect_message(0, "35=3|371=5038");
 
-    let harness = &mut Harness::new();
+    let harness = &mut Harness::under(wire::Rules(5));
     harness.log_on([0]);
     quote(harness, "117=early", &[entry]);
     harness.expect_message(0, "35=j|58=quotes are not supported before the exchange's rules 6");

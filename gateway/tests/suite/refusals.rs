@@ -1,12 +1,17 @@
 //! Every invalid message gets the right answer, and other clients trade on.
 
 use crate::harness::Harness;
+use wire::Rules;
 
 /// Client 0 sends an invalid message and gets this answer. Client 1 trades before and after, and gets nothing
 /// of it.
 #[track_caller]
 fn expect_refusal(msg_type: &str, line: &str, answer: &str) -> Harness {
-    let mut harness = Harness::new();
+    expect_refusal_under(::exchange::RULES, msg_type, line, answer)
+}
+
+fn expect_refusal_under(rules: Rules, msg_type: &str, line: &str, answer: &str) -> Harness {
+    let mut harness = Harness::under(rules);
     harness.log_on([0, 1]);
     harness.order(1, "before", 2, 5, "10.00");
     harness.settle();
@@ -217,20 +222,31 @@ fn a_status_request_with_an_unsupported_selection_is_refused() {
     expect_refusal("AF", "585=7", "35=3|371=584|373=1|372=AF");
     expect_refusal("AF", "584=x|585=9", "35=3|371=585|373=5|372=AF");
     expect_refusal("H", "11=x|55=ABC", "35=3|371=54|373=1|372=H");
-    expect_refusal("H", "11=x|55=ABC|54=1|790=a name of many letters", "35=3|371=790|373=5|372=H");
-    expect_refusal(
-        "H",
-        "11=x|55=ABC|54=5|790=q",
-        "35=j|372=H|379=x|380=0|58=Side(54)=5 is not supported: use 1 (buy) or 2 (sell)",
-    );
+    expect_refusal("H", &format!("11=x|55=ABC|54=1|790={}", "n".repeat(300)), "35=3|371=790|373=5|372=H");
+    expect_refusal("H", "11=x|55=ABC|54=8|790=q", "35=j|372=H|379=x|380=0");
 }
 
 #[test]
-fn a_side_must_be_buy_or_sell() {
-    const SHORT: &str = "58=Side(54)=5 is not supported: use 1 (buy) or 2 (sell)";
-    expect_refusal("D", "11=x|55=ABC|54=5|38=1|40=2|44=1", &format!("35=8|150=8|39=8|54=2|103=11|{SHORT}"));
+fn a_side_that_is_not_supported_is_refused() {
+    expect_refusal("D", "11=x|55=ABC|54=8|38=1|40=2|44=1", "35=8|150=8|39=8|103=11");
     expect_refusal("D", "11=x|55=ABC|54=Z|38=1|40=2|44=1", "35=3|371=54|373=5");
-    expect_refusal("F", "11=x|41=y|55=ABC|54=5", &format!("35=9|11=x|41=y|434=1|102=99|{SHORT}"));
+    expect_refusal("F", "11=x|41=y|55=ABC|54=8", "35=9|11=x|41=y|434=1");
+}
+
+#[test]
+fn before_rules_6_a_short_sale_is_refused() {
+    const SHORT: &str = "58=Side(54)=5 is not supported: use 1 (buy) or 2 (sell)";
+    let expect = |msg_type, line, answer: &str| {
+        expect_refusal_under(Rules(5), msg_type, line, &format!("{answer}|{SHORT}"))
+    };
+    expect("D", "11=x|55=ABC|54=5|38=1|40=2|44=1", "35=8|150=8|39=8|54=2|103=11");
+    expect("H", "11=x|55=ABC|54=5|790=q", "35=j|372=H|379=x|380=0");
+    expect_refusal_under(
+        Rules(1),
+        "F",
+        "11=x|41=y|55=ABC|54=5",
+        &format!("35=9|11=x|41=y|434=1|102=99|{SHORT}"),
+    );
 }
 
 #[test]
@@ -243,14 +259,19 @@ fn a_missing_field_is_named() {
 
 #[test]
 fn before_rules_3_an_id_has_at_most_twenty_printable_characters() {
-    expect_refusal("D", "11=123456789012345678901|55=ABC|54=1|38=1|40=2|44=1", "35=3|371=11|373=5");
-    expect_refusal("F", "11=x|41=123456789012345678901|55=ABC|54=1", "35=3|371=41|373=5");
-    expect_refusal("D", "11=\u{fc}|55=ABC|54=1|38=1|40=2|44=1", "35=3|371=11|373=5");
+    expect_refusal_under(
+        Rules(2),
+        "D",
+        "11=123456789012345678901|55=ABC|54=1|38=1|40=2|44=1",
+        "35=3|371=11|373=5",
+    );
+    expect_refusal_under(Rules(2), "F", "11=x|41=123456789012345678901|55=ABC|54=1", "35=3|371=41|373=5");
+    expect_refusal_under(Rules(2), "D", "11=\u{fc}|55=ABC|54=1|38=1|40=2|44=1", "35=3|371=11|373=5");
 }
 
 #[test]
 fn an_unsupported_message_type_gets_a_business_reject() {
-    expect_refusal("Z", "117=x|298=4", "35=j|380=3|372=Z");
+    expect_refusal("R", "131=x", "35=j|380=3|372=R");
     expect_refusal("AE", "571=x", "35=j|380=3|372=AE");
 }
 

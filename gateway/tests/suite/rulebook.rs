@@ -399,20 +399,25 @@ fn a_corrected_or_busted_trade_is_reported_to_both_sides() {
     harness.settle();
     let sold = harness.expect_message(2, "150=0").number(37);
     let bought = harness.expect_message(0, "150=0").number(37);
-    let trade = harness.expect_message(2, "150=F").number(527);
-    harness.expect_message(0, "150=F");
+    let (sale, purchase) = (harness.expect_message(2, "150=F"), harness.expect_message(0, "150=F"));
+    let (trade, mut executions) = (sale.number(527), Vec::new());
     let (price, qty) = (Price(1_000), Qty(5));
     harness.core.submit(harness.now, &CorrectTrade { trade: TradeId(trade), price, qty, act: act() });
     harness.settle();
-    for (client, order, rest) in
-        [(0, bought, "11=b|54=1|1=11|12=0.1000"), (2, sold, "11=s|54=2|1=21|12=0.0500")]
-    {
-        harness.expect_message(client, &format!("35=8|150=G|39=2|37={order}|19=T{trade}|527={trade}|55=FND|32=5|31=10.00|14=5|151=0|6=10.00|13=3|58=desk: because|{rest}"));
+    for (client, order, fill, rest) in [
+        (0, bought, purchase.get(17), "11=b|54=1|1=11|12=0.1000"),
+        (2, sold, sale.get(17), "11=s|54=2|1=21|12=0.0500"),
+    ] {
+        let correction = harness.expect_message(client, &format!("35=8|150=G|39=4|37={order}|19={fill}|527={trade}|55=FND|32=5|31=10.00|14=5|151=0|6=10.0000|13=3|58=desk: because|{rest}"));
+        executions.push(correction.number(17));
     }
     harness.core.submit(harness.now, &BustTrade { trade: TradeId(trade), act: act() });
     harness.settle();
-    for (client, order, rest) in [(0, bought, "11=b|54=1"), (2, sold, "11=s|54=2")] {
-        harness.expect_message(client, &format!("35=8|150=H|39=4|37={order}|19=T{trade}|527={trade}|32=5|31=10.00|14=0|151=0|6=0.00|58=desk: because|{rest}"));
+    // A bust refers to the last report about the trade.
+    for (client, order, last, rest) in
+        [(0, bought, executions[0], "11=b|54=1"), (2, sold, executions[1], "11=s|54=2")]
+    {
+        harness.expect_message(client, &format!("35=8|150=H|39=4|37={order}|19={last}|527={trade}|32=5|31=10.00|14=0|151=0|6=0.0000|58=desk: because|{rest}"));
     }
 }
 

@@ -6,17 +6,13 @@ use crate::logons::logon;
 use crate::poss_dup::end_day;
 use calendar::{ResetPolicy, SessionSchedule};
 use gateway::ConnectionId;
-use wire::command::{ResetSession, RulesVersion};
-use wire::{Rules, SessionId};
+use wire::SessionId;
+use wire::command::ResetSession;
 
-/// Two gateways under rules 2, and clients whose numbers begin at 1 with the trading day.
+/// Two gateways, and clients whose numbers begin at 1 with the trading day.
 fn with_daily_reset() -> Harness {
     let schedule = SessionSchedule { reset: ResetPolicy::Period, hours: None };
-    let mut harness = Harness::with(HarnessConfig { gateways: 2, schedule, ..HarnessConfig::default() });
-    let now = harness.now;
-    harness.core.submit(now, &RulesVersion { rules: Rules(2), reserved: [0; 4] });
-    harness.settle();
-    harness
+    Harness::with(HarnessConfig { gateways: 2, schedule, ..HarnessConfig::default() })
 }
 
 /// A Logon of client 1 with MsgSeqNum 1 and without ResetSeqNumFlag, as FIX engines with a daily schedule

@@ -102,10 +102,7 @@ fn a_replace_is_confirmed_with_the_new_id_and_can_match() {
     harness.expect_message(1, "150=F|39=2|11=b1|32=4|14=4|151=0");
     harness.send(0, "G", "11=a3|41=a2|55=ABC|54=1|38=4|40=2|44=10.50");
     harness.settle();
-    harness.expect_message(
-        0,
-        "35=9|11=a3|41=a2|39=1|434=2|102=99|58=OrderQty(38) is not above what is already filled",
-    );
+    harness.expect_message(0, "35=8|150=5|39=2|11=a3|41=a2|38=4|14=4|151=0");
 }
 
 #[test]
@@ -117,7 +114,7 @@ fn a_duplicate_id_is_refused_and_the_order_that_has_it_is_named() {
     let order = harness.expect_message(0, "150=0").number(37);
     harness.order(0, "same", 1, 10, "10.00");
     harness.settle();
-    let refused = harness.expect_message(0, "35=8|150=8|39=8|103=6|11=same|37=NONE|14=0|151=0");
+    let refused = harness.expect_message(0, &format!("35=8|150=8|39=0|103=6|11=same|37={order}|14=0|151=10"));
     assert!(refused.get(58).ends_with(&format!("it names order {order}")), "{refused}");
     assert_eq!(harness.core.engine.machine().resting_orders(), 1);
     harness.order(1, "same", 1, 10, "10.00");

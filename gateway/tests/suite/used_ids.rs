@@ -7,7 +7,7 @@ use gateway::UsedIdIndex;
 use identifiers::{IdLookup, IdOwner};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
-use wire::command::{EndDay, Phase, RulesVersion, SetPhase};
+use wire::command::{EndDay, Phase, SetPhase};
 use wire::extension::{ChangeIdCheck, IdCheck};
 use wire::*;
 
@@ -72,10 +72,9 @@ fn id(text: &str) -> ClOrdId {
 /// A gateway with an index, under these rules. Client 0 and 1 are logged on.
 fn harness(rules: u32) -> (Harness, TestIndex) {
     let index = TestIndex::default();
-    let mut harness =
-        Harness::with(HarnessConfig { used_ids: Some(index.clone()), ..HarnessConfig::default() });
-    harness.core.submit(harness.now, &RulesVersion { rules: Rules(rules), reserved: [0; 4] });
-    harness.settle();
+    let config =
+        HarnessConfig { used_ids: Some(index.clone()), rules: Rules(rules), ..HarnessConfig::default() };
+    let mut harness = Harness::with(config);
     harness.log_on([0, 1]);
     (harness, index)
 }
@@ -203,8 +202,6 @@ fn the_first_order_of_the_day_is_a_duplicate_until_the_day_ends() {
     let limits = Limits { resting_orders: 64, names: 128, ..Limits::default() };
     let config = HarnessConfig { used_ids: Some(index.clone()), engine: limits, ..HarnessConfig::default() };
     let mut harness = Harness::with(config);
-    harness.core.submit(harness.now, &RulesVersion { rules: ::exchange::RULES, reserved: [0; 4] });
-    harness.settle();
     harness.log_on([0]);
     let fill = |harness: &mut Harness, name: &str| {
         harness.send(0, "D", &format!("11={name}|55=ABC|54=1|38=1|40=2|44=1.00|59=3"));

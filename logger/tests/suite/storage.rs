@@ -2,8 +2,6 @@
 //! root and the tools of the file systems; without them they are skipped. Each test has its own mounts, which vanish with
 //! it.
 
-#![allow(clippy::print_stderr, reason = "a skipped test says why")]
-
 use crate::process_support::{OtherNodes, Sequencer, configuration_with, start_logger};
 use crate::support::History;
 use launcher::NodeProcess;
@@ -13,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::Duration;
 use testing::own_process;
+use testing::skip::{has, needs, skip};
 use wire::{Incarnation, Nanos};
 
 const MIB: u64 = 1 << 20;
@@ -34,9 +33,7 @@ fn has_mounts(test: &str) -> bool {
     if own_process::is_this() {
         return true;
     }
-    let may = run("unshare", &["--mount", "losetup", "--find"]).is_ok_and(|output| output.status.success());
-    if !may {
-        eprintln!("skipped: this needs root, mount namespaces and loop devices");
+    if !has(needs::ROOT, "unshare", &["--mount", "losetup", "--find"]) {
         return false;
     }
     own_process::run(&["unshare", "--mount", "--propagation", "private"], module_path!(), test);
@@ -58,7 +55,7 @@ impl Disk {
         let image = disk.image.to_str().unwrap();
         let made = run(&format!("mkfs.{kind}"), &["-q", image]);
         if made.is_err() {
-            eprintln!("skipped for {kind}: there is no mkfs.{kind}");
+            skip(&format!("mkfs.{kind} (apt-get install e2fsprogs xfsprogs btrfs-progs)"));
             return None;
         }
         assert!(made.unwrap().status.success());

@@ -2,8 +2,8 @@
 
 use super::SEQUENCER;
 use test_exchange::support::{ACME, ALICE, BOB, GATEWAY, INCARNATION, Log, define, logon};
-use wire::command::{CommitStart, EpochStart, LoggerMember, MAX_LOGGERS};
-use wire::{Epoch, Incarnation, Position};
+use wire::command::{CommitStart, EpochStart, LoggerMember, MAX_LOGGERS, RulesVersion};
+use wire::{Epoch, Incarnation, Position, Rules};
 
 /// The first frame of an epoch whose parent is the log's last frame.
 pub fn start_epoch(log: &mut Log, epoch: u32) -> Vec<u8> {
@@ -25,10 +25,16 @@ pub fn start_epoch(log: &mut Log, epoch: u32) -> Vec<u8> {
     log.stamp(SEQUENCER, Incarnation(0), &body)
 }
 
-/// The start of epoch 1, an instrument, and two sessions.
+/// The start of epoch 1, the newest rules, an instrument, and two sessions.
 pub fn opening(log: &mut Log) -> Vec<Vec<u8>> {
+    opening_under(engine::RULES, log)
+}
+
+/// The same for tests of earlier rules.
+pub fn opening_under(rules: Rules, log: &mut Log) -> Vec<Vec<u8>> {
     vec![
         start_epoch(log, 1),
+        log.stamp(SEQUENCER, Incarnation(0), &RulesVersion { rules, reserved: [0; 4] }),
         log.stamp(GATEWAY, INCARNATION, &define(ACME, b"ACME")),
         log.stamp(GATEWAY, INCARNATION, &logon(ALICE)),
         log.stamp(GATEWAY, INCARNATION, &logon(BOB)),

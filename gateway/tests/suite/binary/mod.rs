@@ -24,7 +24,7 @@ fn start() -> Harness {
 }
 
 fn start_with(config: HarnessConfig) -> Harness {
-    Harness::with(HarnessConfig { gateways: 2, ..config }).under_latest_rules()
+    Harness::with(HarnessConfig { gateways: 2, ..config })
 }
 
 fn logon(comp_id: &str) -> Logon {

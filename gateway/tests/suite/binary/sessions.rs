@@ -13,7 +13,7 @@ use wire::terms::{CancelWhen, Side};
 
 #[test]
 fn a_logon_that_cannot_be_accepted_says_why() {
-    let mut harness = Harness::new();
+    let mut harness = Harness::under(wire::Rules(5));
     let (peer, answers) = Peer::connect(&mut harness, 0, &logon("CLIENT1"));
     assert!(logout_text(&answers).contains("`lockstep rules 6`") && harness.is_closed(peer.0));
     let mut harness = start();

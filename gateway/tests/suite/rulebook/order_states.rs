@@ -23,11 +23,10 @@ struct Matrix {
     fills: usize,
 }
 
-/// Runs a matrix in both versions, under rules 2.
+/// Runs a matrix in both versions.
 fn run_matrix(matrix: impl Fn(&mut Matrix)) {
     for version in Version::ALL {
         let mut harness = Harness::with(HarnessConfig { version, ..HarnessConfig::default() });
-        harness.core.submit(harness.now, &RulesVersion { rules: Rules(2), reserved: [0; 4] });
         harness.log_on([0, 2]);
         matrix(&mut Matrix { harness, version, order_id: String::new(), fills: 0 });
     }

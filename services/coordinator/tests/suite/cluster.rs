@@ -61,7 +61,7 @@ pub(crate) fn transit_account(cluster: usize) -> AccountName {
 impl Cluster {
     pub(crate) fn new(at: usize, rules: Rules, limits: Limits) -> Self {
         let mut cluster = Self {
-            venue: TestVenue::empty(limits),
+            venue: TestVenue::blank(limits),
             node: WebNode::new(NAMES[at]),
             frames: Vec::new(),
             base: None,

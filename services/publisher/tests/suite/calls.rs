@@ -30,7 +30,7 @@ struct Market {
 impl Market {
     fn new(rules: Rules, controls: Option<PriceControls>) -> Self {
         let (itch, levels, member, fix, call) = Default::default();
-        let (venue, publisher, depth) = (TestVenue::empty(LIMITS), Publisher::new(), DepthFeed::new(5));
+        let (venue, publisher, depth) = (TestVenue::blank(LIMITS), Publisher::new(), DepthFeed::new(5));
         let mut this = Self { venue, publisher, depth, itch, levels, member, fix, call };
         this.execute(&RulesVersion { rules, reserved: [0; 4] });
         let mut definition = define(ACME, b"ACME");

@@ -89,7 +89,7 @@ impl Consumers {
             let event = Event::read(&bytes).unwrap();
             let change = self.feed.apply(&event, &mut |candle| self.closed.push(candle)).unwrap();
             self.depths.apply(&event, &change, &self.feed);
-            if event.header().copied().is_none() {
+            if event.header().copied().is_none() && event.compact_transfers().is_none() {
                 let data = event.data().unwrap();
                 if let EventData::Filled(fill) = data
                     && { fill.order.terms }.side == Side::Buy
@@ -301,17 +301,17 @@ fn check_entries(command: &OwnedCommand, events: &[Vec<u8>], messages: &[u8]) {
 
 #[test]
 fn after_every_command_a_consumer_of_the_feed_has_the_engines_books() {
-    let (seed, commands) = (20_261_219, 80_000);
+    let (seed, commands) = (20_261_219, 100_000);
     let mut random = SmallRng::seed_from_u64(seed);
     let mut pair = Pair::new(WORLD, None);
-    let mut generator = Generator::new();
+    let mut generator = Generator::under(Rules(1));
     let mut consumers = Consumers::new();
-    for command in Generator::prologue() {
+    for command in generator.prologue() {
         pair.apply(GATEWAY, INCARNATION, &command).unwrap();
         consumers.apply_events(&pair);
     }
     for at in 0..commands {
-        if let Some(rules) = [(30_000, Rules(2)), (60_000, Rules(6))]
+        if let Some(rules) = [(30_000, Rules(2)), (60_000, exchange::RULES)]
             .into_iter()
             .find_map(|(from, rules)| (at == from).then_some(rules))
         {
@@ -372,7 +372,7 @@ fn after_every_command_a_consumer_of_the_feed_has_the_engines_books() {
 
 #[test]
 fn a_new_session_begins_only_when_acknowledged_history_was_given_up() {
-    let (mut venue, mut feed) = (support::TestVenue::empty(support::LIMITS), feed());
+    let (mut venue, mut feed) = (support::TestVenue::blank(support::LIMITS), feed());
     let mut apply_events = |venue: &support::TestVenue| {
         for bytes in venue.replica.events() {
             let mut bytes = bytes.to_vec();
@@ -381,6 +381,8 @@ fn a_new_session_begins_only_when_acknowledged_history_was_given_up() {
         }
         feed.session()
     };
+    venue.send(&RulesVersion { rules: exchange::RULES, reserved: [0; 4] });
+    apply_events(&venue);
     for (adopted, session) in [
         (AdoptedHistory::Whole, 1),
         (AdoptedHistory::MayLack, 2),

@@ -109,10 +109,11 @@ struct Session {
 impl Session {
     fn new(version: Version, limits: MemberLimits) -> Self {
         let mut this = Self {
-            venue: TestVenue::empty(LIMITS),
+            venue: TestVenue::blank(LIMITS),
             publisher: Publisher::new(),
             client: Client::connect(version, limits),
         };
+        this.execute(&wire::command::RulesVersion { rules: exchange::RULES, reserved: [0; 4] });
         this.execute(&define(ACME, b"ACME"));
         this.execute(&logon(ALICE));
         this.execute(&logon(BOB));
@@ -333,14 +334,15 @@ fn however_the_updates_are_batched_each_subscriber_has_the_books_and_every_trade
         [(Version::Fix44, 0, 1), (Version::Fix42, 3, 1), (Version::Fix44, 1, 1), (Version::Fix42, 2, 0)];
     let (mut publisher, mut clients, mut commands) = (Publisher::new(), Vec::new(), 0_usize);
     let (mut received, mut trades) = (scopes.map(|_| Received::default()), BTreeMap::new());
-    run_randomly(20_261_227, 12_000, &[Rules(2), Rules(4), Rules(6)], |venue| {
+    let is_subscribed = |instrument: wire::InstrumentId| instrument.0 <= 4;
+    run_randomly(20_261_227, 12_000, &[Rules(2), Rules(4), exchange::RULES], |venue| {
         publisher.apply(venue);
         each_event(venue, |event| match event.data() {
             _ if clients.is_empty() => {}
-            Ok(EventData::Filled(fill)) => {
+            Ok(EventData::Filled(fill)) if is_subscribed(fill.order.terms.instrument) => {
                 _ = trades.insert({ fill.trade }.0, ({ fill.last_price }.0, { fill.last_qty }.0));
             }
-            Ok(EventData::TradeCorrected(body)) => {
+            Ok(EventData::TradeCorrected(body)) if is_subscribed(body.trade.instrument) => {
                 trades.insert({ body.trade.trade }.0, ({ body.trade.price }.0, { body.trade.qty }.0));
             }
             Ok(EventData::TradeBusted(body)) => _ = trades.remove(&{ body.trade.trade }.0),

@@ -32,8 +32,8 @@ pub(crate) fn run_randomly(
     mut after: impl FnMut(&TestVenue),
 ) {
     let (mut random, mut pair, mut generator) =
-        (SmallRng::seed_from_u64(seed), Pair::new(WORLD, None), Generator::new());
-    for command in Generator::prologue() {
+        (SmallRng::seed_from_u64(seed), Pair::new(WORLD, None), Generator::under(Rules(1)));
+    for command in generator.prologue() {
         pair.apply(GATEWAY, INCARNATION, &command).unwrap();
         after(&pair.venue);
     }

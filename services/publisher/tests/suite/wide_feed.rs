@@ -53,13 +53,13 @@ fn number(field: &[u8]) -> u64 {
 #[test]
 fn a_hundred_bitcoins_at_a_million_are_in_the_wide_feed_and_the_operator_of_itch_is_referred_to_it() {
     let (mut venue, mut itch, mut wide) =
-        (TestVenue::empty(LIMITS), Feed::new(&limits()), Feed::with_format(&limits(), FeedFormat::Wide));
+        (TestVenue::blank(LIMITS), Feed::new(&limits()), Feed::with_format(&limits(), FeedFormat::Wide));
     let mut apply = |venue: &TestVenue| {
         each_event(venue, |event| {
             [&mut itch, &mut wide].into_iter().for_each(|feed| _ = feed.apply(event, &mut |_| {}).unwrap());
         });
     };
-    venue.send(&RulesVersion { rules: Rules(4), reserved: [0; 4] });
+    venue.send(&RulesVersion { rules: exchange::RULES, reserved: [0; 4] });
     apply(&venue);
     let terms = InstrumentTerms::plain(ACME, Symbol::new(b"BTC-USD-PERP").unwrap(), 2, Price(1), Qty(1));
     venue.send(&DefineInstrument { terms: terms.with_quantity_decimals(8) });
@@ -103,7 +103,7 @@ fn after_every_command_a_consumer_of_the_wide_feed_has_what_each_order_displays(
     // Quantity and price by reference.
     let mut orders = BTreeMap::<u64, (u64, u64)>::new();
     let mut most_orders = 0;
-    run_randomly(20_261_226, 20_000, &[Rules(2), Rules(4), Rules(6)], |venue| {
+    run_randomly(20_261_226, 20_000, &[Rules(2), Rules(4), exchange::RULES], |venue| {
         each_event(venue, |event| _ = feed.apply(event, &mut |_| {}).unwrap());
         for (kind, fields) in read(feed.pending_messages()) {
             let field = |at: usize| number(fields[at]);

@@ -23,6 +23,7 @@ use std::process::Command;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use testing::skip::{needs, skip};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 use wire::{Outbound, Position};
@@ -220,7 +221,7 @@ fn a_bucket_can_be_at_a_name_or_an_ipv6_address() {
             run_client("client_of_a_working_store", address, "30s");
             assert_eq!(objects.lock().unwrap().len(), 2);
         }
-        Err(error) => eprintln!("skipped: this machine has no IPv6 ({error})"),
+        Err(_) => skip(needs::IPV6),
     }
 }
 

@@ -30,7 +30,7 @@ struct History {
 fn history() -> &'static History {
     static HISTORY: OnceLock<History> = OnceLock::new();
     HISTORY.get_or_init(|| {
-        let events = ExchangeHistory::new().draw(20_261_219, 2_500, 9).events;
+        let events = ExchangeHistory::draw(20_261_219, 2_500, 9).events;
         let (mut walk, mut days) = (ExpectedRows::default(), BTreeMap::new());
         for bytes in &events {
             let event = Event::read(bytes).unwrap();
@@ -363,7 +363,7 @@ fn a_store_of_another_history_or_cluster_is_not_continued() {
     // Another seed gives the same event numbers with other frames.
     let settings = Settings { cluster: CLUSTER, open_orders: 1 << 10, trades: 1 << 10, rows: 100 };
     let mut reporter = Reporter::new(&settings, written);
-    let others = ExchangeHistory::new().draw(1, 300, 0).events;
+    let others = ExchangeHistory::draw(1, 300, 0).events;
     let error = others.iter().find_map(|bytes| reporter.handle(&Event::read(bytes).unwrap()).err());
     let error = error.expect("it is found out where the store ends").to_string();
     assert!(

@@ -16,19 +16,18 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use test_exchange::pair::OwnedCommand;
 use test_exchange::support::{ALICE, BOB, cancel, order, with_terms};
+use testing::skip::{has, needs};
 use wire::command::{
     BustTrade, CorrectTrade, DefineCurrency, DefineInstrument, MoveMoney, MoveShares, NewOrder,
-    OperatorAction, RulesVersion, SetPhase, Side,
+    OperatorAction, SetPhase, Side,
 };
 use wire::terms::{Checks, InstrumentTerms, OrderType, Phase, Terms};
 use wire::{
-    AccountId, CurrencyCode, CurrencyId, Event, InstrumentId, Money, Price, Qty, Rules, SessionId, Symbol,
-    TradeId,
+    AccountId, CurrencyCode, CurrencyId, Event, InstrumentId, Money, Price, Qty, SessionId, Symbol, TradeId,
 };
 
 const DOCUMENT: &str = include_str!("../../../../docs/reference/reports.md");
 const CAROL: SessionId = SessionId(3);
-pub(crate) const NO_DUCKDB: &str = "skipped: python3 has no package `duckdb` (pip install duckdb)";
 
 /// Runs queries in the current directory and prints the rows of each.
 const ASK: &str = "
@@ -52,10 +51,9 @@ pub(crate) fn query(name: &str) -> &'static str {
     std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).expect(name).leak()
 }
 
-/// The Python that has DuckDB, if it does.
+/// The Python that has DuckDB. Skips the test if there is none.
 pub(crate) fn python() -> Option<PathBuf> {
-    let tried = Command::new("python3").args(["-c", "import duckdb"]).stderr(Stdio::null()).status();
-    tried.is_ok_and(|status| status.success()).then(|| "python3".into())
+    has(needs::DUCKDB, "python3", &["-c", "import duckdb"]).then(|| "python3".into())
 }
 
 pub(crate) fn ask(python: &Path, directory: &Path, queries: &[String]) -> Vec<Value> {
@@ -132,15 +130,12 @@ pub(crate) fn write(history: &ExchangeHistory, directory: &Path) {
 
 #[test]
 fn the_documented_queries_return_the_trades_and_orders() {
-    let Some(python) = python() else {
-        println!("{NO_DUCKDB}");
-        return;
-    };
+    let Some(python) = python() else { return };
     let mut history = ExchangeHistory::new();
     history.execute(scenario());
     history.pause();
     history.pause();
-    let history = history.draw(20_261_220, 4_000, 9);
+    let history = history.and_draw(20_261_220, 4_000, 9);
     let directory = tempfile::tempdir().unwrap();
     write(&history, directory.path());
 
@@ -197,11 +192,8 @@ fn the_documented_queries_return_the_trades_and_orders() {
 
 #[test]
 fn a_day_has_the_same_trades_for_readers_in_every_time_zone() {
-    let Some(python) = python() else {
-        println!("{NO_DUCKDB}");
-        return;
-    };
-    let history = ExchangeHistory::new().draw(20_261_221, 4_000, 9);
+    let Some(python) = python() else { return };
+    let history = ExchangeHistory::draw(20_261_221, 10_000, 9);
     let directory = tempfile::tempdir().unwrap();
     write(&history, directory.path());
     let trade_history = query("trade history").trim_end().trim_end_matches(';');
@@ -254,15 +246,9 @@ fn unprivileged(program: &Path) -> Command {
 }
 
 impl Server {
-    /// Starts the server; `None` if PostgreSQL is not installed.
+    /// Starts the server. Skips the test if PostgreSQL is not installed.
     fn start() -> Option<Self> {
-        let debian = std::fs::read_dir("/usr/lib/postgresql").into_iter().flatten();
-        let debian = debian.map(|version| version.unwrap().path().join("bin"));
-        let path = std::env::var_os("PATH").unwrap_or_default();
-        let has_all = |place: &PathBuf| {
-            ["initdb", "pg_ctl", "postgres", "psql"].iter().all(|program| place.join(program).exists())
-        };
-        let programs = std::env::split_paths(&path).chain(debian).find(has_all)?;
+        let programs = testing::postgresql::programs()?;
         let home = tempfile::tempdir().unwrap();
         if std::fs::metadata("/proc/self").unwrap().uid() == 0 {
             std::os::unix::fs::chown(home.path(), Some(NOBODY), Some(NOBODY)).unwrap();
@@ -285,12 +271,9 @@ impl Server {
             .spawn()
             .unwrap();
         let server = Self { programs, home, process };
-        let mut patience = 600;
-        while !server.ask(server.home.path(), "SELECT 1").status.success() {
-            assert!(patience > 0, "it does not start");
-            patience -= 1;
-            std::thread::park_timeout(std::time::Duration::from_millis(50));
-        }
+        testing::wait::until("PostgreSQL starts", || {
+            server.ask(server.home.path(), "SELECT 1").status.success()
+        });
         Some(server)
     }
 
@@ -320,17 +303,12 @@ impl Drop for Server {
 
 #[test]
 fn a_day_imported_into_postgresql_repeatedly_is_there_once() {
-    let (Some(python), Some(server)) = (python(), Server::start()) else {
-        println!(
-            "skipped: this needs DuckDB (pip install duckdb) and PostgreSQL (Debian: apt-get install postgresql)"
-        );
-        return;
-    };
+    let (Some(python), Some(server)) = (python(), Server::start()) else { return };
     let mut history = ExchangeHistory::new();
     history.execute(scenario());
     // Until the day is over, so that its files are written.
     (0..8).for_each(|_| history.pause());
-    let history = history.draw(1, 20, 1);
+    let history = history.and_draw(1, 20, 1);
     let directory = tempfile::tempdir().unwrap();
     write(&history, directory.path());
     let day = format!("SET VARIABLE day = DATE '{}'", history.ends.keys().next().unwrap());
@@ -389,7 +367,6 @@ fn day_of_fractions(directory: &Path) -> Vec<String> {
         |id, account, order| of(account, with_terms(order, |terms| terms.instrument = InstrumentId(id)));
     let mut history = ExchangeHistory::new();
     history.execute([
-        RulesVersion { rules: Rules(4), reserved: [0; 4] }.into(),
         DefineCurrency {
             currency,
             decimals: 10,
@@ -424,10 +401,7 @@ fn day_of_fractions(directory: &Path) -> Vec<String> {
 
 #[test]
 fn the_documented_queries_have_fractions_and_name_what_does_not_fit() {
-    let Some(python) = python() else {
-        println!("{NO_DUCKDB}");
-        return;
-    };
+    let Some(python) = python() else { return };
     let directory = tempfile::tempdir().unwrap();
     let mut queries = day_of_fractions(directory.path());
     queries.extend(
@@ -469,12 +443,7 @@ fn the_documented_queries_have_fractions_and_name_what_does_not_fit() {
 
 #[test]
 fn postgresql_gets_fractions_and_every_digit_of_a_value() {
-    let (Some(python), Some(server)) = (python(), Server::start()) else {
-        println!(
-            "skipped: this needs DuckDB (pip install duckdb) and PostgreSQL (Debian: apt-get install postgresql)"
-        );
-        return;
-    };
+    let (Some(python), Some(server)) = (python(), Server::start()) else { return };
     let directory = tempfile::tempdir().unwrap();
     let mut queries = day_of_fractions(directory.path());
     queries.push(query("trades for postgresql").to_owned());
@@ -496,13 +465,9 @@ fn postgresql_gets_fractions_and_every_digit_of_a_value() {
 
 #[test]
 fn a_market_order_in_a_call_is_in_the_book_at_midnight_without_a_price() {
-    let Some(python) = python() else {
-        println!("{NO_DUCKDB}");
-        return;
-    };
+    let Some(python) = python() else { return };
     let (instrument, act) = (InstrumentId(1), OperatorAction::default());
     let mut history = ExchangeHistory::new();
-    history.execute([RulesVersion { rules: Rules(6), reserved: [0; 4] }.into()]);
     history.execute(
         [Phase::Halted, Phase::OpeningAuction]
             .map(|phase| SetPhase { instrument, phase, reserved: [0; 3], act }.into()),

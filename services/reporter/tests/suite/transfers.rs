@@ -1,7 +1,7 @@
 //! The details of transfers in the reports, and money with 18 decimals.
 
 use crate::history::ExchangeHistory;
-use crate::queries::{NO_DUCKDB, ask, columns, python, query, write};
+use crate::queries::{ask, columns, python, query, write};
 use follower::View as _;
 use persist::Reader;
 use reporter::parts::StoreProgress;
@@ -58,13 +58,13 @@ fn state_after(reporter: &mut Reporter, events: &[Vec<u8>]) -> Vec<u8> {
 
 /// Two holds are open at its end: one from before rules 6, whose post has no label, and one with a value date and metadata.
 fn history_with_open_holds() -> (ExchangeHistory, AttachmentBuffer) {
-    let mut history = ExchangeHistory::new();
+    let mut history = ExchangeHistory::under(Rules(5));
     let labelled = |id| TransferMoney {
         code: 7,
         reference: 0xabc_u128.to_be_bytes(),
         ..hold(transfer(ALICE, id, "1", "3", 100), 0)
     };
-    history.execute([RulesVersion { rules: Rules(5), reserved: [0; 4] }.into(), labelled("old").into()]);
+    history.execute([labelled("old").into()]);
     activate(&mut history, 6);
     let mut described = AttachmentBuffer::of(&ValueDate { at: Nanos(86_400 * Nanos::SECOND.0) });
     described.add_bytes(AttachmentKind::Metadata, METADATA.as_bytes());
@@ -74,7 +74,7 @@ fn history_with_open_holds() -> (ExchangeHistory, AttachmentBuffer) {
 
 #[test]
 fn the_details_of_a_request_are_in_the_rows_of_its_legs_and_of_its_post() {
-    let Some(python) = python() else { return println!("{NO_DUCKDB}") };
+    let Some(python) = python() else { return };
     let (mut history, mut described) = history_with_open_holds();
     let none = AttachmentBuffer::default();
     for (id, hold) in [("p1", "old"), ("p2", "new")] {
@@ -125,7 +125,7 @@ fn the_details_of_a_request_are_in_the_rows_of_its_legs_and_of_its_post() {
 
 #[test]
 fn each_transfer_of_a_compact_event_has_its_rows_also_if_a_file_is_full_after_the_first() {
-    let Some(python) = python() else { return println!("{NO_DUCKDB}") };
+    let Some(python) = python() else { return };
     let (mut history, _) = history_with_open_holds();
     for batch in 0..20 {
         let (mut writer, mut attached) =
@@ -177,9 +177,8 @@ fn a_checkpoint_has_the_details_of_open_holds() {
 
 #[test]
 fn money_with_18_decimals_is_reconciled_to_the_last_digit() {
-    let Some(python) = python() else { return println!("{NO_DUCKDB}") };
+    let Some(python) = python() else { return };
     let mut history = ExchangeHistory::new();
-    activate(&mut history, 6);
     let mut run = |kind: CommandKind, body: &[u8], attached: &AttachmentBuffer| {
         history.execute_with(kind as u8, body, attached.get());
     };
@@ -235,7 +234,7 @@ fn money_with_18_decimals_is_reconciled_to_the_last_digit() {
 
 #[test]
 fn ids_of_any_length_and_script_are_in_the_tables_after_a_checkpoint_and_thousands_of_others() {
-    let Some(python) = python() else { return println!("{NO_DUCKDB}") };
+    let Some(python) = python() else { return };
     let with_string = |string: &str| {
         let mut attached = AttachmentBuffer::default();
         attached.add_string(string.as_bytes());
@@ -248,7 +247,6 @@ fn ids_of_any_length_and_script_are_in_the_tables_after_a_checkpoint_and_thousan
         history.execute_with(CommandKind::NewOrder as u8, new.as_bytes(), attached.get());
     };
     let mut history = ExchangeHistory::new();
-    activate(&mut history, 6);
     let terms = InstrumentTerms::plain(InstrumentId(5), Symbol::new(b"LONG").unwrap(), 2, Price(1), Qty(1));
     history.execute_with(
         CommandKind::DefineInstrument as u8,

@@ -9,7 +9,7 @@ use test_exchange::support::{GATEWAY, INCARNATION};
 use web::ExchangeState;
 use wire::command::RulesVersion;
 use wire::event::{self, PublishingEngine};
-use wire::terms::{Checks, Side};
+use wire::terms::Checks;
 use wire::{AccountId, CurrencyId, Event, InstrumentId, Money, Rules};
 
 /// The interval, in commands, at which accounts are compared, since each comparison reads every open order.
@@ -29,9 +29,11 @@ fn compare(state: &ExchangeState, pair: &Pair, at: usize) {
     let exchange = pair.venue.replica.machine();
     for account in (1..ACCOUNTS).map(AccountId) {
         let (mut money, mut shares) = (BTreeMap::new(), BTreeMap::new());
-        state.withheld(account, |instrument, order, needs| match { order.terms }.side {
-            Side::Buy => *money.entry(instrument.terms.currency).or_insert(0) += needs,
-            Side::Sell => *shares.entry(instrument.terms.instrument).or_insert(0) += needs,
+        state.withheld(account, |instrument, order, needs| {
+            match state.ledger.withheld_currency(&instrument.terms, { order.terms }.side) {
+                Some(currency) => *money.entry(currency).or_insert(0) += needs,
+                None => *shares.entry(instrument.terms.instrument).or_insert(0) += needs,
+            }
         });
         let has: BTreeMap<_, _> = state.ledger.money_of(account).collect();
         for currency in (1..CURRENCIES).map(CurrencyId) {
@@ -56,7 +58,9 @@ fn compare(state: &ExchangeState, pair: &Pair, at: usize) {
             );
             let funded =
                 exchange.instrument(instrument).is_some_and(|known| known.terms.checks == Checks::Funds);
-            let withheld = if funded { i128::from(holding.open_sells.0) } else { 0 };
+            let has_base =
+                exchange.market_terms(instrument).is_some_and(|market| market.base != CurrencyId(0));
+            let withheld = if funded && !has_base { i128::from(holding.open_sells.0) } else { 0 };
             assert_eq!(
                 shares.get(&instrument).copied().unwrap_or(0),
                 withheld,
@@ -89,10 +93,8 @@ fn begin(prologue: Vec<OwnedCommand>) -> (ExchangeState, Pair) {
 #[test]
 fn trading_accounts_are_the_engines_through_transfers_and_holds() {
     let mut random = SmallRng::seed_from_u64(20_261_224);
-    let mut prologue = Generator::prologue();
-    prologue.push(RulesVersion { rules: exchange::RULES, reserved: [0; 4] }.into());
-    let (mut state, mut pair) = begin(prologue);
-    let mut generator = Generator::under(exchange::RULES).for_ledger();
+    let mut generator = Generator::new().for_ledger();
+    let (mut state, mut pair) = begin(generator.prologue());
     for at in 0..20_000 {
         if at % 40 == 0 {
             // Holds expire after whole seconds.
@@ -111,8 +113,8 @@ fn trading_accounts_are_the_engines_through_transfers_and_holds() {
 fn what_market_buys_reserve_is_the_engines_also_across_the_change_of_rules() {
     let mut random = SmallRng::seed_from_u64(20_261_226);
     for _run in 0..10 {
-        let (mut state, mut pair) = begin(Generator::prologue());
-        let mut generator = Generator::new();
+        let mut generator = Generator::under(Rules(1));
+        let (mut state, mut pair) = begin(generator.prologue());
         for at in 0..4_000 {
             if let Some((_, rules)) =
                 [(0, Rules(5)), (1_000, Rules(6))].into_iter().find(|(from, _)| *from == at)
@@ -133,14 +135,16 @@ fn what_market_buys_reserve_is_the_engines_also_across_the_change_of_rules() {
 #[test]
 fn accounts_are_the_engines_through_fills_busts_corrections_and_withdrawals() {
     let mut random = SmallRng::seed_from_u64(20_261_219);
-    let (mut state, mut pair) = begin(Generator::prologue());
-    let mut generator = Generator::new();
+    let mut generator = Generator::under(Rules(1));
+    let (mut state, mut pair) = begin(generator.prologue());
     for at in 0..60_000 {
-        if at == 30_000 {
-            let rules = RulesVersion { rules: Rules(2), reserved: [0; 4] };
-            pair.apply(GATEWAY, INCARNATION, &rules.into()).expect("engine and model agree");
+        if let Some((_, rules)) =
+            [(15_000, Rules(2)), (30_000, exchange::RULES)].into_iter().find(|(from, _)| *from == at)
+        {
+            let version = RulesVersion { rules, reserved: [0; 4] };
+            pair.apply(GATEWAY, INCARNATION, &version.into()).expect("engine and model agree");
             apply_events(&mut state, &pair);
-            generator.go_on_under(Rules(2));
+            generator.go_on_under(rules);
         }
         let draw = Draw::new(std::array::from_fn(|_| random.random()));
         generator.step(&mut pair, draw).expect("engine and model agree");

@@ -4,6 +4,7 @@ use crate::support::*;
 use journal::{HeaderFault, Journal, JournalError, RecordFault, Stream};
 use std::fs;
 use std::path::Path;
+use testing::skip::{needs, skip};
 
 /// A journal of this many records, not synced.
 fn written(records: u64) -> (tempfile::TempDir, Vec<Vec<u8>>) {
@@ -244,8 +245,7 @@ fn a_full_disk_is_reported_and_no_record_is_lost() {
         .output()
         .is_ok_and(|output| output.status.success());
     if !mounted {
-        println!("skipped: a tmpfs can only be mounted by root");
-        return;
+        return skip(needs::ROOT);
     }
     struct Mounted<'a>(&'a Path);
     impl Drop for Mounted<'_> {

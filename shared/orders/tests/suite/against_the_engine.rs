@@ -15,9 +15,9 @@ fn run(seed: u64, commands: usize, limits: orders::Limits, latest_from: usize) -
     let mut random = SmallRng::seed_from_u64(seed);
     // A capacity that is small enough to be exhausted within a run.
     let mut pair = Pair::new(exchange::Limits { resting_orders: 90, ..WORLD }, None);
-    let mut generator = Generator::new();
+    let mut generator = Generator::under(wire::Rules(1));
     let mut live = Consumer::new(limits);
-    for command in Generator::prologue() {
+    for command in generator.prologue() {
         pair.apply(GATEWAY, INCARNATION, &command).expect("engine and model agree");
         live.apply_events(&pair.venue.replica);
     }
@@ -56,13 +56,13 @@ const PLENTY: orders::Limits = orders::Limits {
 };
 
 #[test]
-fn after_every_command_books_and_orders_equal_the_engines() {
+fn after_every_command_books_and_orders_equal_the_engines_under_rules_1() {
     let seen = run(20_250_117, 150_000, PLENTY, usize::MAX);
     assert_eq!(seen.missing(), [""; 0], "everything that can happen did:\n{seen}");
 }
 
 #[test]
-fn so_they_do_through_interruptions_and_across_the_change_to_the_latest_rules() {
+fn after_every_command_books_and_orders_equal_the_engines_also_across_the_change_to_the_newest_rules() {
     let seen = run(20_261_226, 100_000, PLENTY, 0);
     assert!(
         ["volatility interruption", "quote reduced", "quotes pulled"]
@@ -78,6 +78,6 @@ fn so_they_do_through_interruptions_and_across_the_change_to_the_latest_rules() 
 #[test]
 fn a_consumer_with_little_capacity_for_finished_orders_equals_the_engine_too() {
     let little = orders::Limits { done_orders: 3, executions: 2, ..PLENTY };
-    let seen = run(20_250_118, 150_000, little, usize::MAX);
+    let seen = run(20_250_118, 150_000, little, 50_000);
     assert_eq!(seen.missing(), [""; 0], "everything that can happen did:\n{seen}");
 }

@@ -4,7 +4,7 @@ use crate::views::{LIMITS, Views, buy, sell};
 use orders::Touched;
 use test_exchange::support::{ACME, ALICE, replace, replace_with_terms, with_terms};
 use wire::command::SetPhase;
-use wire::terms::{Bands, OperatorAction, OrderType, Phase, Side, TimeInForce};
+use wire::terms::{OperatorAction, OrderType, Phase, Side, TimeInForce};
 use wire::{Price, Qty};
 
 #[test]
@@ -26,8 +26,8 @@ fn a_replaced_iceberg_and_a_market_order_in_an_auction_have_their_position_in_th
     views.execute(&ice("ice3", "ice2", 60));
     assert_eq!(queue(&views), [(10, 10), (60, 20)], "it does not");
     views.execute(&with_terms(buy("m", 10, 0), |terms| terms.order_type = OrderType::Market));
-    let edge = Bands::default().protection(Price(5), Side::Buy, Price(0));
-    assert_eq!(views.books.best(ACME, Side::Buy).map(|level| level.price), Some(edge));
+    assert!(views.books.best(ACME, Side::Buy).is_none(), "a market order has no price level");
+    assert_eq!(views.books.market_orders(ACME, Side::Buy).count(), 1);
 }
 
 #[test]

@@ -228,6 +228,9 @@ fn busts_and_corrections_change_an_execution_that_is_not_busted() {
     views.execute(&buy("b", 30, 105));
     let act = OperatorAction::default();
     let trade = TradeId(1);
+    // One event for each side, and one for the reference price.
+    let outcomes =
+        [Outcome::TradeChanged(trade), Outcome::TradeChanged(trade), Outcome::InstrumentChanged(ACME)];
     let events = views.events_of(&CorrectTrade { trade, price: Price(95), qty: Qty(20), act });
     let other = TradeCorrected {
         trade: event::TradeSide { trade: TradeId(5), ..body!(&events[0], TradeCorrected).trade },
@@ -237,17 +240,17 @@ fn busts_and_corrections_change_an_execution_that_is_not_busted() {
     let mut other = body!(&events[0], TradeCorrected);
     other.trade.order = OrderId(1);
     views.expect_orders_fault(&with(&events[0], &other), Fault::TradeDiffers(trade));
-    events.iter().for_each(|bytes| assert_eq!(views.take(bytes), Outcome::TradeChanged(trade)));
+    assert_eq!(events.iter().map(|bytes| views.take(bytes)).collect::<Vec<_>>(), outcomes);
     let execution = *views.orders.execution(trade).expect("kept");
     assert_eq!((execution.price, execution.qty), (Price(95), Qty(20)));
     assert_eq!(execution.standing, orders::ExecutionState::Corrected);
 
     let events = views.events_of(&BustTrade { trade, act });
-    events.iter().for_each(|bytes| assert_eq!(views.take(bytes), Outcome::TradeChanged(trade)));
+    assert_eq!(events.iter().map(|bytes| views.take(bytes)).collect::<Vec<_>>(), outcomes);
     let execution = *views.orders.execution(trade).expect("kept");
     assert_eq!(execution.standing, orders::ExecutionState::Busted);
     let again = readdressed(&events[0], |address| {
-        address.outbound.0 += 2;
+        address.outbound.0 += 3;
         address.report.0 += 1;
     });
     views.expect_orders_fault(&again, Fault::UnknownTrade(trade));

@@ -96,7 +96,8 @@ impl Consumer {
             }
             Body::StockDirectory(directory) => {
                 let symbol = directory.stock.trim_end().to_owned();
-                assert!(self.symbols.insert(locate, symbol).is_none(), "an instrument is defined once");
+                // The message is repeated when an operator changes the instrument's market.
+                assert_eq!(*self.symbols.entry(locate).or_insert(symbol.clone()), symbol);
             }
             Body::Imbalance(it) => {
                 assert!(it.far_price == it.near_price && it.near_price == it.current_ref_price, "{it:?}");

@@ -68,6 +68,13 @@ type Half = (TradeId, Side, u64, String, u32);
 
 impl ExpectedRows {
     pub fn apply(&mut self, event: &Event<'_>) {
+        let Ok(()) = event.try_for_each_part(|part| {
+            self.apply_part(part);
+            Ok::<_, std::convert::Infallible>(())
+        });
+    }
+
+    fn apply_part(&mut self, event: &Event<'_>) {
         let header = event.header();
         let (number, session) = ({ header.outbound }.0, { header.session }.0);
         if header.copied().is_some() {

@@ -27,10 +27,14 @@ pub struct ExchangeHistory {
 impl ExchangeHistory {
     /// A small exchange in the morning of the first day.
     pub fn new() -> Self {
+        Self::under(exchange::RULES)
+    }
+
+    pub fn under(rules: Rules) -> Self {
         let mut pair = Pair::new(WORLD, None);
         pair.venue.log.now = Nanos(FIRST.begin().expect("there is such a day").0 + PAUSE);
         let mut history = Self { events: Vec::new(), ends: BTreeMap::new(), pair };
-        history.execute(Generator::prologue());
+        history.execute(Generator::under(rules).prologue());
         history
     }
 
@@ -63,16 +67,30 @@ impl ExchangeHistory {
         }
     }
 
-    /// Applies randomly generated commands with pauses among them, the second third under rules version 2, the last one under
-    /// version 4, which has the ledger.
-    pub fn draw(mut self, seed: u64, commands: usize, pauses: usize) -> Self {
-        let (mut random, mut generator) = (SmallRng::seed_from_u64(seed), Generator::new());
+    /// Randomly generated commands with pauses among them. The first half has rules 1, 2 and 4 in turn, the second one the newest.
+    pub fn draw(seed: u64, commands: usize, pauses: usize) -> Self {
+        let upgrades = [(commands / 6, Rules(2)), (commands / 3, Rules(4)), (commands / 2, exchange::RULES)];
+        Self::under(Rules(1)).generate(Generator::under(Rules(1)), &upgrades, seed, commands, pauses)
+    }
+
+    /// Continues a [new](Self::new) history with such commands, all under the newest rules.
+    pub fn and_draw(self, seed: u64, commands: usize, pauses: usize) -> Self {
+        self.generate(Generator::new(), &[], seed, commands, pauses)
+    }
+
+    fn generate(
+        mut self,
+        mut generator: Generator,
+        upgrades: &[(usize, Rules)],
+        seed: u64,
+        commands: usize,
+        pauses: usize,
+    ) -> Self {
+        let mut random = SmallRng::seed_from_u64(seed);
         for at in 1..=commands {
-            for (begins, rules) in [(commands / 3, Rules(2)), (commands * 2 / 3, Rules(4))] {
-                if at == begins {
-                    self.execute([RulesVersion { rules, reserved: [0; 4] }.into()]);
-                    generator.go_on_under(rules);
-                }
+            for &(_, rules) in upgrades.iter().filter(|(begins, _)| *begins == at) {
+                self.execute([RulesVersion { rules, reserved: [0; 4] }.into()]);
+                generator.go_on_under(rules);
             }
             let draw = Draw::new(std::array::from_fn(|_| random.random()));
             generator.step(&mut self.pair, draw).expect("engine and model agree");

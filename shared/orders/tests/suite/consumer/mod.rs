@@ -259,6 +259,9 @@ impl Consumer {
 
 /// Checks that the outcome agrees with the event.
 fn check_outcome(event: &Event<'_>, outcome: &Outcome) {
+    if event.compact_transfers().is_some() {
+        return assert_eq!(*outcome, Outcome::Nothing);
+    }
     let fits = match event.data().expect("it was applied") {
         // The original has events it.
         _ if event.header().copied().is_some() => *outcome == Outcome::Nothing,

@@ -23,11 +23,12 @@ pub struct Views {
 impl Views {
     pub fn new(limits: &Limits) -> Self {
         let mut views = Self {
-            venue: TestVenue::empty(support::LIMITS),
+            venue: TestVenue::blank(support::LIMITS),
             applied: 0,
             orders: OrderManager::new(limits),
             books: Books::new(limits),
         };
+        views.execute(&wire::command::RulesVersion { rules: exchange::RULES, reserved: [0; 4] });
         views.execute(&support::define(ACME, b"ACME"));
         views.execute(&support::logon(ALICE));
         views.execute(&support::logon(BOB));

@@ -236,7 +236,10 @@ fn check(
             .filter(|message| message.get(11) == name || message.get(379) == name)
             .filter(|message| {
                 let asked = !message.get(41).is_empty();
-                matches!(message.get(35), "9" | "j")
+                // If the client has left the gateway that asked the engine about a request, the next one passes on the engine's answer.
+                let is_unknown = (message.get(150), message.get(39)) == ("I", "8");
+                is_unknown
+                    || matches!(message.get(35), "9" | "j")
                     || matches!(message.get(150), "0" | "8" | "5")
                     || message.get(150) == "4" && asked
             })
@@ -285,4 +288,52 @@ fn answers_to_a_gateways_own_questions_do_not_displace_a_report_that_is_sent_aga
     let at_second = [order(3), order(0), replace, Turns(8), cancel, Turns(4), LogOut(0), Turns(3)];
     let acts = [&at_first[..], &moving, &at_second].concat();
     check(Rules(1), &acts, Network::new(6, 2, 11, 13_888_649_375_949_401_994), 17, 12).unwrap();
+}
+
+/// A gateway's own rejection is lost with its connection. The next gateway asks the engine about the order, but the client logs out
+/// before the answer comes, and gets it at a third logon.
+#[test]
+fn a_client_that_keeps_changing_gateways_learns_that_its_rejected_order_does_not_exist() {
+    use Act::*;
+    let order = |client, price, kind| Order { client, side: 1, qty: 1, price, kind };
+    let stop = || order(0, 190, 3);
+    let connect = |client, gate| Connect { client, gate };
+    let replace = Replace { client: 0, back: 0, qty: 1, price: 190 };
+    let acts = [
+        &[
+            FailOver(0),
+            order(2, 190, 2),
+            HangUp(2),
+            LogOut(0),
+            stop(),
+            LogOut(1),
+            Turns(5),
+            replace,
+            LogOut(3),
+            Turns(8),
+        ][..],
+        &[
+            connect(2, 1),
+            Turns(8),
+            stop(),
+            FailOver(0),
+            Turns(1),
+            FailOver(0),
+            order(2, 190, 0),
+            order(0, 195, 7),
+        ],
+        &[
+            order(0, 190, 0),
+            stop(),
+            Turns(3),
+            stop(),
+            connect(0, 0),
+            stop(),
+            Turns(11),
+            connect(0, 0),
+            FailOver(0),
+        ],
+        &[connect(2, 0), LogOut(1), LogOut(0), Turns(5), HangUp(0), Turns(22), LogOut(2)],
+    ];
+    check(Rules(1), &acts.concat(), Network::new(12, 0, 17, 16_272_076_413_844_993_949), 11, 12).unwrap();
 }

@@ -54,6 +54,19 @@ fn a_candidate_repeats_its_request_until_a_majority_has_promised() {
 }
 
 #[test]
+fn a_candidate_with_a_quorum_waits_for_the_other_promises_only_until_they_come_or_its_time_is_over() {
+    let begin = [CandidateAction::BeginEpoch { parent: Position::GENESIS }];
+    let mut candidacy = candidate(Position::GENESIS, CandidateTimeouts { linger: Nanos(20), ..PATIENCE });
+    actions(&mut candidacy, 0);
+    candidacy.handle_response(Nanos(1), &response(voter(4), Position::GENESIS));
+    candidacy.handle_response(Nanos(2), &response(voter(7), Position::GENESIS));
+    assert_eq!((actions(&mut candidacy, 3), candidacy.next_deadline()), (vec![], Some(Nanos(22))));
+    assert_eq!(actions(&mut candidacy.clone(), 22), begin);
+    candidacy.handle_response(Nanos(4), &response(voter(8), Position::GENESIS));
+    assert_eq!(actions(&mut candidacy, 4), begin);
+}
+
+#[test]
 fn promises_for_another_epoch_or_process_or_of_another_incarnation_do_not_count() {
     let mut candidacy = candidate(Position::GENESIS, PATIENCE);
     actions(&mut candidacy, 0);

@@ -66,6 +66,34 @@ fn early_acknowledgements_count_once_the_voters_are_known() {
 }
 
 #[test]
+fn the_start_of_another_epoch_does_not_name_the_voters() {
+    let (mut log, _) = one_epoch(CommitStart::AtStart, 3);
+    let start = log.start(2, &voters(&[4, 5, 6]), CommitStart::AtStart);
+    let mut commit = CommitTracker::new(Seq(0));
+    commit.follow_epoch(Epoch(2));
+    // The adopted history begins with the start of epoch 1.
+    commit.handle_frame(&log.frame(1));
+    assert!(commit.electorate().is_empty());
+    assert!(
+        !commit.handle_ack(&ack(7, start)) && !commit.handle_ack(&ack(8, start)),
+        "they voted in epoch 1 only"
+    );
+    commit.handle_frame(&log.frame(start.seq.0));
+    assert_eq!((commit.electorate(), commit.committed()), (&voters(&[4, 5, 6]), Seq(0)));
+}
+
+#[test]
+fn only_the_leader_of_the_followed_epoch_can_announce_a_commit() {
+    let (_, mut commit) = one_epoch(CommitStart::AtStart, 9);
+    assert!(!commit.handle_leader_commit(Epoch(2), Seq(8)), "its frame 8 may be another one");
+    assert_eq!(commit.committed(), Seq(0));
+    assert!(commit.handle_leader_commit(Epoch(1), Seq(5)));
+    assert!(!commit.handle_leader_commit(Epoch(1), Seq(5)), "nothing more is committed");
+    assert!(!commit.handle_leader_commit(Epoch(1), Seq(3)), "a late heartbeat");
+    assert_eq!(commit.committed(), Seq(5));
+}
+
+#[test]
 fn acknowledgements_of_different_epochs_make_no_majority() {
     let (mut log, mut commit) = one_epoch(CommitStart::AtStart, 3);
     commit.handle_ack(&ack(4, at(&log, 4)));

@@ -7,5 +7,6 @@ mod candidacy;
 mod clocks;
 mod commit;
 mod disputes;
+mod operators;
 mod supervision;
 mod support;

@@ -48,6 +48,7 @@ impl Drop for Emulator {
 }
 
 /// Installs the package into a folder of this test. Skips the test if that is impossible.
+#[expect(clippy::print_stderr, reason = "npm says why it has failed")]
 fn install(directory: &Path) -> Option<()> {
     let mut npm = Command::new("npm");
     npm.args(["install", "--no-audit", "--no-fund", "--ignore-scripts", "--prefix", "."]).arg(PACKAGE);

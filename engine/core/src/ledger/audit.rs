@@ -59,3 +59,25 @@ pub(crate) fn audit_ledger(exchange: &Exchange) -> Result<(), Violation> {
         None => Ok(()),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Limits;
+
+    /// The other tests rely on the audit to notice a broken ledger.
+    #[test]
+    fn a_broken_invariant_is_found() {
+        let limits =
+            Limits { resting_orders: 4, names: 8, holdings: 4, trades: 4, levels: 16, ..Limits::default() };
+        let mut exchange = Exchange::new(limits).expect("small");
+        assert_eq!(audit_ledger(&exchange), Ok(()));
+        let (account, transit) = (AccountId(1 << 20), AccountId((1 << 20) + 1));
+        exchange.ledger.moved.insert(account, transit);
+        assert_eq!(
+            audit_ledger(&exchange),
+            Err(Violation::Account { account }),
+            "an account that was never opened has moved"
+        );
+    }
+}

@@ -474,6 +474,36 @@ fn forwarded_money_has_the_same_id_after_a_loss_and_other_money_another_one() {
 }
 
 #[test]
+fn a_move_that_sends_nothing_does_not_change_the_id_of_the_next_one() {
+    let mut books = Books::with_transit();
+    books.run(ALICE, &[pay("in", "alice", "shop", 9), pay("out", "shop", "alice", 9)]);
+    // The other cluster never learns of the first move, so no repair restores it.
+    let mut restored = books.clone();
+    assert_eq!(forwarded(&books.move_to_paris("shop")), []);
+    books.set_status("shop", AccountStatus::Open, Overdraft::Refused);
+    let [sent, sent_again] = [&mut books, &mut restored].map(|books| {
+        books.deposit("shop", EUR, 9, None);
+        forwarded(&books.move_to_paris("shop"))
+    });
+    assert_eq!((sent.len(), sent), (1, sent_again));
+}
+
+#[test]
+fn forwarded_money_carries_its_request_for_a_repair_unless_another_cluster_will_repeat_it() {
+    let mut books = Books::with_transit();
+    books.move_to_paris("shop");
+    books.link("l", LinkState::default(), paris(5, 10, 0));
+    let mut carries_request = |session, operation| {
+        assert_eq!(forwarded(&books.send(session, &[operation])).len(), 1);
+        let mut bytes = books.0.replica.events().last().unwrap().to_vec();
+        wire::event::set_publisher(&mut bytes, Default::default());
+        wire::Event::read(&bytes).unwrap().attachments().get(AttachmentKind::Original).is_some()
+    };
+    assert!(carries_request(ALICE, pay("a", "alice", "shop", 9)));
+    assert!(!carries_request(BOB, pay("b", "to-paris", "shop", 9).with(&partner(paris(5, 10, 0)))));
+}
+
+#[test]
 fn an_operation_with_a_partner_passes_only_the_link_that_it_names() {
     let mut books = Books::with_transit();
     let credit = |id, relies_on| [pay(id, "to-paris", "alice", 1).with(&partner(relies_on))];

@@ -17,8 +17,8 @@ pub struct Step {
     pub command: OwnedCommand,
 }
 
-/// The most runs in search of a shorter one.
-const TRIES: usize = 4_000;
+/// The most commands of all runs in search of a shorter one. A limit of runs would let a failure late in a long run take many minutes.
+const MAX_EXECUTED: usize = 300_000;
 
 /// Where and why these commands fail; `None` if they do not.
 fn fails(limits: Limits, fault: Option<Fault>, steps: &[Step]) -> Option<(usize, String)> {
@@ -62,13 +62,13 @@ fn search(limits: Limits, fault: Option<Fault>, mut steps: Vec<Step>) -> String 
         return "it fails no more when it is repeated".to_owned();
     };
     steps.truncate(end + 1);
-    let (mut chunk, mut tries) = (steps.len() / 2, 0);
-    while chunk > 0 && tries < TRIES {
+    let (mut chunk, mut executed) = (steps.len() / 2, 0);
+    while chunk > 0 && executed < MAX_EXECUTED {
         let (mut at, mut shorter) = (0, false);
-        while at < steps.len() && tries < TRIES {
+        while at < steps.len() && executed < MAX_EXECUTED {
             let mut fewer = steps.clone();
             fewer.drain(at..(at + chunk).min(steps.len()));
-            tries += 1;
+            executed += fewer.len().max(1);
             if let Some(found) = fails(limits, fault, &fewer) {
                 (end, why) = found;
                 fewer.truncate(end + 1);

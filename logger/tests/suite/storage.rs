@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::Duration;
 use testing::own_process;
-use testing::skip::{has, needs, skip};
+use testing::skip::{has, has_python, needs, skip};
 use wire::{Incarnation, Nanos};
 
 const MIB: u64 = 1 << 20;
@@ -123,7 +123,7 @@ fn wait_for_first_sync(disk: &Disk, other_nodes: &mut OtherNodes) {
 
 #[test]
 fn an_incarnation_survives_a_restart_of_the_process_but_no_new_mount() {
-    if !has_mounts("an_incarnation_survives_a_restart_of_the_process_but_no_new_mount") {
+    if !has_python() || !has_mounts("an_incarnation_survives_a_restart_of_the_process_but_no_new_mount") {
         return;
     }
     for kind in ["ext4", "xfs", "btrfs"] {
@@ -187,7 +187,9 @@ fn places_of_pages(path: &Path, pages: std::ops::Range<u64>) -> Vec<u64> {
 
 #[test]
 fn a_failed_sync_ends_the_incarnation_and_the_log_is_written_again() {
-    if !has_mounts("a_failed_sync_ends_the_incarnation_and_the_log_is_written_again") {
+    if !has("mkfs.ext4 and filefrag (apt-get install e2fsprogs)", "mkfs.ext4", &["-V"])
+        || !has_mounts("a_failed_sync_ends_the_incarnation_and_the_log_is_written_again")
+    {
         return;
     }
     // A loop device over a sparse file on a small tmpfs is full only where the file has holes.

@@ -161,6 +161,9 @@ fn a_consumer_with_packet_loss_has_the_books_although_a_publisher_is_killed() {
     trade(&cluster, &few, 1_500);
     check_sample(sample, &plan, || trade(&cluster, &few, 200));
     cluster.wait_until_settled(PATIENCE, &Shutdown::default()).unwrap();
+    // A publisher sends nothing while it catches up, which may have lasted until now.
+    trade(&cluster, &few, 200);
+    cluster.wait_until_settled(PATIENCE, &Shutdown::default()).unwrap();
 
     let Truth { feed: truth, depths } = Truth::of(&configuration);
     let all = truth.last();

@@ -3,11 +3,13 @@
 use crate::exchange::latency::LatencyHistograms;
 use crate::exchange::link::{GatewayLink, GatewayPorts, Restored};
 use crate::exchange::shedding::ShedReporter;
+use crate::exchange::stall::StallWatch;
 use crate::exchange::used_ids::UsedIdIndex;
 use crate::logon::identity::PasswordVerifier;
 use crate::session::{ClientEvent, ClientSessions, ConnectionId, SessionOutput, SessionsConfig};
 use crate::settings::GatewaySettings;
 use bus::Transport;
+use cluster::planted::{Fault, planted};
 use cluster::status::Detail;
 use node::Metrics;
 use std::os::fd::RawFd;
@@ -35,6 +37,9 @@ pub struct GatewayNode<T: Transport> {
     /// Number of the clients' connections.
     connections: u32,
     shed_reporter: ShedReporter,
+    /// Watch the commits of its commands, and the answers to its clients' requests.
+    commits: StallWatch,
+    answers: StallWatch,
     /// When the link needs work though nothing has come.
     due: Nanos,
 }
@@ -43,7 +48,11 @@ impl<T: Transport> GatewayNode<T> {
     /// A gateway that knows nothing of the exchange yet.
     #[must_use]
     pub fn new(config: &SessionsConfig, settings: GatewaySettings, ports: GatewayPorts<T>) -> Self {
+        // Supervisors replace a stalled sequencer in half this time.
+        let stall = StallWatch::new(Nanos(4 * settings.backpressure.leader_timeout.0));
         Self {
+            commits: stall,
+            answers: stall,
             config: config.clone(),
             sessions: ClientSessions::new(config),
             link: GatewayLink::new(settings, ports, config.in_flight_limit),
@@ -146,6 +155,9 @@ impl<T: Transport> GatewayNode<T> {
         work += link.send_heartbeat(now, sessions.incarnation(), sessions.is_open());
         work += link.publish_status(now, |link| detail(sessions, link, self.connections));
         self.shed_reporter.publish(now, sessions.shed(), sessions.admission().overload());
+        let admission = sessions.admission();
+        self.commits.update(now, (admission.in_flight() > 0).then(|| admission.committed()));
+        self.answers.update(now, (sessions.unanswered() > 0).then(|| link.answered()));
         self.due = self.link.next_deadline().unwrap_or(now);
         Ok(work)
     }
@@ -195,15 +207,26 @@ impl<T: Transport> GatewayNode<T> {
         &self.sessions
     }
 
-    /// Why nothing that clients send can be committed, if that is so.
-    pub(crate) fn cut_off(&self) -> Option<&'static str> {
-        if self.link.lacks_quorum() {
+    /// Why clients cannot be served, if that is so.
+    #[must_use]
+    pub fn cut_off(&self) -> Option<&'static str> {
+        if planted(Fault::HideUnserved) {
+            None
+        } else if self.link.lacks_quorum() {
             Some(
                 "this gateway receives no majority of the loggers, so it rejects new orders: start them, or repair the network",
             )
         } else if self.sessions.admission().overload() == Some(cluster::status::Overload::Leaderless) {
             Some(
                 "this gateway receives no leading sequencer, so it rejects new orders: see `lockstep status`",
+            )
+        } else if self.commits.is_stalled() {
+            Some(
+                "the commands of this gateway are not committed, so its clients wait: see `lockstep status --network`",
+            )
+        } else if self.answers.is_stalled() {
+            Some(
+                "no engine's events reach this gateway, so its clients wait: see `lockstep status` and `lockstep status --network`",
             )
         } else {
             None

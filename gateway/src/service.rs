@@ -73,6 +73,7 @@ impl GatewayService {
         }
         if let (Some(address), Some(files)) = (node.listeners.fix_tls, &fix.tls) {
             clients.listen(configuration.listen_address(node, address), Some(TlsIdentity::watch(files)?))?;
+            secrets::report_expiry(&started.metrics, [files.certificate.clone()]);
             tracing::info!(%address, "listening for FIX clients under TLS");
         }
         let commit_gate = std::env::var_os(UNSAFE_NO_COMMIT_GATE).is_none_or(|value| value != "1");

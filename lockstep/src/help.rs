@@ -18,6 +18,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
         &[
             "node",
             "add-hosts",
+            "remove-host",
             "payments",
             "coordinate",
             "relay",

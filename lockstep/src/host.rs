@@ -65,7 +65,7 @@ pub(crate) struct HostArgs {
 }
 
 impl HostArgs {
-    fn probe<'a>(&self, nodes: impl IntoIterator<Item = &'a str>) -> anyhow::Result<ProcessProbe> {
+    fn probe<'a>(&self, nodes: impl IntoIterator<Item = &'a NodeEntry>) -> anyhow::Result<ProcessProbe> {
         let probe = ProcessProbe::new(nodes);
         if let Some(address) = self.health {
             probe.serve(address).with_context(|| format!("cannot answer at {address} (--health)"))?;
@@ -82,16 +82,16 @@ pub(crate) fn run(arguments: &HostArgs) -> anyhow::Result<()> {
             node::args::end_with_parent()?;
         }
         health::this_process().set_node(&process.name);
-        let probe = arguments.probe(process.nodes())?;
+        let probe = arguments.probe(configuration.nodes.iter().filter(|node| process.hosts(&node.name)))?;
         return HostProcess::start(configuration, &process, probe, arguments.commands)?.run();
     }
-    let role = configuration.node(&arguments.node)?.role;
+    let entry = configuration.node(&arguments.node)?;
     let node = node::NodeArgs {
         config: arguments.config.clone(),
         node: arguments.node.clone(),
         with_parent: arguments.with_parent,
     };
-    let (probe, started) = (arguments.probe([&*node.node])?, node::start(&node, role)?);
+    let (probe, started) = (arguments.probe([entry])?, node::start(&node, entry.role)?);
     probe.watch(&started);
     run_role(&started)
 }

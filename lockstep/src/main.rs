@@ -56,6 +56,8 @@ enum Command {
     Init(init::InitArgs),
     /// Adds hosts to a configuration: one becomes three, or three become five.
     AddHosts(init::add_hosts::AddHostsArgs),
+    /// Takes the votes of hosts, one at a time, and then removes them from the configuration: five become three.
+    RemoveHost(operator::RemoveHostArgs),
     /// Runs a cluster on this machine until Ctrl-C. Without a configuration, it writes one for development.
     Up(up::UpArgs),
     /// Runs one node of a cluster, or all nodes of a process, until it is stopped. For service managers.
@@ -78,6 +80,9 @@ enum Command {
         /// Show it once as a JSON document, for machines.
         #[arg(long)]
         json: bool,
+        /// Show once which hosts hear each other, by UDP and TCP, with loss, the longest datagram and the round trip.
+        #[arg(long, conflicts_with = "until")]
+        network: bool,
         /// Wait until the cluster has this state, show it once, and end; an error if it takes too long.
         #[arg(long, value_enum, conflicts_with = "once")]
         until: Option<status::TargetState>,
@@ -181,6 +186,12 @@ fn run_demo(args: &demo::DemoArgs) -> anyhow::Result<()> {
 }
 
 fn run(command: Command) -> ExitCode {
+    let is_service = match &command {
+        Command::Node(_) => true,
+        #[cfg(feature = "relay")]
+        Command::Relay(relay::SiteCommand::Keep { .. }) => true,
+        _ => false,
+    };
     let result = match command {
         // These two have exit statuses of their own.
         #[cfg(feature = "payments")]
@@ -200,12 +211,19 @@ fn run(command: Command) -> ExitCode {
         Command::Demo(args) => run_demo(&args),
         Command::Init(args) => init::init(&args),
         Command::AddHosts(args) => init::add_hosts::add_hosts(&args),
+        Command::RemoveHost(args) => args.run(),
         Command::Health(args) => health::health(&args),
         Command::Up(args) => args.run(),
         Command::Node(args) => host::run(&args),
         Command::Status { config, interface, until: Some(until), patience, json, .. } => {
             status::status_until(&config, interface, until, patience, OutputFormat::of(json))
         }
+        Command::Status { config, interface, network: true, json, .. } => status::status(
+            &config,
+            interface,
+            true,
+            if json { OutputFormat::Json } else { OutputFormat::Network },
+        ),
         Command::Status { config, interface, once, json, .. } => {
             status::status(&config, interface, once || json, OutputFormat::of(json))
         }
@@ -235,7 +253,8 @@ fn run(command: Command) -> ExitCode {
     };
     match result {
         Err(error) if is_output_closed(&error) => ExitCode::from(OUTPUT_CLOSED),
-        result => node::exit(result),
+        result if is_service => node::exit(result),
+        result => node::args::exit_command(result),
     }
 }
 

@@ -26,6 +26,8 @@ pub struct DumpSummary {
     pub lines: u64,
     /// Bytes of an incomplete record at the end of the journal; 0 if the dump ended before it.
     pub torn_bytes: u64,
+    /// The last requested number that lies before the journal's own segments, if any does.
+    pub left_out_upto: Option<u64>,
 }
 
 /// Prints the records `from` to `to` (inclusive; 0 and `u64::MAX` for all) after checking each.
@@ -57,5 +59,6 @@ pub fn dump(dir: &Path, from: u64, to: u64, out: &mut impl Write) -> Result<Dump
     if !reached {
         scanned.judge(synced, false)?;
     }
-    Ok(DumpSummary { stream: scanned.stream, lines, torn_bytes: scanned.torn_bytes() })
+    let left_out_upto = Some(scanned.before.seq.0.min(to)).filter(|before| *before >= from.max(1));
+    Ok(DumpSummary { stream: scanned.stream, lines, torn_bytes: scanned.torn_bytes(), left_out_upto })
 }

@@ -125,8 +125,9 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
             epoch = %self.epoch,
             from = last + 1,
             to = end,
-            "events dropped: a power cut has taken the frames that caused them"
+            "events dropped: the history has lost the frames that caused them"
         );
+        self.journal.set_aside(last, crate::Overruled::Knowingly)?;
         self.journal.truncate_after(last)?;
         self.stream.begin_session(self.names.of(StreamKind::Events, self.epoch), self.journal.next());
         Ok(1)

@@ -2,6 +2,7 @@
 
 use crate::log::{AsHistory, Log};
 use crate::log_rate_limit::LogRateLimit;
+use crate::set_aside::Overruled;
 use anyhow::Context;
 use archive::{Action, CatchUp, Held, MAX_ACTIONS_PER_CYCLE, Progress};
 use bus::{StreamKind, Subscription};
@@ -13,7 +14,8 @@ use node::SessionNames;
 use node::configuration::Durability;
 use std::io;
 use std::net::SocketAddr;
-use wire::{Epoch, Frame, FrameError, Nanos, Position, Seq};
+use wire::command::AdoptedHistory;
+use wire::{Command, Epoch, Frame, FrameError, Nanos, Position, Seq};
 
 /// The log, the stream from which it is written, and this logger's promise.
 #[derive(Debug)]
@@ -28,6 +30,8 @@ pub(crate) struct FrameLog<S, L> {
     stamped: Position,
     /// The highest position that is known to be committed. The log may not hold it.
     committed: Position,
+    /// The highest position of this log that is known to be committed, if the log still holds it.
+    held_committed: Position,
     /// The last position before the followed epoch.
     parent: Position,
     log_rate_limit: LogRateLimit,
@@ -66,6 +70,7 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
             names,
             stamped: Position::GENESIS,
             committed: Position::GENESIS,
+            held_committed: Position::GENESIS,
             parent: Position::GENESIS,
             log_rate_limit: LogRateLimit::default(),
         }
@@ -89,11 +94,29 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
         let promise = Promise { epoch, nonce };
         if self.acceptor.session() == Some(epoch) && self.acceptor.promise() == promise {
             (self.stamped, self.parent) = (leading.last, parent);
-            if leading.committed.seq > self.committed.seq {
+            // A history that has lost committed frames counts from its own commits.
+            let is_lost = self.committed.epoch < epoch && self.committed.seq > parent.seq;
+            if leading.committed.seq > self.committed.seq || is_lost {
                 self.committed = leading.committed;
+            }
+            if self.is_ready()
+                && let Some(held) = self.log.position_of(self.committed.seq.min(self.last().seq).0)
+                && (held.seq > self.held_committed.seq || !holds(&self.log, self.held_committed))
+            {
+                self.held_committed = held;
             }
         }
         listen
+    }
+
+    /// The highest position of this log that is known to be committed.
+    pub(crate) fn held_committed(&self) -> Position {
+        self.held_committed
+    }
+
+    /// Takes that position over from the last process.
+    pub(crate) fn set_held_committed(&mut self, position: Position) {
+        self.held_committed = position;
     }
 
     /// Follows the session. Missing frames are requested at once, or fetched in bulk if there are many.
@@ -129,7 +152,7 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
                 break;
             };
             let target = self.fetch_target(next);
-            let Self { log, stream, catch_up, acceptor, names, stamped, .. } = self;
+            let Self { log, stream, catch_up, acceptor, names, stamped, held_committed, .. } = self;
             let held = || sample_positions(log, next, target);
             let requested_since = stream.missing_since();
             let progress = Progress { next, held: Held::Log(&held), target, requested_since };
@@ -154,7 +177,8 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
                         // The first fetched frame is where the two logs differ, which may be earlier.
                         acceptor.expect_again(frame.position().seq);
                     }
-                    append_frame(acceptor, log, frame, before_first).map(|()| catch_up.handle_applied(now))
+                    append_frame(acceptor, log, frame, held_committed, before_first)
+                        .map(|()| catch_up.handle_applied(now))
                 }
             };
             if let Err(error) = applied {
@@ -209,12 +233,14 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
         before_first: &mut dyn FnMut() -> io::Result<()>,
     ) -> anyhow::Result<usize> {
         let fetched = self.poll_catch_up(now, before_first)?;
-        let Self { log, stream, acceptor, .. } = self;
+        let Self { log, stream, acceptor, held_committed, .. } = self;
         let mut failed = None;
         let received = stream.poll_batches(now, &mut |batch| {
             let mut taken = 0;
             if failed.is_none() {
-                let append = |frame| append_frame(acceptor, log, frame, before_first).map(|()| taken += 1);
+                let append = |frame| {
+                    append_frame(acceptor, log, frame, held_committed, before_first).map(|()| taken += 1)
+                };
                 failed = batch.sequenced().try_for_each(append).err();
             }
             taken
@@ -231,8 +257,7 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
     /// at all.
     fn resubscribe_from(&mut self, now: Nanos, from: Seq, at: Seq) {
         let Some(epoch) = self.acceptor.session() else { return };
-        let holds_committed = self.log.position_of(self.committed.seq.0) == Some(self.committed);
-        let from = if holds_committed { from.max(self.committed.seq.next()) } else { from };
+        let from = if holds(&self.log, self.committed) { from.max(self.committed.seq.next()) } else { from };
         self.acceptor.expect_again(from);
         self.catch_up.handle_subscribed();
         tracing::info!(%epoch, frame = %at, from = %from, "the log left this epoch's history before this frame; looking further back");
@@ -320,6 +345,10 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
     }
 }
 
+fn holds(log: &impl Log, position: Position) -> bool {
+    log.position_of(position.seq.0) == Some(position)
+}
+
 /// Positions of this log before a frame, the last first, at growing distances. Another log that leads to
 /// `upto` holds one of them, or has nothing in common with this log.
 fn sample_positions(log: &impl Log, next: Seq, upto: Position) -> Vec<Position> {
@@ -343,6 +372,7 @@ fn append_frame<L: Log>(
     acceptor: &mut Acceptor,
     log: &mut L,
     frame: Result<Frame<'_>, FrameError>,
+    committed: &Position,
     before_first: &mut dyn FnMut() -> io::Result<()>,
 ) -> Result<(), AppendError> {
     let frame = frame.map_err(|error| AppendError::Refused(format!("a message is no frame: {error}")))?;
@@ -351,7 +381,7 @@ fn append_frame<L: Log>(
         FrameAction::Append => {}
         FrameAction::Skip => return Ok(()),
         FrameAction::TruncateAfter(last_common) => {
-            truncate(log, last_common, at).map_err(AppendError::Failed)?;
+            truncate(log, last_common, &frame, *committed).map_err(AppendError::Failed)?;
         }
         FrameAction::RewindTo(from) => return Err(AppendError::Diverged { from, at: at.seq }),
         FrameAction::Reject => {
@@ -372,8 +402,14 @@ fn append_frame<L: Log>(
     })
 }
 
-/// Truncates the frames that the new history does not hold.
-fn truncate<L: Log>(log: &mut L, last_common: Seq, by: Position) -> anyhow::Result<()> {
+/// Truncates the frames that the new history does not hold. If any of them is committed, all are set aside first.
+fn truncate<L: Log>(
+    log: &mut L,
+    last_common: Seq,
+    overruling: &Frame<'_>,
+    committed: Position,
+) -> anyhow::Result<()> {
+    let by = overruling.position();
     // A damaged frame only seems to differ. The next start repairs it.
     let is_intact = |bytes| Frame::read(bytes).is_ok_and(|own| own.position().seq == by.seq);
     anyhow::ensure!(
@@ -383,8 +419,15 @@ fn truncate<L: Log>(log: &mut L, last_common: Seq, by: Position) -> anyhow::Resu
     );
     let own = log.position_of(by.seq.0).map_or_else(String::new, |own| own.to_string());
     let (from, to) = (last_common.next().0, log.next() - 1);
+    let why = if committed.seq > last_common && holds(log, committed) {
+        let is_accepted = matches!(overruling.command(), Ok(Command::EpochStart(start)) if start.adopted == AdoptedHistory::MayLack);
+        log.set_aside(last_common.0, if is_accepted { Overruled::Knowingly } else { Overruled::Unnoticed })?;
+        "the history has lost these frames, which are set aside"
+    } else {
+        "these frames were stamped in an epoch that was given up before a majority held them"
+    };
     log.truncate_after(last_common.0)
         .with_context(|| format!("cannot cut the log after frame {last_common}"))?;
-    tracing::warn!(from, to, %own, overruled_by = %by, "log cut: these frames were stamped in an epoch that was given up before a majority held them");
+    tracing::warn!(from, to, %own, overruled_by = %by, "log cut: {why}");
     Ok(())
 }

@@ -15,6 +15,7 @@
 //! - A promise is synced before it is answered.
 //! - Nothing is acknowledged before the log holds the start of its epoch.
 //! - The writing thread waits for no sync of the log. A failed sync ends the process.
+//! - No record that is known to be committed is discarded: if a history lacks it, it is set aside (`set_aside`).
 //! - The journal of events holds no uncommitted event.
 //! - Damage is repaired from other copies. Only if it may include the log's end, or no copy is intact, does the incarnation end.
 //! - History is served over TCP by a thread of its own, which only reads files.
@@ -40,20 +41,25 @@ mod log_transfer;
 mod node;
 mod promise_store;
 mod repair;
+mod rival;
 mod seals;
 mod service;
+mod set_aside;
 mod tools;
 mod verify;
 
 pub use crate::node::{LoggerDisk, LoggerNode, LoggerPorts, LoggerSettings};
 pub use damage::{Resolution, open_journal, resolve_damage};
 pub use dump::{DumpError, DumpSummary, dump};
-pub use format::{Utc, format_any_command, format_attachments, format_command, format_event, format_frame};
+pub use format::{
+    Utc, format_any_command, format_attachments, format_command, format_event, format_frame, format_rejection,
+};
 pub use log::{Extent, Log};
 pub use log_rate_limit::LogRateLimit;
 pub use log_transfer::{catch_up, fetch_first_event, fetch_log_base};
 pub use promise_store::{DurableState, IncarnationEnd, PromiseFile, PromiseStore, Unsynced, end_incarnation};
 pub use seals::{ExpectedSeal, InvalidExpectedSeal, SealMismatch};
 pub use service::{open, run};
+pub use set_aside::Overruled;
 pub use tools::JournalTool;
 pub use verify::{VerifiedJournal, verify};

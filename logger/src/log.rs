@@ -1,5 +1,6 @@
 //! The part of a journal that the logger uses, so that the simulator can provide another one.
 
+use crate::set_aside::{self, Overruled};
 use cluster::acceptor::LogView;
 use journal::{Journal, JournalError};
 use wire::{Event, Frame, Position, Seq};
@@ -64,6 +65,12 @@ pub trait Log {
     /// # Errors
     /// [`JournalError::Truncation`] if the log does not reach there; anything else is final.
     fn truncate_after(&mut self, number: u64) -> Result<(), JournalError>;
+
+    /// Keeps a copy of the committed messages after this number, before they are removed.
+    ///
+    /// # Errors
+    /// The copy is not on the disk: the process must end.
+    fn set_aside(&mut self, after: u64, overruled: Overruled) -> anyhow::Result<()>;
 
     /// Syncs all messages at once, for a clean end.
     ///
@@ -131,6 +138,10 @@ impl Log for Journal {
 
     fn truncate_after(&mut self, number: u64) -> Result<(), JournalError> {
         Journal::truncate_after(self, number)
+    }
+
+    fn set_aside(&mut self, after: u64, overruled: Overruled) -> anyhow::Result<()> {
+        set_aside::copy(self, after, overruled)
     }
 
     fn sync_now(&mut self) -> Result<u64, JournalError> {

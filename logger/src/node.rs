@@ -9,6 +9,7 @@ use crate::frame_log::FrameLog;
 use crate::log::{Extent, Log};
 use crate::promise_store::{DurableState, IncarnationEnd, PromiseStore, Unsynced};
 use crate::repair::RepairServer;
+use crate::rival::RivalLeader;
 use anyhow::Context;
 use archive::{CatchUp, EventSource};
 use bus::{Subscription, Transport};
@@ -150,7 +151,11 @@ pub struct LoggerNode<T: Transport, L, V> {
     last_heartbeat: Option<NodeHeartbeat>,
     next_heartbeat_at: Nanos,
     listening: StartupListening,
+    /// A disk that was away may have gone back in time. The supervisors see that in the first heartbeats, and get until then to take
+    /// the vote.
+    promises_from: Nanos,
     duplicate: Option<DuplicateProcess>,
+    rival: RivalLeader,
 }
 
 /// Another process that runs as this logger.
@@ -248,7 +253,9 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
             last_heartbeat: None,
             next_heartbeat_at: Nanos(0),
             listening,
+            promises_from: Nanos(0),
             duplicate: None,
+            rival: RivalLeader::default(),
         })
     }
 
@@ -275,6 +282,21 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
     /// The last acknowledged position; [`Position::GENESIS`] before the first one in this epoch.
     pub fn acknowledged(&self) -> Position {
         self.acknowledged
+    }
+
+    /// The highest position of the log that is known to be committed.
+    pub fn committed(&self) -> Position {
+        self.frames.held_committed()
+    }
+
+    /// Takes over [`LoggerNode::committed`] of the last process.
+    pub fn set_committed(&mut self, position: Position) {
+        self.frames.set_held_committed(position);
+    }
+
+    /// Whether the other loggers keep committing in an epoch that this one's promise forbids.
+    pub fn has_rival(&self, now: Nanos) -> bool {
+        self.rival.commits(now)
     }
 
     /// The address of another process that runs as this logger, if there is one.
@@ -329,6 +351,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         })?;
         for (from, message) in inbox.drain(..) {
             match message {
+                Message::Prepare { .. } if now < self.promises_from => {}
                 Message::Prepare { epoch, nonce } => self.handle_prepare(from, epoch, nonce)?,
                 Message::Leader(leading) => self.handle_leading(now, from, &leading)?,
                 Message::IncarnationIssued(issued) => self.handle_incarnation(issued)?,
@@ -365,7 +388,11 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
 
     fn handle_leading(&mut self, now: Nanos, from: NodeId, leading: &LeaderHeartbeat) -> anyhow::Result<()> {
         self.events.iter_mut().for_each(EventJournal::schedule_read);
-        let Some(listen) = self.frames.handle_leading(leading) else { return Ok(()) };
+        let listen = self.frames.handle_leading(leading);
+        if self.frames.promise() != (Promise { epoch: leading.epoch, nonce: leading.nonce }) {
+            self.rival.handle_heartbeat(now, leading);
+        }
+        let Some(listen) = listen else { return Ok(()) };
         let SessionStart { epoch, from: first, promise } = listen;
         if let Some(promise) = promise {
             self.save(|state| state.promise = promise)?;
@@ -434,7 +461,12 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
             StartupListening::Pending => {
                 StartupListening::Until(now.saturating_add(self.settings.startup_listen_time))
             }
-            StartupListening::Until(until) if now >= until => StartupListening::Done,
+            StartupListening::Until(until) if now >= until => {
+                if self.state.incarnation != Incarnation(0) {
+                    self.promises_from = now.saturating_add(Nanos(2 * self.settings.startup_listen_time.0));
+                }
+                StartupListening::Done
+            }
             listening => listening,
         };
         let Some((address, other)) = self.control.take_duplicate_process() else {
@@ -506,7 +538,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         }
         self.last_heartbeat = Some(present);
         self.next_heartbeat_at = now.next_period(self.settings.heartbeat_interval);
-        self.control.send_with_clock(now, present);
+        self.control.send_with_clock(now, present.with_acknowledged(self.acknowledged));
         1
     }
 

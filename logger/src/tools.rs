@@ -71,6 +71,19 @@ fn verify(directory: &Path, expect: Option<&ExpectedSeal>) -> anyhow::Result<()>
 /// Prints a line for each record.
 fn dump(directory: &Path, from: u64, to: u64) -> anyhow::Result<()> {
     let mut out = BufWriter::new(std::io::stdout().lock());
-    crate::dump(directory, from, to, &mut out)?;
-    out.flush().context("cannot write to standard output")
+    let summary = crate::dump(directory, from, to, &mut out)?;
+    out.flush().context("cannot write to standard output")?;
+    if let Some(last) = summary.left_out_upto {
+        let archive = directory.join("archive");
+        let place = if archive.is_dir() {
+            format!(
+                "they are archived. `lockstep log dump {}` prints those that the archive has",
+                archive.display()
+            )
+        } else {
+            "this journal begins after them".to_owned()
+        };
+        writeln!(std::io::stderr(), "The records {} to {last} are left out: {place}.", from.max(1))?;
+    }
+    Ok(())
 }

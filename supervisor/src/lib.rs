@@ -11,6 +11,7 @@
 //!   same state.
 //! - An operator's instruction is followed once, before it expires, and only with valid signatures of
 //!   operators who have the permission that it needs.
+//! - A leader that hears no majority of the loggers chooses no sequencer and no engine, and hands the lead to a supervisor that does.
 //! - Without a majority of the supervisors nothing is decided. Trading continues with the nodes that already
 //!   lead.
 //!
@@ -29,6 +30,7 @@ mod instructions;
 mod node;
 pub mod raft;
 mod service;
+mod tcp_probe;
 
 pub use crate::node::{SupervisorNode, SupervisorPorts, roster, timeouts};
 pub use instructions::InstructionVerifier;

@@ -7,13 +7,16 @@ use bus::Transport;
 use cluster::status::{Detail, Traffic};
 use cluster::supervision::{DisputeBlocker, Roster, SupervisorTimeouts};
 use cluster::{
-    AcceptedInstruction, ControlLog, ControlRecord, Dispute, EngineMode, FencedEngine, InstructionEffect,
-    LeadershipHistory, Message, NodeOperation, Quarantine, QuorumLoss, Role, Supervisor,
+    AcceptedInstruction, ControlLog, ControlRecord, Dispute, EngineMode, FencedEngine, Hearing,
+    InstructionEffect, LeadershipHistory, Message, NodeOperation, Quarantine, QuorumLoss, Role, Supervisor,
 };
 use node::status::StatusReport;
-use node::{Configuration, ControlGroup, Duty, NodeEntry, StatusPublisher, StreamPosition};
+use node::{Configuration, ControlGroup, Duty, NodeEntry, StatusPublisher, StreamPosition, Voters};
 use std::os::fd::RawFd;
-use wire::{Digest, Nanos, NodeId, Position};
+use wire::{Digest, Nanos, NodeId, Position, Seq};
+
+/// A leader that has heard no majority of the loggers for this long reports it. By then it has tried to hand the lead over.
+const DEAFNESS_REPORTED_AFTER: Nanos = Nanos(2 * Nanos::SECOND.0);
 
 /// The configured nodes. The engine that is configured as hot comes first, since the first one becomes the
 /// first hot engine.
@@ -79,6 +82,9 @@ pub struct SupervisorNode<T: Transport, L> {
     received: u64,
     applied: u64,
     decisions: LeadershipHistory,
+    /// The loggers and supervisors of the configuration.
+    configured: Vec<NodeId>,
+    problem: Option<String>,
 }
 
 impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
@@ -96,6 +102,8 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
             received: 0,
             applied: 0,
             decisions: LeadershipHistory::default(),
+            configured: Vec::new(),
+            problem: None,
         }
     }
 
@@ -103,6 +111,51 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
     pub fn set_placement(&mut self, configuration: &Configuration, own: &NodeEntry) {
         self.core.set_local_sequencers(local_sequencers(configuration, own));
         self.core.set_colocated(colocated(configuration));
+        let voters = configuration.nodes_of(Role::Logger).chain(configuration.nodes_of(Role::Supervisor));
+        self.configured = voters.map(|node| node.id).collect();
+    }
+
+    /// See [`Supervisor::set_restored_at`].
+    pub fn set_restored_at(&mut self, last: Option<Seq>) {
+        self.core.set_restored_at(last);
+    }
+
+    /// What keeps this supervisor from its work, in words for the operator.
+    #[must_use]
+    pub fn problem(&self) -> Option<&str> {
+        self.problem.as_deref()
+    }
+
+    /// See [`ControlGroup::link_problem`].
+    #[must_use]
+    pub fn link_problem(&self) -> Option<&str> {
+        self.ports.control.link_problem()
+    }
+
+    fn voters(&self) -> Voters {
+        let control = self.core.control();
+        Voters {
+            loggers: control.current_voters().iter().map(|voter| voter.node).collect(),
+            supervisors: self.ports.log.voters(),
+            removed: control.operators().removed().iter().copied().collect(),
+        }
+    }
+
+    fn find_problem(&self, is_deaf: bool, voters: &Voters) -> Option<String> {
+        if is_deaf && self.ports.log.may_propose() && !voters.loggers.is_empty() {
+            let problem = "no supervisor hears a majority of the loggers: start them, or let UDP pass between the hosts (`lockstep status --network`)";
+            return Some(problem.to_owned());
+        }
+        let all = voters.loggers.iter().chain(&voters.supervisors);
+        let unknown = all.filter(|node| !self.configured.is_empty() && !self.configured.contains(node));
+        let unknown: Vec<_> = unknown.map(ToString::to_string).collect();
+        (!unknown.is_empty()).then(|| {
+            format!(
+                "the nodes {} vote, but this configuration lacks them, so fewer failures are survived than it shows: put them back, or \
+                 run `lockstep remove-host` with the earlier file",
+                unknown.join(", ")
+            )
+        })
     }
 
     /// The rules and state by which it decides.
@@ -124,8 +177,9 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
     }
 
     /// The control log.
-    pub fn log_mut(&mut self) -> &mut L {
-        &mut self.ports.log
+    #[must_use]
+    pub fn log(&self) -> &L {
+        &self.ports.log
     }
 
     fn apply(&mut self, now: Nanos) -> usize {
@@ -231,8 +285,14 @@ impl<T: Transport, L: ControlLog> Duty for SupervisorNode<T, L> {
             ports.control.send(refusal);
         }
         work += self.apply(now);
+        let (hearing, lasted) = self.core.poll_hearing(now);
+        self.ports.log.set_hearing(hearing);
         work += self.decide(now);
         if self.ports.status_publisher.is_due(now) {
+            let voters = self.voters();
+            self.problem =
+                self.find_problem(hearing == Hearing::Minority && lasted >= DEAFNESS_REPORTED_AFTER, &voters);
+            self.ports.status_publisher.set_voters(voters);
             let account = self.account();
             self.ports.status_publisher.publish(now, account);
             work += 1;
@@ -330,6 +390,9 @@ fn log_instruction(instruction: &AcceptedInstruction, core: &Supervisor) {
                 NodeOperation::Drain(_) => {
                     tracing::warn!(%by, %why, %node, drained, "an operator drains this node: it does nothing more that another one can do");
                 }
+                NodeOperation::Remove(_) => {
+                    tracing::warn!(%by, %why, %node, "an operator removes this node: it loses its vote as soon as the others can do without it");
+                }
                 NodeOperation::Return(_) => {
                     tracing::warn!(%by, %why, %node, drained, "an operator has this node work again");
                 }
@@ -355,6 +418,9 @@ fn log_decision(record: &ControlRecord, core: &Supervisor) {
         }
         ControlRecord::Promote { voter, epoch } => {
             tracing::warn!(%voter, %epoch, "a logger has caught up: it votes from the next epoch on");
+        }
+        ControlRecord::Demote { voter, epoch } => {
+            tracing::warn!(%voter, %epoch, "a removed logger does not vote from the next epoch on");
         }
         ControlRecord::Recover { after, loggers } => {
             let loggers = loggers.iter().map(|logger| format!("{}@{}", logger.voter, logger.last.seq));

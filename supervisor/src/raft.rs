@@ -18,8 +18,9 @@
 //! | `config` | the configuration, and the errors of starting |
 //! | `log` | [`RaftLog`], the interface for the duty cycle |
 //! | `runtime` | the thread: starts openraft, and delivers applied records in order |
-//! | `leadership` | the current leader and lease, published by openraft's metrics |
-//! | `membership` | begins a new log, and adds configured supervisors to its voters |
+//! | `leadership` | the current leader and lease, and who should lead |
+//! | `membership` | begins a new log, and changes its voters |
+//! | `lineage` | tells the log of a restored cluster from earlier ones |
 //! | `types` | openraft's types for this log: a record is opaque bytes |
 //! | `disk` | the redb file: identity, tables, detection of damage |
 //! | `store` | openraft's log and vote in that file |
@@ -46,6 +47,7 @@ mod config;
 mod connection;
 mod disk;
 mod leadership;
+mod lineage;
 mod log;
 mod membership;
 mod runtime;

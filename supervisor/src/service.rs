@@ -2,9 +2,11 @@
 
 use crate::exit_watch::ExitWatch;
 use crate::raft::{RaftLog, RaftLogConfig, Timing};
+use crate::tcp_probe::TcpProbe;
 use crate::{InstructionVerifier, SupervisorNode, SupervisorPorts, roster, timeouts};
 use ::node::{Duty, Idle, Service, Started, StatusPublisher, StreamPosition};
 use anyhow::Context;
+use backup::{Lineage, Schedule};
 use bus::Multicast;
 use cluster::{ControlRecord, Role};
 use mio::Waker;
@@ -18,6 +20,9 @@ use wire::Nanos;
 const ELECTION_SPREAD: u32 = 2;
 /// How many heartbeats Raft's leader sends within the shortest election timeout.
 const HEARTBEATS_PER_ELECTION: u32 = 5;
+
+const SHUT_OUT: &str = "a restore lies between this supervisor's data and another one's, and it has met no leader. If this host missed the \
+    restore, stop it, and restore it from the same backup or empty its data directory";
 
 /// Runs a supervisor in this thread until its process is asked to stop.
 ///
@@ -40,6 +45,10 @@ struct SupervisorService {
     node: SupervisorNode<Multicast, RaftLog<ControlRecord>>,
     waker: Arc<OnceLock<Arc<Waker>>>,
     exits: ExitWatch,
+    _tcp_probe: TcpProbe,
+    backups: Option<Schedule>,
+    /// The last reported problem.
+    problem: Option<String>,
     /// Another thread has something new for the node.
     has_news: Arc<AtomicBool>,
     /// When the node has work though nothing has come.
@@ -88,7 +97,7 @@ impl SupervisorService {
                     )
                 })
                 .collect(),
-            directory: configuration.data_of(node).join("control"),
+            directory: configuration.data_of(node).join(Lineage::CONTROL_FOLDER),
             timing: Timing {
                 heartbeat: election / HEARTBEATS_PER_ELECTION,
                 election_min: election,
@@ -112,7 +121,29 @@ impl SupervisorService {
         let mut supervisor =
             SupervisorNode::new(roster(configuration), timeouts(configuration), verifier, ports);
         supervisor.set_placement(configuration, node);
-        Ok(Self { node: supervisor, waker, exits, has_news, due: Nanos(0) })
+        let _tcp_probe = TcpProbe::start(configuration, node, started.clock)
+            .context("cannot start the thread that probes TCP")?;
+        let backups = Schedule::start(started)?;
+        Ok(Self {
+            node: supervisor,
+            waker,
+            exits,
+            _tcp_probe,
+            backups,
+            problem: None,
+            has_news,
+            due: Nanos(0),
+        })
+    }
+
+    fn report_problem(&mut self) {
+        let is_shut_out = self.node.log().is_shut_out();
+        let problem = is_shut_out.then_some(SHUT_OUT).or(self.node.problem());
+        if problem != self.problem.as_deref() {
+            problem.inspect(|problem| tracing::error!("{problem}"));
+            self.problem = problem.map(str::to_owned);
+            ::node::health::current().set_problem("supervision", self.problem.clone());
+        }
     }
 }
 
@@ -128,13 +159,19 @@ impl Duty for SupervisorService {
             return Ok(0);
         }
         self.has_news.swap(false, Ordering::Acquire);
-        if let Some(error) = self.node.log_mut().failure() {
+        if let Some(error) = self.node.log().failure() {
             return Err(error).context("this supervisor takes no part any more; start it again");
         }
         self.exits.take().for_each(|sequencer| self.node.handle_exit(sequencer));
+        self.node.set_restored_at(self.node.log().lineage().map(|lineage| lineage.restored.seq.next()));
+        // A supervisor that leads before this cycle has applied all records of earlier leaders after it.
+        let leads = self.node.log().is_leader();
         let work = self.node.do_work(now)?;
-        let is_beside_leader = self.node.core().is_beside_leading_sequencer();
-        self.node.log_mut().defer_candidacy(is_beside_leader);
+        let (log, core) = (self.node.log(), self.node.core());
+        log.defer_candidacy(core.is_beside_leading_sequencer());
+        log.set_removed(leads.then(|| core.control().operators().removed()));
+        self.backups.iter().for_each(|backups| backups.set_active(leads));
+        self.report_problem();
         self.due = self.node.next_deadline().unwrap_or(now);
         Ok(work)
     }

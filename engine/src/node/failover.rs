@@ -11,9 +11,8 @@ const MAX_LAG_WHILE_READY: u64 = 32_768;
 
 const _: () = assert!(MAX_LAG_TO_BECOME_READY < MAX_LAG_WHILE_READY);
 
-/// The longest silence before a takeover, after repeated takeovers from living engines. It is shorter than
-/// `timing.failover`, after which the supervisors name another engine.
-const MAX_TAKEOVER_TIMEOUT: Nanos = Nanos::from_millis(200);
+/// The longest silence before a takeover, after repeated takeovers from living engines, where clients wait for it.
+pub(crate) const MAX_TAKEOVER_TIMEOUT: Nanos = Nanos::from_millis(200);
 
 /// The silence that an engine takes for a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -95,12 +94,11 @@ impl FailoverState {
         }
     }
 
-    /// Limits the timeout after needless takeovers to so many times the configured one. These lose nothing, while a long timeout
-    /// is paid for by every client when an engine does fail.
+    /// Lets the timeout grow to so many times the configured one after needless takeovers.
     #[must_use]
     pub fn with_backoff(self, factor: u32) -> Self {
         let shortest = self.timeouts.takeover;
-        let longest = Nanos(shortest.0.saturating_mul(factor.into())).min(MAX_TAKEOVER_TIMEOUT);
+        let longest = Nanos(shortest.0.saturating_mul(factor.into()));
         Self { takeover: SuspicionTimeout::new(shortest, longest), ..self }
     }
 

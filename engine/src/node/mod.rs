@@ -108,6 +108,16 @@ pub struct EngineSettings {
     pub misreading: exchange::misreading::PlantedMisreading,
 }
 
+/// A successor that publishes can wait long, since clients get its events meanwhile. They have to wait for a muted one.
+fn takeover_backoff(configuration: &Configuration) -> u32 {
+    let timing = configuration.timing;
+    let most = failover::MAX_TAKEOVER_TIMEOUT.0 / timing.takeover.0.max(1);
+    match configuration.standby {
+        Standby::Muted => timing.takeover_backoff.min(u32::try_from(most).unwrap_or(u32::MAX)),
+        Standby::Echo => timing.takeover_backoff,
+    }
+}
+
 impl EngineSettings {
     /// The settings of a node in the cluster's configuration.
     #[must_use]
@@ -128,7 +138,7 @@ impl EngineSettings {
                 leader: Nanos(MAX_MISSED_LEADER_HEARTBEATS * configuration.timing.lead.0),
             },
             hand_over_timeout: configuration.timing.failover,
-            takeover_backoff: configuration.timing.takeover_backoff,
+            takeover_backoff: takeover_backoff(configuration),
             standby: configuration.standby,
             max_uncommitted: configuration.rings.uncommitted,
             ring_frames: configuration.rings.engine,

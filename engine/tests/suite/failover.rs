@@ -161,8 +161,7 @@ fn false_takeovers_become_rare_on_an_overloaded_machine_and_stop_afterwards() {
 
 #[test]
 fn the_timeout_grows_no_further_than_the_back_off_allows() {
-    for (factor, longest) in [(1, TAKEOVER), (3, Nanos(3 * TAKEOVER.0)), (u32::MAX, Nanos::from_millis(200))]
-    {
+    for (factor, longest) in [(1, TAKEOVER), (3, Nanos(3 * TAKEOVER.0)), (1_000, Nanos(1_000 * TAKEOVER.0))] {
         let mut failover = FailoverState::new(NODES[0], 0, TIMEOUTS).with_backoff(factor);
         let now = Nanos::SECOND;
         // The two engines take over from each other, again and again.

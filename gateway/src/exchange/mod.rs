@@ -10,4 +10,5 @@ pub(crate) mod link;
 pub(crate) mod quorum;
 pub(crate) mod reference_data;
 pub(crate) mod shedding;
+pub(crate) mod stall;
 pub(crate) mod used_ids;

@@ -124,14 +124,7 @@ fn state_in_log(log: &Path, at: Nanos, limits: Limits) -> anyhow::Result<Replica
 
 /// A time in this log. The newest snapshot beside it knows where its time was taken back.
 pub(crate) fn moment_in(log: &Path, at: Nanos) -> engine::Moment {
-    moment_by(&SnapshotStore::open_read_only(&log.with_file_name("snapshots")), at)
-}
-
-/// The same by the newest snapshot of a store.
-pub(crate) fn moment_by(store: &SnapshotStore, at: Nanos) -> engine::Moment {
-    let state = store
-        .newest(&mut |_, _| {}, |seq| anyhow::Ok(cluster::StreamState::read(store.read(seq)?.ledger())?));
-    engine::Moment::new(at, state.ok().flatten().unwrap_or_default().time_resets())
+    engine::Moment::by_snapshots(&SnapshotStore::open_read_only(&log.with_file_name("snapshots")), at)
 }
 
 /// Reads the newest valid snapshot beside the log that is not later than this time.

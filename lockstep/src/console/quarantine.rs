@@ -119,8 +119,8 @@ pub(crate) fn quarantine(args: &QuarantineArgs) -> anyhow::Result<()> {
          first, if possible.\n"
     )?;
     let question = format!("Leave out frame {seq}?");
-    if !args.identity.yes && !confirm(&question, &seq.to_string())? {
-        return Ok(());
+    if !args.identity.yes {
+        confirm(&question, &seq.to_string())?;
     }
     let cluster = state.monitor.configuration.cluster_id();
     let Some(signed) = args.identity.sign(cluster, state.monitor.now(), OperatorRequest::Quarantine(at))?

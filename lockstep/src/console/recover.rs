@@ -3,10 +3,11 @@
 
 use crate::console::operator::{self, ClusterArgs, Identity, InstructionClient};
 use anyhow::{Context, bail, ensure};
+use archive::HistoryClient;
 use cluster::status::Detail;
 use cluster::{
     Grant, LeaderHeartbeat, Message, OperatorRequest, QuorumLoss, RecoveryOrder, Role, SignedInstruction,
-    SurvivingLogger,
+    SurvivingLogger, Voter,
 };
 use node::configuration::Durability;
 use node::{Configuration, NodeEntry, Shutdown};
@@ -14,12 +15,15 @@ use std::fmt::Write as _;
 use std::io::Write as _;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
+use std::time::Duration;
 use watch::monitor::ClusterMonitor;
 use wire::command::AdoptedHistory;
 use wire::{Incarnation, Nanos, NodeId, OperatorName, Position, ReasonText};
 
 /// How long the same loggers must be reported before they are shown, since nodes that have just started report one after the other.
 const STABLE_TIME: Nanos = Nanos(1_500 * Nanos::MILLI.0);
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The options of the command.
 #[derive(Clone, Debug, clap::Args)]
@@ -247,6 +251,34 @@ impl RecoveryMonitor {
     }
 }
 
+/// Asks the voters that the supervisors miss over TCP. An error if a majority runs then: only their datagrams are lost, they may be
+/// committing, and accepting a loss would cut committed frames.
+fn check_that_votes_are_gone(monitor: &ClusterMonitor, short: &QuorumLoss) -> anyhow::Result<()> {
+    let answers = |voter: &Voter| {
+        let has_other_incarnation = monitor.board.status(voter.node).is_some_and(
+            |status| matches!(status.detail, Detail::Logger { incarnation, .. } if incarnation != voter.incarnation),
+        );
+        let ask = |logger| {
+            HistoryClient::connect(monitor.configuration.peer(logger), CONNECT_TIMEOUT)?.list_snapshots()
+        };
+        !has_other_incarnation
+            && monitor.configuration.node_by_id(voter.node).is_some_and(|logger| ask(logger).is_ok())
+    };
+    let missing = short
+        .voters
+        .iter()
+        .filter(|voter| short.missing.contains(&voter.node) && !short.replaced.contains(voter));
+    let unheard: Vec<_> = missing.filter(answers).map(|voter| monitor.name(voter.node)).collect();
+    let present = short.present.iter().filter(|survivor| short.voters.contains(survivor.voter)).count();
+    ensure!(
+        unheard.is_empty() || present + unheard.len() < short.voters.majority(),
+        "a majority of the voting loggers runs, so no loss is offered: {} can be reached over TCP, and no supervisor receives a datagram \
+         from there. Wait if they are starting, or let UDP pass (`lockstep status --network`); nothing was changed",
+        unheard.join(", ")
+    );
+    Ok(())
+}
+
 /// The end of the best log, which would be adopted.
 fn best_log_end(short: &QuorumLoss) -> Option<Position> {
     short.present.iter().map(|survivor| survivor.last).max_by_key(|last| (last.epoch, last.seq))
@@ -273,6 +305,7 @@ pub(crate) fn recover(args: &RecoverArgs) -> anyhow::Result<()> {
             return report_no_recovery(&state, *patience, &mut out);
         }
     };
+    check_that_votes_are_gone(&state.monitor, &short)?;
     writeln!(out, "Epoch {} was granted last; {} loggers vote.\n", short.after, short.voters.len())?;
     writeln!(out, "{}\n{}", state.table(&short), state.explanation(&short))?;
     let Some(identity) = args.identity() else {
@@ -327,6 +360,16 @@ pub(crate) fn submit(
     signed: &SignedInstruction,
     out: &mut impl std::io::Write,
 ) -> anyhow::Result<()> {
+    // A second operator may approve it a day later.
+    let (mut short, until) = (None, client.monitor.now().saturating_add(Nanos::SECOND));
+    while short.is_none() && client.monitor.now() < until {
+        client.receive("the supervisors", &mut |message| {
+            if let Message::QuorumLost(reported) = message {
+                short = Some(reported.clone());
+            }
+        })?;
+    }
+    short.iter().try_for_each(|short| check_that_votes_are_gone(&client.monitor, short))?;
     let mut grant: Option<Grant> = None;
     let mut leading: Option<LeaderHeartbeat> = None;
     loop {
@@ -366,7 +409,7 @@ pub(crate) fn submit(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cluster::{Electorate, Voter};
+    use cluster::Electorate;
     use launcher::LocalPlan;
     use std::path::Path;
     use wire::{Epoch, Incarnation, Seq};

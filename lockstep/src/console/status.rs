@@ -42,6 +42,8 @@ pub(crate) enum TargetState {
 pub(crate) enum OutputFormat {
     /// A table, for people.
     Table,
+    /// A table of the links between the hosts.
+    Network,
     /// One JSON document.
     Json,
 }
@@ -54,6 +56,7 @@ impl OutputFormat {
     fn render(self, board: &StatusBoard, now: Nanos) -> String {
         match self {
             Self::Table => board.table(now),
+            Self::Network => board.network_table(now),
             Self::Json => format!("{:#}", board.document(now)),
         }
     }

@@ -3,9 +3,13 @@
 use super::init::{self, DATA_DIRECTORY, NewCluster, count};
 use super::welcome::Welcome;
 use anyhow::Context;
+use cluster::Role;
+use cluster::status::Detail;
 use launcher::{EndedNode, LocalCluster, binaries_beside_this_one, stdout};
+use node::configuration::Durability;
 use node::{Configuration, EXIT_MISCONFIGURED, NodeEntry, Shutdown};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fs::{File, TryLockError};
 use std::io::{IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -20,6 +24,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The delay before an ended node is started again. It doubles each time that the node ends soon again, up to the longest delay.
 const FIRST_DELAY: Nanos = Nanos::SECOND;
 const MAX_DELAY: Nanos = Nanos(60 * Nanos::SECOND.0);
+/// Supervisors wait for loggers that are only starting too, so this long passes before a loss is reported.
+const LOSS_DELAY: Nanos = Nanos(3 * Nanos::SECOND.0);
 /// The number of messages below the table.
 const MAX_MESSAGES: usize = 5;
 
@@ -61,6 +67,7 @@ impl UpArgs {
     /// The cluster did not come up, a node ended with `--on-exit stop`, or a node did not stop cleanly.
     pub(crate) fn run(&self) -> anyhow::Result<()> {
         let configuration = self.configuration()?;
+        let _lock = lock(&configuration.data)?;
         let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
         writeln!(
             stdout(),
@@ -108,6 +115,37 @@ impl UpArgs {
     }
 }
 
+/// Keeps a second `lockstep up` from the data directory, for as long as the result lives.
+fn lock(data: &Path) -> anyhow::Result<File> {
+    let shown = data.display();
+    let directory = std::fs::create_dir_all(data).and_then(|()| File::open(data));
+    let directory = directory.with_context(|| format!("cannot use {shown}, which is cluster.data"))?;
+    // A file system without locks leaves it to the nodes.
+    anyhow::ensure!(
+        !matches!(directory.try_lock(), Err(TryLockError::WouldBlock)),
+        "another `lockstep up` runs this cluster, with its files in {shown}: see `lockstep status`, or stop that one first"
+    );
+    Ok(directory)
+}
+
+/// What the operator must know and do if the supervisors wait for a loss to be accepted.
+fn loss_text(configuration: &Configuration) -> String {
+    let cause = match configuration.log.durability {
+        Durability::Written => {
+            "The machine has stopped without a shutdown, and log.durability is \"written\": orders and transfers that were acknowledged in \
+             its last moments may be lost."
+        }
+        Durability::Synced => {
+            "Too many loggers are missing, or have lost their logs: acknowledged orders and transfers may be lost."
+        }
+    };
+    let recover = format!("lockstep recover --config {}", configuration.path.display());
+    format!(
+        "{cause}\nThe cluster waits until you accept that. Leave this running, and type in another terminal:\n\n  \
+         {recover}    # shows what is left\n  {recover} --accept-loss --by NAME --why TEXT\n"
+    )
+}
+
 /// A directory for a new cluster in this folder, one that does not exist yet.
 fn new_data_directory(folder: &Path) -> anyhow::Result<&'static str> {
     let names = [DATA_DIRECTORY, OTHER_DATA_DIRECTORY];
@@ -139,6 +177,7 @@ impl LocalRun {
     fn wait_until_up(&mut self, patience: u64, shutdown: &Shutdown) -> anyhow::Result<()> {
         let patience = Nanos(patience.saturating_mul(Nanos::SECOND.0));
         let mut progressed = self.cluster.clock().now();
+        let (mut waits_since, mut is_loss_reported) = (None, false);
         loop {
             self.handle_ended_nodes()?;
             let mut missing = self.cluster.board().not_ready();
@@ -153,8 +192,13 @@ impl LocalRun {
                 break;
             }
             let now = self.cluster.clock().now();
-            if self.cluster.has_progressed() {
+            waits_since = self.supervisors_wait().then(|| waits_since.unwrap_or(now));
+            if self.cluster.has_progressed() || waits_since.is_some() {
                 progressed = now;
+            }
+            if !is_loss_reported && waits_since.is_some_and(|since| now.since(since) >= LOSS_DELAY) {
+                is_loss_reported = true;
+                writeln!(stdout(), "{}", loss_text(self.cluster.configuration()))?;
             }
             anyhow::ensure!(!shutdown.requested(), "stopped while the cluster came up");
             anyhow::ensure!(
@@ -176,6 +220,17 @@ impl LocalRun {
             }
         }
         Ok(())
+    }
+
+    /// Whether all loggers run, and the leading supervisor still lacks a majority of their votes.
+    fn supervisors_wait(&self) -> bool {
+        let (configuration, board) = (self.cluster.configuration(), self.cluster.board());
+        let detail = |node: &NodeEntry| board.status(node.id).map(|status| &status.detail);
+        configuration.nodes_of(Role::Logger).all(|logger| detail(logger).is_some())
+            && configuration
+                .nodes
+                .iter()
+                .any(|node| matches!(detail(node), Some(Detail::Supervisor { waits: true, .. })))
     }
 
     /// Shows the table until Ctrl-C.

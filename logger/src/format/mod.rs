@@ -80,6 +80,12 @@ pub fn format_event(event: &[u8]) -> String {
     line
 }
 
+/// Why the exchange has rejected a command.
+#[must_use]
+pub const fn format_rejection(reason: wire::event::RejectReason) -> &'static str {
+    tables::reject(reason)
+}
+
 fn frame(f: &mut fmt::Formatter<'_>, frame: &Frame<'_>) -> fmt::Result {
     let header = *frame.header();
     let role = match CommandKind::of(header.kind) {

@@ -5,6 +5,7 @@ mod copies;
 mod disk_threads;
 mod event_rebuild;
 mod history_server;
+mod loss_watch;
 mod open;
 mod page_cache;
 mod scrubber;
@@ -12,6 +13,7 @@ mod scrubber;
 use self::archive_mover::ArchiveMover;
 use self::copies::Copies;
 use self::disk_threads::{DiskTasks, Freshness, MaintainedJournal, SyncMetrics, SyncSchedule};
+use self::loss_watch::LossWatch;
 use self::open::{LoggerOnDisk, Syncers};
 use self::scrubber::{ScrubbedJournal, Scrubber};
 use archive::{DamageReports, JournalEpoch};
@@ -50,7 +52,14 @@ pub fn open(started: &Started) -> anyhow::Result<Box<dyn Service>> {
     let (service, limits) = history_server::open(configuration, entry, event_epoch.clone(), damage.clone())?;
     threads.start("service", shutdown, move |done| history_server::serve(service, done))?;
     let copies = Copies::of(started);
-    let (node, Syncers { frames, events }) = open::open(started, &copies)?;
+    let (mut node, Syncers { frames, events }) = open::open(started, &copies)?;
+    let loss_watch = LossWatch::new(started);
+    loss_watch.stored().into_iter().for_each(|committed| node.set_committed(committed));
+    let watch = loss_watch.clone();
+    threads.start("loss-watch", shutdown, move |done| {
+        watch.run(done);
+        Ok(())
+    })?;
     let events_journal =
         node.event_journal().map(|journal| ("events", journal, Stream::Events, limits.events));
     let journals: Vec<_> =
@@ -110,6 +119,8 @@ pub fn open(started: &Started) -> anyhow::Result<Box<dyn Service>> {
         duplicate: None,
         event_epoch,
         damage,
+        loss_watch,
+        watched: (Position::GENESIS, false),
         last_work: 0,
         drain_until: None,
     }))
@@ -175,6 +186,9 @@ struct LoggerService {
     event_epoch: JournalEpoch,
     /// Takes the damage that the node meets to the scrubber.
     damage: DamageReports,
+    loss_watch: LossWatch,
+    /// What it was told last.
+    watched: (Position, bool),
     /// The work of the last cycle.
     last_work: usize,
     /// A logger that was asked to stop receives outstanding frames until then.
@@ -188,6 +202,10 @@ impl Duty for LoggerService {
         self.event_epoch.set(self.node.event_epoch());
         if let Some((stream, number)) = self.node.take_damaged() {
             self.damage.report(stream, number);
+        }
+        let watched = (self.node.committed(), self.node.has_rival(now));
+        if watched != self.watched && self.loss_watch.set(watched) {
+            self.watched = watched;
         }
         let duplicate = self.node.duplicate();
         if duplicate != self.duplicate {

@@ -22,6 +22,62 @@ fn a_diverged_log_is_truncated_exactly_where_it_left_the_history() {
     assert_eq!(process.frames(), new.frames);
 }
 
+/// The records of a journal that was set aside.
+fn set_aside(dir: &std::path::Path, name: &str) -> Vec<Vec<u8>> {
+    let mut records = Vec::new();
+    let scanned = journal::scan(&dir.join("set-aside").join(name), Default::default(), 0, &mut |record| {
+        records.push(record.message.to_vec());
+        std::ops::ControlFlow::Continue(())
+    });
+    assert_eq!(scanned.unwrap().stop, None);
+    records
+}
+
+#[test]
+fn committed_frames_that_the_history_lacks_are_set_aside_with_their_events_also_after_a_restart() {
+    for (committed, restarts) in [(120, false), (121, false), (150, true)] {
+        let dir = tempdir().unwrap();
+        let mut process = Process::with_incarnation(dir.path(), Start::default());
+        let old = History::first(199);
+        process.follow(&old, 1);
+        process.follow(&old, committed);
+        let events = [old.event(1, 100), old.event(2, committed)];
+        process.publish_events(1, &events);
+        process.run();
+        if restarts {
+            let known = process.node.committed();
+            process.kill();
+            process = Process::start(dir.path(), Start::default());
+            process.node.set_committed(known);
+        }
+        let new = old.next(2, 120, 10);
+        process.follow(&new, 1);
+        process.follow(&new, 131);
+        assert_eq!((process.frames(), process.node.committed()), (new.frames.clone(), new.last()));
+        assert_eq!(dir.path().join("set-aside/LOST").exists(), committed > 120);
+        if committed > 120 {
+            assert_eq!(set_aside(dir.path(), "log-121-200"), old.frames[120..]);
+            assert_eq!(set_aside(dir.path(), "events-2-2"), events[1..]);
+        } else {
+            assert!(!dir.path().join("set-aside").exists(), "uncommitted frames are not kept");
+        }
+    }
+}
+
+#[test]
+fn nothing_is_truncated_if_committed_frames_cannot_be_set_aside() {
+    let dir = tempdir().unwrap();
+    let mut process = Process::with_incarnation(dir.path(), Start::default());
+    let old = History::first(19);
+    process.follow(&old, 1);
+    process.follow(&old, 20);
+    std::fs::write(dir.path().join("set-aside"), "no directory").unwrap();
+    let new = old.next(2, 10, 10);
+    let followed = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| process.follow(&new, 1)));
+    assert!(followed.is_err(), "the logger ends");
+    assert_eq!(process.frames(), old.frames);
+}
+
 #[test]
 fn a_log_that_is_a_prefix_of_the_history_is_never_truncated() {
     let dir = tempdir().unwrap();

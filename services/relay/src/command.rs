@@ -1,11 +1,12 @@
 //! The commands of the other site: `lockstep relay ...`, and the same in the relay's binary.
 
 use crate::receiver;
-use crate::takeover::{CopyExtent, install_log, receiving_loggers};
+use crate::takeover::{CopyExtent, receiving_loggers};
 use crate::tls::TlsFiles;
 use clap::Subcommand;
 use node::Configuration;
-use std::net::SocketAddr;
+use restore::{Source, Target, Until};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
 /// A command of the site that keeps the copy.
@@ -46,6 +47,9 @@ pub enum SiteCommand {
         /// Accept the loss. Without this flag nothing is changed.
         #[arg(long)]
         accept_loss: bool,
+        /// This host's address on the cluster's network, if the configuration names none.
+        #[arg(long, value_name = "ADDRESS")]
+        interface: Option<Ipv4Addr>,
     },
 }
 
@@ -63,30 +67,30 @@ impl SiteCommand {
                 let shutdown = node::args::become_service()?;
                 receiver::run(&receiver::Settings { listen, data, cluster, segment, tls }, &shutdown)
             }
-            Self::Takeover { data, config, logger, accept_loss } => {
-                take_over(&data, &Configuration::load(&config)?, logger.as_deref(), accept_loss)
+            Self::Takeover { data, config, logger, accept_loss, interface } => {
+                let configuration = &Configuration::load(&config)?;
+                let loggers = &receiving_loggers(configuration, logger.as_deref())?;
+                take_over(&data, Target { configuration, loggers, interface }, accept_loss)
             }
         }
     }
 }
 
 #[expect(clippy::print_stdout, reason = "this command's output")]
-fn take_over(
-    data: &std::path::Path,
-    site: &Configuration,
-    logger: Option<&str>,
-    accepted: bool,
-) -> anyhow::Result<()> {
-    let receiving_loggers = receiving_loggers(site, logger)?;
-    println!("{}", CopyExtent::of(data, site.cluster_id())?);
+fn take_over(data: &std::path::Path, target: Target<'_>, accepted: bool) -> anyhow::Result<()> {
+    let site = target.configuration;
+    let extent = CopyExtent::of(data, site.cluster_id())?;
+    println!("{extent}");
     if !accepted {
         println!(
             "\nNothing was changed. Make sure that the other site takes no orders any more, then say --accept-loss."
         );
         return Ok(());
     }
-    for logger in receiving_loggers {
-        println!("{} continues with it: {}", logger.name, install_log(data, site, logger)?.display());
+    let source = Source::open(data, site.cluster_id(), Some(Until::Frame(extent.last.seq)))?;
+    restore::install(&source, target, &mut std::io::stdout())?;
+    for logger in target.loggers {
+        println!("{} continues with it: {}", logger.name, site.data_of(logger).display());
     }
     println!("\nStart all nodes of {}. Clients log on with 141=Y.", site.path.display());
     Ok(())

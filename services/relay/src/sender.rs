@@ -50,6 +50,7 @@ pub struct Destination {
 pub fn run(started: &Started) -> anyhow::Result<()> {
     let relay =
         started.description.relay.clone().context("validated: a relay node needs a section [relay]")?;
+    secrets::report_expiry(&started.metrics, [relay.certificate.clone(), relay.authority.clone()]);
     let tls = TlsFiles { certificate: relay.certificate, key: relay.key, authority: relay.authority };
     send_streams(started, &Destination { to: relay.to, name: relay.name, tls })
 }

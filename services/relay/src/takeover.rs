@@ -1,15 +1,13 @@
-//! Starts a site with the copy. First it says what would be lost. When the operator accepts that, each logger
-//! of the site gets a log.
+//! What a takeover with the copy would lose, and which loggers get it. The takeover itself is a restore.
 
 use crate::protocol::Stream;
 use crate::receiver::SenderState;
-use anyhow::Context;
 use cluster::Role;
 use journal::{Expected, ScannedRecord, scan};
 use node::{Configuration, NodeEntry};
 use std::fmt;
 use std::ops::ControlFlow;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use wire::calendar::Date;
 use wire::{Frame, Nanos, Position};
 
@@ -118,38 +116,4 @@ pub fn receiving_loggers<'a>(
         only.unwrap_or_default()
     );
     Ok(receiving_loggers)
-}
-
-/// Copies the log to a logger that has never run.
-///
-/// # Errors
-/// The logger has a log already, or the disk fails.
-pub fn install_log(data: &Path, site: &Configuration, logger: &NodeEntry) -> anyhow::Result<PathBuf> {
-    let own = site.data_of(logger);
-    for stream in [Stream::Frames, Stream::Events] {
-        let (from, to) = (data.join(stream.directory()), own.join(stream.directory()));
-        anyhow::ensure!(
-            !to.exists(),
-            "{} exists: a logger that has run before does not begin with another log. Move {} away if nothing in it is needed",
-            to.display(),
-            own.display()
-        );
-        copy(&from, &to).with_context(|| format!("cannot copy {} to {}", from.display(), to.display()))?;
-    }
-    Ok(own)
-}
-
-/// Copies and syncs the files of a directory into fully allocated blocks. The loggers continue to write the
-/// last segment, and a full disk must not stop them there.
-fn copy(from: &Path, to: &Path) -> std::io::Result<()> {
-    std::fs::create_dir_all(to)?;
-    for entry in std::fs::read_dir(from)? {
-        let entry = entry?;
-        if entry.file_type()?.is_file() {
-            journal::copy_allocated(&entry.path(), &to.join(entry.file_name()))?;
-        }
-    }
-    std::fs::File::open(to)?.sync_all()?;
-    // The directory entry must survive a power cut too.
-    to.parent().map_or(Ok(()), |above| std::fs::File::open(above)?.sync_all())
 }

@@ -114,6 +114,10 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     };
     public.spawn(Arc::clone(&channels).notify_subscribers(started.token()));
     let tls_identity = configuration.web.tls.as_ref().map(TlsIdentity::watch).transpose()?;
+    secrets::report_expiry(
+        &started.metrics,
+        configuration.web.tls.iter().map(|files| files.certificate.clone()),
+    );
     let listen = |runtime: &Runtime, address: SocketAddr, router: Router, what: &str| {
         let _inside = runtime.enter();
         let listener = node::listen(configuration.listen_address(node, address))

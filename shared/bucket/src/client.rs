@@ -3,7 +3,7 @@
 use crate::proxy::{ProxyConnector, proxies};
 use async_trait::async_trait;
 use bytes::Bytes;
-use futures_util::stream;
+use futures_util::{StreamExt as _, stream};
 use http_body_util::{BodyExt, StreamBody};
 use hyper_rustls::HttpsConnector;
 use hyper_util::client::legacy::{Client, Error};
@@ -137,5 +137,6 @@ where
         };
         Some((part, body))
     });
-    HttpResponseBody::new(StreamBody::new(parts))
+    // object_store reads the body of an error again after its end.
+    HttpResponseBody::new(StreamBody::new(parts.fuse()))
 }

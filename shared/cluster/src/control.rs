@@ -95,10 +95,11 @@ mod tests {
 
     /// The checksum of the encodings of all messages of the first release.
     const RELEASED: u32 = 4_026_518_082;
-    /// Later releases added variants to `Message`, from this one on.
-    const ADDED_MESSAGES: u32 = 20;
+    /// Later releases added variants to these types, from this one on.
+    const ADDED_VARIANTS: [(&str, u32); 3] =
+        [("Message", 20), ("NodeOperation", 3), ("InstructionRefusal", 13)];
     /// The checksum of the encodings of all messages.
-    const CURRENT: u32 = 150_499_249;
+    const CURRENT: u32 = 1_896_995_555;
 
     /// All types in the messages between nodes.
     fn types() -> Registry {
@@ -173,8 +174,10 @@ mod tests {
             CURRENT,
             "a message was added or changed: if it was added, write down this checksum"
         );
-        let Some(ContainerFormat::Enum(messages)) = types.get_mut("Message") else { panic!("{types:#?}") };
-        messages.retain(|variant, _| *variant < ADDED_MESSAGES);
+        for (name, first) in ADDED_VARIANTS {
+            let Some(ContainerFormat::Enum(variants)) = types.get_mut(name) else { panic!("{types:#?}") };
+            variants.retain(|variant, _| *variant < first);
+        }
         assert_eq!(
             checksum(&types),
             RELEASED,

@@ -7,6 +7,7 @@ use crate::message::{HotEngine, IssuedIncarnation};
 use crate::operators::{AcceptedInstruction, OperatorState};
 use crate::quarantine::{MAX_QUARANTINED, Quarantine};
 use crate::quorum_loss::SurvivingLogger;
+use crate::supervision::Hearing;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -103,6 +104,13 @@ pub enum ControlRecord {
         /// The engine processes that were wrong. Empty if the disputing processes have ended.
         wrong: Vec<FencedEngine>,
     },
+    /// Takes the vote of a logger that an operator has removed, from the next epoch on.
+    Demote {
+        /// The logger and its incarnation.
+        voter: Voter,
+        /// The epoch in which the others have caught up.
+        epoch: Epoch,
+    },
 }
 
 /// Why the leader or hot engine changes.
@@ -154,6 +162,11 @@ pub trait ControlLog {
     fn may_propose(&self) -> bool;
     /// Whether there is a leader that this supervisor knows.
     fn knows_leader(&self) -> bool;
+    /// Says what this supervisor hears. A leader that hears a minority hands the lead to a supervisor that hears a majority, if there is
+    /// one.
+    fn set_hearing(&mut self, hearing: Hearing);
+    /// The supervisors that vote in this log.
+    fn voters(&self) -> Vec<NodeId>;
 }
 
 /// The state after a sequence of records. The same sequence always gives the same state.
@@ -164,6 +177,8 @@ pub struct ControlState {
     current_voters: Electorate,
     /// The loggers of the next epoch.
     next_voters: Electorate,
+    /// The voter that the next epoch lacks. It votes again if that epoch does not start, since a logger that it needs may have failed.
+    demoted: Option<Voter>,
     /// The loggers with which an operator continues after a loss, until one of their epochs has started.
     recovery: Option<Electorate>,
     incarnations: BTreeMap<NodeId, IssuedIncarnation>,
@@ -186,6 +201,7 @@ impl ControlState {
                 self.issue_incarnation(*node, *token, *above, *logger)
             }
             ControlRecord::Promote { voter, epoch } => self.promote_learner(*voter, *epoch),
+            ControlRecord::Demote { voter, epoch } => self.demote(*voter, *epoch),
             ControlRecord::Recover { after, loggers } => self.accept_loss(*after, loggers),
             ControlRecord::HotEngine { after, hot, why } => self.set_hot_engine(*after, *hot, *why),
             ControlRecord::Standbys { term, engine, successor, snapshot_writer } => {
@@ -219,12 +235,17 @@ impl ControlState {
         } else {
             return false;
         };
+        if self.grant.as_ref().is_some_and(|grant| !grant.started)
+            && let Some(voter) = self.demoted.take()
+        {
+            self.next_voters.insert(voter);
+        }
         let (quorum, opening) = if cold_start_voters.is_empty() {
             let same = self.next_voters == self.current_voters;
             let opening = if same { CommitStart::AtStart } else { CommitStart::AtOpen };
             (Quorum::Majority(self.current_voters.clone()), opening)
         } else {
-            self.next_voters = Electorate::new(cold_start_voters.iter().copied());
+            (self.next_voters, self.demoted) = (Electorate::new(cold_start_voters.iter().copied()), None);
             (Quorum::All(self.next_voters.clone()), CommitStart::AtOpen)
         };
         let loggers = self.next_voters.clone();
@@ -241,7 +262,7 @@ impl ControlState {
         }
         grant.started = true;
         self.current_voters = grant.loggers.clone();
-        self.recovery = None;
+        (self.recovery, self.demoted) = (None, None);
         true
     }
 
@@ -270,6 +291,20 @@ impl ControlState {
             && !self.next_voters.contains(voter);
         if valid {
             self.next_voters.insert(voter);
+            self.demoted = self.demoted.filter(|demoted| demoted.node != voter.node);
+        }
+        valid
+    }
+
+    /// Only one voter leaves in an epoch, and never the last one.
+    fn demote(&mut self, voter: Voter, epoch: Epoch) -> bool {
+        let valid = self.grant.as_ref().is_some_and(|grant| grant.epoch == epoch && grant.started)
+            && self.next_voters == self.current_voters
+            && self.next_voters.contains(voter)
+            && self.next_voters.len() > 1;
+        if valid {
+            self.next_voters = Electorate::new(self.next_voters.iter().filter(|other| *other != voter));
+            self.demoted = Some(voter);
         }
         valid
     }

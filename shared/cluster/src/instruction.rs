@@ -35,7 +35,7 @@ pub struct Instruction {
 pub enum OperatorRequest {
     /// Write a command to the log that only operators can give.
     Command(AdminCommand),
-    /// Promote, drain or return a node.
+    /// Promote, drain, remove or return a node.
     Node(NodeOperation),
     /// Continue with the remaining loggers and accept the loss of the others' frames.
     Recover(RecoveryOrder),
@@ -141,8 +141,10 @@ pub enum NodeOperation {
     Promote(NodeId),
     /// Give the work of this node to others, so that it can be stopped without an interruption.
     Drain(NodeId),
-    /// Let a drained node work again.
+    /// Let a drained node work again, or a removed one vote again.
     Return(NodeId),
+    /// Take the vote of this logger or supervisor.
+    Remove(NodeId),
 }
 
 impl NodeOperation {
@@ -150,7 +152,7 @@ impl NodeOperation {
     #[must_use]
     pub const fn node(self) -> NodeId {
         match self {
-            Self::Promote(node) | Self::Drain(node) | Self::Return(node) => node,
+            Self::Promote(node) | Self::Drain(node) | Self::Return(node) | Self::Remove(node) => node,
         }
     }
 }
@@ -341,6 +343,16 @@ pub enum InstructionRefusal {
         "too many commands of operators are waiting for the sequencer: does one lead (`lockstep status`)?"
     )]
     TooManyPending,
+    /// Only loggers and supervisors can be removed.
+    #[error(
+        "node {0} has no vote: only loggers and supervisors are removed, and other nodes are just stopped"
+    )]
+    NoVoter(NodeId),
+    /// The other voting loggers could not continue alone.
+    #[error(
+        "without node {0}, no majority of the voting loggers runs and holds every committed frame: start the others, and wait until `lockstep status --until settled` succeeds"
+    )]
+    VoteNeeded(NodeId),
 }
 
 #[cfg(test)]

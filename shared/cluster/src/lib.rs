@@ -9,6 +9,7 @@
 //! | [`acceptor`] | a logger's promises, and where it must truncate its log |
 //! | [`commit`], [`committed_stream`] | the commit rule, and a follower that only acts on committed frames |
 //! | [`clocks`] | whether a node's clock agrees with those of a majority of the loggers' hosts |
+//! | [`links`] | which datagrams arrive from each other host |
 //! | [`stream_state`] | the state of the stream that a sequencer needs to continue it |
 //! | [`message`], [`status`], [`control`] | the control group's messages, the status, their encoding |
 //!
@@ -48,6 +49,7 @@ pub mod electorate;
 pub mod gateway_instance;
 pub mod instruction;
 pub mod leadership;
+pub mod links;
 pub mod message;
 pub mod operators;
 pub mod planted;
@@ -83,7 +85,7 @@ pub use quorum_loss::{QuorumLoss, RecoveryOrder, SurvivingLogger};
 pub use role::{EngineMode, Role};
 pub use status::{Status, Unready};
 pub use stream_state::{GatewayProgress, StreamState, StreamStateError, StreamUpdate};
-pub use supervision::Supervisor;
+pub use supervision::{Hearing, Supervisor};
 pub use suspicion::SuspicionTimeout;
 
 /// The latest version of the exchange's rules that this release knows. Its engines can execute them, and all

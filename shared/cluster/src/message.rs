@@ -8,7 +8,7 @@ use crate::quarantine::{Quarantine, QuarantineRefusal, StoppedEngine};
 use crate::quorum_loss::QuorumLoss;
 use crate::role::Role;
 use serde::{Deserialize, Serialize};
-use wire::{Digest, Epoch, Incarnation, Nanos, NodeId, Position, Term};
+use wire::{Digest, Epoch, Incarnation, Nanos, NodeId, Position, Seq, Term};
 
 /// A message with its cluster and sender.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -125,7 +125,7 @@ pub struct NodeHeartbeat {
     /// it has executed all frames that it knows to be committed. A sequencer or hot engine that is not ready asks to be
     /// replaced.
     pub ready: bool,
-    /// The highest term that an engine knows.
+    /// The highest term that an engine knows. See also [`NodeHeartbeat::acknowledged`].
     pub term: Term,
     /// The running digest of an engine at its position; `None` before the first frame. See also [`NodeHeartbeat::clock`].
     pub digest: Option<Digest>,
@@ -143,6 +143,24 @@ impl NodeHeartbeat {
     #[must_use]
     pub fn with_clock(self, clock: Nanos) -> Self {
         Self { digest: Some(Digest(clock.0)), ..self }
+    }
+
+    /// The last frame that a logger has acknowledged in its promised epoch; `None` before the first, and from an earlier release. It
+    /// travels in the place of the term, as one more than its distance from the log's end.
+    #[must_use]
+    pub fn acknowledged(&self) -> Option<Seq> {
+        let distance = self.term.0.checked_sub(1).filter(|_| self.role == Role::Logger)?;
+        self.position.seq.0.checked_sub(distance.into()).map(Seq)
+    }
+
+    /// A logger's heartbeat with the position that it has acknowledged last.
+    #[must_use]
+    pub fn with_acknowledged(self, acknowledged: Position) -> Self {
+        let distance = self.position.seq.0.checked_sub(acknowledged.seq.0);
+        let distance =
+            distance.filter(|_| acknowledged != Position::GENESIS && acknowledged.epoch == self.epoch);
+        let term = distance.and_then(|distance| u32::try_from(distance + 1).ok());
+        Self { term: Term(term.unwrap_or(0)), ..self }
     }
 }
 

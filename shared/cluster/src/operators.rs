@@ -1,5 +1,5 @@
-//! The state that results from operators' instructions: their commands for the stream, and the promoted and
-//! drained nodes.
+//! The state that results from operators' instructions: their commands for the stream, and the promoted,
+//! drained and removed nodes.
 
 use crate::instruction::{AdminCommand, NodeOperation, OperatorRequest};
 use serde::{Deserialize, Serialize};
@@ -45,7 +45,7 @@ pub enum InstructionEffect {
         /// Commands up to this number are committed and need not be kept.
         done: u64,
     },
-    /// A node is promoted, drained or returned.
+    /// A node is promoted, drained, removed or returned.
     Node(NodeOperation),
 }
 
@@ -72,6 +72,8 @@ pub struct OperatorState {
     /// The number of changes of promoted and drained nodes.
     node_changes: u64,
     drained: BTreeSet<NodeId>,
+    /// The loggers and supervisors that are not to vote.
+    removed: BTreeSet<NodeId>,
     /// The node to prefer for the next lead of its role, and when that expires.
     promoted: Option<(NodeId, Nanos)>,
 }
@@ -121,6 +123,10 @@ impl OperatorState {
             }
             NodeOperation::Return(node) => {
                 self.drained.remove(&node);
+                self.removed.remove(&node);
+            }
+            NodeOperation::Remove(node) => {
+                self.removed.insert(node);
             }
         }
     }
@@ -185,6 +191,12 @@ impl OperatorState {
     #[must_use]
     pub fn drained(&self) -> Option<&BTreeSet<NodeId>> {
         (self.node_changes > 0).then_some(&self.drained)
+    }
+
+    /// The loggers and supervisors that are not to vote. Each keeps its vote until the others can do without it.
+    #[must_use]
+    pub fn removed(&self) -> &BTreeSet<NodeId> {
+        &self.removed
     }
 
     /// The number of changes of promoted and drained nodes.

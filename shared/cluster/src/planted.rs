@@ -58,6 +58,12 @@ pub enum Fault {
     DamageAsAbsent,
     /// A logger does not fetch damaged frames from the others.
     SkipRepair,
+    /// A supervisor that hears no majority of the loggers keeps the lead, and decides.
+    LeadWhileDeaf,
+    /// Supervisors do not notice that a logger's disk has gone back in time.
+    TrustOldDisk,
+    /// A gateway does not report that its clients get no answers.
+    HideUnserved,
 }
 
 impl Fault {
@@ -65,8 +71,11 @@ impl Fault {
     pub const OF_HOSTS: [Self; 4] =
         [Self::LeadWithAnyClock, Self::AdoptAnyStep, Self::DamageAsAbsent, Self::SkipRepair];
 
+    /// The faults that only a network that fails in part, or a disk that goes back, reveals.
+    pub const OF_NETWORKS: [Self; 3] = [Self::LeadWhileDeaf, Self::TrustOldDisk, Self::HideUnserved];
+
     /// All faults.
-    pub const ALL: [Self; 23] = [
+    pub const ALL: [Self; 26] = [
         Self::AcknowledgeBeforeWriting,
         Self::ForgetPromise,
         Self::AdoptLongest,
@@ -90,6 +99,9 @@ impl Fault {
         Self::AdoptAnyStep,
         Self::DamageAsAbsent,
         Self::SkipRepair,
+        Self::LeadWhileDeaf,
+        Self::TrustOldDisk,
+        Self::HideUnserved,
     ];
 }
 

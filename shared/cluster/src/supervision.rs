@@ -3,10 +3,12 @@
 
 mod dispute;
 mod engines;
+mod hearing;
 mod instructions;
 mod loggers;
 mod quarantine;
 mod quorum_loss;
+mod rollback;
 mod sequencers;
 
 use crate::control_log::{ChangeReason, ControlRecord, ControlState};
@@ -18,10 +20,12 @@ use dispute::DisputeState;
 use instructions::PendingInstructions;
 use quarantine::QuarantineRequests;
 use quorum_loss::QuorumWatch;
+use rollback::Acknowledged;
 use std::collections::{BTreeMap, VecDeque};
 use wire::{Epoch, Incarnation, Nanos, NodeId, Seq};
 
 pub use dispute::DisputeBlocker;
+pub use hearing::Hearing;
 
 /// The timeouts of a supervisor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -36,8 +40,10 @@ pub struct SupervisorTimeouts {
 
 /// How often the timeout for a stalled sequencer can double.
 const MAX_DOUBLINGS: u32 = 5;
-/// The maximum failover timeout after false alarms, as a multiple of the configured one.
-const MAX_TIMEOUT_FACTOR: u64 = 4;
+/// The longest timeout for a sequencer after false alarms, as a multiple of the configured one. Clients wait for it.
+const MAX_SEQUENCER_FACTOR: u64 = 4;
+/// The same for the hot engine. Its successor takes over without the supervisors, so they can wait longer.
+const MAX_ENGINE_FACTOR: u64 = 16;
 
 /// The configured nodes, by role.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -71,8 +77,7 @@ struct LeaderProgress {
     has_exited: bool,
 }
 
-/// A process that was replaced since its heartbeats were missing. If it turns out to be alive, that was a
-/// false alarm.
+/// A process that was replaced since it seemed to have failed. If it turns out to work, that was a false alarm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct ReplacedProcess {
     node: NodeId,
@@ -89,8 +94,8 @@ struct FailureDetector {
 }
 
 impl FailureDetector {
-    fn new(failover: Nanos) -> Self {
-        let longest = Nanos(failover.0.saturating_mul(MAX_TIMEOUT_FACTOR));
+    fn new(failover: Nanos, max_factor: u64) -> Self {
+        let longest = Nanos(failover.0.saturating_mul(max_factor));
         Self { timeout: SuspicionTimeout::new(failover, longest), replaced: None }
     }
 
@@ -117,8 +122,9 @@ impl FailureDetector {
 ///
 /// 1. [`Supervisor::handle_applied`] for each record of the control log,
 /// 2. [`Supervisor::handle_message`] for each message of the control group,
-/// 3. [`Supervisor::poll_proposal`] until it returns `None`, if the supervisor is the leader,
-/// 4. [`Supervisor::poll_announcement`] until it returns `None`, and sends each message to the control group.
+/// 3. [`Supervisor::poll_hearing`], and passes the result to the control log,
+/// 4. [`Supervisor::poll_proposal`] until it returns `None`, if the supervisor is the leader,
+/// 5. [`Supervisor::poll_announcement`] until it returns `None`, and sends each message to the control group.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Supervisor {
     roster: Roster,
@@ -129,6 +135,11 @@ pub struct Supervisor {
     timeouts: SupervisorTimeouts,
     control: ControlState,
     heartbeats: BTreeMap<NodeId, LastHeartbeat>,
+    /// Whether it hears a majority of the loggers, and since when that is so.
+    hearing: Option<(bool, Nanos)>,
+    acknowledged: BTreeMap<NodeId, Acknowledged>,
+    /// The number of the frame that marks a restore, if this control log began with one.
+    restored_at: Option<Seq>,
     leader: Option<LeaderProgress>,
     /// The highest sequence number that a sequencer has reported as committed.
     committed: Seq,
@@ -138,6 +149,8 @@ pub struct Supervisor {
     engine_ready_since: Option<Nanos>,
     /// When the hot engine changed last.
     hot_engine_since: Nanos,
+    /// When the hot engine last reported that it is ready.
+    hot_engine_ready_at: Nanos,
     /// Since when engines know a higher term than the recorded one.
     overtaken_since: Option<Nanos>,
     /// The position of the hot engine, and since when another engine is ahead of it.
@@ -152,6 +165,8 @@ pub struct Supervisor {
     open_since: Option<Nanos>,
     /// For each learner, the end of the stream at its first heartbeat.
     learners: BTreeMap<Voter, Seq>,
+    /// While a removed logger still votes: the frame that a majority of the others must hold.
+    demotion_after: Option<Seq>,
     /// The last proposal and its time, until it is applied.
     proposed: Option<(ControlRecord, Nanos)>,
     /// The number of consecutive epochs that committed nothing.
@@ -177,12 +192,16 @@ impl Supervisor {
             timeouts,
             control: ControlState::default(),
             heartbeats: BTreeMap::new(),
+            hearing: None,
+            acknowledged: BTreeMap::new(),
+            restored_at: None,
             leader: None,
             committed: Seq(0),
-            sequencer_detector: FailureDetector::new(timeouts.failover),
-            engine_detector: FailureDetector::new(timeouts.failover),
+            sequencer_detector: FailureDetector::new(timeouts.failover, MAX_SEQUENCER_FACTOR),
+            engine_detector: FailureDetector::new(timeouts.failover, MAX_ENGINE_FACTOR),
             engine_ready_since: None,
             hot_engine_since: Nanos(0),
+            hot_engine_ready_at: Nanos(0),
             overtaken_since: None,
             lagging_since: None,
             takeover: None,
@@ -190,6 +209,7 @@ impl Supervisor {
             used_incarnations: None,
             open_since: None,
             learners: BTreeMap::new(),
+            demotion_after: None,
             proposed: None,
             unsuccessful_epochs: 0,
             announcements: VecDeque::new(),
@@ -220,6 +240,12 @@ impl Supervisor {
         self.colocated = sequencers_and_engines;
     }
 
+    /// Says that the cluster was restored, and that the restored logs end with the frame of this number. The first epoch then needs only a
+    /// majority of the loggers.
+    pub fn set_restored_at(&mut self, last: Option<Seq>) {
+        self.restored_at = last;
+    }
+
     /// Applies the next record of the control log. Returns false if it had no effect.
     pub fn handle_applied(&mut self, now: Nanos, record: &ControlRecord) -> bool {
         if self.proposed.as_ref().is_some_and(|(proposed, _)| proposed == record) {
@@ -231,10 +257,12 @@ impl Supervisor {
         if effective {
             match record {
                 ControlRecord::Grant { epoch, why, .. } => {
-                    self.sequencer_detector.replaced = replaced_process(leading, epoch.0, *why);
+                    let suspect = leading.filter(|_| *why == ChangeReason::Silent);
+                    self.sequencer_detector.replaced = replaced_process(suspect, epoch.0);
                 }
                 ControlRecord::HotEngine { hot: next, why, .. } => {
-                    self.engine_detector.replaced = replaced_process(hot, next.term.0, *why);
+                    let suspect = hot.filter(|_| matches!(why, ChangeReason::Silent | ChangeReason::Stalled));
+                    self.engine_detector.replaced = replaced_process(suspect, next.term.0);
                 }
                 _ => {}
             }
@@ -267,11 +295,17 @@ impl Supervisor {
                     // holds frames of its epochs.
                     self.highest_promised =
                         self.highest_promised.max(heartbeat.epoch).max(heartbeat.position.epoch);
+                    self.check_for_rollback(now, from, heartbeat);
                 }
-                let NodeHeartbeat { role, token, epoch, term, .. } = *heartbeat;
+                let NodeHeartbeat { role, token, epoch, term, ready, .. } = *heartbeat;
                 match role {
                     Role::Sequencer => self.sequencer_detector.handle_heartbeat(now, from, token, epoch.0),
-                    Role::Engine => self.engine_detector.handle_heartbeat(now, from, token, term.0),
+                    Role::Engine if ready => {
+                        self.engine_detector.handle_heartbeat(now, from, token, term.0);
+                        if self.control.hot_engine().is_some_and(|hot| hot.engine == from) {
+                            self.hot_engine_ready_at = now;
+                        }
+                    }
                     _ => {}
                 }
                 self.heartbeats.insert(from, LastHeartbeat { heartbeat: *heartbeat, at: now });
@@ -326,15 +360,24 @@ impl Supervisor {
             .or_else(|| self.record_start())
             .or_else(|| self.grant_epoch(now))
             .or_else(|| self.promote_learner(now))
-            .or_else(|| self.record_takeover())
+            .or_else(|| self.demote_removed_logger(now))
+            .or_else(|| self.decide_about_engines(now))
+            .or_else(|| self.accept_instruction(now))?;
+        self.proposed = Some((record.clone(), now));
+        Some(record)
+    }
+
+    /// These decisions rest on which engines are present, which a deaf supervisor does not know.
+    fn decide_about_engines(&mut self, now: Nanos) -> Option<ControlRecord> {
+        if self.is_deaf(now) {
+            return None;
+        }
+        self.record_takeover()
             .or_else(|| self.settle_dispute(now))
             .or_else(|| self.open_dispute(now))
             .or_else(|| self.name_hot_engine(now))
             .or_else(|| self.name_standbys(now))
             .or_else(|| self.quarantine_command(now))
-            .or_else(|| self.accept_instruction(now))?;
-        self.proposed = Some((record.clone(), now));
-        Some(record)
     }
 
     /// The next message for the control group.
@@ -393,8 +436,6 @@ impl Supervisor {
     }
 }
 
-/// The process that was replaced, if the reason was missing heartbeats.
-fn replaced_process(before: Option<(NodeId, u64)>, since: u32, why: ChangeReason) -> Option<ReplacedProcess> {
-    let (node, token) = before.filter(|_| why == ChangeReason::Silent)?;
-    Some(ReplacedProcess { node, token, since })
+fn replaced_process(suspect: Option<(NodeId, u64)>, since: u32) -> Option<ReplacedProcess> {
+    suspect.map(|(node, token)| ReplacedProcess { node, token, since })
 }

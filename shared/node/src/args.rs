@@ -6,6 +6,7 @@ use crate::{
 };
 use anyhow::Context;
 use cluster::Role;
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::OnceLock;
@@ -58,12 +59,16 @@ pub struct Started {
 }
 
 impl Started {
-    /// Joins the control group, in which the node also compares its clock with those of other hosts.
+    /// Joins the control group, in which the node also compares its clock with those of other hosts, and probes the links to them.
     ///
     /// # Errors
     /// A socket cannot be opened.
     pub fn control_group(&self) -> Result<crate::ControlGroup, bus::BusError> {
-        Ok(self.description.control_group(&self.node)?.with_clock(&self.description, &self.node, self.clock))
+        let Self { description: configuration, node, clock, .. } = self;
+        Ok(configuration
+            .control_group(node)?
+            .with_clock(configuration, node, *clock)
+            .with_probes(configuration, node))
     }
 
     /// Tells this process from every other one that runs as the same node, before, after or beside it.
@@ -189,6 +194,20 @@ pub fn exit(result: anyhow::Result<()>) -> ExitCode {
     };
     crate::log_queue::flush();
     code
+}
+
+/// As [`exit`], for a command that a person has typed: the error is its last line, without what a log puts before it.
+#[must_use]
+pub fn exit_command(result: anyhow::Result<()>) -> ExitCode {
+    let error = match result {
+        Err(error) if !logs::is_json() => error,
+        result => return exit(result),
+    };
+    bus::shared_memory::close();
+    crate::log_queue::flush();
+    // The status says that it has failed, also if this cannot be written.
+    let _ = writeln!(std::io::stderr(), "error: {error:#}");
+    ExitCode::from(exit_code(&error))
 }
 
 /// The exit status of a process that ends with this error.

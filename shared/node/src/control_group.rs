@@ -9,10 +9,12 @@ use crate::MulticastSender;
 use crate::clock::SystemClock;
 use crate::clock_monitor::ClockMonitor;
 use crate::health::Health;
+use crate::link_monitor::LinkMonitor;
 use crate::standstill::Standstill;
 use crate::{Configuration, NodeEntry};
 use bus::{DatagramSocket, Socket};
 use cluster::control::ControlError;
+use cluster::links::Probe;
 use cluster::{ClockOffset, Envelope, Message, NodeHeartbeat, Role, control};
 use std::collections::BTreeSet;
 use std::io;
@@ -50,6 +52,8 @@ pub struct ControlGroup<S = DatagramSocket> {
     health: Option<&'static Health>,
     /// `None`: the node's clock is taken to be right.
     clock: Option<Box<ClockMonitor>>,
+    /// `None`: this node sends no probes.
+    links: Option<Box<LinkMonitor>>,
     standstill: Standstill,
 }
 
@@ -99,6 +103,7 @@ impl<S: Socket> ControlGroup<S> {
             duplicate: None,
             health: None,
             clock: None,
+            links: None,
             standstill: Standstill::default(),
         }
     }
@@ -112,6 +117,18 @@ impl<S: Socket> ControlGroup<S> {
         system: impl SystemClock + Send + 'static,
     ) -> Self {
         Self { clock: Some(Box::new(ClockMonitor::new(configuration, node, Box::new(system)))), ..self }
+    }
+
+    /// Probes the links to the other hosts, if that falls to this node.
+    #[must_use]
+    pub fn with_probes(self, configuration: &Configuration, node: &NodeEntry) -> Self {
+        Self { links: LinkMonitor::of(configuration, node).map(Box::new), ..self }
+    }
+
+    /// Which hosts' long datagrams do not arrive here, in words for the operator.
+    #[must_use]
+    pub fn link_problem(&self) -> Option<&str> {
+        self.links.as_ref()?.problem.as_deref()
     }
 
     /// Whether a majority of the loggers' hosts has confirmed the time of [`ControlGroup::adopted_step`].
@@ -210,6 +227,7 @@ impl<S: Socket> ControlGroup<S> {
             granted,
             duplicate,
             clock,
+            links,
             ..
         } = self;
         let (mut work, mut peer_heard, mut has_readings) = (0, false, false);
@@ -250,6 +268,10 @@ impl<S: Socket> ControlGroup<S> {
                     }
                 }
                 other => {
+                    if let Some(probe) = Probe::read(bytes).filter(|probe| probe.cluster == *cluster) {
+                        links.iter_mut().for_each(|monitor| monitor.links.handle_probe(now, &probe));
+                        return;
+                    }
                     *unusable += 1;
                     if let Err(error @ ControlError::Version(_)) = other
                         && incompatible_peers.len() < MAX_LOGGED_PEERS
@@ -275,7 +297,20 @@ impl<S: Socket> ControlGroup<S> {
         if let Some(monitor) = self.clock.as_mut().filter(|_| has_readings || is_granted) {
             monitor.update(now, self.health);
         }
+        self.send_probes(now);
         Ok(work)
+    }
+
+    fn send_probes(&mut self, now: Nanos) {
+        let Some(monitor) = &mut self.links else { return };
+        let Some(probes) = monitor.links.poll_probes(now) else { return };
+        for probe in probes {
+            // The receivers report what is missing, whatever the cause.
+            if let Err(error) = self.sender.send(&probe.to_bytes()) {
+                tracing::debug!(%error, "a probe was not sent");
+            }
+        }
+        monitor.update(now, self.health);
     }
 
     /// Records in the health of this process whether this logger votes.

@@ -5,7 +5,8 @@
 //! say for which of them they work ([`set_current`]).
 
 use crate::disk::DiskUsage;
-use crate::status::LimitUsage;
+use crate::status::{LimitUsage, TcpLink};
+use cluster::links::Link;
 use cluster::status::Detail;
 use cluster::{ClockOffset, EngineMode, Status};
 use std::cell::Cell;
@@ -59,6 +60,10 @@ pub struct Health {
     log_ahead: AtomicU64,
     /// The subjects whose archive cannot be written; `None` at a node without an archive.
     failing_archives: Mutex<BTreeSet<&'static str>>,
+    /// A node that probes: what it receives from other hosts, and which of them it can connect to.
+    links: Mutex<(Option<Vec<Link>>, Vec<TcpLink>)>,
+    /// Whether the node has ever done its work in this process.
+    was_ready: AtomicBool,
 }
 
 const UNKNOWN_OFFSET: i64 = i64::MIN;
@@ -156,6 +161,8 @@ impl Health {
             clock_step: AtomicI64::new(UNKNOWN_OFFSET),
             log_ahead: AtomicU64::new(0),
             failing_archives: Mutex::new(BTreeSet::new()),
+            links: Mutex::new((None, Vec::new())),
+            was_ready: AtomicBool::new(false),
         }
     }
 
@@ -240,9 +247,35 @@ impl Health {
             self.takeovers.fetch_add(1, Ordering::Relaxed);
         }
         self.active_term.store(active_term, Ordering::Relaxed);
+        if status.unready().is_none() && self.votes() != Some(false) {
+            self.was_ready.store(true, Ordering::Relaxed);
+        }
         if let Ok(mut last) = self.status.try_lock() {
             *last = Some(status);
         }
+    }
+
+    /// Whether the node has caught up with the cluster since its process started, whatever has happened since.
+    #[must_use]
+    pub fn was_ready(&self) -> bool {
+        self.was_ready.load(Ordering::Relaxed)
+    }
+
+    /// Sets what arrives from the other hosts. It is skipped while another thread holds it: the next follows soon.
+    pub(crate) fn set_links(&self, udp: Vec<Link>) {
+        if let Ok(mut links) = self.links.try_lock() {
+            links.0 = Some(udp);
+        }
+    }
+
+    /// Sets the results of the last attempts to connect to the other hosts.
+    pub fn set_tcp_links(&self, tcp: Vec<TcpLink>) {
+        self.links.lock().unwrap_or_else(PoisonError::into_inner).1 = tcp;
+    }
+
+    /// Both kinds of links, for a duty cycle, which must not wait: `None` while another thread holds them.
+    pub(crate) fn try_links(&self) -> Option<(Option<Vec<Link>>, Vec<TcpLink>)> {
+        Some(self.links.try_lock().ok()?.clone())
     }
 
     /// Takes the last status, if there is a new one. This does not wait either, so that the writer never has

@@ -4,6 +4,7 @@
 //! ```text
 //!   args, logs, process     what a binary does first; signals, threads
 //!   clock, clock_monitor    the process's clock, and how it compares with the system's and those of other hosts
+//!   link_monitor            which datagrams arrive from the other hosts
 //!   standstill              whether a node gets too little processor time to lead
 //!   configuration           cluster.toml, validated; compared with what the log defines
 //!   founding                the commands with which a new exchange begins
@@ -46,6 +47,7 @@ pub mod disk;
 pub mod duty_cycle;
 pub mod founding;
 pub mod health;
+mod link_monitor;
 pub mod listener;
 pub mod local_transport;
 mod log_queue;
@@ -73,7 +75,7 @@ pub use metrics::Metrics;
 pub use process::{Clock, Shutdown, ThreadConfig};
 pub use seal::names;
 pub use service::{Service, serve};
-pub use status::{LimitUsage, StatusPublisher, StatusSubscription, Supplement};
+pub use status::{LimitUsage, StatusPublisher, StatusSubscription, Supplement, TcpLink, Voters};
 pub use streams::{MulticastSender, SessionNames};
 pub use token_bucket::TokenBucket;
 

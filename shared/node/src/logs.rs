@@ -70,6 +70,11 @@ pub fn to_stderr() {
     }
 }
 
+/// Whether lines are written for machines.
+pub(crate) fn is_json() -> bool {
+    std::env::var(FORMAT_VARIABLE).is_ok_and(|format| format == "json")
+}
+
 /// From now on no thread waits for standard error: lines are queued, and dropped if the queue is full. [`crate::exit`] writes the last
 /// ones. Panics are logged the same way.
 pub(crate) fn stop_blocking() -> std::io::Result<()> {

@@ -11,8 +11,9 @@ pub fn free_memory() -> Option<u64> {
     let group = read(Path::new("/proc/self/cgroup")).and_then(|groups| {
         let directory = Path::new("/sys/fs/cgroup").join(groups.lines().find_map(group_path)?);
         let number = |file: &str| read(&directory.join(file))?.trim().parse::<u64>().ok();
+        let stat = read(&directory.join("memory.stat")).unwrap_or_default();
         // Without a limit the file has a word.
-        Some(number("memory.max")?.saturating_sub(number("memory.current")?))
+        Some(free_in_group(number("memory.max")?, number("memory.current")?, &stat))
     });
     let address_space = getrlimit(Resource::As)
         .current
@@ -23,6 +24,13 @@ pub fn free_memory() -> Option<u64> {
 /// What a process could allocate without swapping, in the text of `/proc/meminfo`.
 fn available(meminfo: &str) -> Option<u64> {
     bytes_of("MemAvailable:", meminfo)
+}
+
+/// What is left of a control group's limit, by the text of its `memory.stat`. The page cache counts as used there, and a logger fills the
+/// limit with it, but the kernel gives it up on demand. These two lists of pages do not include shared memory, which it cannot drop.
+fn free_in_group(limit: u64, used: u64, stat: &str) -> u64 {
+    let bytes = |key| stat.lines().find_map(|line| line.strip_prefix(key)?.parse::<u64>().ok()).unwrap_or(0);
+    limit.saturating_sub(used.saturating_sub(bytes("active_file ") + bytes("inactive_file "))).max(1)
 }
 
 /// What is left of a limited address space, by the text of `/proc/self/status`. A list that grows under such a limit is copied, so room
@@ -60,5 +68,12 @@ mod tests {
         assert_eq!(group_path("0::/system.slice/lockstep"), Some("system.slice/lockstep"));
         assert_eq!(group_path("4:memory:/old"), None);
         assert!(free_memory().is_none_or(|bytes| bytes > 0));
+    }
+
+    #[test]
+    fn the_page_cache_of_a_control_group_is_free_and_its_shared_memory_is_not() {
+        let stat = "anon 200\nfile 790\nshmem 90\ninactive_anon 290\ninactive_file 600\nactive_file 100\n";
+        assert_eq!(free_in_group(1_000, 990, stat), 710);
+        assert_eq!(free_in_group(1_000, 990, ""), 10);
     }
 }

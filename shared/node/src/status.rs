@@ -10,6 +10,7 @@ use crate::{Configuration, MulticastSender, NodeEntry};
 use bus::{BusError, DatagramSocket, Socket, SubscriptionStats};
 use cluster::KNOWN_RULES;
 use cluster::control::{self, ControlError};
+use cluster::links::Link;
 use cluster::status::{Detail, Status, Traffic};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -40,6 +41,7 @@ pub struct StatusPublisher<S = DatagramSocket> {
     attested: Option<Position>,
     active_rules: Option<Rules>,
     limits: Vec<LimitUsage>,
+    voters: Option<Voters>,
     disk_usage: Option<Arc<DiskUsage>>,
     last_supplement: Option<Supplement>,
     /// When the next supplement is due even if nothing has changed.
@@ -91,6 +93,7 @@ impl<S: Socket> StatusPublisher<S> {
             attested: None,
             active_rules: None,
             limits: Vec::new(),
+            voters: None,
             disk_usage: None,
             last_supplement: None,
             supplement_due: Nanos(0),
@@ -119,7 +122,7 @@ impl<S: Socket> StatusPublisher<S> {
         }
         if let Some(health) = self.health {
             health.set_status(status);
-            if let Some(problems) = health.try_problems() {
+            if let Some((problems, (udp, tcp))) = health.try_problems().zip(health.try_links()) {
                 self.disk_usage = health.try_disk_usage().or(self.disk_usage.take());
                 let (attested, votes) = (self.attested, health.votes());
                 let disk_usage = self.disk_usage.as_deref().cloned();
@@ -136,6 +139,9 @@ impl<S: Socket> StatusPublisher<S> {
                     disk_usage,
                     clock_offset_ms,
                     log_ahead_s,
+                    voters: self.voters.clone(),
+                    udp,
+                    tcp,
                     ..supplement
                 };
                 self.send_supplement(now, known);
@@ -147,6 +153,11 @@ impl<S: Socket> StatusPublisher<S> {
     /// reports it.
     pub fn set_attested(&mut self, attested: Option<Position>) {
         self.attested = attested;
+    }
+
+    /// Sets the voters as this supervisor knows them, for the next supplement.
+    pub fn set_voters(&mut self, voters: Voters) {
+        self.voters = Some(voters);
     }
 
     /// Sets the rules under which this engine executes commands, for the next supplement.
@@ -275,6 +286,35 @@ pub struct LimitUsage {
     pub value: u32,
 }
 
+/// The nodes that vote, whatever the configuration says.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Voters {
+    /// The loggers of the last started epoch.
+    pub loggers: Vec<NodeId>,
+    /// The supervisors of the control log.
+    pub supervisors: Vec<NodeId>,
+    /// The nodes that operators have removed. One that is among the others has not lost its vote yet.
+    pub removed: Vec<NodeId>,
+}
+
+impl Voters {
+    /// Whether this node votes.
+    #[must_use]
+    pub fn contains(&self, node: NodeId) -> bool {
+        self.loggers.contains(&node) || self.supervisors.contains(&node)
+    }
+}
+
+/// The last attempt to connect to another host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TcpLink {
+    /// The node that probes for that host.
+    pub to: NodeId,
+    /// The round trip in microseconds; `None` if the attempt failed.
+    pub micros: Option<u32>,
+}
+
 /// What a node reports in addition to its [`Status`].
 ///
 /// A reader takes the fields that it knows, and has the default for those that are missing. A release without
@@ -311,6 +351,15 @@ pub struct Supplement {
     pub clock_offset_ms: Option<i64>,
     /// The leading sequencer: by how many whole seconds the log's last time stamp is ahead of the present.
     pub log_ahead_s: u64,
+    /// A supervisor: the voters. Releases that cannot remove a voter do not report them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub voters: Option<Voters>,
+    /// A node that probes for its host: the hosts whose datagrams arrive.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub udp: Option<Vec<Link>>,
+    /// A supervisor that probes for its host: its connections to other hosts.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub tcp: Vec<TcpLink>,
 }
 
 impl Supplement {
@@ -324,20 +373,13 @@ impl Supplement {
             process,
             version: env!("CARGO_PKG_VERSION").to_owned(),
             rules: KNOWN_RULES,
-            active_rules: None,
             problems: problems.collect(),
-            attested: None,
-            votes: None,
-            limits: Vec::new(),
-            free_memory: None,
-            clock_offset_ms: None,
-            log_ahead_s: 0,
-            disk_usage: None,
+            ..Self::default()
         }
     }
 
-    /// Its datagram. Problems that do not fit are left out, the last ones first, and then what the files take. The first
-    /// problem goes last.
+    /// Its datagram. Problems that do not fit are left out, the last ones first, and then the links and what the files take. The
+    /// first problem goes last.
     ///
     /// # Errors
     /// It does not fit a datagram even without them.
@@ -347,6 +389,8 @@ impl Supplement {
             let fields = serde_json::to_string(&supplement).map_err(|_| ControlError::Shape)?;
             match control::encode(&(SUPPLEMENT_MARK, fields)) {
                 Err(_) if supplement.problems.len() > 1 => drop(supplement.problems.pop()),
+                Err(_) if !supplement.tcp.is_empty() => supplement.tcp.clear(),
+                Err(_) if supplement.udp.take().is_some() => {}
                 Err(_) if supplement.disk_usage.take().is_some() => {}
                 Err(_) if !supplement.limits.is_empty() => supplement.limits.clear(),
                 Err(_) if supplement.problems.pop().is_some() => {}

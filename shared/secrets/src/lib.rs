@@ -8,8 +8,10 @@
 
 #![forbid(unsafe_code)]
 
+mod expiry;
 mod files;
 mod tls;
 
+pub use expiry::report_expiry;
 pub use files::{CHECK_INTERVAL, SecretsError, WatchedFiles, read, write};
 pub use tls::{TlsIdentity, client_config, server_config};

@@ -121,7 +121,7 @@ pub fn client_config(authority: &Path, own: Option<(&Path, &Path)>) -> anyhow::R
 ///
 /// # Errors
 /// The file cannot be read, or holds no certificate.
-fn certificates(file: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
+pub(crate) fn certificates(file: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
     let read = || CertificateDer::pem_file_iter(file)?.collect::<Result<Vec<_>, _>>();
     let chain = read().with_context(|| format!("cannot read certificates from {}", file.display()))?;
     anyhow::ensure!(!chain.is_empty(), "{} holds no certificate", file.display());

@@ -5,6 +5,7 @@
 
 mod behind;
 mod document;
+mod network;
 mod settling;
 mod table;
 
@@ -18,7 +19,7 @@ use cluster::clocks::{CLOCK_TOLERANCE, ClockOffset};
 use cluster::control::ControlError;
 use cluster::status::{Detail, Status};
 use cluster::{Disputes, control};
-use node::{Configuration, Supplement};
+use node::{Configuration, Supplement, Voters};
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::fd::{AsRawFd, RawFd};
@@ -198,6 +199,15 @@ impl StatusBoard {
         self.nodes.values().map(|known| &known.status).filter(leads).max_by_key(|status| status.epoch)
     }
 
+    /// The voters, as the leading supervisor reports them.
+    #[must_use]
+    pub fn voters(&self) -> Option<&Voters> {
+        let leads =
+            |known: &&NodeState| matches!(known.status.detail, Detail::Supervisor { leads: true, .. });
+        let leader = self.nodes.values().filter(leads).max_by_key(|known| known.heard_at)?;
+        self.supplement(leader.status.node)?.voters.as_ref()
+    }
+
     /// The highest position at which two engines had the same digest, compared here or by an engine.
     #[must_use]
     pub fn agreed(&self) -> Option<Position> {
@@ -269,7 +279,9 @@ impl StatusBoard {
                 "the time of the log is {ahead} s ahead, and stands still: see `lockstep reset-time`"
             ));
         }
-        if supplement.is_some_and(|supplement| supplement.votes == Some(false)) {
+        if self.voters().is_some_and(|voters| voters.removed.contains(&node)) {
+            problems.push("an operator has removed this node: take it out of the configuration, or undo that with `lockstep return`".to_owned());
+        } else if supplement.is_some_and(|supplement| supplement.votes == Some(false)) {
             problems.push(
                 "this logger does not vote: it has another incarnation than the one that does, and has to catch up"
                     .to_owned(),

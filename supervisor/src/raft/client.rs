@@ -2,6 +2,7 @@
 
 use super::config::RaftLogConfig;
 use super::connection::{Connection, Hello, PROTOCOL, Refusal, Reply, Request, encode_frame};
+use super::lineage::{OwnLineage, PeerLog};
 use super::types::Types;
 use openraft::EmptyNode;
 use openraft::error::{InstallSnapshotError, RPCError, RaftError, RemoteError, Timeout, Unreachable};
@@ -17,10 +18,14 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout};
 
 /// The pause before connecting again to a supervisor that refused this one.
 const REFUSED_PAUSE: Duration = Duration::from_secs(1);
+
+/// A request gets the time limit once more for each so many bytes.
+const SLOWEST_BYTES_PER_LIMIT: usize = 256 << 10;
 
 /// Another supervisor; all connections to it share this.
 struct Peer {
@@ -34,16 +39,30 @@ pub(super) struct Peers {
     cluster: u64,
     pub(super) key: Option<Key>,
     pub(super) node: u64,
+    pub(super) lineage: OwnLineage,
+    /// Whether a supervisor of another lineage was met.
+    pub(super) has_met_other_lineage: AtomicBool,
     pause: Duration,
+    /// The time limit of a request, with the connection that it may have to open.
+    pub(super) limit: Duration,
     by_id: BTreeMap<u64, Peer>,
 }
 
 impl Peers {
-    pub(super) fn new(config: &RaftLogConfig) -> Self {
+    pub(super) fn new(config: &RaftLogConfig, lineage: OwnLineage) -> Self {
         let RaftLogConfig { cluster, key, node, peers, timing, .. } = config;
         let peer = |address: &SocketAddr| Peer { address: *address, reachable: AtomicBool::new(true) };
         let by_id = peers.iter().map(|(id, address)| (u64::from(id.0), peer(address))).collect();
-        Self { cluster: *cluster, key: *key, node: u64::from(node.0), pause: timing.heartbeat, by_id }
+        Self {
+            cluster: *cluster,
+            key: *key,
+            node: u64::from(node.0),
+            lineage,
+            has_met_other_lineage: AtomicBool::new(false),
+            pause: timing.heartbeat,
+            limit: timing.election_max,
+            by_id,
+        }
     }
 
     /// All configured supervisors, this one included.
@@ -101,22 +120,41 @@ impl RaftNetworkFactory<Types> for Clients {
 pub(super) struct Client {
     peers: Arc<Peers>,
     target: u64,
-    /// The idle connection. A request takes it and puts it back after the reply, so an interrupted request
-    /// drops it, and a late reply is never taken for the reply to the next request.
+    /// The idle connection. A request takes it and puts it back after the reply.
     connection: Option<Connection>,
+    /// A request without a reply yet, and its task. openraft waits for one heartbeat interval only, which between distant hosts is
+    /// less than a new connection takes. So the task outlives that wait, and the next attempt gets its connection or its reply.
+    pending: Option<(Vec<u8>, JoinHandle<Exchanged>)>,
     refused_until: Option<Instant>,
 }
 
+type Exchanged = Result<(Connection, Reply), CallError>;
 type Failed<E> = RPCError<u64, EmptyNode, RaftError<u64, E>>;
 
 impl Client {
     pub(super) const fn new(peers: Arc<Peers>, target: u64) -> Self {
-        Self { peers, target, connection: None, refused_until: None }
+        Self { peers, target, connection: None, pending: None, refused_until: None }
     }
 
-    /// Whether the supervisor answers within the limit that it has no log.
-    pub(super) async fn is_empty(&mut self, limit: Duration) -> bool {
-        matches!(self.call(&Request::IsEmpty, limit).await, Ok(Reply::IsEmpty(true)))
+    /// Whether the supervisor has no log; `None` without an answer.
+    pub(super) async fn is_empty(&mut self) -> Option<bool> {
+        match self.call(&Request::IsEmpty, self.peers.limit).await {
+            Ok(Reply::IsEmpty(is_empty)) => Some(is_empty),
+            _ => None,
+        }
+    }
+
+    /// What the supervisor says of its log; `None` without an answer, as from an earlier release.
+    pub(super) async fn log(&mut self) -> Option<PeerLog> {
+        match timeout(self.peers.limit, self.exchange(&Request::Lineage(self.peers.lineage.get()))).await {
+            Ok(Ok(Reply::Lineage(log))) => Some(log),
+            _ => None,
+        }
+    }
+
+    /// Asks the supervisor to take the lead. True if it has started an election.
+    pub(super) async fn offer_lead(&mut self) -> bool {
+        matches!(self.call(&Request::TakeLead, self.peers.limit).await, Ok(Reply::TakeLead(true)))
     }
 
     async fn call(&mut self, request: &Request, limit: Duration) -> Result<Reply, CallError> {
@@ -146,36 +184,31 @@ impl Client {
     }
 
     async fn exchange(&mut self, request: &Request) -> Result<Reply, CallError> {
-        let peer = self.peers.by_id.get(&self.target).ok_or(CallError::NoAddress(self.target))?;
         if self.refused_until.is_some_and(|until| clock_now() < until) {
             return Err(CallError::RefusedLately);
         }
         let bytes = encode_frame(request)?;
-        if let Some(connection) = self.connection.take() {
-            // If the connection was closed meanwhile, the request is sent again on a new one: Raft allows
-            // duplicates.
-            if let Ok((connection, reply)) = send_and_receive(connection, &bytes).await {
-                self.connection = Some(connection);
+        loop {
+            let (sent, task) = self.pending.get_or_insert_with(|| {
+                let exchange =
+                    exchange(Arc::clone(&self.peers), self.target, self.connection.take(), bytes.clone());
+                (bytes.clone(), tokio::spawn(exchange))
+            });
+            // The reply to an equal request of a moment ago is as good as a late one. Any other only frees the connection.
+            let is_own = *sent == bytes;
+            let exchanged = task.await.unwrap_or_else(|error| Err(io::Error::other(error).into()));
+            self.pending = None;
+            let (connection, reply) = exchanged?;
+            if let Reply::Refused(refusal) = reply {
+                self.refused_until = Some(clock_now() + REFUSED_PAUSE);
+                self.peers.has_met_other_lineage.fetch_or(refusal == Refusal::Lineage, Ordering::Relaxed);
+                return Err(refusal.into());
+            }
+            self.connection = Some(connection);
+            if is_own {
                 return Ok(reply);
             }
         }
-        let (connection, reply) =
-            self.connect_and_send(peer.address, &bytes).await.map_err(explain_early_close)?;
-        if let Reply::Refused(refusal) = reply {
-            self.refused_until = Some(clock_now() + REFUSED_PAUSE);
-            return Err(refusal.into());
-        }
-        self.connection = Some(connection);
-        Ok(reply)
-    }
-
-    /// Connects, sends the hello and the first request, and receives the reply.
-    async fn connect_and_send(&self, address: SocketAddr, request: &[u8]) -> io::Result<(Connection, Reply)> {
-        let Peers { cluster, key, node, .. } = &*self.peers;
-        let mut connection = Connection::connect(address, key.as_ref()).await?;
-        let hello = Hello { protocol: PROTOCOL, cluster: *cluster, from: *node, to: self.target };
-        connection.send_message(&hello).await?;
-        send_and_receive(connection, request).await
     }
 
     fn failed<E: std::error::Error>(&self, error: &CallError, action: RPCTypes) -> Failed<E> {
@@ -193,6 +226,33 @@ impl Client {
     fn remote<T, E: std::error::Error>(&self, answer: Result<T, RaftError<u64, E>>) -> Result<T, Failed<E>> {
         answer.map_err(|error| RPCError::RemoteError(RemoteError::new(self.target, error)))
     }
+}
+
+/// Sends a request on the idle connection or on a new one, and receives the reply.
+async fn exchange(peers: Arc<Peers>, target: u64, idle: Option<Connection>, request: Vec<u8>) -> Exchanged {
+    let address = peers.by_id.get(&target).ok_or(CallError::NoAddress(target))?.address;
+    let exchange = async {
+        // If the connection was closed meanwhile, the request is sent again on a new one: Raft allows duplicates.
+        if let Some(connection) = idle
+            && let Ok(exchanged) = send_and_receive(connection, &request).await
+        {
+            return Ok(exchanged);
+        }
+        let mut connection = Connection::connect(address, peers.key.as_ref()).await?;
+        let hello = Hello { protocol: PROTOCOL, cluster: peers.cluster, from: peers.node, to: target };
+        connection.send_message(&hello).await?;
+        let Some(lineage) = peers.lineage.get() else { return send_and_receive(connection, &request).await };
+        connection.send_message(&Request::Lineage(Some(lineage))).await?;
+        match send_and_receive(connection, &request).await? {
+            (mut connection, Reply::Lineage(_)) => {
+                connection.receive().await.map(|reply| (connection, reply))
+            }
+            refused => Ok(refused),
+        }
+    };
+    // A snapshot's chunk is the only long request.
+    let limit = peers.limit * (1 + (request.len() / SLOWEST_BYTES_PER_LIMIT) as u32);
+    Ok(timeout(limit, exchange).await.map_err(|_| CallError::Late(limit))?.map_err(explain_early_close)?)
 }
 
 /// The clock of tokio's timers.

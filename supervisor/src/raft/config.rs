@@ -12,10 +12,9 @@ use wire::NodeId;
 /// `election_max` and then for a random time between `election_min` and `election_max` becomes a candidate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timing {
-    /// The interval of heartbeats. It also limits the time of one request, so it must be longer than a round
-    /// trip and a sync.
+    /// The interval of heartbeats.
     pub heartbeat: Duration,
-    /// At least three heartbeats.
+    /// At least three heartbeats, and four round trips: a vote needs a new connection.
     pub election_min: Duration,
     /// Above `election_min`. A larger distance between the two makes split votes rarer.
     pub election_max: Duration,

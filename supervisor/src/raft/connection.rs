@@ -2,6 +2,7 @@
 //!
 //! A message is sent as a frame: its length (u32, little endian), then the encoded message.
 
+use super::lineage::{Lineage, PeerLog};
 use super::state_machine::MAX_SNAPSHOT_LEN;
 use super::types::Types;
 use cluster::control::{MAX_CONTROL_LEN, decode_within, encode_within};
@@ -35,7 +36,7 @@ const _: () = assert!(MAX_ENTRIES as usize * (MAX_CONTROL_LEN + 64) + 4_096 < MA
 const _: () = assert!(CHUNK_LEN * 2 < MAX_FRAME_LEN);
 const _: () = assert!(CHUNK_LEN < MAX_SNAPSHOT_LEN);
 
-/// The first frame on a connection. Its only possible response is [`Reply::ConfigurationConflict`].
+/// The first frame on a connection. Its only possible response is [`Reply::Refused`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Hello {
     pub(super) protocol: u16,
@@ -55,6 +56,8 @@ pub(super) enum Refusal {
     Target { wanted: u64, this: u64 },
     #[error("supervisor {0} is not among the peers of this one")]
     Stranger(u64),
+    #[error("a restore lies between the two control logs")]
+    Lineage,
 }
 
 /// The frames after the hello. The next one is sent after the reply to the last one.
@@ -65,9 +68,13 @@ pub(super) enum Request {
     Install(InstallSnapshotRequest<Types>),
     /// Whether the supervisor has no log. One of an earlier release closes the connection.
     IsEmpty,
+    /// The sender's lineage, which holds for the later requests of this connection. Without this request it has none.
+    Lineage(Option<Lineage>),
+    /// From a leader that hears no majority of the loggers: start an election if you do.
+    TakeLead,
 }
 
-/// The response to a request. `ConfigurationConflict` responds to the hello and closes the connection.
+/// The response to a request. `Refused` closes the connection.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Reply {
     Append(Result<AppendEntriesResponse<u64>, RaftError<u64>>),
@@ -75,6 +82,8 @@ pub(super) enum Reply {
     Install(Result<InstallSnapshotResponse<u64>, RaftError<u64, InstallSnapshotError>>),
     Refused(Refusal),
     IsEmpty(bool),
+    Lineage(PeerLog),
+    TakeLead(bool),
 }
 
 /// One end of a connection. It must be dropped after an error and after an interrupted read or write.

@@ -1,13 +1,16 @@
 //! The current leader and this supervisor's lease, copied from openraft's metrics so that the duty cycle can
-//! read them without waiting.
+//! read them without waiting; and which supervisor should lead.
 
+use super::client::{Client, Peers};
 use super::config::Timing;
 use super::log::Wake;
 use super::types::Raft;
+use cluster::Hearing;
 use node::Clock;
 use openraft::ServerState;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use wire::NodeId;
 
@@ -27,7 +30,14 @@ pub(super) struct LeadershipView {
     appended_at: AtomicU64,
     /// Set by the duty cycle: other supervisors are to be candidates first.
     defers_candidacy: AtomicBool,
+    /// Set by the duty cycle: a [`Hearing`].
+    hearing: AtomicU8,
+    /// Whether this process has been the leader, or has received a request of one.
+    has_met_leader: AtomicBool,
     is_voter: AtomicBool,
+    voters: Mutex<Vec<NodeId>>,
+    /// Set by the duty cycle: the supervisors that operators have removed; `None` while it may not know all of them.
+    removed: Mutex<Option<BTreeSet<NodeId>>>,
     failed: AtomicBool,
     failure: Mutex<Option<String>>,
 }
@@ -43,7 +53,11 @@ impl LeadershipView {
             delivered: AtomicU64::new(0),
             appended_at: AtomicU64::new(0),
             defers_candidacy: AtomicBool::new(false),
+            hearing: AtomicU8::new(Hearing::Uncertain as u8),
+            has_met_leader: AtomicBool::new(false),
             is_voter: AtomicBool::new(false),
+            voters: Mutex::default(),
+            removed: Mutex::default(),
             failed: AtomicBool::new(false),
             failure: Mutex::new(None),
         }
@@ -96,6 +110,32 @@ impl LeadershipView {
     /// A leader has sent entries or a heartbeat.
     pub(super) fn handle_append(&self) {
         self.appended_at.store(self.clock.now().0, Ordering::Release);
+        self.has_met_leader.store(true, Ordering::Release);
+    }
+
+    pub(super) fn has_met_leader(&self) -> bool {
+        self.has_met_leader.load(Ordering::Acquire)
+    }
+
+    pub(super) fn hearing(&self) -> Hearing {
+        let stored = self.hearing.load(Ordering::Acquire);
+        [Hearing::Majority, Hearing::Minority]
+            .into_iter()
+            .find(|hearing| *hearing as u8 == stored)
+            .unwrap_or_default()
+    }
+
+    pub(super) fn set_hearing(&self, hearing: Hearing) {
+        self.hearing.store(hearing as u8, Ordering::Release);
+    }
+
+    /// No holder of this lock or the next one does more than copy a few numbers.
+    pub(super) fn voters(&self) -> MutexGuard<'_, Vec<NodeId>> {
+        self.voters.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn removed(&self) -> MutexGuard<'_, Option<BTreeSet<NodeId>>> {
+        self.removed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn defer_candidacy(&self, defers: bool) {
@@ -109,9 +149,32 @@ pub(super) async fn control_candidacy(raft: Raft, view: Arc<LeadershipView>, tim
     let deferral = 2 * timing.election_max + timing.election_min;
     loop {
         let silence = view.clock.now().0.saturating_sub(view.appended_at.load(Ordering::Acquire));
-        let waits = view.defers_candidacy.load(Ordering::Acquire) && Duration::from_nanos(silence) < deferral;
-        raft.runtime_config().elect(!waits);
+        let turns = match view.hearing() {
+            // A deaf supervisor is the last resort. Before any leader, all may be deaf since no logger runs yet.
+            Hearing::Minority if view.has_met_leader() => 2,
+            _ => u32::from(view.defers_candidacy.load(Ordering::Acquire)),
+        };
+        raft.runtime_config().elect(Duration::from_nanos(silence) >= turns * deferral);
         tokio::time::sleep(timing.heartbeat).await;
+    }
+}
+
+/// While this supervisor leads and hears no majority of the loggers, offers the lead to the others. It keeps the lead if none of them
+/// hears more, since it must then carry out an operator's recovery.
+pub(super) async fn hand_over_while_deaf(peers: Arc<Peers>, view: Arc<LeadershipView>, timing: Timing) {
+    loop {
+        tokio::time::sleep(timing.heartbeat).await;
+        if !view.is_leader() || view.hearing() != Hearing::Minority {
+            continue;
+        }
+        let others = view.voters().clone();
+        for other in others.into_iter().filter(|other| u64::from(other.0) != peers.node) {
+            if Client::new(Arc::clone(&peers), other.0.into()).offer_lead().await {
+                tracing::warn!(supervisor = %other, "this supervisor hears no majority of the loggers, so another one takes the lead");
+                tokio::time::sleep(timing.election_max).await;
+                break;
+            }
+        }
     }
 }
 
@@ -152,6 +215,9 @@ pub(super) async fn update_view(raft: Raft, view: Arc<LeadershipView>, lease: Du
             let voters = metrics.membership_config.membership().get_joint_config();
             let is_voter = matches!(&voters[..], [only] if only.contains(&metrics.id));
             view.is_voter.store(is_voter, Ordering::Release);
+            let ids = metrics.membership_config.voter_ids().filter_map(|id| u16::try_from(id).ok());
+            *view.voters() = ids.map(NodeId).collect();
+            view.has_met_leader.fetch_or(until != 0, Ordering::AcqRel);
             view.term.store(metrics.current_term, Ordering::Release);
             view.leader.store(metrics.current_leader.unwrap_or(0), Ordering::Release);
             view.lease_until.store(until, Ordering::Release);

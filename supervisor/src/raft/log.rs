@@ -1,12 +1,16 @@
 //! The interface of the control log for the duty cycle. Only `start` and `stop` wait.
 
+use super::client::Peers;
 use super::config::{RaftLogConfig, RaftLogError};
 use super::disk::Disk;
 use super::leadership::LeadershipView;
+use super::lineage::{Lineage, OwnLineage};
 use super::runtime::{OpenedLog, QUEUE_LEN, STOP_LIMIT, ThreadPorts, run};
 use super::types::Payload;
+use cluster::Hearing;
 use cluster::control::encode;
 use serde::{Serialize, de::DeserializeOwned};
+use std::collections::BTreeSet;
 use std::marker::PhantomData;
 use std::net::TcpListener;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -37,6 +41,7 @@ pub struct RaftLog<R> {
     dropped: AtomicU64,
     refused: Arc<AtomicU64>,
     view: Arc<LeadershipView>,
+    peers: Arc<Peers>,
     thread: Option<Thread>,
     _record: PhantomData<fn(R)>,
 }
@@ -80,7 +85,8 @@ impl<R: Serialize + DeserializeOwned + Send + 'static> RaftLog<R> {
             refused: Arc::clone(&refused),
             wake,
         };
-        let opened = OpenedLog { config, raft, disk, listener };
+        let peers = Arc::new(Peers::new(&config, OwnLineage::read(&config.directory)?));
+        let opened = OpenedLog { config, raft, peers: Arc::clone(&peers), disk, listener };
         let handle = std::thread::Builder::new().name("raft".into()).spawn(move || {
             run(opened, ports);
             drop(end_guard);
@@ -93,6 +99,7 @@ impl<R: Serialize + DeserializeOwned + Send + 'static> RaftLog<R> {
             dropped: AtomicU64::new(0),
             refused,
             view,
+            peers,
             thread: Some(Thread { stop, ended, handle }),
             _record: PhantomData,
         };
@@ -138,6 +145,35 @@ impl<R> RaftLog<R> {
     /// not succeed.
     pub fn defer_candidacy(&self, defers: bool) {
         self.view.defer_candidacy(defers);
+    }
+
+    /// Says what this supervisor hears. See [`cluster::ControlLog::set_hearing`].
+    pub fn set_hearing(&self, hearing: Hearing) {
+        self.view.set_hearing(hearing);
+    }
+
+    /// Names the supervisors that operators have removed, or `None` while records may be missing. Only a leader that knows them changes
+    /// the voters.
+    pub fn set_removed(&self, removed: Option<&BTreeSet<NodeId>>) {
+        *self.view.removed() = removed.cloned();
+    }
+
+    /// The supervisors that vote. During a change these are the old and the new ones.
+    #[must_use]
+    pub fn voters(&self) -> Vec<NodeId> {
+        self.view.voters().clone()
+    }
+
+    /// The origin of this log, if it began with a restore.
+    #[must_use]
+    pub fn lineage(&self) -> Option<Lineage> {
+        self.peers.lineage.get()
+    }
+
+    /// Whether this supervisor has met no leader, but a supervisor of another lineage.
+    #[must_use]
+    pub fn is_shut_out(&self) -> bool {
+        !self.view.has_met_leader() && self.peers.has_met_other_lineage.load(Ordering::Relaxed)
     }
 
     /// Whether this supervisor votes, and no change of the voters is under way.
@@ -208,7 +244,8 @@ impl cluster::ControlLog for RaftLog<cluster::ControlRecord> {
     }
 
     fn poll_applied(&mut self) -> Option<cluster::ControlRecord> {
-        Self::poll_applied(self).map(|(_, record)| record)
+        // A supervisor announces what its records say, and these may be from before a restore.
+        self.view.has_met_leader().then(|| Self::poll_applied(self))?.map(|(_, record)| record)
     }
 
     fn may_propose(&self) -> bool {
@@ -217,6 +254,16 @@ impl cluster::ControlLog for RaftLog<cluster::ControlRecord> {
 
     fn knows_leader(&self) -> bool {
         // A leader without contact to a majority does not count. A new supervisor is not ready before it votes.
-        self.is_voter() && self.leader().is_some_and(|leader| leader != self.node || self.is_leader())
+        self.is_voter()
+            && self.view.has_met_leader()
+            && self.leader().is_some_and(|leader| leader != self.node || self.is_leader())
+    }
+
+    fn set_hearing(&mut self, hearing: Hearing) {
+        Self::set_hearing(self, hearing);
+    }
+
+    fn voters(&self) -> Vec<NodeId> {
+        Self::voters(self)
     }
 }

@@ -42,6 +42,7 @@ pub(super) struct ThreadPorts<R> {
 pub(super) struct OpenedLog {
     pub(super) config: RaftLogConfig,
     pub(super) raft: openraft::Config,
+    pub(super) peers: Arc<Peers>,
     pub(super) disk: Disk,
     pub(super) listener: std::net::TcpListener,
 }
@@ -65,10 +66,9 @@ pub(super) fn run<R: DeserializeOwned + Send + 'static>(opened: OpenedLog, ports
 }
 
 async fn run_raft<R: DeserializeOwned + Send + 'static>(opened: OpenedLog, ports: ThreadPorts<R>) {
-    let OpenedLog { config, raft: raft_config, disk, listener } = opened;
+    let OpenedLog { config, raft: raft_config, peers, disk, listener } = opened;
     let ThreadPorts { applied, mut proposals, mut stop, started, view, refused, wake } = ports;
     let lease = config.timing.election_min;
-    let peers = Arc::new(Peers::new(&config));
     let (applied_changed, more_applied) = watch::channel(());
     let start = async {
         let listener = tokio::net::TcpListener::from_std(listener).map_err(|error| error.to_string())?;
@@ -84,7 +84,13 @@ async fn run_raft<R: DeserializeOwned + Send + 'static>(opened: OpenedLog, ports
         Err(reason) => return drop(started.send(Err(RaftLogError::Stopped(reason)))),
     };
     tokio::spawn(membership::found(raft.clone(), Arc::clone(&peers), config.timing));
-    tokio::spawn(membership::add_configured(raft.clone(), Arc::clone(&peers), config.timing));
+    tokio::spawn(membership::change_voters(
+        raft.clone(),
+        Arc::clone(&peers),
+        Arc::clone(&view),
+        config.timing,
+    ));
+    tokio::spawn(leadership::hand_over_while_deaf(Arc::clone(&peers), Arc::clone(&view), config.timing));
     let server = Arc::new(Server { peers, raft: raft.clone(), view: Arc::clone(&view), refused });
     tokio::spawn(server.run(listener));
     tokio::spawn(leadership::update_view(raft.clone(), Arc::clone(&view), lease, Arc::clone(&wake)));

@@ -1,10 +1,13 @@
 //! Receives the requests of the other supervisors and passes them to openraft.
 
 use super::client::Peers;
-use super::connection::{Connection, Hello, Reply, Request};
+use super::connection::{Connection, Hello, Refusal, Reply, Request};
 use super::leadership::LeadershipView;
+use super::lineage::{Lineage, PeerLog};
+use super::membership::is_empty;
 use super::state_machine::MAX_SNAPSHOT_LEN;
 use super::types::Raft;
+use cluster::Hearing;
 use openraft::error::{InstallSnapshotError, RaftError, SnapshotMismatch};
 use openraft::raft::InstallSnapshotRequest;
 use seal::ChannelError;
@@ -76,11 +79,33 @@ impl Server {
             let _ = timeout(HELLO_LIMIT, connection.receive::<Request>()).await?;
             return timeout(HELLO_LIMIT, connection.send_message(&Reply::Refused(refusal))).await?;
         }
+        let mut lineage = None;
         loop {
             let request = timeout(IDLE_LIMIT, connection.receive()).await??;
+            if let Request::Lineage(theirs) = request {
+                lineage = theirs;
+            }
+            if !matches!(request, Request::IsEmpty | Request::Lineage(_)) && !self.shares(lineage).await {
+                self.refuse(from, &Refusal::Lineage);
+                self.peers.has_met_other_lineage.store(true, Ordering::Relaxed);
+                return timeout(IDLE_LIMIT, connection.send_message(&Reply::Refused(Refusal::Lineage)))
+                    .await?;
+            }
             let reply = self.answer(request).await;
             timeout(IDLE_LIMIT, connection.send_message(&reply)).await??;
         }
+    }
+
+    /// Whether this supervisor has this lineage. A new one takes that of the first log that reaches it.
+    async fn shares(&self, theirs: Option<Lineage>) -> bool {
+        let own = &self.peers.lineage;
+        if let Some(theirs) = theirs
+            && own.get().is_none()
+            && is_empty(&self.raft).await
+        {
+            own.adopt(theirs);
+        }
+        own.get() == theirs
     }
 
     /// Counts a refused connection, and logs the first one and then ever fewer, since a refused supervisor
@@ -98,7 +123,18 @@ impl Server {
                 self.view.handle_append();
                 Reply::Append(self.raft.append_entries(request).await)
             }
-            Request::IsEmpty => Reply::IsEmpty(super::membership::is_empty(&self.raft).await),
+            // A restored supervisor must not help to begin a log without a lineage.
+            Request::IsEmpty => {
+                Reply::IsEmpty(self.peers.lineage.get().is_none() && is_empty(&self.raft).await)
+            }
+            Request::Lineage(_) => {
+                let is_empty = is_empty(&self.raft).await;
+                Reply::Lineage(PeerLog { lineage: self.peers.lineage.get(), is_empty })
+            }
+            Request::TakeLead => {
+                let hears = self.view.hearing() == Hearing::Majority;
+                Reply::TakeLead(hears && self.raft.trigger().elect().await.is_ok())
+            }
             Request::Vote(request) => Reply::Vote(self.raft.vote(request).await),
             Request::Install(request) => Reply::Install(match beyond_limit(&request) {
                 Some(error) => Err(RaftError::APIError(error)),

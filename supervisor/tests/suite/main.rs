@@ -4,5 +4,6 @@
 
 mod control_log;
 mod membership;
+mod network;
 mod store;
 mod support;

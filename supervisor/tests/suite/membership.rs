@@ -1,6 +1,8 @@
-//! Supervisors that are added to a running cluster.
+//! Supervisors that are added to a running cluster, are removed from it, or have missed a restore.
 
 use crate::support::{Cluster, Member};
+use backup::Lineage;
+use wire::{Epoch, Position};
 
 /// Restarts the first members one at a time, with a configuration that has `count` supervisors.
 fn configure(cluster: &mut Cluster, running: usize, count: usize) {
@@ -49,5 +51,65 @@ fn new_supervisors_that_start_before_the_old_one_knows_them_wait_for_its_log() {
     configure(&mut cluster, 1, 3);
     cluster.until("the new ones vote", all_vote);
     assert!(cluster.members.iter().all(|member| member.has("member 0 knows of 1")));
+    cluster.stop_all();
+}
+
+#[test]
+fn five_supervisors_become_three_also_if_the_leader_is_removed_and_then_two_decide() {
+    let mut cluster = Cluster::started(5);
+    cluster.commit("five");
+    let leader = cluster.leader();
+    let (dead, third) = ((leader + 1) % 5, (leader + 2) % 5);
+    cluster.members[dead].stop();
+    let removed = [leader, dead].map(|at| cluster.members[at].config.node).into();
+    let logs = cluster.members.iter().filter_map(|member| member.log.as_ref());
+    logs.for_each(|log| log.set_removed(Some(&removed)));
+    cluster.until("three vote", |members| {
+        let mut staying = members.iter().filter(|member| !removed.contains(&member.config.node));
+        staying.all(|member| member.log().voters().len() == 3 && member.log().is_voter())
+    });
+    assert!(cluster.members[third].log().voters().iter().all(|voter| !removed.contains(voter)));
+    [leader, third].into_iter().for_each(|at| cluster.members[at].stop());
+    cluster.commit("two of three");
+    cluster.stop_all();
+}
+
+/// Leaves a supervisor as `lockstep restore` does.
+fn restore(member: &Member, epoch: u32) {
+    let directory = &member.config.directory;
+    std::fs::remove_dir_all(directory).unwrap();
+    Lineage { restored: Position::GENESIS, founder: member.config.node, epoch: Epoch(epoch) }
+        .write(directory)
+        .unwrap();
+}
+
+#[test]
+fn a_restored_majority_begins_a_new_log_and_shuts_out_the_third_until_it_is_restored_or_emptied() {
+    let mut cluster = Cluster::started(3);
+    // The second round restores the same history again.
+    for round in 1..=2 {
+        cluster.commit("before the restore");
+        let missed = cluster.leader();
+        cluster.stop_all();
+        (0..3)
+            .filter(|at| *at != missed)
+            .for_each(|at| restore(&cluster.members[at], 10 * round + at as u32));
+        cluster.start_all();
+        cluster.until("it is shut out", |members| members[missed].log().is_shut_out());
+        cluster.members[missed].stop();
+        cluster.commit("after the restore");
+        match round {
+            1 => restore(&cluster.members[missed], 19),
+            _ => std::fs::remove_dir_all(&cluster.members[missed].config.directory).unwrap(),
+        }
+        cluster.members[missed].start();
+        cluster.commit("all three");
+        assert!(
+            cluster
+                .members
+                .iter()
+                .all(|member| member.has("after the restore") && !member.has("before the restore"))
+        );
+    }
     cluster.stop_all();
 }

@@ -46,6 +46,8 @@ pub enum Action {
     GiveUp { logger: usize },
     /// The supervisors let a learner vote from the next epoch on.
     Promote { logger: usize },
+    /// The supervisors take a logger's vote from the next epoch on, whatever the others hold.
+    Demote { logger: usize },
     /// The observer receives a leader's heartbeat.
     ObserveEpoch { process: usize },
     /// The observer receives the next frame of its session.
@@ -126,8 +128,11 @@ fn supervisors(bounds: &Bounds, state: &State, actions: &mut Vec<Action>) {
         }
     }
     for (logger, at) in state.loggers.iter().enumerate() {
-        if bounds.losses > 0 && control.clone().apply(&promotion(state, at.voter)) {
+        if bounds.losses + bounds.removals > 0 && control.clone().apply(&promotion(state, at.voter)) {
             actions.push(Action::Promote { logger });
+        }
+        if state.used.removals < bounds.removals && control.clone().apply(&demotion(state, at.voter)) {
+            actions.push(Action::Demote { logger });
         }
     }
 }
@@ -250,6 +255,10 @@ fn promotion(state: &State, voter: Voter) -> ControlRecord {
     ControlRecord::Promote { voter, epoch: state.control.epoch() }
 }
 
+fn demotion(state: &State, voter: Voter) -> ControlRecord {
+    ControlRecord::Demote { voter, epoch: state.control.epoch() }
+}
+
 impl Action {
     /// Applies the action to the state.
     ///
@@ -313,6 +322,11 @@ impl Action {
             Self::Promote { logger } => {
                 coverage.record(CoveragePoint::LearnerPromoted);
                 let record = promotion(state, state.loggers[logger].voter);
+                state.control.apply(&record);
+            }
+            Self::Demote { logger } => {
+                state.used.removals += 1;
+                let record = demotion(state, state.loggers[logger].voter);
                 state.control.apply(&record);
             }
             Self::ObserveEpoch { process } => {
@@ -402,6 +416,9 @@ fn started(state: &mut State, process: usize, coverage: &Coverage) {
         at.grant.started = true;
         if at.grant.loggers.iter().any(|voter| voter.incarnation.0 > 1) {
             coverage.record(CoveragePoint::LearnerStarted);
+        }
+        if at.grant.loggers.len() < state.loggers.len() {
+            coverage.record(CoveragePoint::StartedWithFewerVoters);
         }
     }
 }
@@ -635,6 +652,7 @@ impl fmt::Display for DescribedAction<'_> {
             Action::Repair { logger: at } => write!(f, "{} repairs its log", logger(at)),
             Action::GiveUp { logger: at } => write!(f, "{} gives up its log from the damage on", logger(at)),
             Action::Promote { logger: at } => write!(f, "{} may vote from the next epoch on", logger(at)),
+            Action::Demote { logger: at } => write!(f, "{} does not vote from the next epoch on", logger(at)),
             Action::ObserveEpoch { process } => write!(f, "the observer follows epoch {}", epoch(process)),
             Action::ObserveFrame { process, stamp } => {
                 write!(f, "the observer receives {} of epoch {}", stamp.description(), epoch(process))

@@ -16,6 +16,8 @@ pub struct Bounds {
     pub crashes: u8,
     /// Loggers that lose their disk and return with an empty log and another incarnation.
     pub losses: u8,
+    /// Loggers whose votes an operator takes. They may be promoted again.
+    pub removals: u8,
     /// Frames that are found damaged when a logger starts. It takes no part until it has repaired the frame or has given up its
     /// incarnation, which is a loss.
     pub damages: u8,
@@ -33,7 +35,7 @@ pub struct Bounds {
     /// Whether any epoch may be granted as a cold start, for which all loggers must respond.
     pub recold: bool,
     /// Whether states that differ only in the numbers of loggers are distinct. They are if a holder may time
-    /// out.
+    /// out, or a voter may be removed.
     pub named: bool,
 }
 
@@ -46,6 +48,7 @@ impl Default for Bounds {
             commands: 1,
             crashes: 0,
             losses: 0,
+            removals: 0,
             damages: 0,
             silences: 0,
             piecemeal: false,

@@ -30,6 +30,9 @@ struct Arguments {
     /// Loggers that lose their disk.
     #[arg(long, default_value_t = 0)]
     losses: u8,
+    /// Loggers whose votes an operator takes.
+    #[arg(long, default_value_t = 0)]
+    removals: u8,
     /// Frames that are found damaged.
     #[arg(long, default_value_t = 0)]
     damages: u8,
@@ -72,6 +75,7 @@ fn main() -> anyhow::Result<ExitCode> {
         commands: arguments.commands,
         crashes: arguments.crashes,
         losses: arguments.losses,
+        removals: arguments.removals,
         damages: arguments.damages,
         silences: arguments.silences,
         piecemeal: arguments.piecemeal,

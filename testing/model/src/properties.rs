@@ -110,6 +110,8 @@ pub enum CoveragePoint {
     LearnerPromoted,
     /// An epoch with this voter was recorded as started.
     LearnerStarted,
+    /// An epoch without a removed voter was recorded as started.
+    StartedWithFewerVoters,
     /// A logger repaired its log while another one was damaged too.
     RepairedBesideDamage,
     /// A logger could not repair its log, and gave up its incarnation.
@@ -124,7 +126,7 @@ pub enum CoveragePoint {
 
 impl CoveragePoint {
     /// All cases.
-    pub const ALL: [Self; 21] = [
+    pub const ALL: [Self; 22] = [
         Self::TailDropped,
         Self::TailAdopted,
         Self::Truncation,
@@ -141,6 +143,7 @@ impl CoveragePoint {
         Self::BegunAfterSilence,
         Self::LearnerPromoted,
         Self::LearnerStarted,
+        Self::StartedWithFewerVoters,
         Self::RepairedBesideDamage,
         Self::DamageGivenUp,
         Self::ObserverVoided,

@@ -41,6 +41,8 @@ pub struct Used {
     pub crashes: u8,
     /// See [`Bounds::losses`].
     pub losses: u8,
+    /// See [`Bounds::removals`].
+    pub removals: u8,
     /// See [`Bounds::damages`].
     pub damages: u8,
     /// See [`Bounds::silences`].
@@ -65,7 +67,7 @@ impl State {
             released: ReleasedHistory::default(),
             observer: bounds.observer.then(Observer::default),
             used: Used::default(),
-            named: bounds.named || bounds.silences > 0,
+            named: bounds.named || bounds.silences > 0 || bounds.removals > 0,
             violation: None,
         }
     }

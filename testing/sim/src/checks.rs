@@ -163,6 +163,14 @@ impl Simulation {
     /// The final checks, once the cluster has converged.
     pub fn check_final_state(&mut self) -> Verdict {
         self.check_digests()?;
+        if trace::counts().contains_key("committed frames set aside, and reported")
+            && !self.checker.is_after_loss()
+        {
+            return Err(broken(
+                "false loss",
+                format_args!("a logger reports lost frames, and none were lost"),
+            ));
+        }
         if self.plan.has_host_faults {
             let happened = |what| trace::counts().contains_key(what);
             if happened("trading day ended by the calendar") {

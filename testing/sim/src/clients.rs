@@ -106,6 +106,10 @@ struct Client {
     fix: Session<MemoryOutbox>,
     /// The nth gateway, to which the client connects.
     gateway: usize,
+    /// Whether it ever tries another one.
+    moves: bool,
+    /// When the exchange last answered one of its requests.
+    answered_at: Nanos,
     /// The next Logon resets both sequence numbers.
     reset_next_logon: bool,
     /// The events that its reports have told.
@@ -157,6 +161,8 @@ impl Clients {
                 comp_id,
                 random,
                 gateway: n % gateways,
+                moves: !plan.has_network_faults,
+                answered_at: Nanos(0),
                 reset_next_logon: false,
                 received_events: BTreeSet::new(),
                 must_have_all: true,
@@ -215,6 +221,17 @@ impl Clients {
     pub fn requests(&self) -> u64 {
         let binary = self.binary.iter().map(|client| client.requests);
         self.clients.iter().map(|client| client.requests).chain(binary).map(u64::from).sum()
+    }
+
+    /// When the exchange last answered a request of this FIX client.
+    #[must_use]
+    pub fn answered_at(&self, client: usize) -> Nanos {
+        self.clients[client].answered_at
+    }
+
+    /// Makes the clients send no new requests.
+    pub fn stop_requests(&mut self) {
+        self.clients.iter_mut().for_each(|client| client.requests_left = 0);
     }
 
     /// Whether all requests are made and answered.
@@ -419,13 +436,13 @@ impl Client {
         if self.connection.is_some() || now < self.connect_at {
             return;
         }
-        if gateways.len() > 1 && self.random.per_mille(100) {
+        if self.moves && gateways.len() > 1 && self.random.per_mille(100) {
             trace::count("client moved to another gateway");
             self.gateway = (self.gateway + 1) % gateways.len();
         }
         if gateways[self.gateway].is_none() {
             self.failures += 1;
-            if self.failures.is_multiple_of(FAILURES_BEFORE_NEXT_GATEWAY) {
+            if self.moves && self.failures.is_multiple_of(FAILURES_BEFORE_NEXT_GATEWAY) {
                 self.gateway = (self.gateway + 1) % gateways.len();
             }
             self.schedule_reconnect(now);
@@ -614,6 +631,7 @@ impl Client {
                     self.resting.retain(|order| order.name != report.cl_ord_id);
                 }
                 if answers {
+                    self.answered_at = now;
                     self.pending.remove(&report.cl_ord_id);
                     self.outcomes.insert(report.cl_ord_id, RequestOutcome::Answered);
                 }

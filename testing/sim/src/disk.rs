@@ -4,7 +4,7 @@ use crate::random::Random;
 use crate::simulation::{PAUSE, SimEvent, Simulation};
 use crate::trace;
 use journal::JournalError;
-use logger::{DurableState, Extent, Log, PromiseStore, Unsynced};
+use logger::{DurableState, Extent, Log, Overruled, PromiseStore, Unsynced};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;
@@ -22,7 +22,7 @@ pub enum Content {
 }
 
 /// A log on a disk. It outlives the processes that open it.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct StoredLog {
     content: Content,
     /// The records that a reader sees. Some may be in the page cache only.
@@ -284,6 +284,14 @@ impl Log for SimLog {
         Ok(())
     }
 
+    fn set_aside(&mut self, _: u64, overruled: Overruled) -> anyhow::Result<()> {
+        trace::count(match overruled {
+            Overruled::Knowingly => "records set aside after an accepted loss",
+            Overruled::Unnoticed => "committed frames set aside, and reported",
+        });
+        Ok(())
+    }
+
     fn sync_now(&mut self) -> Result<u64, JournalError> {
         let mut stored = self.stored.borrow_mut();
         if let Some(syncing) = stored.begin_sync()
@@ -386,6 +394,23 @@ impl Disk {
         self.unsynced = Unsynced::Dropped;
         self.events.borrow_mut().cut_power(random);
         self.frames.borrow_mut().cut_power(random)
+    }
+
+    /// A snapshot of what is synced, as a hypervisor takes it. The host boots again when it is put back.
+    #[must_use]
+    pub fn image(&self) -> Self {
+        let synced = |log: &Rc<RefCell<StoredLog>>| {
+            let mut copy = log.borrow().clone();
+            copy.truncate(copy.synced);
+            Rc::new(RefCell::new(copy))
+        };
+        let state = Rc::new(RefCell::new(self.durable_state()));
+        Self {
+            frames: synced(&self.frames),
+            events: synced(&self.events),
+            state,
+            unsynced: Unsynced::Dropped,
+        }
     }
 
     /// Empties the disk.

@@ -93,6 +93,8 @@ pub enum InjectedFault {
         /// The hot engine, or else a warm one.
         hot: bool,
     },
+    /// A fault in a plan of three hosts.
+    Zone(crate::zones::ZoneFault),
 }
 
 /// A fault with its time.
@@ -109,6 +111,9 @@ pub struct PlannedFault {
 /// The faults of a plan, in the order of their times.
 #[must_use]
 pub fn schedule(plan: &Plan, random: &mut Random) -> Vec<PlannedFault> {
+    if plan.has_network_faults {
+        return plan.extra_faults.clone();
+    }
     let nodes = &plan.configuration.nodes;
     let nodes_of = |role| -> Vec<usize> { (0..nodes.len()).filter(|at| nodes[*at].role == role).collect() };
     let loggers = nodes_of(Role::Logger);

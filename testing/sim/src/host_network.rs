@@ -131,6 +131,8 @@ pub struct HostNetwork<'a> {
     pub id: HostId,
     /// The thread that reads the ports.
     pub reader: ReaderId,
+    /// Whether the links between hosts are probed. Most runs are over before the probes could show anything.
+    pub probes: bool,
 }
 
 impl HostNetwork<'_> {
@@ -163,11 +165,9 @@ impl HostNetwork<'_> {
         let receiver = self.socket(group);
         let Configuration { timing, .. } = self.configuration;
         let cluster = self.configuration.cluster_id();
-        ControlGroup::new(cluster, self.entry.id, receiver, self.speaker(group), timing.lead).with_clock(
-            self.configuration,
-            self.entry,
-            self.clock.clone(),
-        )
+        let control = ControlGroup::new(cluster, self.entry.id, receiver, self.speaker(group), timing.lead)
+            .with_clock(self.configuration, self.entry, self.clock.clone());
+        if self.probes { control.with_probes(self.configuration, self.entry) } else { control }
     }
 
     /// The node's status reports.

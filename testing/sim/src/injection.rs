@@ -198,6 +198,7 @@ impl Simulation {
             }
             InjectedFault::CorruptSnapshot(at) => self.corrupt_snapshot(at),
             InjectedFault::DivergeEngine { hot } => self.diverge_engine(hot),
+            InjectedFault::Zone(fault) => self.begin_zone_fault(fault),
             InjectedFault::DeposeRaftLeader => {
                 self.raft.borrow_mut().now = self.now;
                 self.raft.borrow_mut().depose();
@@ -234,6 +235,7 @@ impl Simulation {
                 }
             }
             InjectedFault::Freeze(_) => self.update_reachability(),
+            InjectedFault::Zone(_) => self.end_zone_fault(),
             InjectedFault::UnmountDisk(at) => self.mount_old_disk(at, nth),
             InjectedFault::MoveArchives => self.move_archives(false),
             InjectedFault::WrongClock { hosts, .. } => {
@@ -271,7 +273,7 @@ impl Simulation {
         self.schedule(self.now.saturating_add(Nanos::MILLI), SimEvent::StartProcess(at, starts));
     }
 
-    fn crash_until(&mut self, at: usize, over: Nanos) {
+    pub(crate) fn crash_until(&mut self, at: usize, over: Nanos) {
         if self.hosts[at].process.is_some() {
             trace::count("process crashed");
             self.crash(at);

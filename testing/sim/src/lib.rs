@@ -6,6 +6,7 @@
 //!   run                     one run: trade under faults, repair everything, wait for convergence, check
 //!   simulation              hosts and their processes, driven by one event queue
 //!     faults, injection     the planned faults, and what each does
+//!     zones                 faults between three hosts, and what must hold while they last
 //!     process, host_network the node cores, and their ports on a simulated host
 //!     net, disk, clock      datagrams; logs, synced or not; clocks that drift and jump
 //!     raft                  the supervisors' replicated log
@@ -23,7 +24,7 @@
 //!   the order of its hashes.
 //! - A new kind of random choice gets a generator of its own, so that it does not shift the choices of known
 //!   seeds.
-//! - Safety is checked after every cycle. Liveness is checked once all faults are repaired.
+//! - Safety is checked after every cycle. Liveness is checked once all faults are repaired, and in [`zones`] while they last.
 
 #![forbid(unsafe_code)]
 
@@ -50,6 +51,7 @@ pub mod run;
 pub mod simulation;
 pub mod snapshots;
 pub mod trace;
+pub mod zones;
 
 pub use history::Violation;
 pub use run::{Outcome, run, run_plan};

@@ -5,7 +5,7 @@
 
 use clap::{Parser, Subcommand};
 use sim::plan::Plan;
-use sim::trace::{Counts, INTERESTING, OF_HOST_FAULTS};
+use sim::trace::{Counts, INTERESTING, OF_HOST_FAULTS, OF_NETWORK_FAULTS};
 use sim::{Outcome, run_plan};
 use std::process::ExitCode;
 use std::sync::Mutex;
@@ -36,6 +36,12 @@ struct Arguments {
     /// A client of the binary protocol trades and transfers money beside those of FIX.
     #[arg(long, conflicts_with_all = ["host_faults", "processes"])]
     binary: bool,
+    /// Three hosts with the default timeouts, and one fault between them, during which clients must be served.
+    #[arg(long, conflicts_with_all = ["host_faults", "processes", "binary"])]
+    network_faults: bool,
+    /// The operator removes voters and returns them, beside the faults.
+    #[arg(long, conflicts_with_all = ["host_faults", "processes", "binary", "network_faults"])]
+    removals: bool,
     /// Print everything that happens.
     #[arg(long)]
     trace: bool,
@@ -63,6 +69,8 @@ fn run(seed: u64, arguments: &Arguments) -> Outcome {
         (true, _) => Plan::with_host_faults(seed),
         (_, true) => Plan::with_shared_processes(seed),
         _ if arguments.binary => Plan::with_binary_client(seed),
+        _ if arguments.network_faults => Plan::with_network_faults(seed),
+        _ if arguments.removals => Plan::with_removals(seed),
         _ => Plan::of(seed),
     };
     run_plan(plan, arguments.trace)
@@ -96,8 +104,11 @@ fn planted(seeds: u64, only: &str) -> ExitCode {
     for fault in Fault::ALL.into_iter().filter(|fault| format!("{fault:?}").contains(only)) {
         plant(Some(fault));
         let caught = (0..seeds).find_map(|seed| {
-            let plan =
-                if Fault::OF_HOSTS.contains(&fault) { Plan::with_host_faults(seed) } else { Plan::of(seed) };
+            let plan = match fault {
+                _ if Fault::OF_HOSTS.contains(&fault) => Plan::with_host_faults(seed),
+                _ if Fault::OF_NETWORKS.contains(&fault) => Plan::with_network_faults(seed),
+                _ => Plan::of(seed),
+            };
             run_plan(plan, false).violation.map(|violation| (seed, violation))
         });
         match caught {
@@ -153,6 +164,10 @@ fn campaign(arguments: &Arguments) -> ExitCode {
         " --processes"
     } else if arguments.binary {
         " --binary"
+    } else if arguments.network_faults {
+        " --network-faults"
+    } else if arguments.removals {
+        " --removals"
     } else {
         ""
     };
@@ -187,7 +202,8 @@ fn campaign(arguments: &Arguments) -> ExitCode {
         tally.into_inner().unwrap_or_else(std::sync::PoisonError::into_inner);
     println!("{} seeds, {requests} requests, {failed} seeds failed; what happened:", arguments.seeds);
     let mut never = 0;
-    for (what, _) in INTERESTING.iter().chain(if arguments.host_faults { OF_HOST_FAULTS } else { &[] }) {
+    let expected = if arguments.network_faults { OF_NETWORK_FAULTS } else { INTERESTING };
+    for (what, _) in expected.iter().chain(if arguments.host_faults { OF_HOST_FAULTS } else { &[] }) {
         let times = counts.get(what).copied().unwrap_or_default();
         never += u64::from(times == 0);
         println!(

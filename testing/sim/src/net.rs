@@ -43,6 +43,17 @@ pub struct Quality {
     pub queue: usize,
 }
 
+/// What a cut link stops.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Channel {
+    /// Datagrams, while connections work.
+    Udp,
+    /// The connections between supervisors alone.
+    Raft,
+    /// Everything.
+    All,
+}
+
 /// Counts of datagrams.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
@@ -149,6 +160,12 @@ pub struct Network {
     carriers: Vec<(usize, SocketAddr)>,
     /// Whether a link is cut, from a host (row) to a host (column).
     cut: Vec<bool>,
+    /// The same for the supervisors' connections alone.
+    raft_cut: Vec<bool>,
+    /// The longest datagram that each link carries.
+    longest: Vec<usize>,
+    /// Added to the delay of each datagram between two processes.
+    pub distance: Nanos,
     endpoints: Vec<Option<Endpoint>>,
     by_address: HashMap<SocketAddr, Vec<SocketId>, FxBuildHasher>,
     scheduled: BinaryHeap<Reverse<InFlight>>,
@@ -178,6 +195,9 @@ impl Network {
             processes: (0..hosts).collect(),
             carriers: Vec::new(),
             cut: vec![false; hosts * hosts],
+            raft_cut: vec![false; hosts * hosts],
+            longest: vec![MTU; hosts * hosts],
+            distance: Nanos(0),
             endpoints: Vec::new(),
             by_address: HashMap::default(),
             scheduled: BinaryHeap::new(),
@@ -340,7 +360,7 @@ impl Network {
             if address != if self.processes[receiver] == self.processes[host] { to } else { via } {
                 continue;
             }
-            if self.is_cut(host, receiver) {
+            if self.is_cut(host, receiver) || bytes.len() > self.longest[host * self.hosts + receiver] {
                 self.tally.cut += 1;
                 continue;
             }
@@ -387,6 +407,7 @@ impl Network {
             damaged.iter_mut().rev().take(1).for_each(|last| *last ^= 1);
             bytes = damaged.into();
         }
+        let delay = if local { delay } else { delay.saturating_add(self.distance) };
         let is_duplicated = !local && random.per_mille(duplicate);
         [true, is_duplicated].map(|arrives| {
             arrives.then(|| {
@@ -437,9 +458,32 @@ impl Network {
         self.cut[from * self.hosts + to]
     }
 
+    /// Cuts one channel of a link, in one direction.
+    pub fn cut_channel(&mut self, from: HostId, to: HostId, channel: Channel) {
+        match channel {
+            Channel::Udp => self.limit_length(from, to, 0),
+            Channel::Raft => self.raft_cut[from * self.hosts + to] = true,
+            Channel::All => self.set_cut(from, to, true),
+        }
+    }
+
+    /// Makes a link lose longer datagrams, in one direction.
+    pub fn limit_length(&mut self, from: HostId, to: HostId, longest: usize) {
+        self.longest[from * self.hosts + to] = longest;
+    }
+
+    /// Whether one supervisor's messages do not reach another one.
+    #[must_use]
+    pub fn is_raft_cut(&self, from: HostId, to: HostId) -> bool {
+        self.is_cut(from, to) || self.raft_cut[from * self.hosts + to]
+    }
+
     /// Repairs every link.
     pub fn repair_links(&mut self) {
         self.cut.fill(false);
+        self.raft_cut.fill(false);
+        self.longest.fill(MTU);
+        self.distance = Nanos(0);
     }
 
     /// Records everything sent to this address for [`Network::take_recorded`].

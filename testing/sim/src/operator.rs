@@ -1,6 +1,6 @@
 //! The operator. It accepts a loss where votes are gone for good, and quarantines a command that makes
 //! engines panic. Where the plan asks for it, it gives further instructions, each until it is accepted:
-//! deposits, and nodes to promote, drain and return.
+//! deposits, and nodes to promote, drain, remove and return.
 //!
 //! The operator makes no random choices, so a run in which it does nothing is the same as without it.
 
@@ -91,7 +91,15 @@ impl Simulation {
             self.operator.instruction += 1;
         }
         let number = self.operator.instruction;
-        let what = if number.is_multiple_of(NODE_OPERATION_EVERY) {
+        let what = if number.is_multiple_of(NODE_OPERATION_EVERY) && self.plan.removes_loggers {
+            let (turn, loggers) = (number / NODE_OPERATION_EVERY - 1, self.configuration.voters());
+            let node = loggers[(self.plan.seed + turn % 2) as usize % loggers.len()];
+            OperatorRequest::Node(if turn % 4 < 2 {
+                NodeOperation::Remove(node)
+            } else {
+                NodeOperation::Return(node)
+            })
+        } else if number.is_multiple_of(NODE_OPERATION_EVERY) {
             let role = if number.is_multiple_of(2) { Role::Engine } else { Role::Sequencer };
             let nodes: Vec<_> = self.configuration.nodes_of(role).map(|node| node.id).collect();
             let turn = number / NODE_OPERATION_EVERY;

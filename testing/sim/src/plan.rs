@@ -4,6 +4,7 @@ use crate::faults::{InjectedFault, PlannedFault};
 use crate::net::Quality;
 use crate::raft::RaftTiming;
 use crate::random::Random;
+use crate::zones::{self, HOSTS};
 use node::Configuration;
 use node::configuration::{Durability, ProcessEntry, Standby};
 use std::fmt::Write;
@@ -18,6 +19,9 @@ const ARCHIVE_SEED: u64 = 0x6172_6368_6976_6573;
 
 /// Seeds the number of engines, and whether the successor publishes.
 const ENGINE_SEED: u64 = 0x0065_6E67_696E_6573;
+
+/// Seeds the cluster and the fault of a plan with network faults.
+const NETWORK_SEED: u64 = 0x7A6F_6E65_7300_0000;
 
 /// How long syncs take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,6 +67,10 @@ pub struct Plan {
     pub hide_losses: bool,
     /// Clocks are wrong and bits rot, besides the other faults.
     pub has_host_faults: bool,
+    /// Three hosts have one fault of [`crate::zones`], and no other.
+    pub has_network_faults: bool,
+    /// The operator's instructions about nodes remove two loggers and return them, again and again.
+    pub removes_loggers: bool,
     /// Loggers archive the log before their snapshots.
     pub archives: bool,
     /// Decides everything else.
@@ -157,6 +165,53 @@ participant = {NUMBER}
         plan
     }
 
+    /// Three hosts as `lockstep init` writes them, with the default timeouts, a client at each, and a fault between them.
+    ///
+    /// # Panics
+    /// As [`Plan::of`].
+    #[must_use]
+    pub fn with_network_faults(seed: u64) -> Self {
+        let mut random = Random::new(seed ^ NETWORK_SEED);
+        let text = configuration_text(HOSTS, HOSTS, HOSTS, HOSTS, Durability::Synced, &mut random);
+        let (timing, rings) = text.find("[timing]").zip(text.find("[rings]")).expect("it has both sections");
+        let mut text = [&text[..timing], &text[rings..]].concat().replace("\"512B\"", "\"1472B\"");
+        text = text.replace("name = \"logger-3\"\n", "name = \"logger-3\"\nevents = false\n");
+        text += "[[node]]\nname = \"engine-3\"\nid = 30\nrole = \"engine\"\naddress = \"10.0.0.30:2000\"\nmode = \"warm\"\n";
+        text += "[[node]]\nname = \"sequencer-3\"\nid = 31\nrole = \"sequencer\"\naddress = \"10.0.0.31:2000\"\ncommands = \"10.0.0.31:2001\"\n";
+        for host in 1..=HOSTS {
+            let nodes = ["sequencer", "engine", "logger", "gateway", "supervisor"]
+                .map(|role| format!("{role}-{host}"));
+            // Writing to a string does not fail.
+            let _ = writeln!(text, "[[process]]\nname = \"host-{host}\"\nnodes = {nodes:?}");
+        }
+        let (mut plan, fault) = (Self::with_text(seed, |_| text), zones::plan_fault(&mut random));
+        plan.configuration.standby = Standby::Echo;
+        // What the supervisors' real log takes with the default timeouts is at most twice this.
+        plan.raft.election = Nanos::SECOND;
+        plan.raft.loss = 0;
+        Self {
+            clients: HOSTS,
+            // They trade until the fault is over.
+            requests: u32::MAX,
+            think_time: Nanos::from_millis(30),
+            fault_period: fault.at.saturating_add(fault.lasts),
+            extra_faults: vec![fault],
+            has_network_faults: true,
+            ..plan
+        }
+    }
+
+    /// The plan of a seed in which the operator removes voters and returns them, if there are several.
+    ///
+    /// # Panics
+    /// As [`Plan::of`].
+    #[must_use]
+    pub fn with_removals(seed: u64) -> Self {
+        let plan = Self::of(seed);
+        let removes_loggers = plan.configuration.loggers().len() > 1;
+        Self { removes_loggers, instructions: 6 * (1 + seed % 4), ..plan }
+    }
+
     /// The plan of a seed, with a change to its configuration file.
     fn with_text(seed: u64, change: impl FnOnce(String) -> String) -> Self {
         let mut random = Random::new(seed);
@@ -221,6 +276,8 @@ participant = {NUMBER}
             extra_faults: Vec::new(),
             hide_losses: false,
             has_host_faults: false,
+            has_network_faults: false,
+            removes_loggers: false,
             random: random.fork(),
             snapshot_random,
         }

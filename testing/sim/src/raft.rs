@@ -4,10 +4,10 @@
 use crate::random::Random;
 use crate::simulation::{SimEvent, Simulation};
 use crate::trace;
-use cluster::{ControlLog, ControlRecord, Role};
+use cluster::{ControlLog, ControlRecord, Hearing, Role};
 use std::cell::RefCell;
 use std::rc::Rc;
-use wire::Nanos;
+use wire::{Nanos, NodeId};
 
 /// Delays and losses of the supervisors' Raft.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,8 +37,12 @@ struct CommittedRecord {
 pub struct SimulatedRaft {
     /// The true time.
     pub now: Nanos,
+    /// Added to each hop between two hosts.
+    pub distance: Nanos,
     timing: RaftTiming,
     random: Random,
+    /// What each member hears of the loggers.
+    hearing: Vec<Hearing>,
     /// Whether each member runs and reaches a majority.
     reachable: Vec<bool>,
     leader: Option<usize>,
@@ -57,8 +61,10 @@ impl SimulatedRaft {
     pub fn new(members: usize, timing: RaftTiming, random: Random) -> Self {
         Self {
             now: Nanos(0),
+            distance: Nanos(0),
             timing,
             random,
+            hearing: vec![Hearing::Uncertain; members],
             reachable: vec![true; members],
             leader: None,
             elect_at: Some(Nanos(0)),
@@ -116,7 +122,12 @@ impl SimulatedRaft {
         if self.elect_at.is_some_and(|at| at <= now) {
             self.elect_at = None;
             if self.has_majority() {
-                let members: Vec<_> = (0..self.reachable.len()).filter(|at| self.reachable[*at]).collect();
+                let mut members: Vec<_> =
+                    (0..self.reachable.len()).filter(|at| self.reachable[*at]).collect();
+                // Deaf members let the others try first.
+                if members.iter().any(|at| self.hearing[*at] != Hearing::Minority) {
+                    members.retain(|at| self.hearing[*at] != Hearing::Minority);
+                }
                 self.leader = Some(*self.random.pick(&members));
                 self.elections += 1;
                 self.wakes.extend(self.leader.map(|leader| (now, leader)));
@@ -135,10 +146,10 @@ impl SimulatedRaft {
     }
 
     fn commit(&mut self, record: ControlRecord) {
-        let Self { random, timing, now, log, .. } = self;
+        let Self { random, timing, now, log, distance, .. } = self;
         let mut known_at = Vec::with_capacity(self.reachable.len());
         for member in 0..self.reachable.len() {
-            let at = Nanos(now.0 + timing.hop.0 + random.tailed(timing.jitter).0);
+            let at = Nanos(now.0 + distance.0 + timing.hop.0 + random.tailed(timing.jitter).0);
             // Every member applies the records in their order.
             let at = log.last().map_or(at, |last: &CommittedRecord| last.known_at[member].max(at));
             self.wakes.push((at, member));
@@ -189,11 +200,11 @@ impl RaftMember {
 impl ControlLog for RaftMember {
     fn propose(&mut self, record: ControlRecord) {
         let mut raft = self.raft.borrow_mut();
-        let SimulatedRaft { random, timing, now, .. } = &mut *raft;
+        let SimulatedRaft { random, timing, now, distance, .. } = &mut *raft;
         if random.per_mille(timing.loss) {
             return;
         }
-        let at = Nanos(now.0 + timing.hop.0 + random.tailed(timing.jitter).0);
+        let at = Nanos(now.0 + 2 * distance.0 + timing.hop.0 + random.tailed(timing.jitter).0);
         raft.proposed.push((at, record));
     }
 
@@ -216,6 +227,24 @@ impl ControlLog for RaftMember {
     fn knows_leader(&self) -> bool {
         let raft = self.raft.borrow();
         raft.leader.is_some() && raft.reachable[self.member]
+    }
+
+    fn set_hearing(&mut self, hearing: Hearing) {
+        let mut raft = self.raft.borrow_mut();
+        raft.hearing[self.member] = hearing;
+        let hears = |at: usize| raft.reachable[at] && raft.hearing[at] == Hearing::Majority;
+        if hearing == Hearing::Minority
+            && raft.leader == Some(self.member)
+            && (0..raft.hearing.len()).any(hears)
+        {
+            trace::count("deaf supervisor handed the lead over");
+            raft.depose();
+        }
+    }
+
+    /// The members of this log never change, so there is nothing to report.
+    fn voters(&self) -> Vec<NodeId> {
+        Vec::new()
     }
 }
 
@@ -274,8 +303,8 @@ impl Simulation {
             let network = self.network.borrow();
             let linked = |one: usize, other: usize| {
                 up[other]
-                    && !network.is_cut(members[one], members[other])
-                    && !network.is_cut(members[other], members[one])
+                    && !network.is_raft_cut(members[one], members[other])
+                    && !network.is_raft_cut(members[other], members[one])
             };
             let count = |one: usize| (0..members.len()).filter(|other| linked(one, *other)).count();
             (0..members.len()).map(|one| up[one] && count(one) > members.len() / 2).collect()
@@ -293,7 +322,7 @@ impl Simulation {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wire::{Epoch, Incarnation, NodeId};
+    use wire::{Epoch, Incarnation};
 
     fn raft(members: usize) -> SharedRaft {
         let timing = RaftTiming { hop: Nanos(10), jitter: Nanos(50), election: Nanos(1_000), loss: 0 };

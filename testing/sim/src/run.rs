@@ -83,6 +83,9 @@ fn simulate(simulation: &mut Simulation) -> Verdict {
     }
     simulation.run_until(simulation.plan.fault_period.saturating_add(Nanos::from_millis(100)))?;
     simulation.repair_all();
+    if simulation.plan.has_network_faults {
+        simulation.clients.stop_requests();
+    }
     let until = simulation.now().saturating_add(CONVERGENCE_LIMIT);
     while !simulation.is_quiet() {
         if simulation.now() >= until {

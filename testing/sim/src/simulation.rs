@@ -79,6 +79,10 @@ pub(crate) enum SimEvent {
     FaultBegins(usize),
     /// A planned fault ends.
     FaultEnds(usize),
+    /// A logger's disk is put back to its image.
+    RollBack(usize),
+    /// What must hold during a fault is checked.
+    CheckService,
 }
 
 /// A host and its node. The process comes and goes; the rest outlives it.
@@ -114,6 +118,8 @@ pub(crate) struct SimHost {
     pub(crate) is_repairing: bool,
     /// The disk that a logger had before it was unmounted.
     pub(crate) unmounted: Option<Disk>,
+    /// An earlier state of a logger's disk, to which it will be put back.
+    pub(crate) image: Option<Disk>,
 }
 
 /// One run. The same plan makes the same run.
@@ -137,6 +143,7 @@ pub struct Simulation {
     /// Events scheduled so far: orders those of the same time.
     event_count: u64,
     pub(crate) faults: Vec<PlannedFault>,
+    pub(crate) zone_fault: Option<crate::zones::ZoneState>,
     /// The supervisors' decisions, folded from the records of their log.
     pub(crate) control: ControlState,
     pub(crate) applied_records: usize,
@@ -202,6 +209,7 @@ impl Simulation {
                 diverged_at: None,
                 is_repairing: false,
                 unmounted: None,
+                image: None,
             }
         });
         let hosts: Vec<_> = hosts.collect();
@@ -224,6 +232,7 @@ impl Simulation {
             events: BinaryHeap::new(),
             event_count: 0,
             faults,
+            zone_fault: None,
             control: ControlState::default(),
             applied_records: 0,
             elections: 0,
@@ -363,6 +372,8 @@ impl Simulation {
             SimEvent::Operator => self.run_operator(),
             SimEvent::FaultBegins(nth) => return self.begin_fault(nth),
             SimEvent::FaultEnds(nth) => self.end_fault(nth),
+            SimEvent::RollBack(at) => self.roll_back(at),
+            SimEvent::CheckService => return self.check_service(),
         }
         Ok(())
     }
@@ -412,6 +423,7 @@ impl Simulation {
             network: &self.network,
             clock: &host.clock.system,
             id: at,
+            probes: self.plan.has_network_faults,
             reader: at * THREADS,
         };
         let member = (host.role == Role::Supervisor).then(|| (&self.raft, member(&configuration, at)));

@@ -90,8 +90,23 @@ pub const OF_HOST_FAULTS: &[(&str, &str)] = &[
     ("log given up from its damage on", ""),
 ];
 
+/// All events that a campaign on three hosts with network faults must contain.
+pub const OF_NETWORK_FAULTS: &[(&str, &str)] = &[
+    ("UDP cut alone", ""),
+    ("supervisors' channel cut alone", ""),
+    ("host cut off", ""),
+    ("datagrams limited", ""),
+    ("hosts far apart", ""),
+    ("disk went back in time", ""),
+    ("deaf supervisor handed the lead over", ""),
+    ("gateway reported unserved clients", ""),
+];
+
 /// Events that happen only if a plan asks for them.
 pub const ON_REQUEST: &[(&str, &str)] = &[
+    ("voter removed", ""),
+    ("records set aside after an accepted loss", ""),
+    ("committed frames set aside, and reported", ""),
     ("acknowledgement sent with frames", ""),
     ("binary client had a result from a compact event", ""),
     ("binary client had an order of an API key accepted", ""),
@@ -154,7 +169,12 @@ pub fn set_context(now: Nanos, who: &str) {
 /// Counts an event of [`INTERESTING`] or [`ON_REQUEST`].
 pub fn count(what: &'static str) {
     debug_assert!(
-        INTERESTING.iter().chain(OF_HOST_FAULTS).chain(ON_REQUEST).any(|(name, _)| *name == what),
+        INTERESTING
+            .iter()
+            .chain(OF_HOST_FAULTS)
+            .chain(OF_NETWORK_FAULTS)
+            .chain(ON_REQUEST)
+            .any(|(name, _)| *name == what),
         "{what} is not in the list"
     );
     TRACE.with_borrow_mut(|trace| *trace.counts.entry(what).or_default() += 1);
@@ -187,6 +207,7 @@ pub fn count_decision(record: &ControlRecord) {
                 count("hot engine replaced since an operator asked for it");
             }
         }
+        ControlRecord::Demote { .. } => count("voter removed"),
         ControlRecord::Dispute { .. } => count("dispute opened"),
         ControlRecord::Settle { .. } => count("dispute settled"),
         _ => {}
@@ -256,7 +277,9 @@ impl Subscriber for Listener {
         let mut text = Text::default();
         event.record(&mut text);
         TRACE.with_borrow_mut(|trace| {
-            for (name, pattern) in INTERESTING.iter().chain(OF_HOST_FAULTS).chain(ON_REQUEST) {
+            for (name, pattern) in
+                INTERESTING.iter().chain(OF_HOST_FAULTS).chain(OF_NETWORK_FAULTS).chain(ON_REQUEST)
+            {
                 if !pattern.is_empty() && text.message.contains(pattern) {
                     *trace.counts.entry(name).or_default() += 1;
                 }

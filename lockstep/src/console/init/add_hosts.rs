@@ -15,16 +15,17 @@ use std::path::PathBuf;
 pub(crate) struct AddHostsArgs {
     /// The names or addresses of the new hosts, as in host-4,host-5. The cluster must have three or five afterwards.
     #[arg(value_name = "HOSTS", required = true, value_delimiter = ',', value_parser = parse_host)]
-    hosts: Vec<String>,
+    pub(super) hosts: Vec<String>,
     /// The configuration to change.
     #[arg(long, value_name = "FILE", default_value = "cluster.toml")]
-    config: PathBuf,
+    pub(super) config: PathBuf,
 }
 
 /// Changes the file, and prints the next steps.
 pub(crate) fn add_hosts(args: &AddHostsArgs) -> anyhow::Result<()> {
     let (before, file) = (Configuration::load(&args.config)?, args.config.display());
-    let present = (1..).take_while(|number| before.process(&host_name(*number)).is_some()).count();
+    let number_of = |name: &str| name.strip_prefix("host-")?.parse::<usize>().ok();
+    let present = before.processes.iter().filter_map(|process| number_of(&process.name)).max().unwrap_or(0);
     ensure!(
         present > 0,
         "{file} has no [[process]] called host-1: add the [[node]] entries by hand (docs/guides/add-and-replace-hosts.md)"

@@ -4,6 +4,7 @@ pub(crate) mod add_hosts;
 mod nodes;
 mod ports;
 mod prometheus;
+pub(crate) mod remove_nodes;
 
 use anyhow::{Context, ensure};
 use launcher::{ApiKey, DEVELOPMENT_SECTIONS, Shape, Transport, stdout};
@@ -257,6 +258,12 @@ fn text(cluster: NewCluster<'_>, keys_file: &str, mut ports: PortChooser) -> any
     let is_for_development = shape == Shape::Development && hosts.is_empty();
     for (section, keys) in DEVELOPMENT_SECTIONS.iter().filter(|_| is_for_development) {
         write!(text, "\n{section}\n{keys}")?;
+        if *section == "[log]" {
+            writeln!(
+                text,
+                "durability = \"synced\" # survives a crash of the machine; \"written\" is faster, and then needs `lockstep recover`"
+            )?;
+        }
     }
     if !is_for_development {
         writeln!(
@@ -336,10 +343,7 @@ mod tests {
                 "{shape:?}"
             );
             assert_eq!(configuration.process_warnings(), [""; 0], "{shape:?}");
-            assert_eq!(
-                configuration.log.durability == node::configuration::Durability::Synced,
-                processes > 1
-            );
+            assert_eq!(configuration.log.durability, node::configuration::Durability::Synced);
             assert_eq!(configuration.event_loggers().count(), processes.min(2), "{shape:?}");
             let first = configuration.nodes.iter().find_map(|node| node.fix).unwrap();
             assert_eq!(first.to_string(), "127.0.0.1:9878", "`lockstep load` and the manual use this port");

@@ -46,10 +46,11 @@ impl PlannedNode<'_> {
                 writeln!(text, "mode = \"hot\"         # exactly one engine; the others are warm")?;
             }
             "engine" => writeln!(text, "mode = \"warm\"")?,
-            "logger" if self.number > 2 => {
+            // Two of three, or three of five: one journal is left whenever the log has a majority.
+            "logger" if self.number > 2 && !self.number.is_multiple_of(2) => {
                 writeln!(
                     text,
-                    "events = false       # two journals of events are enough: they follow from the log"
+                    "events = false       # a majority of the loggers keeps the events: they follow from the log"
                 )?;
             }
             "gateway" => writeln!(text, "fix = \"{host}:{}\" # where clients connect", port(FIX_PORT))?,

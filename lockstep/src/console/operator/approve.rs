@@ -53,8 +53,8 @@ pub(crate) fn approve(args: &ApproveArgs) -> anyhow::Result<()> {
     let mut out = launcher::stdout();
     let Instruction { by, why, request: what, .. } = &instruction;
     writeln!(out, "{by} wants this ({why}):\n\n  {}\n", in_words(what, &client)?)?;
-    if !args.yes && !confirm("Do you approve it?", "yes")? {
-        return Ok(());
+    if !args.yes {
+        confirm("Do you approve it?", "yes")?;
     }
     key::sign(&mut signed, args.by, &args.key)?;
     match what {

@@ -158,13 +158,11 @@ impl InstructionClient {
         }
         let upto = self.leading.context("a leader is known")?.committed;
         let Some(frame) = self.find(before.committed, upto, number) else {
-            writeln!(
-                out,
-                "It is committed, as number {number} of what operators have ordered. No logger could be asked for its frame."
-            )?;
-            return Ok(());
+            bail!(
+                "it is committed, as number {number} of the operators' commands, but no logger answers over TCP, so it is not known \
+                 whether the exchange has accepted it: look at its effect before you repeat it"
+            );
         };
-        writeln!(out, "{}", describe::frame(&frame, self.configuration())?)?;
         let seq = Frame::read(&frame).context("a logger's frame cannot be read")?.position().seq;
         let events = loop {
             self.receive("its events", &mut |_| {})?;

@@ -181,9 +181,7 @@ impl<T: clap::Args> WithIdentity<T> {
             writeln!(out, "{}", describe::command(order, client.configuration())?)?;
         }
         checks::check(&commands, &mut client, &mut out)?;
-        if !identity.confirm("Order this?")? {
-            return Ok(());
-        }
+        identity.confirm("Order this?")?;
         let cluster = client.configuration().cluster_id();
         for order in commands {
             let order = client.with_operator(order, identity)?;

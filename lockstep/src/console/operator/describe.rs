@@ -89,7 +89,7 @@ pub(super) fn command(order: &AdminCommand, configuration: &Configuration) -> an
 }
 
 /// The committed frame of a command.
-pub(super) fn frame(bytes: &[u8], configuration: &Configuration) -> anyhow::Result<String> {
+fn frame(bytes: &[u8], configuration: &Configuration) -> anyhow::Result<String> {
     let frame = Frame::read(bytes).context("a logger's frame cannot be read")?;
     Ok(match movement(&frame.any_command()?, frame.attachments(), configuration) {
         Some(text) => format!("{} {}: {text}", frame.position(), logger::Utc(frame.header().timestamp)),
@@ -97,7 +97,8 @@ pub(super) fn frame(bytes: &[u8], configuration: &Configuration) -> anyhow::Resu
     })
 }
 
-/// Prints the events of a frame. An error if the exchange has refused the command; a repeated deposit or withdrawal is none.
+/// Prints a frame and its events. If the exchange has rejected the command, there is only an error; a repeated deposit or withdrawal is
+/// none.
 pub(super) fn result(
     frame: &[u8],
     events: &[Vec<u8>],
@@ -106,7 +107,7 @@ pub(super) fn result(
 ) -> anyhow::Result<()> {
     let attached = Frame::read(frame).context("a logger's frame cannot be read")?.attachments();
     let id = attached.value().map(|MovementId { id }| id);
-    let (mut refusal, mut done) = (None, Vec::new());
+    let (mut lines, mut done) = (vec![self::frame(frame, configuration)?], Vec::new());
     for bytes in events {
         let event = Event::read(bytes).context("an event cannot be read")?;
         let balance = |available, withheld, currency| {
@@ -135,24 +136,32 @@ pub(super) fn result(
             {
                 format!("This was done before under the id {id:?}, and is not executed again.")
             }
+            (Ok(EventData::AdministrationRefused(body)), Some(id))
+                if body.reason == RejectReason::IdReused =>
+            {
+                bail!(
+                    "the exchange rejects it, since another deposit or withdrawal has the id {id:?}: nothing was changed. Choose another --id"
+                )
+            }
             (Ok(EventData::AdministrationRefused(body)), _) => {
-                refusal = Some(body.reason);
-                logger::format_event(bytes)
+                bail!(
+                    "the exchange rejects it: {}; nothing was changed",
+                    logger::format_rejection(body.reason)
+                )
             }
             _ => logger::format_event(bytes),
         };
-        writeln!(out, "{line}")?;
+        lines.push(line);
         done.extend(describe_event(&event, &Configured(configuration)).map(|(words, _)| words));
     }
     done.dedup();
-    if refusal.is_none() && !done.is_empty() {
-        writeln!(out, "Done: {}", done.join("; "))?;
-    }
-    match (refusal, id) {
-        (None, _) => Ok(()),
-        (Some(RejectReason::IdReused), Some(id)) => bail!(
-            "the exchange rejects it, since another deposit or withdrawal has the id {id:?}: nothing was changed. Choose another --id"
-        ),
-        (Some(_), _) => bail!("the exchange rejects it: nothing was changed"),
-    }
+    lines.extend((!done.is_empty()).then(|| format!("Done: {}", done.join("; "))));
+    Ok(writeln!(
+        out,
+        "{}",
+        lines.join(
+            "
+"
+        )
+    )?)
 }

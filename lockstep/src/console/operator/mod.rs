@@ -13,6 +13,7 @@
 //! | [`limits`] | the limits of the exchange, and those of an account |
 //! | [`market`] | ticks, lots, fees and delisting |
 //! | [`nodes`] | which nodes work |
+//! | [`remove_host`] | which hosts vote |
 //! | [`approve`] | a second operator approves an instruction |
 
 mod account;
@@ -27,12 +28,14 @@ mod key;
 mod limits;
 mod market;
 mod nodes;
+mod remove_host;
 
 pub(crate) use approve::{ApproveArgs, approve};
 pub(crate) use client::InstructionClient;
 pub(crate) use commands::ExchangeCommand;
 pub(crate) use key::{KeyArgs, make};
 pub(crate) use nodes::NodeCommand;
+pub(crate) use remove_host::RemoveHostArgs;
 
 use anyhow::Context;
 use cluster::{Instruction, OperatorRequest, SignedInstruction, instruction};
@@ -120,21 +123,24 @@ impl Identity {
     }
 
     /// Asks for a confirmation, unless `--yes` is given.
-    pub(crate) fn confirm(&self, question: &str) -> anyhow::Result<bool> {
-        Ok(self.yes || confirm(question, "yes")?)
+    pub(crate) fn confirm(&self, question: &str) -> anyhow::Result<()> {
+        if self.yes { Ok(()) } else { confirm(question, "yes") }
     }
 }
 
-/// Asks for a confirmation by exactly these words.
-pub(crate) fn confirm(question: &str, words: &str) -> anyhow::Result<bool> {
+/// Asks for a confirmation by exactly these words. Anything else is an error, so that a script notices it.
+pub(crate) fn confirm(question: &str, words: &str) -> anyhow::Result<()> {
     let mut out = launcher::stdout();
     write!(out, "{question} Type \"{words}\" if so: ")?;
     out.flush()?;
     let mut line = String::new();
     std::io::stdin().lock().read_line(&mut line).context("cannot read the answer")?;
-    let is_confirmed = line.trim() == words;
-    if !is_confirmed {
-        writeln!(out, "Nothing was changed.")?;
+    if line.is_empty() {
+        writeln!(out)?;
+        anyhow::bail!(
+            "there was no answer, so nothing was changed: add --yes where no person can confirm it"
+        );
     }
-    Ok(is_confirmed)
+    anyhow::ensure!(line.trim() == words, "the answer was not \"{words}\", so nothing was changed");
+    Ok(())
 }

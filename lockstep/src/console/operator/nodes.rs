@@ -26,7 +26,7 @@ pub(crate) enum NodeCommand {
     Promote(NodeCommandArgs),
     /// Moves the work of this node to another one, and waits until it has none. Then it can be stopped without an interruption.
     Drain(NodeCommandArgs),
-    /// Lets a drained node work again.
+    /// Lets a drained node work again, or a removed one vote again.
     Return(NodeCommandArgs),
 }
 
@@ -43,9 +43,7 @@ impl NodeCommand {
         };
         let mut out = launcher::stdout();
         writeln!(out, "{}", in_words(staffing, &client.monitor))?;
-        if !args.identity.confirm("Do it?")? {
-            return Ok(());
-        }
+        args.identity.confirm("Do it?")?;
         let cluster = client.configuration().cluster_id();
         let Some(signed) =
             args.identity.sign(cluster, client.monitor.now(), OperatorRequest::Node(staffing))?
@@ -66,6 +64,9 @@ pub(super) fn in_words(staffing: NodeOperation, monitor: &ClusterMonitor) -> Str
         NodeOperation::Drain(_) => format!(
             "{name} gives its work to another node, and gets none as long as another one can do it. Clients of a gateway are logged out, and log on elsewhere."
         ),
+        NodeOperation::Remove(_) => {
+            format!("{name} loses its vote, and the others form majorities without it.")
+        }
         NodeOperation::Return(_) => format!("{name} works again like any other node of its role."),
     }
 }
@@ -103,6 +104,16 @@ pub(super) fn submit(
                 out,
                 "{name} has no work: it can be stopped. It stays drained until `lockstep return {name}`."
             )?;
+        }
+        NodeOperation::Remove(_) => {
+            let has_left = |voters: &node::Voters| voters.removed.contains(&node) && !voters.contains(node);
+            while !client.monitor.board.voters().is_some_and(has_left) {
+                let waiting_for = format!(
+                    "{name} to lose its vote, which it does as soon as a majority of the others runs"
+                );
+                client.receive(&waiting_for, &mut |_| {})?;
+            }
+            writeln!(out, "{name} does not vote any more.")?;
         }
         NodeOperation::Return(_) => writeln!(out, "{name} works again as soon as it is needed.")?,
     }

@@ -367,6 +367,9 @@ impl std::ops::Deref for FailingLog {
 }
 
 impl Log for FailingLog {
+    fn set_aside(&mut self, after: u64, overruled: logger::Overruled) -> anyhow::Result<()> {
+        self.journal.set_aside(after, overruled)
+    }
     fn append(&mut self, message: &[u8]) -> Result<(), JournalError> {
         self.healthy()?;
         self.journal.append(message)

@@ -86,6 +86,7 @@ impl FixServer {
             let listener = node::listen(configuration.listen_address(node, address))
                 .with_context(|| format!("cannot listen at {address} ({key}): stop the process that does, or configure another address"))?;
             listener.set_nonblocking(true)?;
+            tls.inspect(|files| secrets::report_expiry(&started.metrics, [files.certificate.clone()]));
             listeners.push((listener, tls.map(TlsIdentity::watch).transpose()?));
             tracing::info!(%address, key, "listening for FIX clients of market data");
         }

@@ -117,18 +117,20 @@ impl Supervisor {
         if now.since(self.hot_engine_since) < self.timeouts.failover {
             return None;
         }
+        let patience = self.engine_detector.timeout.at(now);
         let last =
             self.heartbeats.get(&hot.engine).filter(|last| !self.engine_detector.has_failed(now, last.at));
         match last.map(|last| last.heartbeat) {
             None => Some(ChangeReason::Silent),
             Some(heartbeat) if heartbeat.token != hot.token => Some(ChangeReason::Restarted),
-            Some(heartbeat) if !heartbeat.ready => Some(ChangeReason::Stalled),
+            Some(heartbeat) if !heartbeat.ready => {
+                // An engine that stops asks to be replaced like this, so only false alarms may delay it.
+                let delay = patience.since(self.timeouts.failover);
+                let ready_at = self.hot_engine_ready_at.max(self.hot_engine_since);
+                (now.since(ready_at) >= delay).then_some(ChangeReason::Stalled)
+            }
             // An engine that receives nothing considers itself up to date and reports that it is ready.
-            Some(_)
-                if self
-                    .lagging_since
-                    .is_some_and(|(_, since)| now.since(since) >= self.timeouts.failover) =>
-            {
+            Some(_) if self.lagging_since.is_some_and(|(_, since)| now.since(since) >= patience) => {
                 Some(ChangeReason::Stalled)
             }
             Some(_) => {

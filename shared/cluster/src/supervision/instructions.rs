@@ -1,6 +1,6 @@
 //! Operators' instructions: refuses impossible ones, records each other one once, and announces the result.
 
-use super::Supervisor;
+use super::{Roster, Supervisor};
 use crate::clocks::ClockOffset;
 use crate::control_log::ControlRecord;
 use crate::instruction::{Instruction, InstructionRefusal, NodeOperation, OperatorRequest};
@@ -8,7 +8,7 @@ use crate::message::Message;
 use crate::operators::{AcceptedInstruction, InstructionEffect, OperatorCommand};
 use crate::quarantine::Quarantine;
 use std::collections::{BTreeMap, BTreeSet};
-use wire::{Nanos, NodeId};
+use wire::{Nanos, NodeId, Seq};
 
 /// An instruction is considered for this many failover timeouts after its last arrival: the operator's
 /// console repeats it.
@@ -25,6 +25,8 @@ struct Received {
     instruction: Instruction,
     first: Nanos,
     last: Nanos,
+    /// The last committed frame at its first arrival.
+    committed: Seq,
 }
 
 /// The instructions that are being considered.
@@ -61,9 +63,11 @@ impl Supervisor {
                     let operators = self.control.operators();
                     self.instructions.received.retain(|id, _| operators.accepted(*id).is_none());
                 }
-                let first = self.instructions.received.get(&instruction.id).map(|received| received.first);
-                if first.is_some() || self.instructions.received.len() < MAX_RECEIVED {
-                    let received = Received { instruction, first: first.unwrap_or(now), last: now };
+                let known = self.instructions.received.get(&instruction.id);
+                if known.is_some() || self.instructions.received.len() < MAX_RECEIVED {
+                    let (first, committed) =
+                        known.map_or((now, self.committed), |known| (known.first, known.committed));
+                    let received = Received { instruction, first, last: now, committed };
                     self.instructions.received.insert(received.instruction.id, received);
                     // The operator's console waits for the response.
                     self.announce_at = now;
@@ -152,6 +156,14 @@ impl Supervisor {
                 (!self.control.operators().has_room(command, self.instructions.committed))
                     .then_some(InstructionRefusal::TooManyPending)
             }
+            OperatorRequest::Node(NodeOperation::Remove(node)) => {
+                self.removal_refusal(now, instruction.id, *node)
+            }
+            OperatorRequest::Node(NodeOperation::Return(node))
+                if self.control.operators().removed().contains(node) =>
+            {
+                None
+            }
             OperatorRequest::Node(operation) => {
                 let node = operation.node();
                 let Self { roster, .. } = self;
@@ -164,6 +176,17 @@ impl Supervisor {
             }
             OperatorRequest::Recover(_) | OperatorRequest::Quarantine(_) => None,
         }
+    }
+
+    /// Why a logger or supervisor cannot lose its vote now. It need not be in the configuration any more.
+    fn removal_refusal(&self, now: Nanos, id: u64, node: NodeId) -> Option<InstructionRefusal> {
+        let Roster { sequencers, engines, gateways, .. } = &self.roster;
+        if [sequencers, engines, gateways].iter().any(|nodes| nodes.contains(&node)) {
+            return Some(InstructionRefusal::NoVoter(node));
+        }
+        let upto = self.instructions.received.get(&id).map_or(self.committed, |received| received.committed);
+        let votes = self.control.current_voters().incarnation_of(node).is_some();
+        (votes && !self.others_hold(now, node, upto)).then_some(InstructionRefusal::VoteNeeded(node))
     }
 
     /// The announcements for operators: uncommitted commands, drained nodes, and responses to instructions.
@@ -182,7 +205,12 @@ impl Supervisor {
         }));
         if leads {
             let refused = self.open_instructions(now).filter_map(|instruction| {
-                Some(Message::InstructionRefused { id: instruction.id, why: self.refusal(now, instruction)? })
+                let why = self.refusal(now, instruction)?;
+                // The loggers' heartbeats show only a moment later that they hold what was committed.
+                let age = now.since(self.instructions.received.get(&instruction.id)?.first);
+                let is_early =
+                    matches!(why, InstructionRefusal::VoteNeeded(_)) && age.0 < 2 * self.timeouts.failover.0;
+                (!is_early).then_some(Message::InstructionRefused { id: instruction.id, why })
             });
             messages.extend(refused);
         }

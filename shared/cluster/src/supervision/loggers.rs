@@ -1,16 +1,16 @@
-//! Loggers: issues their incarnations, and makes learners voters.
+//! Loggers: issues their incarnations, makes learners voters, and takes the votes of removed ones.
 
 use super::Supervisor;
 use crate::control_log::ControlRecord;
 use crate::electorate::Voter;
 use crate::message::NodeHeartbeat;
-use wire::{Incarnation, Nanos, NodeId};
+use wire::{Incarnation, Nanos, NodeId, Seq};
 
 /// The failover timeouts for which a leader's report of used incarnations is awaited.
 const REPORT_TIMEOUT: u64 = 8;
 
 impl Supervisor {
-    /// Issues an incarnation to a process that has none, or whose incarnation was replaced.
+    /// Issues an incarnation to a process that has none, or one that cannot be trusted.
     pub(super) fn issue_incarnation(&self, now: Nanos) -> Option<ControlRecord> {
         let loggers = self.roster.loggers.iter().map(|node| (*node, true));
         let gateways = self.roster.gateways.iter().map(|node| (*node, false));
@@ -18,10 +18,11 @@ impl Supervisor {
             let heartbeat = self.heartbeat_of(now, node)?;
             let issued =
                 self.control.issued_incarnation(node).is_some_and(|issued| issued.token == heartbeat.token);
-            let needs_one =
-                heartbeat.incarnation == Incarnation(0) || logger && self.is_outdated(now, node, heartbeat);
-            let wanted = needs_one && !issued;
-            let above = if logger { Incarnation(0) } else { self.used_incarnation(now, node)? };
+            let is_void = || {
+                self.is_outdated(now, node, heartbeat) || self.has_rolled_back(node) || self.is_foreign(node)
+            };
+            let wanted = !issued && (heartbeat.incarnation == Incarnation(0) || logger && is_void());
+            let above = if logger { heartbeat.incarnation } else { self.used_incarnation(now, node)? };
             wanted.then_some(ControlRecord::IssueIncarnation { node, token: heartbeat.token, above, logger })
         })
     }
@@ -61,9 +62,18 @@ impl Supervisor {
         others >= voters.majority() || left < voters.majority()
     }
 
-    /// Whether this incarnation of a logger is present.
+    /// Whether a logger has its incarnation from an earlier control log, and was absent when this one began.
+    fn is_foreign(&self, node: NodeId) -> bool {
+        let (current, next) = (self.control.current_voters(), self.control.next_voters());
+        !current.is_empty()
+            && self.control.issued_incarnation(node).is_none()
+            && current.incarnation_of(node).or(next.incarnation_of(node)).is_none()
+    }
+
+    /// Whether this incarnation of a logger is present, with all that it has acknowledged.
     pub(super) fn is_present(&self, now: Nanos, voter: Voter) -> bool {
         self.heartbeat_of(now, voter.node).is_some_and(|heartbeat| heartbeat.incarnation == voter.incarnation)
+            && self.suspected_since(voter.node).is_none()
     }
 
     /// Whether this incarnation of a logger was replaced by a later one.
@@ -91,7 +101,8 @@ impl Supervisor {
                 .control
                 .issued_incarnation(node)
                 .is_some_and(|issued| issued.incarnation == voter.incarnation);
-            if !current || self.control.next_voters().contains(voter) {
+            let is_removed = self.control.operators().removed().contains(&node);
+            if !current || is_removed || self.control.next_voters().contains(voter) {
                 continue;
             }
             let upto = *self.learners.entry(voter).or_insert(leading.last.seq);
@@ -101,5 +112,31 @@ impl Supervisor {
             }
         }
         None
+    }
+
+    /// Takes the vote of one logger that an operator has removed, from the next epoch on.
+    pub(super) fn demote_removed_logger(&mut self, now: Nanos) -> Option<ControlRecord> {
+        let grant = self.control.highest_grant()?;
+        let is_stable = grant.started && self.control.next_voters() == self.control.current_voters();
+        let removed = self.control.operators().removed();
+        let Some(voter) = grant.loggers.iter().find(|voter| is_stable && removed.contains(&voter.node))
+        else {
+            self.demotion_after = None;
+            return None;
+        };
+        let upto = *self.demotion_after.get_or_insert(self.committed);
+        self.others_hold(now, voter.node, upto).then_some(ControlRecord::Demote { voter, epoch: grant.epoch })
+    }
+
+    /// Whether a majority of the voters that remain without this one is present, and holds the history up to this frame.
+    pub(super) fn others_hold(&self, now: Nanos, node: NodeId, upto: Seq) -> bool {
+        let others = || self.control.current_voters().iter().filter(|voter| voter.node != node);
+        let holds = |voter: &Voter| {
+            let is_current = |heartbeat: NodeHeartbeat| {
+                heartbeat.ready && heartbeat.epoch == self.control.epoch() && heartbeat.position.seq >= upto
+            };
+            self.is_present(now, *voter) && self.heartbeat_of(now, voter.node).is_some_and(is_current)
+        };
+        others().filter(holds).count() > others().count() / 2
     }
 }

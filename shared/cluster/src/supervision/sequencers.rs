@@ -3,6 +3,7 @@
 use super::{LeaderProgress, MAX_DOUBLINGS, Supervisor};
 use crate::candidacy::Grant;
 use crate::control_log::{ChangeReason, ControlRecord};
+use crate::electorate::Voter;
 use std::cmp::Reverse;
 use wire::{Epoch, Nanos, NodeId};
 
@@ -124,18 +125,32 @@ impl Supervisor {
         let epoch = Epoch(after.max(self.highest_promised).0 + 1);
         if !voters.is_empty() && voting >= voters.majority() {
             let cold_start_voters = Vec::new();
-            return Some(ControlRecord::Grant { after, epoch, sequencer, nonce, cold_start_voters, why });
+            let grant = ControlRecord::Grant { after, epoch, sequencer, nonce, cold_start_voters, why };
+            return (!self.is_deaf(now)).then_some(grant);
         }
         if !voters.is_empty() {
             // The missing voters may return with all frames that they acknowledged, unless an operator
             // accepts their loss.
             return self.recover(now, epoch, (sequencer, nonce));
         }
-        let cold_start_voters: Vec<_> =
-            self.roster.loggers.iter().filter_map(|node| self.present_logger(now, *node)).collect();
-        if cold_start_voters.len() < self.roster.loggers.len() || cold_start_voters.is_empty() {
-            return None;
-        }
+        let cold_start_voters = self.first_voters(now)?;
         Some(ControlRecord::Grant { after, epoch, sequencer, nonce, cold_start_voters, why })
+    }
+
+    /// The voters of a new control log: all loggers, since any of them may have the best log. After a restore the best log is known, and
+    /// a majority that has it is enough.
+    fn first_voters(&self, now: Nanos) -> Option<Vec<Voter>> {
+        let loggers = &self.roster.loggers;
+        let present: Vec<_> = loggers.iter().filter_map(|node| self.present_logger(now, *node)).collect();
+        let has_restored_log = self.restored_at.is_some_and(|last| {
+            let ends_there = |voter: &Voter| {
+                self.heartbeat_of(now, voter.node).is_some_and(|heartbeat| heartbeat.position.seq == last)
+            };
+            // An epoch that did not start may have appended to it.
+            let is_repeated = |grant: &Grant| grant.loggers.iter().all(|voter| present.contains(&voter));
+            present.iter().any(ends_there) || self.control.highest_grant().is_some_and(is_repeated)
+        });
+        let needed = if has_restored_log { loggers.len() / 2 + 1 } else { loggers.len().max(1) };
+        (present.len() >= needed).then_some(present)
     }
 }

@@ -3,7 +3,7 @@
 use crate::support::{voter, voters};
 use cluster::supervision::{Roster, SupervisorTimeouts};
 use cluster::{
-    AdminCommand, ChangeReason, ControlRecord, ControlState, Electorate, HotEngine, Instruction,
+    AdminCommand, ChangeReason, ControlRecord, ControlState, Electorate, Hearing, HotEngine, Instruction,
     InstructionRefusal, LeaderHeartbeat, Message, NodeHeartbeat, NodeOperation, OperatorRequest, Quorum,
     RecoveryOrder, Role, Supervisor, SurvivingLogger, Voter,
 };
@@ -657,7 +657,7 @@ fn false_alarms_about_a_slow_hot_engine_increase_its_timeout_and_crashes_do_not(
         }
         waited
     };
-    assert_eq!(silence(true), [1, 1, 1, 1, 2, 4, 4]);
+    assert_eq!(silence(true), [1, 1, 1, 1, 2, 4, 8]);
     assert_eq!(silence(false), [1; 7]);
 }
 
@@ -1048,4 +1048,149 @@ fn a_sequencer_whose_process_has_ended_is_replaced_without_a_timeout() {
     assert_eq!(leader(&bench), Some(6));
     bench.pass(FAILOVER / 2);
     assert_eq!(bench.supervisor.control().epoch(), Epoch(2), "the next one has its time");
+}
+
+#[test]
+fn a_supervisor_that_hears_only_its_own_host_decides_nothing_and_knows_that_it_is_deaf() {
+    let mut bench = Bench::running();
+    let hearing_after = |bench: &mut Bench, time| {
+        for _ in 0..time / 10 {
+            bench.pass(10);
+            bench.supervisor.poll_hearing(Nanos(bench.now));
+        }
+        bench.supervisor.poll_hearing(Nanos(bench.now)).0
+    };
+    assert_eq!(hearing_after(&mut bench, 2 * FAILOVER), Hearing::Majority);
+    let all = bench.here.clone();
+    // Sequencer 6, engine 3 and logger 8 are on its host.
+    bench.here.retain(|(node, _)| [6, 3, 8].contains(&node.0));
+    (bench.leading, bench.decided) = (None, Vec::new());
+    assert_eq!(hearing_after(&mut bench, FAILOVER), Hearing::Uncertain);
+    assert_eq!(hearing_after(&mut bench, 10 * FAILOVER), Hearing::Minority);
+    assert_eq!(bench.decided, []);
+    bench.here = all;
+    bench.lead(1, 1, 5, 5);
+    assert_eq!(hearing_after(&mut bench, 2 * FAILOVER), Hearing::Majority);
+    assert_eq!(bench.decided, []);
+}
+
+impl Bench {
+    /// This logger has written and acknowledged the frames of epoch 1 up to this one.
+    fn holds(&mut self, node: u16, seq: u64) {
+        self.present(Role::Logger, node, |heartbeat| {
+            let position = place(1, seq);
+            *heartbeat =
+                NodeHeartbeat { epoch: Epoch(1), position, ..*heartbeat }.with_acknowledged(position);
+        });
+    }
+
+    fn incarnation(&self, node: u16) -> u32 {
+        self.supervisor.control().issued_incarnation(NodeId(node)).unwrap().incarnation.0
+    }
+
+    /// The loggers of the next epoch.
+    fn next_voters(&self) -> Vec<u16> {
+        self.supervisor.control().next_voters().iter().map(|voter| voter.node.0).collect()
+    }
+}
+
+#[test]
+fn a_logger_that_returns_with_less_than_it_has_acknowledged_loses_its_vote_also_if_it_catches_up_at_once() {
+    for (returns_with, incarnation) in [(50, 1), (49, 2)] {
+        let mut bench = Bench::running();
+        bench.holds(7, 50);
+        bench.pass(10);
+        bench.present(Role::Logger, 7, |heartbeat| heartbeat.token += 1);
+        bench.holds(7, returns_with);
+        bench.pass(10);
+        bench.holds(7, 60);
+        bench.pass(FAILOVER);
+        assert_eq!(bench.incarnation(7), incarnation);
+    }
+}
+
+#[test]
+fn late_heartbeats_and_a_truncation_in_a_later_epoch_cost_no_vote() {
+    let mut bench = Bench::running();
+    bench.holds(7, 40);
+    let (_, late) = *bench.here.iter().find(|(node, _)| node.0 == 7).unwrap();
+    for token in [late.token, late.token + 1] {
+        bench.present(Role::Logger, 7, |heartbeat| heartbeat.token = token);
+        bench.holds(7, 50);
+        bench.pass(10);
+        bench.supervisor.handle_message(Nanos(bench.now), NodeId(7), &Message::Heartbeat(late));
+        assert_eq!(bench.supervisor.poll_proposal(Nanos(bench.now)), None);
+        bench.pass(2 * FAILOVER);
+    }
+    bench.present(Role::Logger, 7, |heartbeat| {
+        *heartbeat =
+            NodeHeartbeat { token: 99, epoch: Epoch(2), position: place(1, 45), term: Term(0), ..*heartbeat };
+    });
+    bench.pass(2 * FAILOVER);
+    assert_eq!(bench.incarnation(7), 1);
+}
+
+#[test]
+fn a_voter_is_removed_only_once_a_majority_of_the_others_holds_what_is_committed() {
+    let mut bench = Bench::running();
+    let remove = || OperatorRequest::Node(NodeOperation::Remove(NodeId(8)));
+    bench.lead(1, 1, 50, 50);
+    [(4, 50), (7, 49), (8, 50)].into_iter().for_each(|(node, seq)| bench.holds(node, seq));
+    bench.pass(10);
+    bench.instruct(1, remove());
+    bench.pass(3 * FAILOVER);
+    let refused = Message::InstructionRefused { id: 1, why: InstructionRefusal::VoteNeeded(NodeId(8)) };
+    bench.instruct(1, remove());
+    assert!(bench.announcements().contains(&refused));
+    assert_eq!(bench.next_voters(), [4, 7, 8]);
+
+    bench.holds(7, 50);
+    bench.grants();
+    bench.pass(10);
+    assert_eq!((bench.next_voters(), bench.grants()), (vec![4, 7], vec![(2, 1, ChangeReason::Membership)]));
+    bench.lead(1, 2, 52, 52);
+    for node in [4, 7, 8] {
+        bench.present(Role::Logger, node, |heartbeat| {
+            (heartbeat.epoch, heartbeat.position) = (Epoch(2), place(2, 52))
+        });
+    }
+    bench.pass(3 * FAILOVER);
+    assert_eq!(*bench.supervisor.control().current_voters(), voters(&[4, 7]), "it is not promoted again");
+    bench.instruct(2, OperatorRequest::Node(NodeOperation::Return(NodeId(8))));
+    bench.pass(10);
+    assert_eq!(bench.next_voters(), [4, 7, 8]);
+}
+
+#[test]
+fn a_removed_voter_keeps_its_vote_if_the_epoch_without_it_cannot_start() {
+    let mut bench = Bench::running();
+    [4, 7, 8].into_iter().for_each(|node| bench.holds(node, 5));
+    bench.instruct(1, OperatorRequest::Node(NodeOperation::Remove(NodeId(8))));
+    bench.pass(10);
+    assert_eq!(bench.next_voters(), [4, 7]);
+    bench.remove(7);
+    bench.pass(20 * FAILOVER);
+    assert_eq!(bench.supervisor.control().highest_grant().unwrap().loggers, voters(&[4, 7, 8]));
+}
+
+#[test]
+fn after_a_restore_a_majority_with_the_restored_log_begins_and_the_others_join_as_new_incarnations() {
+    let mut bench = Bench::new();
+    bench.supervisor.set_restored_at(Some(Seq(31)));
+    bench.present(Role::Sequencer, 1, |_| {});
+    bench.present(Role::Logger, 4, |_| {});
+    bench.present(Role::Logger, 7, |heartbeat| heartbeat.position = place(3, 90));
+    let start = |bench: &mut Bench| {
+        bench.pass(10);
+        bench.admitted();
+        bench.pass(10);
+        bench.grants()
+    };
+    assert_eq!(start(&mut bench), [], "neither has the restored log");
+    bench.present(Role::Logger, 7, |heartbeat| heartbeat.position = place(1_000, 31));
+    assert_eq!(start(&mut bench), [(1_001, 1, ChangeReason::First)]);
+    bench.lead(1, 1_001, 33, 33);
+    bench.present(Role::Logger, 8, |heartbeat| heartbeat.incarnation = Incarnation(5));
+    bench.pass(20);
+    assert_eq!((bench.next_voters(), bench.incarnation(8)), (vec![4, 7], 6));
 }

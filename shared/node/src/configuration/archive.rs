@@ -1,8 +1,8 @@
-//! The rules of the archive, and of the time for which nodes keep what they can do without.
+//! The rules of the archive and of backups, and of the time for which nodes keep what they can do without.
 
 use super::raw::{File, Kept};
 use super::source::SourceFile;
-use super::{Archive, ConfigurationError};
+use super::{Archive, BackupSchedule, ConfigurationError};
 use wire::Nanos;
 
 /// The shortest time: the present trading day and the one before stay in any time zone.
@@ -26,4 +26,24 @@ pub(super) fn archive(source: &SourceFile<'_>, file: &File) -> Result<Archive, C
         history: raw.history.0,
         reports: raw.reports.0,
     })
+}
+
+pub(super) fn backup(
+    source: &SourceFile<'_>,
+    file: &File,
+) -> Result<Option<BackupSchedule>, ConfigurationError> {
+    let every = file.backup.every.0;
+    if every < Nanos::SECOND {
+        return Err(source.error_in("backup", "every", "every must be 1s or more"));
+    }
+    let Some(to) = &file.backup.to else { return Ok(None) };
+    if to.is_empty() || to.contains("://") && !to.starts_with("s3://") {
+        return Err(source.error_in("backup", "to", "to must be a directory, or \"s3://bucket/folder\""));
+    }
+    let to = if to.contains("://") {
+        to.clone()
+    } else {
+        source.resolve(std::path::Path::new(to)).display().to_string()
+    };
+    Ok(Some(BackupSchedule { to, every }))
 }

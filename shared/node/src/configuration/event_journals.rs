@@ -54,17 +54,27 @@ impl Configuration {
         self.event_loggers().map(|logger| self.peer(logger)).collect()
     }
 
-    /// A warning if all journals are on one host, and a logger is on another.
+    /// A warning if the hosts that the log can lose could take all journals of events along.
     pub(super) fn event_journal_warning(&self) -> Option<String> {
+        let hosts = |loggers: Vec<&NodeEntry>| {
+            let is_first =
+                |at: &usize| !loggers[..*at].iter().any(|other| self.share_host(other, loggers[*at]));
+            (0..loggers.len()).filter(is_first).count()
+        };
         let first = self.event_loggers().next()?;
-        let elsewhere = |logger: &&NodeEntry| !self.share_host(first, logger);
+        let elsewhere =
+            |logger: &&NodeEntry| !self.event_loggers().any(|other| self.share_host(other, logger));
         let other = self.nodes_of(Role::Logger).find(elsewhere)?;
-        self.event_loggers().find(elsewhere).is_none().then(|| {
-            format!(
-                "all journals of events are on the host of \"{}\": while it is down, followers and missed reports wait; remove \
-                 events = false from \"{}\"",
-                first.name, other.name
-            )
-        })
+        let place = match hosts(self.event_loggers().collect()) {
+            1 => format!("the host of \"{}\": while it is down,", first.name),
+            count if count <= hosts(self.nodes_of(Role::Logger).collect()) / 2 => {
+                format!("{count} hosts: while these are down, trading continues, but")
+            }
+            _ => return None,
+        };
+        Some(format!(
+            "all journals of events are on {place} followers and missed reports wait; remove events = false from \"{}\"",
+            other.name
+        ))
     }
 }

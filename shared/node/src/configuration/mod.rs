@@ -176,6 +176,15 @@ pub struct Configuration {
     pub extensions: Extensions,
 }
 
+/// The backups that the leading supervisor takes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BackupSchedule {
+    /// A directory, or the URL of a bucket.
+    pub to: String,
+    /// The time between two runs.
+    pub every: Nanos,
+}
+
 /// The settings that were added after the other types were released. A new field here breaks no program.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -198,6 +207,8 @@ pub struct Extensions {
     pub payments: Option<PaymentService>,
     /// `web.webhooks`: the file with the receivers of postings and their secrets.
     pub webhooks: Option<PathBuf>,
+    /// `[backup]`, if it names a place.
+    pub backup: Option<BackupSchedule>,
     host_names: host_names::HostNames,
     loggers_without_events: std::collections::BTreeSet<NodeId>,
     publishers: BTreeMap<NodeId, PublisherSettings>,

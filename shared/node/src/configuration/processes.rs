@@ -120,6 +120,25 @@ impl Configuration {
             || one.address.ip() == other.address.ip() && !one.address.ip().is_loopback()
     }
 
+    /// One node of each host, which probes the links to the other hosts: its supervisor, or else its first node of the core.
+    #[must_use]
+    pub fn probers(&self) -> Vec<&NodeEntry> {
+        let roles = [Role::Supervisor, Role::Logger, Role::Sequencer, Role::Engine, Role::Gateway];
+        let mut probers: Vec<&NodeEntry> = Vec::new();
+        for node in roles.into_iter().flat_map(|role| self.nodes_of(role)) {
+            if !probers.iter().any(|prober| self.share_host(prober, node)) {
+                probers.push(node);
+            }
+        }
+        probers
+    }
+
+    /// The host of a node, for people: its name or address, or on one machine the process that stands for a host.
+    #[must_use]
+    pub fn host_label(&self, node: &NodeEntry) -> String {
+        if node.address.ip().is_loopback() { self.process_name(node).to_owned() } else { self.host_of(node) }
+    }
+
     /// The names of all processes of the cluster, those with a single node included, in the order in which
     /// their nodes stand in the file.
     #[must_use]

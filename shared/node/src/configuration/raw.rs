@@ -37,6 +37,8 @@ pub(super) struct File {
     #[serde(default)]
     pub(super) archive: Archive,
     #[serde(default)]
+    pub(super) backup: Backup,
+    #[serde(default)]
     pub(super) threads: Threads,
     #[serde(default)]
     pub(super) fix: Fix,
@@ -172,7 +174,8 @@ section! {
         /// from 10ms to 100ms. With `standby = "muted"` clients wait for it, and the default is 10ms; dedicated cores allow 400us with a
         /// `beat` of 100us.
         takeover: Option<Duration>,
-        /// After needless takeovers the successor waits up to this many times as long, and at most 200ms. 1 turns that off.
+        /// After needless takeovers the successor waits up to this many times as long; with `standby = "muted"` at most 200ms. 1 turns
+        /// that off.
         takeover_backoff: u32 = 20,
         /// Silence of the leading sequencer after which the supervisors replace it: at least four times `lead` and `heartbeat`. They
         /// notice the exit of its process at once. After eight times this, a silent gateway's clients count as disconnected.
@@ -243,6 +246,15 @@ section! {
         history: Kept = "all",
         /// How long reporters keep reports in a directory.
         reports: Kept = "all",
+    }
+}
+section! {
+    /// `[backup]`: see [Backup and restore](../../guides/backup-and-restore.md).
+    Backup {
+        /// Where the leading supervisor keeps a backup: a directory that all supervisors' hosts have mounted, or `"s3://bucket/folder"`.
+        to: Option<String>,
+        /// The time between two runs: 1s or more.
+        every: Duration = "15min",
     }
 }
 section! {

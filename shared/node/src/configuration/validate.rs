@@ -150,6 +150,7 @@ pub(super) fn configuration(path: &Path, text: &str) -> Result<Configuration, Co
         sessions,
         instruments,
         extensions: super::Extensions {
+            backup: super::archive::backup(&source, &file)?,
             loggers_without_events,
             compact_events: file.cluster.compact_events,
             scrub_rate: file.log.scrub_rate.0,

@@ -107,14 +107,14 @@ fn respond(method: &Method, path: &str, subject: &Subject) -> Response<String> {
     if !matches!(*method, Method::GET | Method::HEAD) {
         return text(StatusCode::METHOD_NOT_ALLOWED, "only GET is answered here".to_owned());
     }
-    let probe = |result: Result<&'static str, String>| match result {
-        Ok(state) => text(StatusCode::OK, state.to_owned()),
+    let probe = |result: Result<String, String>| match result {
+        Ok(state) => text(StatusCode::OK, state),
         Err(why) => text(StatusCode::SERVICE_UNAVAILABLE, why),
     };
     match (subject, path) {
         (Subject::Node(metrics), "/metrics") => response(StatusCode::OK, PROMETHEUS_TEXT, metrics.text()),
-        (Subject::Node(metrics), "/healthz") => probe(metrics.probe.liveness()),
-        (Subject::Node(metrics), "/readyz") => probe(metrics.probe.readiness()),
+        (Subject::Node(metrics), "/healthz") => probe(metrics.probe.liveness().map(str::to_owned)),
+        (Subject::Node(metrics), "/readyz") => probe(metrics.probe.readiness().map(str::to_owned)),
         (Subject::Node(_), _) => text(StatusCode::NOT_FOUND, "use /metrics, /healthz or /readyz".to_owned()),
         (Subject::Process(process), "/healthz") => probe(process.liveness()),
         (Subject::Process(process), "/readyz") => probe(process.readiness()),

@@ -75,6 +75,17 @@ impl Metrics {
         self.registry.lock().unwrap_or_else(PoisonError::into_inner).register(name, help, metric);
     }
 
+    /// Adds a gauge that is computed at each scrape, and left out while it has no value. Its help text ends with a full stop.
+    pub fn add_computed(
+        &self,
+        name: &'static str,
+        help: &'static str,
+        value: impl Fn() -> Option<f64> + Send + Sync + 'static,
+    ) {
+        let collector = system::ComputedGauge { name, help, value: Box::new(value) };
+        self.registry.lock().unwrap_or_else(PoisonError::into_inner).register_collector(Box::new(collector));
+    }
+
     /// All metrics in Prometheus' text format.
     ///
     /// # Panics

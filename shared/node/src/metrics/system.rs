@@ -40,6 +40,25 @@ fn open_files() -> Option<u64> {
     Some((std::fs::read_dir("/proc/self/fd").ok()?.count() as u64).saturating_sub(1))
 }
 
+/// A gauge whose value is read from outside at each scrape.
+pub(super) struct ComputedGauge {
+    pub(super) name: &'static str,
+    pub(super) help: &'static str,
+    pub(super) value: Box<dyn Fn() -> Option<f64> + Send + Sync>,
+}
+
+impl fmt::Debug for ComputedGauge {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name)
+    }
+}
+
+impl Collector for ComputedGauge {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        encode_gauges(&mut encoder, [(self.name, self.help, (self.value)())])
+    }
+}
+
 fn encode_gauges<'a>(
     encoder: &mut DescriptorEncoder<'_>,
     gauges: impl IntoIterator<Item = (&'a str, &'a str, Option<f64>)>,

@@ -4,7 +4,7 @@ use super::{NodeState, SILENCE_TIMEOUT, StatusBoard};
 use cluster::status::{Detail, Overload};
 use node::NodeEntry;
 use serde_json::{Map, Value, json};
-use wire::Nanos;
+use wire::{Nanos, NodeId};
 
 impl StatusBoard {
     /// The document of `lockstep status --json`; docs/reference/runbook.md describes it. The names of its fields are
@@ -24,6 +24,11 @@ impl StatusBoard {
                 "differ": self.disagreement().map(|found| found.to_string()),
                 "open_dispute": disputes.and_then(|disputes| disputes.open.map(|_| disputes.number)),
             },
+            "voters": self.voters().map(|voters| {
+                let names = |nodes: &[NodeId]| nodes.iter().map(|node| self.name(*node)).collect::<Vec<_>>();
+                json!({ "loggers": names(&voters.loggers), "supervisors": names(&voters.supervisors) })
+            }),
+            "network": self.network_document(now),
             "nodes": self.configuration.nodes.iter().map(|node| self.node(node, now)).collect::<Vec<_>>(),
         })
     }

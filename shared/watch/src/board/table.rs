@@ -42,6 +42,11 @@ impl StatusBoard {
                 ),
             };
         }
+        if let Some(voters) = self.voters() {
+            let names =
+                |nodes: &[NodeId]| nodes.iter().map(|node| self.name(*node)).collect::<Vec<_>>().join(", ");
+            let _ = writeln!(table, "voters: {}; {}", names(&voters.loggers), names(&voters.supervisors));
+        }
         if let Some(disputes) = self.disputes() {
             table.push_str(&dispute_lines(disputes, |id| self.name(id)));
         }

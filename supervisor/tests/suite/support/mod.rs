@@ -34,6 +34,7 @@ impl Member {
     pub(crate) fn start(&mut self) {
         self.seen.clear();
         self.log = Some(self.try_start().unwrap());
+        self.log().set_removed(Some(&Default::default()));
     }
 
     pub(crate) fn try_start(&self) -> Result<RaftLog<String>, RaftLogError> {

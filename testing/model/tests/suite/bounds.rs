@@ -90,6 +90,13 @@ fn a_logger_that_lost_its_disk_returns_as_another_voter() {
 }
 
 #[test]
+fn three_voters_become_two_and_one_whatever_the_others_hold() {
+    let wanted =
+        [CoveragePoint::StartedWithFewerVoters, CoveragePoint::LearnerPromoted, CoveragePoint::ReleasedIn3];
+    explore(Bounds { commands: 0, removals: 2, ..Bounds::default() }, &wanted);
+}
+
+#[test]
 fn every_logger_repairs_damage_at_once() {
     let wanted =
         [CoveragePoint::RepairedBesideDamage, CoveragePoint::TailDropped, CoveragePoint::ReleasedIn2];

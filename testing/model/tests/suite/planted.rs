@@ -17,7 +17,10 @@ use model::{Bounds, check};
 const MAX_STEPS: usize = 20_000_000;
 
 /// Faults in parts that the model lacks: the engine's events, gateways' numbers, disks, clocks, and liveness.
-const NOT_IN_MODEL: [Fault; 9] = [
+const NOT_IN_MODEL: [Fault; 12] = [
+    Fault::LeadWhileDeaf,
+    Fault::TrustOldDisk,
+    Fault::HideUnserved,
     Fault::LeadWithAnyClock,
     Fault::AdoptAnyStep,
     Fault::SkipRepair,

@@ -22,7 +22,8 @@ const LOSS_PER_MILLE: u32 = 980;
 const BEAT: Nanos = Nanos::from_micros(100);
 const TAKEOVER: Nanos = Nanos::from_micros(600);
 /// The longest timeout of the back-off.
-const LONGEST_TIMEOUT: Nanos = Nanos::from_millis(200);
+const LONGEST_TIMEOUT: Nanos = Nanos(BACKOFF as u64 * TAKEOVER.0);
+const BACKOFF: u32 = 333;
 
 /// Events that clients notice.
 const NOTICED_BY_CLIENTS: [&str; 3] = [
@@ -77,13 +78,13 @@ fn hundreds_of_false_alarms_end_by_themselves_and_clients_notice_nothing() {
     let most = max_false_alarms();
     let (mut alarms, mut alone) = (0, 0);
     for seed in 0..RUNS {
-        let outcome = run(seed, Some(LOSS_PER_MILLE), u32::MAX);
+        let outcome = run(seed, Some(LOSS_PER_MILLE), BACKOFF);
         let takeovers = count(&outcome, "successor took over");
         assert!(takeovers <= most, "seed {seed}: {takeovers} false alarms, and the back-off allows {most}");
         assert_eq!(count(&outcome, "engine rebuilt"), 0, "seed {seed}: no event is void");
         alarms += takeovers;
         if OTHER_FAULTS.iter().all(|fault| count(&outcome, fault) == 0) {
-            let calm = run(seed, None, u32::MAX);
+            let calm = run(seed, None, BACKOFF);
             assert_eq!(noticed(&outcome), noticed(&calm), "seed {seed}: with false alarms, and without");
             alone += 1;
         }

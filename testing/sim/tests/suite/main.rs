@@ -16,3 +16,4 @@ mod planted;
 mod poison;
 mod scenarios;
 mod seeds;
+mod zones;

@@ -1,22 +1,24 @@
-//! The simulator fails if a rule against wrong clocks or bit rot is taken out.
+//! The simulator fails if a rule against wrong clocks, bit rot or a bad network is taken out.
 
 use cluster::planted::{Fault, plant};
 use sim::plan::Plan;
 use sim::run_plan;
 
 #[test]
-fn each_rule_against_wrong_clocks_and_bit_rot_is_needed() {
+fn each_rule_against_faults_of_hosts_and_networks_is_needed() {
     // A planted fault holds for the whole process.
     if !testing::own_process::is_this() {
         return testing::own_process::run(
             &[],
             module_path!(),
-            "each_rule_against_wrong_clocks_and_bit_rot_is_needed",
+            "each_rule_against_faults_of_hosts_and_networks_is_needed",
         );
     }
-    for fault in Fault::OF_HOSTS {
+    for fault in Fault::OF_HOSTS.into_iter().chain(Fault::OF_NETWORKS) {
         plant(Some(fault));
-        let found = (0..300).find_map(|seed| run_plan(Plan::with_host_faults(seed), false).violation);
+        let plan =
+            if Fault::OF_HOSTS.contains(&fault) { Plan::with_host_faults } else { Plan::with_network_faults };
+        let found = (0..300).find_map(|seed| run_plan(plan(seed), false).violation);
         plant(None);
         assert!(found.is_some(), "{fault:?} violates nothing");
     }

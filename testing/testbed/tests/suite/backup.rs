@@ -2,9 +2,10 @@
 
 use crate::support::hosts::{Hosts, flip, text_of};
 use launcher::Ports;
-use std::io::{Read, Write};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::process::{Child, Command, Stdio};
+use std::sync::Mutex;
 use testing::wait;
 
 const SMALL_SEGMENTS: &str = "[log]\nsegment = \"64KiB\"\n";
@@ -103,12 +104,199 @@ fn a_damaged_backup_says_where_it_ends() {
     hosts.place(1, "order", 1_500);
     let all = number_after(&hosts.console("backup --to copy"), "frames up to ");
     flip(&hosts.files("copy/log", ".seg")[1], 5_000);
-    let shown = hosts.console("restore --from copy");
-    assert!(shown.contains("DAMAGE") && number_after(&shown, "ends with frame ") < all, "{shown}");
+    let shown = hosts.try_console("restore --from copy").unwrap_err();
+    let intact = number_after(&shown, "add --until ");
+    assert!(shown.contains("DAMAGE") && intact < all, "{shown}");
+    let shown = hosts.console(&format!("restore --from copy --until {intact}"));
+    assert_eq!(number_after(&shown, "ends with frame "), intact);
     let refused = hosts.try_console(&format!("restore --from copy --until {all}")).unwrap_err();
     assert!(refused.contains("the last intact frame"), "{refused}");
     let refused = hosts.try_console("restore --from copy --until 2020-01-01T00:00:00Z").unwrap_err();
     assert!(refused.contains("--until is before frame 1"), "{refused}");
+}
+
+#[test]
+fn the_check_of_a_backup_fails_whichever_file_is_missing_or_damaged() {
+    let mut hosts = Hosts::new(1, SMALL_SEGMENTS);
+    hosts.start_all();
+    for run in ["a", "b", "c"] {
+        hosts.place(1, run, 5);
+        hosts.console("backup --to copy");
+    }
+    hosts.console("snapshot");
+    hosts.console("backup --to copy");
+    let segments = [hosts.files("copy/log", ".seg"), hosts.files("copy/events", ".seg")].concat();
+    assert!(segments.len() >= 6, "{segments:?}");
+    for file in &segments {
+        std::fs::rename(file, hosts.path("away")).unwrap();
+        for command in ["restore --from copy", "backup --to copy"] {
+            let error = hosts.try_console(command).unwrap_err();
+            assert!(
+                error.lines().last().unwrap().starts_with("error: "),
+                "{command} without {file:?}: {error}"
+            );
+        }
+        std::fs::rename(hosts.path("away"), file).unwrap();
+    }
+    for file in segments.iter().chain(&hosts.files("copy/snapshots", ".snapshot")) {
+        let offset = journal::HEADER_LEN as u64 + 20;
+        flip(file, offset);
+        assert!(hosts.try_console("restore --from copy").is_err(), "{file:?}");
+        flip(file, offset);
+    }
+    hosts.console("restore --from copy");
+}
+
+#[test]
+fn the_leading_supervisor_takes_backups_and_notices_damage_and_its_successor_continues() {
+    let mut hosts = Hosts::new(3, &format!("{SMALL_SEGMENTS}[backup]\nto = \"copy\"\nevery = \"1s\"\n"));
+    hosts.start_all();
+    let highest = |hosts: &Hosts, metric| {
+        (1..=3).filter_map(|host| hosts.metric(&format!("supervisor-{host}"), metric)).fold(0.0, f64::max)
+    };
+    let wait_for_backup = |hosts: &Hosts, order: &str| {
+        let is_copied =
+            || hosts.try_console("log dump copy/events").is_ok_and(|events| events.contains(order));
+        wait::until("the order is in the backup", is_copied);
+        wait::until("a backup is complete", || {
+            highest(hosts, "lockstep_backup_completed_timestamp_seconds") > 0.0
+        });
+    };
+    wait_for_backup(&hosts, &hosts.place(1, "first", 1)[0]);
+    let leads = |host: &usize| {
+        hosts.metric(&format!("supervisor-{host}"), "lockstep_supervisor_leading") == Some(1.0)
+    };
+    let leader = (1..=3).find(leads).unwrap_or(1);
+    hosts.kill(leader);
+    wait_for_backup(&hosts, &hosts.place(leader % 3 + 1, "second", 1)[0]);
+    assert_eq!(highest(&hosts, "lockstep_backup_damaged"), 0.0);
+    flip(&hosts.files("copy/log", ".seg")[0], journal::HEADER_LEN as u64 + 20);
+    wait::until("the damage is reported", || highest(&hosts, "lockstep_backup_damaged") == 1.0);
+}
+
+#[test]
+fn a_restore_on_two_hosts_is_enough_and_the_third_is_shut_out_until_it_is_emptied() {
+    let mut hosts = Hosts::new(3, SMALL_SEGMENTS);
+    hosts.start_all();
+    let kept = hosts.place(1, "kept", 20);
+    hosts.console("backup --to copy");
+    let dropped = hosts.place(1, "dropped", 20);
+    hosts.stop_all();
+    // Each host has a data directory of its own.
+    let nodes = |host| launcher::CORE_ROLES.map(|role| format!("{role}-{host}"));
+    let bring = |hosts: &Hosts, host, [from, to]: [&str; 2]| {
+        std::fs::create_dir_all(hosts.path(to)).unwrap();
+        for node in nodes(host).iter().filter(|node| hosts.path(from).join(node).exists()) {
+            std::fs::rename(hosts.path(from).join(node), hosts.path(to).join(node)).unwrap();
+        }
+    };
+    (1..=3).for_each(|host| bring(&hosts, host, ["data", "disks"]));
+    for host in [1, 2] {
+        bring(&hosts, host, ["disks", "data"]);
+        hosts.console(&format!("restore --from copy --accept-loss --logger logger-{host}"));
+        bring(&hosts, host, ["data", "disks"]);
+    }
+    (1..=3).for_each(|host| bring(&hosts, host, ["disks", "data"]));
+    hosts.start(1);
+    hosts.start(2);
+    assert_eq!((hosts.count_open(1, &kept[..10]), hosts.count_open(2, &dropped)), (10, 0));
+    hosts.start(3);
+    wait::until("it is reported", || {
+        hosts.console("status --once").contains("PROBLEM: a restore lies between")
+    });
+    hosts.place(1, "beside", 1);
+    hosts.kill(3);
+    bring(&hosts, 3, ["data", "old"]);
+    hosts.start_all();
+    assert_eq!(hosts.count_open(3, &kept), 10);
+}
+
+/// Answers one request to a bucket that holds this directory, unless `failure` gives a status for its first line.
+fn serve_bucket(
+    stream: &TcpStream,
+    root: &std::path::Path,
+    failure: &dyn Fn(&str) -> Option<u16>,
+) -> Option<()> {
+    let head: Vec<_> =
+        BufReader::new(stream).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
+    let line = head.first()?;
+    let target = line.split(' ').nth(1)?.replace("%2F", "/");
+    let (status, body) = match (failure(line), target.split_once("prefix=")) {
+        (Some(status), _) => (status, b"<Error><Code>SlowDown</Code></Error>".to_vec()),
+        (None, Some((_, query))) => {
+            let prefix = query.split('&').next()?;
+            let entry = |file: std::fs::DirEntry| {
+                let (name, size) = (file.file_name().into_string().unwrap(), file.metadata().unwrap().len());
+                format!(
+                    "<Contents><Key>{prefix}{name}</Key><Size>{size}</Size><LastModified>2026-01-01T00:00:00Z</LastModified></Contents>"
+                )
+            };
+            let entries: String =
+                std::fs::read_dir(root.join(prefix)).into_iter().flatten().flatten().map(entry).collect();
+            (200, format!("<ListBucketResult>{entries}</ListBucketResult>").into_bytes())
+        }
+        (None, None) => (200, std::fs::read(root.join(target.strip_prefix("/venue/")?)).ok()?),
+    };
+    let head = format!(
+        "HTTP/1.1 {status} X\r\nContent-Length: {}\r\nETag: \"1\"\r\nLast-Modified: Thu, 01 Jan 2026 00:00:00 GMT\r\nConnection: close\r\n\r\n",
+        body.len()
+    );
+    let body = if line.starts_with("HEAD") { &[][..] } else { &body };
+    (&*stream).write_all(&[head.as_bytes(), body].concat()).ok()
+}
+
+#[test]
+fn a_restore_outlasts_a_busy_bucket_and_continues_a_download_that_was_interrupted() {
+    let mut hosts = Hosts::new(1, SMALL_SEGMENTS);
+    hosts.start_all();
+    for run in ["a", "b", "c"] {
+        hosts.place(1, run, 5);
+        hosts.console("backup --to copy");
+    }
+    hosts.stop_all();
+    let store = TcpListener::bind("127.0.0.1:0").unwrap();
+    let (address, root) = (store.local_addr().unwrap(), hosts.path(""));
+    static REQUESTS: Mutex<Vec<String>> = Mutex::new(Vec::new());
+    std::thread::spawn(move || {
+        let failure = |line: &str| {
+            let mut requests = REQUESTS.lock().unwrap();
+            requests.push(line.to_owned());
+            let count = |method| {
+                requests.iter().filter(|line| line.starts_with(method) && line.contains(".seg")).count()
+            };
+            match (count("HEAD"), count("GET")) {
+                (..=5, _) if line.starts_with("HEAD") && line.contains(".seg") => Some(503),
+                (_, 1..=5) if line.starts_with("GET") => Some(500),
+                // The third segment.
+                (_, 8) if line.starts_with("GET") && line.contains(".seg") => Some(403),
+                _ => None,
+            }
+        };
+        store.incoming().flatten().for_each(|stream| _ = serve_bucket(&stream, &root, &failure));
+    });
+    let check = || {
+        let mut command = hosts.command(0);
+        command.envs([
+            ("AWS_ACCESS_KEY_ID", "key"),
+            ("AWS_SECRET_ACCESS_KEY", "key"),
+            ("AWS_ALLOW_HTTP", "true"),
+            ("NO_PROXY", "*"),
+        ]);
+        command.env("AWS_ENDPOINT", format!("http://{address}"));
+        text_of(&command.args(["restore", "--from", "s3://venue/copy"]).output().unwrap())
+    };
+    let error = check().unwrap_err();
+    assert!(
+        error.contains("status 403")
+            && error.contains("run the command again")
+            && !error.contains("panicked"),
+        "{error}"
+    );
+    let before = REQUESTS.lock().unwrap().len();
+    check().unwrap();
+    let is_first = |line: &String| line.contains("log/00000000000000000001.seg");
+    assert!(!REQUESTS.lock().unwrap()[before..].iter().any(is_first), "it is downloaded once");
+    assert!(!hosts.path("data/restore-download").exists());
 }
 
 #[test]
@@ -207,7 +395,23 @@ fn a_backup_in_a_bucket_is_continued_and_restored() {
     let backup = "backup --to s3://venue/lockstep/daily";
     assert!(console(&hosts, backup, "false").unwrap_err().contains("AWS_ALLOW_HTTP"));
     wait::until("the store has started", || console(&hosts, backup, "true").is_ok());
-    // So much that a segment travels in parts.
+    // Of two runs that overlap, one may fail. The restore below shows that nothing is damaged.
+    for round in 0..4 {
+        orders.extend(hosts.place(1, &format!("r{round}-"), 1));
+        let results = std::thread::scope(|scope| {
+            let first = scope.spawn(|| console(&hosts, backup, "true"));
+            orders.extend(hosts.place(1, &format!("s{round}-"), 1));
+            [console(&hosts, backup, "true"), first.join().unwrap()]
+        });
+        assert!(results.iter().any(Result::is_ok), "{results:?}");
+        assert!(
+            results
+                .iter()
+                .all(|result| result.as_ref().err().is_none_or(|error| error.contains("another backup"))),
+            "{results:?}"
+        );
+    }
+    // So much that it needs several segments.
     for seed in 1..=30 {
         hosts.console(&format!("load --clients CLIENT2,CLIENT3 --seconds 2 --seed {seed}"));
         if hosts.metric("logger-1", "lockstep_logger_log_bytes").unwrap() > f64::from(18 << 20) {

@@ -43,8 +43,13 @@ fn the_guides_lead_from_the_package_to_three_hosts_and_through_a_kill_a_backup_a
 }
 
 #[test]
-fn the_guide_grows_one_host_to_three_and_five_and_replaces_one_while_a_client_trades() {
+fn the_guide_grows_one_host_to_five_replaces_one_and_removes_two_while_a_client_trades() {
     deploy("membership");
+}
+
+#[test]
+fn a_healthy_majority_trades_on_a_network_that_fails_in_part_and_the_operator_is_told() {
+    deploy("network");
 }
 
 #[test]

@@ -167,6 +167,61 @@ fn the_commands_that_a_first_run_prints_give_a_fill_and_a_transfer_among_unrelat
 }
 
 #[test]
+fn up_starts_after_a_crash_of_the_machine_or_names_the_command_and_refuses_to_run_twice() {
+    for durability in ["synced", "written"] {
+        let installed = Installation::new();
+        let run = |line: &str| {
+            let words: Vec<_> = line.split(' ').collect();
+            support::hosts::text_of(&installed.command(&words).output().unwrap())
+        };
+        run("init").unwrap();
+        let config = installed.folder().join("cluster.toml");
+        change_ports(&config);
+        let text = std::fs::read_to_string(&config).unwrap();
+        std::fs::write(
+            &config,
+            text.replace("durability = \"synced\"", &format!("durability = \"{durability}\"")),
+        )
+        .unwrap();
+        let (up, _) = installed.up();
+        assert!(run("up").unwrap_err().contains("another `lockstep up` runs"));
+        run("order --session CLIENT1 --id before buy AMZN 1 223").unwrap();
+        let last_line = |line: &str| run(line).unwrap_err().lines().last().unwrap().to_owned();
+        assert!(last_line("halt AMZN --by anna --why test").contains("add --yes"));
+        let rejected = last_line("deposit nobody 5 USD --by anna --why test --yes --patience 60");
+        assert_eq!(rejected, "error: the exchange rejects it: unknown account; nothing was changed");
+
+        let children = std::fs::read_to_string(format!("/proc/{0}/task/{0}/children", up.0.id())).unwrap();
+        let children: Vec<_> =
+            children.split_whitespace().map(|pid| Pid::from_raw(pid.parse().unwrap()).unwrap()).collect();
+        kill_process(Pid::from_child(&up.0), Signal::STOP).unwrap();
+        children.iter().for_each(|child| kill_process(*child, Signal::KILL).unwrap());
+        let has_ended = |pid: &Pid| {
+            let tasks =
+                std::fs::read_dir(format!("/proc/{}/task", pid.as_raw_nonzero())).map_or(0, Iterator::count);
+            tasks <= 1
+        };
+        testing::wait::until("the nodes have ended", || children.iter().all(has_ended));
+        drop(up);
+        let mut command = installed.command(&["up"]);
+        let mut up =
+            Up(command.env("LOCKSTEP_PRETENDED_BOOT", "later").stdout(Stdio::piped()).spawn().unwrap());
+        let mut lines = BufReader::new(up.0.stdout.take().unwrap()).lines().map_while(Result::ok);
+        if durability == "written" {
+            lines
+                .find(|line| line.contains("acknowledged in its last moments may be lost"))
+                .expect("it names the loss");
+            lines
+                .find(|line| line.contains("lockstep recover --config cluster.toml --accept-loss"))
+                .expect("and the command");
+            run("recover --accept-loss --by anna --why test --patience 60").unwrap();
+        }
+        lines.find(|line| line.contains("takes FIX clients at")).expect("it comes up");
+        assert!(run("order list --session CLIENT1").unwrap().contains("before"));
+    }
+}
+
+#[test]
 fn a_new_wallet_transfers_money_without_an_instrument() {
     if !support::has_tools_of_manual() {
         return;

@@ -1,13 +1,12 @@
 //! What a backup, an archive or a logger's directory can restore. Nothing in it is changed.
 
-use super::{EVENTS, LOG, SNAPSHOTS};
-use crate::at::{Time, moment_by};
 use anyhow::{Context, bail, ensure};
 use archive::SnapshotStore;
+use backup::{EVENTS, Extent, LOG, SNAPSHOTS};
+use engine_state::Moment;
 use journal::{Expected, JournalError, ScannedRecord, SegmentHasher, Stream};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
-use std::str::FromStr;
 use wire::{Frame, Nanos, Position, Seq};
 
 /// How far below the given directory journals are looked for: an archive has a folder for each logger.
@@ -15,48 +14,45 @@ const DEPTH: usize = 2;
 
 /// Where a restore ends.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Until {
+pub enum Until {
+    /// With the frame of this number.
     Frame(Seq),
+    /// With the last frame that was stamped by this time.
     Time(Nanos),
-}
-
-impl FromStr for Until {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        match text.parse() {
-            Ok(number) => Ok(Self::Frame(Seq(number))),
-            Err(_) => text.parse().map(|Time(time)| Self::Time(time)),
-        }
-    }
 }
 
 /// The checked part of a log.
 #[derive(Debug)]
-pub(super) struct SourceLog {
-    pub(super) directory: PathBuf,
+pub struct SourceLog {
+    /// Where it lies.
+    pub directory: PathBuf,
     /// The position before its first frame.
-    pub(super) before: Position,
-    pub(super) last: Position,
+    pub before: Position,
+    /// The position of its last frame.
+    pub last: Position,
     /// The time stamp of `last`.
-    pub(super) time: Nanos,
+    pub time: Nanos,
     /// Why it ends before its files do.
-    pub(super) damage: Option<String>,
+    pub damage: Option<String>,
 }
 
 /// The journals and snapshots that were found.
 #[derive(Debug)]
-pub(super) struct Source {
-    pub(super) log: SourceLog,
+pub struct Source {
+    /// The log that would be restored.
+    pub log: SourceLog,
     /// The last intact frame, which `--until` may leave out.
-    pub(super) end: Seq,
+    pub end: Seq,
     pub(super) events: Vec<PathBuf>,
     pub(super) snapshots: Vec<SnapshotStore>,
 }
 
 impl Source {
     /// Checks all logs of the cluster below a directory, and chooses the one that a sequencer would adopt.
-    pub(super) fn open(root: &Path, cluster: u64, until: Option<Until>) -> anyhow::Result<Self> {
+    ///
+    /// # Errors
+    /// There is no log, or `until` lies outside of it.
+    pub fn open(root: &Path, cluster: u64, until: Option<Until>) -> anyhow::Result<Self> {
         ensure!(
             root.is_dir(),
             "{} is no directory: name a backup, an archive or a logger's directory",
@@ -95,13 +91,16 @@ impl Source {
                     "--until {seq}: the last intact frame of {} is {end}",
                     log.directory.display()
                 );
-                Some(check(&log.directory, cluster, &|number, _| number <= seq)?)
+                Some(SourceLog {
+                    damage: None,
+                    ..check(&log.directory, cluster, &|number, _| number <= seq)?
+                })
             }
             Some(Until::Time(time)) => {
                 let has_any = |store: &&SnapshotStore| store.list().is_ok_and(|all| !all.is_empty());
                 let own = [log.directory.join(SNAPSHOTS), log.directory.with_file_name(SNAPSHOTS)]
                     .map(|place| SnapshotStore::open_read_only(&place));
-                let moment = moment_by(own.iter().find(has_any).unwrap_or(&own[0]), time);
+                let moment = Moment::by_snapshots(own.iter().find(has_any).unwrap_or(&own[0]), time);
                 Some(check(&log.directory, cluster, &|number, stamp| moment.includes(number, stamp))?)
             }
         };
@@ -115,6 +114,49 @@ impl Source {
         }
         Ok(Self { log, end, events: find(root, EVENTS, DEPTH), snapshots })
     }
+
+    /// Reads the events and the snapshots too, and returns what is missing or damaged apart from the log's end. A restore replaces most
+    /// of that by executing the log.
+    #[must_use]
+    pub fn other_damage(&self, cluster: u64) -> Vec<String> {
+        let mut damage = Vec::new();
+        for directory in self
+            .events
+            .iter()
+            .filter(|directory| Extent::read(directory).is_some() || has_segments(directory))
+        {
+            match read(directory, cluster, Stream::Events, &mut |_| Ok(ControlFlow::Continue(()))) {
+                Ok((before, end)) => damage.extend(end.or_else(|| missing_front(directory, before))),
+                Err(error) => damage.push(format!("{error:#}")),
+            }
+        }
+        let mut has_base = self.log.before == Position::GENESIS;
+        for store in &self.snapshots {
+            for seq in store.list().unwrap_or_default() {
+                match store.verify(seq) {
+                    Ok(_) => has_base |= (self.log.before.seq..=self.log.last.seq).contains(&seq),
+                    Err(error) => damage.push(error.to_string()),
+                }
+            }
+        }
+        damage.extend(missing_front(&self.log.directory, self.log.before));
+        damage.extend(
+            (!has_base)
+                .then(|| format!("no snapshot replaces the frames before {}", self.log.before.seq.next())),
+        );
+        damage
+    }
+}
+
+fn has_segments(directory: &Path) -> bool {
+    let mut entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    entries.any(|entry| entry.path().extension().is_some_and(|extension| extension == "seg"))
+}
+
+/// Says so if a journal of a backup begins later than it did.
+fn missing_front(directory: &Path, before: Position) -> Option<String> {
+    let first = Extent::read(directory).map(|extent| extent.first).filter(|first| *first <= before.seq.0)?;
+    Some(format!("{} lacks the numbers {first} to {}", directory.display(), before.seq))
 }
 
 /// The directories with this name, also with a number as in `log-2`, ascending.
@@ -159,6 +201,7 @@ pub(super) fn read(
     stream: Stream,
     each: &mut dyn FnMut(ScannedRecord<'_>) -> anyhow::Result<ControlFlow<()>>,
 ) -> anyhow::Result<(Position, Option<String>)> {
+    let (extent, synced) = (Extent::read(directory), journal::read_watermark(directory));
     let seals = journal::read_seals(directory)?.seals;
     let (mut hasher, mut failure, mut before, mut is_ended) = (SegmentHasher::default(), None, None, false);
     let mut visit = |record: ScannedRecord<'_>| {
@@ -191,11 +234,22 @@ pub(super) fn read(
     match (scanned, before) {
         (Ok(scanned), _) if is_ended => Ok((scanned.before, None)),
         (Ok(scanned), _) => {
-            let sealed = seals.last().map_or(0, |seal| seal.last);
-            let lost = (sealed > scanned.last.seq.0)
-                .then(|| format!("the seals go up to number {sealed}, but its segments do not"));
+            let known = [seals.last().map(|seal| seal.last), extent.map(|extent| extent.last), synced]
+                .into_iter()
+                .flatten()
+                .max();
+            let lost = known.filter(|known| *known > scanned.last.seq.0).map(|known| {
+                format!(
+                    "{} went up to number {known}, and its segments end with {}",
+                    directory.display(),
+                    scanned.last.seq
+                )
+            });
+            // What a process had not synced when it ended is no damage.
+            let is_torn = synced.is_some() && scanned.judge(synced, true).is_ok();
             let stop = scanned
                 .stop
+                .filter(|_| !is_torn)
                 .map(|stop| format!("{}, number {}: {}", stop.file.display(), stop.number, stop.fault));
             Ok((scanned.before, stop.or(lost)))
         }

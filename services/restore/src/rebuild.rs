@@ -1,9 +1,9 @@
 //! Builds the files of a logger from a source: its log with the frame that marks the restore, its events and its snapshots.
 
 use super::source::{self, Source};
-use super::{EVENTS, LOG, SNAPSHOTS};
 use anyhow::{Context, ensure};
 use archive::{SnapshotInfo, SnapshotStore};
+use backup::{EVENTS, LOG, SNAPSHOTS};
 use cluster::Electorate;
 use engine_state::EventReplay;
 use journal::{Journal, Options, Stream};

@@ -1,4 +1,4 @@
-//! `lockstep backup`: copies what is committed from the loggers, over the network.
+//! One run of a backup: copies what is committed from the loggers, over the network.
 
 use super::place::{self, Place};
 use super::segments::{SegmentWriter, first_header};
@@ -9,8 +9,8 @@ use journal::Stream;
 use node::Configuration;
 use seal::Peer;
 use std::cmp::Reverse;
-use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::fmt;
+use std::path::Path;
 use std::time::Duration;
 use wire::{Event, Frame, Outbound, Position, Seq, prelude};
 
@@ -20,68 +20,82 @@ const EVENT_DELAY: Duration = Duration::from_millis(200);
 /// A logger that has no event to send says so some times a second.
 const MAX_EMPTY_PIECES: usize = 50;
 
-/// The options of the command.
-#[derive(Clone, Debug, clap::Args)]
-pub struct BackupArgs {
-    /// A directory, or s3://bucket/folder. A backup that is there is continued.
-    #[arg(long, value_name = "PLACE")]
-    to: String,
-    /// The cluster's configuration.
-    #[arg(long, value_name = "FILE", default_value = "cluster.toml")]
-    config: PathBuf,
+/// The result of a complete run.
+#[derive(Clone, Debug)]
+pub struct Taken {
+    /// The logger that has sent it.
+    logger: String,
+    /// The last frame before and after the run.
+    frames: (Seq, Seq),
+    last_event: Seq,
+    snapshot: Option<Seq>,
+    /// What is wrong with the part that earlier runs have written, and the remedy.
+    pub damage: Option<String>,
 }
 
-impl BackupArgs {
-    /// Runs the command.
-    ///
-    /// # Errors
-    /// No logger sends the history, the backup is of another one, or the place cannot be written.
-    pub fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
-        let configuration = Configuration::load(&self.config)?;
-        let place = place::open(&self.to)?;
-        let scratch = tempfile::tempdir().context("cannot create a temporary directory: see TMPDIR")?;
-        let open = |folder, stream| {
-            SegmentWriter::open(&*place, folder, scratch.path(), first_header(&configuration, stream))
-                .with_context(|| self.to.clone())
-        };
-        let (frames, events) = (open(LOG, Stream::Frames)?, open(EVENTS, Stream::Events)?);
-        let before = frames.last().seq;
-        let mut backup = Backup { place: &*place, scratch: scratch.path(), frames, events };
-
-        // What was acknowledged before this command must have reached the loggers' journals of events.
-        std::thread::park_timeout(EVENT_DELAY);
-        let (mut offers, mut errors) = (Vec::new(), Vec::new());
-        for logger in configuration.event_loggers() {
-            match Offer::of(configuration.peer(logger)) {
-                Ok(offer) => offers.push((&logger.name, offer)),
-                Err(error) => errors.push(format!("{}: {error:#}", logger.name)),
-            }
-        }
-        offers.sort_by_key(|(_, offer)| Reverse(offer.committed.seq));
-        for (name, offer) in &offers {
-            match backup.copy(offer) {
-                Ok(()) => {
-                    let (last, events) = (backup.frames.last().seq, backup.events.last().seq);
-                    let snapshot =
-                        offer.snapshots.last().map_or("none".to_owned(), |last| last.seq.to_string());
-                    return Ok(writeln!(
-                        out,
-                        "{} has the frames up to {last} ({} are new, from {name}) and the events up to {events}. Newest snapshot: {snapshot}.",
-                        self.to,
-                        last.0 - before.0
-                    )?);
-                }
-                Err(error) if error.is::<ClientError>() || error.is::<Unsuitable>() => {
-                    errors.push(format!("{name}: {error:#}"));
-                }
-                Err(error) => return Err(error),
-            }
-        }
-        bail!(
-            "no logger has completed the backup; does the cluster run (`lockstep status`)?\n{}",
-            errors.join("\n")
+/// Continues a sentence that begins with the place.
+impl fmt::Display for Taken {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { logger, frames: (before, last), last_event, .. } = self;
+        let (new, snapshot) =
+            (last.0 - before.0, self.snapshot.map_or("none".to_owned(), |seq| seq.to_string()));
+        write!(
+            f,
+            "has the frames up to {last} ({new} are new, from {logger}) and the events up to {last_event}. Newest snapshot: {snapshot}."
         )
     }
+}
+
+/// Makes or continues the backup in a directory or a bucket. With a `turn` it also reads a few earlier segments again, and others with
+/// the next number.
+///
+/// # Errors
+/// No logger sends the history, the backup is of another one, or the place cannot be written.
+pub fn take(configuration: &Configuration, to: &str, turn: Option<u64>) -> anyhow::Result<Taken> {
+    let place = place::open(to)?;
+    let scratch = crate::scratch(&configuration.data)?;
+    let open = |folder, stream| {
+        SegmentWriter::open(&*place, folder, scratch.path(), first_header(configuration, stream))
+            .with_context(|| to.to_owned())
+    };
+    let (frames, events) = (open(LOG, Stream::Frames)?, open(EVENTS, Stream::Events)?);
+    let before = frames.last().seq;
+    let mut backup = Backup { place: &*place, scratch: scratch.path(), frames, events };
+
+    // What was acknowledged before this run must have reached the loggers' journals of events.
+    std::thread::park_timeout(EVENT_DELAY);
+    let (mut offers, mut errors) = (Vec::new(), Vec::new());
+    for logger in configuration.event_loggers() {
+        match Offer::of(configuration.peer(logger)) {
+            Ok(offer) => offers.push((&logger.name, offer)),
+            Err(error) => errors.push(format!("{}: {error:#}", logger.name)),
+        }
+    }
+    offers.sort_by_key(|(_, offer)| Reverse(offer.committed.seq));
+    for (name, offer) in offers {
+        match backup.copy(&offer) {
+            Ok(()) => {
+                let damage = backup.frames.find_damage(turn)?.or(backup.events.find_damage(turn)?);
+                return Ok(Taken {
+                    logger: name.clone(),
+                    frames: (before, backup.frames.last().seq),
+                    last_event: backup.events.last().seq,
+                    snapshot: offer.snapshots.last().map(|last| last.seq),
+                    damage: damage.map(|damage| {
+                        format!("the backup {to} is damaged: {damage}. Make a new one in an empty place")
+                    }),
+                });
+            }
+            Err(error) if error.is::<ClientError>() || error.is::<Unsuitable>() => {
+                errors.push(format!("{name}: {error:#}"));
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    bail!(
+        "no logger has completed the backup; does the cluster run (`lockstep status`)? {}",
+        errors.join("; ")
+    )
 }
 
 /// Why this logger cannot complete the backup. Another may.

@@ -1,0 +1,116 @@
+//! Removes nodes from a configuration. The rest of the file stays as it is.
+
+use super::prometheus;
+use anyhow::Context;
+use cluster::{EngineMode, Role};
+use node::{Configuration, NodeEntry};
+use std::io::Write as _;
+
+/// Changes the file. Returns what has become of `prometheus.yml`.
+pub(crate) fn remove_nodes(before: &Configuration, gone: &[&NodeEntry]) -> anyhow::Result<String> {
+    let (path, file) = (&before.path, before.path.display());
+    let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {file}"))?;
+    let text = without(&text, before, gone);
+    let after = Configuration::parse(path, &text)?;
+    // In place, so that the file keeps its owner and its links.
+    let write = || {
+        let mut to = std::fs::File::options().write(true).open(path)?;
+        to.write_all(text.as_bytes()).and_then(|()| to.set_len(text.len() as u64))
+    };
+    write().with_context(|| format!("cannot write {file}"))?;
+    prometheus::write(&after, Some(before))
+}
+
+/// The text without these nodes and their processes. Another engine becomes the hot one, and other loggers keep the events, if need be.
+fn without(text: &str, before: &Configuration, gone: &[&NodeEntry]) -> String {
+    let staying = |role| before.nodes_of(role).filter(|node| gone.iter().all(|other| other.id != node.id));
+    let is_hot = |engine: &NodeEntry| engine.mode == EngineMode::Hot;
+    let new_hot = staying(Role::Engine).next().filter(|_| !staying(Role::Engine).any(is_hot));
+    let (journals, others): (Vec<_>, Vec<_>) =
+        staying(Role::Logger).partition(|logger| before.keeps_events(logger));
+    let missing = ((journals.len() + others.len()) / 2 + 1).saturating_sub(journals.len());
+    let mut kept = String::new();
+    for table in tables(text) {
+        let name = entry_name(table).unwrap_or_default();
+        let without_key = |key: &'static str| {
+            let is_other = move |line: &&str| line.split('=').next().is_none_or(|own| own.trim() != key);
+            table.split_inclusive('\n').filter(is_other)
+        };
+        if gone.iter().any(|node| node.name == name || before.process_name(node) == name) {
+            // Comments at its end are about what follows.
+            let comments: Vec<_> = table
+                .split_inclusive('\n')
+                .rev()
+                .take_while(|line| line.trim_start().starts_with('#'))
+                .collect();
+            kept.extend(comments.into_iter().rev());
+        } else if new_hot.is_some_and(|engine| engine.name == name) {
+            let mut lines = without_key("mode");
+            kept.extend(lines.next().into_iter().chain(["mode = \"hot\"\n"]).chain(lines));
+        } else if others.iter().take(missing).any(|logger| logger.name == name) {
+            kept.extend(without_key("events"));
+        } else {
+            kept += table;
+        }
+    }
+    kept
+}
+
+/// The text in pieces that each begin with the header of a table.
+fn tables(text: &str) -> Vec<&str> {
+    let (mut starts, mut offset) = (vec![0], 0);
+    for line in text.split_inclusive('\n') {
+        // A line of an array may begin like a header, but is no document.
+        if line.trim_start().starts_with('[')
+            && !line.contains(['"', '\''])
+            && line.parse::<toml::Table>().is_ok()
+        {
+            starts.push(offset);
+        }
+        offset += line.len();
+    }
+    starts.push(text.len());
+    starts.windows(2).map(|ends| &text[ends[0]..ends[1]]).collect()
+}
+
+/// The name in a `[[node]]` or a `[[process]]`.
+fn entry_name(table: &str) -> Option<String> {
+    let table: toml::Table = table.parse().ok()?;
+    let entry = table.get("node").or(table.get("process"))?.get(0)?;
+    Some(entry.get("name")?.as_str()?.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::add_hosts::{AddHostsArgs, add_hosts};
+    use super::super::{NewCluster, Shape, write};
+    use super::*;
+
+    #[test]
+    fn any_two_of_five_hosts_leave_a_configuration_without_warnings() {
+        for (pair, line_end) in [([4, 5], "\n"), ([1, 2], "\n"), ([2, 4], "\r\n")] {
+            let directory = tempfile::tempdir().unwrap();
+            let config = directory.path().join("cluster.toml");
+            let hosts = [1, 2, 3, 4, 5].map(|last| format!("10.0.0.{last}"));
+            write(
+                &config,
+                NewCluster { shape: Shape::ThreeHosts, hosts: &hosts[..3], ..NewCluster::DEVELOPMENT },
+            )
+            .unwrap();
+            add_hosts(&AddHostsArgs { hosts: hosts[3..].to_vec(), config: config.clone() }).unwrap();
+            std::fs::write(&config, std::fs::read_to_string(&config).unwrap().replace('\n', line_end))
+                .unwrap();
+            let five = Configuration::load(&config).unwrap();
+            let is_gone = |node: &&NodeEntry| pair.contains(&node.address.ip().octets()[3]);
+            remove_nodes(&five, &five.nodes.iter().filter(is_gone).collect::<Vec<_>>()).unwrap();
+            let three = Configuration::load(&config).unwrap();
+            assert_eq!(
+                (three.processes.len(), three.nodes.len(), three.event_loggers().count()),
+                (3, 15, 2),
+                "{pair:?}"
+            );
+            assert_eq!(three.process_warnings(), [""; 0], "{pair:?}");
+            assert_eq!(three.instruments, five.instruments);
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! `lockstep remove-host`: takes the votes of hosts through the control log, and then has them removed from the configuration.
+
+use super::{ClusterArgs, Identity, InstructionClient, nodes};
+use crate::console::init::remove_nodes::remove_nodes;
+use anyhow::{Context, ensure};
+use cluster::{NodeOperation, OperatorRequest, Role};
+use node::{Configuration, NodeEntry, Voters};
+use std::io::Write;
+
+/// The options of the command.
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct RemoveHostArgs {
+    /// The hosts, by the names of their processes or by their addresses, as in host-4,host-5. They may be dead already. The name of a
+    /// logger or supervisor stands for that node alone.
+    #[arg(value_name = "HOSTS", required = true, value_delimiter = ',')]
+    hosts: Vec<String>,
+    #[command(flatten)]
+    identity: Identity,
+    #[command(flatten)]
+    target: ClusterArgs,
+}
+
+fn may_vote(node: &&NodeEntry) -> bool {
+    matches!(node.role, Role::Logger | Role::Supervisor)
+}
+
+impl RemoveHostArgs {
+    /// Asks for a confirmation, removes one voter after the other, and changes the file.
+    pub(crate) fn run(&self) -> anyhow::Result<()> {
+        let mut client = InstructionClient::open(&self.target)?;
+        let (configuration, mut out) = (client.configuration().clone(), launcher::stdout());
+        let mut leaving = self.named(&configuration)?;
+        let mut voters = known_voters(&mut client)?;
+        leaving.retain(|node| voters.contains(node.id) || !voters.removed.contains(&node.id));
+        for (role, voting) in [(Role::Logger, &voters.loggers), (Role::Supervisor, &voters.supervisors)] {
+            let stays = voting.iter().any(|id| leaving.iter().all(|node| node.id != *id));
+            ensure!(stays, "no {role} would be left: name fewer hosts; nothing was changed");
+        }
+        ensure!(
+            leaving.len() <= 1 || self.identity.hand_over.is_none(),
+            "these are {} voters: hand them over one at a time, each by its own name",
+            leaving.len()
+        );
+        for node in &leaving {
+            writeln!(out, "{}", nodes::in_words(NodeOperation::Remove(node.id), &client.monitor))?;
+        }
+        if !leaving.is_empty() {
+            self.identity.confirm("Do it?")?;
+        }
+        for node in leaving {
+            // Each gets the whole patience.
+            let (mut client, operation) =
+                (InstructionClient::open(&self.target)?, NodeOperation::Remove(node.id));
+            let request = OperatorRequest::Node(operation);
+            let Some(signed) =
+                self.identity.sign(configuration.cluster_id(), client.monitor.now(), request)?
+            else {
+                return Ok(());
+            };
+            nodes::submit(&mut client, operation, &signed, &mut out)
+                .with_context(|| format!("{} still votes", node.name))?;
+            voters = client.monitor.board.voters().cloned().unwrap_or(voters);
+        }
+        change_file(&configuration, &voters, &mut out)
+    }
+
+    /// The loggers and supervisors that were named.
+    fn named<'a>(&self, configuration: &'a Configuration) -> anyhow::Result<Vec<&'a NodeEntry>> {
+        let is_called = |node: &NodeEntry, name: &String| {
+            [&*node.name, configuration.process_name(node), &configuration.host_label(node)]
+                .contains(&&**name)
+        };
+        let voters = || configuration.nodes.iter().filter(may_vote);
+        for name in &self.hosts {
+            ensure!(
+                voters().any(|node| is_called(node, name)),
+                "{} has no logger and no supervisor on \"{name}\". If you have taken the host out of the file, name the earlier file with --config",
+                configuration.path.display()
+            );
+        }
+        Ok(voters().filter(|node| self.hosts.iter().any(|name| is_called(node, name))).collect())
+    }
+}
+
+/// The voters, once it is certain that every supervisor that runs can read the record of a removal.
+fn known_voters(client: &mut InstructionClient) -> anyhow::Result<Voters> {
+    let until = client.monitor.now().saturating_add(wire::Nanos::SECOND);
+    while client.monitor.now() < until || client.monitor.board.voters().is_none() {
+        client.receive("a leading supervisor of a release that can remove voters", &mut |_| {})?;
+    }
+    let board = &client.monitor.board;
+    for node in client.configuration().nodes_of(Role::Supervisor) {
+        let is_earlier = board.supplement(node.id).is_some_and(|supplement| supplement.voters.is_none());
+        ensure!(
+            !is_earlier,
+            "{} runs a release that cannot remove voters: upgrade it first; nothing was changed",
+            node.name
+        );
+    }
+    board.voters().cloned().context("no supervisor leads")
+}
+
+/// Removes the hosts from the file on which no node votes any more.
+fn change_file(configuration: &Configuration, voters: &Voters, out: &mut impl Write) -> anyhow::Result<()> {
+    let has_left = |node: &NodeEntry| voters.removed.contains(&node.id) && !voters.contains(node.id);
+    let is_gone = |node: &&NodeEntry| {
+        let mut beside = configuration
+            .nodes
+            .iter()
+            .filter(may_vote)
+            .filter(|other| configuration.share_host(node, other))
+            .peekable();
+        beside.peek().is_some() && beside.all(has_left)
+    };
+    let gone: Vec<_> = configuration.nodes.iter().filter(is_gone).collect();
+    let file = configuration.path.display();
+    let left = |role| configuration.nodes_of(role).filter(|node| !is_gone(node)).count();
+    if gone.is_empty()
+        || [Role::Logger, Role::Supervisor].into_iter().any(|role| left(role).is_multiple_of(2))
+    {
+        return Ok(writeln!(
+            out,
+            "{} loggers and {} supervisors vote. {file} is changed once whole hosts have left and odd numbers remain: remove the next one.",
+            voters.loggers.len(),
+            voters.supervisors.len()
+        )?);
+    }
+    let note = remove_nodes(configuration, &gone)
+        .context("the votes are gone, but the file was not changed: remove the hosts' entries by hand")?;
+    writeln!(out, "removed {} nodes from {file}\n{note}", gone.len())?;
+    Ok(writeln!(
+        out,
+        "stop the removed hosts, copy {file} to the others, and restart their processes one at a time"
+    )?)
+}

@@ -1,0 +1,99 @@
+//! Remembers across restarts how much of the log is committed, and reports frames that the cluster has lost.
+
+use crate::set_aside::loss_marker;
+use node::metrics::Gauge;
+use node::{Shutdown, Started, health};
+use std::fs::File;
+use std::os::unix::fs::FileExt as _;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use wire::{Chain, Epoch, Position, Seq};
+
+/// It is not synced, and has no checksum: a position counts only if the log holds it.
+const FILE: &str = "committed";
+const INTERVAL: Duration = Duration::from_millis(500);
+
+const RIVAL: &str = "ACKNOWLEDGED ORDERS MAY BE LOST: the other loggers commit in an epoch that this one cannot follow, so their disks have \
+    gone back in time. Keep this logger's data directory, and see \"Acknowledged orders were lost\" in the runbook";
+
+/// The duty cycle writes here, and a thread of its own does the rest.
+#[derive(Clone, Debug)]
+pub(super) struct LossWatch {
+    data: PathBuf,
+    /// The last committed position of the log, and whether a rival leader commits.
+    state: Arc<Mutex<(Position, bool)>>,
+    is_lost: Gauge,
+}
+
+impl LossWatch {
+    pub(super) fn new(started: &Started) -> Self {
+        let is_lost = Gauge::default();
+        started.metrics.add(
+            "lockstep_logger_lost_history",
+            "1 while this logger holds committed frames that the cluster has lost without an operator's consent",
+            is_lost.clone(),
+        );
+        let state = Arc::new(Mutex::new((Position::GENESIS, false)));
+        Self { data: started.description.data_of(&started.node), state, is_lost }
+    }
+
+    /// What the last process has stored.
+    pub(super) fn stored(&self) -> Option<Position> {
+        let bytes = std::fs::read(self.data.join(FILE)).ok()?;
+        let (epoch, rest) = bytes.split_first_chunk()?;
+        let (seq, rest) = rest.split_first_chunk()?;
+        let chain = Chain(u64::from_le_bytes(*rest.first_chunk()?));
+        Some(Position { epoch: Epoch(u32::from_le_bytes(*epoch)), seq: Seq(u64::from_le_bytes(*seq)), chain })
+    }
+
+    /// This does not wait. Returns false if it was skipped.
+    pub(super) fn set(&self, state: (Position, bool)) -> bool {
+        self.state.try_lock().map(|mut shared| *shared = state).is_ok()
+    }
+
+    pub(super) fn run(&self, done: &Shutdown) {
+        let (mut stored, mut reported) = (Position::GENESIS, None);
+        loop {
+            let is_last = done.requested();
+            let (committed, has_rival) = *self.state.lock().unwrap_or_else(PoisonError::into_inner);
+            // A disk that fails is reported by the log's writes.
+            if committed != stored && self.store(committed).is_ok() {
+                stored = committed;
+            }
+            let problem = self.problem(has_rival);
+            if problem != reported {
+                problem.iter().for_each(|problem| tracing::error!("{problem}"));
+                self.is_lost.set(problem.is_some().into());
+                health::current().set_problem("acknowledged", problem.clone());
+                reported = problem;
+            }
+            if is_last {
+                return;
+            }
+            std::thread::park_timeout(INTERVAL);
+        }
+    }
+
+    fn store(&self, Position { epoch, seq, chain }: Position) -> std::io::Result<()> {
+        let bytes = [&epoch.0.to_le_bytes()[..], &seq.0.to_le_bytes(), &chain.0.to_le_bytes()].concat();
+        File::options()
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .open(self.data.join(FILE))?
+            .write_all_at(&bytes, 0)
+    }
+
+    fn problem(&self, has_rival: bool) -> Option<String> {
+        let marker = loss_marker(&self.data);
+        let is_set_aside = marker.exists().then(|| {
+            format!(
+                "ACKNOWLEDGED ORDERS WERE LOST: the cluster has continued without committed frames that this logger had. It has set them \
+                 aside: see \"Acknowledged orders were lost\" in the runbook, then delete {}",
+                marker.display()
+            )
+        });
+        is_set_aside.or_else(|| has_rival.then(|| RIVAL.to_owned()))
+    }
+}

@@ -1,0 +1,82 @@
+//! Keeps committed records that a new history overrules, in journals of their own beside the logger's.
+
+use anyhow::Context;
+use journal::{Expected, Journal, Options};
+use std::fs::File;
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+
+/// The folder in the logger's directory.
+const FOLDER: &str = "set-aside";
+/// A file in it that says that no operator has accepted the loss. The operator deletes it.
+const LOST: &str = "LOST";
+const SEGMENT_LEN: u64 = 4 << 20;
+
+/// Why committed records leave a journal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Overruled {
+    /// An operator has accepted their loss, or they only follow from frames that have left.
+    Knowingly,
+    /// The cluster has continued without them, and does not know it.
+    Unnoticed,
+}
+
+/// The file whose existence says that the logger with this directory holds acknowledged frames that the cluster has lost.
+pub(crate) fn loss_marker(data: &Path) -> PathBuf {
+    data.join(FOLDER).join(LOST)
+}
+
+/// Copies the records after this number. All is on the disk when this returns.
+pub(crate) fn copy(journal: &mut Journal, after: u64, overruled: Overruled) -> anyhow::Result<()> {
+    journal.write_staged();
+    let (from, last) = (journal.dir(), journal.next() - 1);
+    let (data, name) = from.parent().zip(from.file_name()).context("a journal lies in a node's directory")?;
+    let name = format!("{}-{}-{last}", name.to_string_lossy(), after + 1);
+    let numbered = (2..).map(|number| format!("{name}.{number}"));
+    let mut places = std::iter::once(name.clone()).chain(numbered).map(|name| data.join(FOLDER).join(name));
+    let to = places.find(|path| !path.exists()).context("the numbers have no end")?;
+    let write = || {
+        let found = journal::scan(from, Expected::default(), after + 1, &mut |_| ControlFlow::Break(()))?;
+        let options = Options {
+            cluster: found.cluster,
+            stream: found.stream,
+            segment_len: SEGMENT_LEN,
+            create: true,
+            power_cut: false,
+        };
+        std::fs::create_dir_all(&to)?;
+        let open = || Journal::open(&to, &options, &mut |_| {}).map(|(copy, _)| copy);
+        drop(open()?);
+        journal::begin_behind(
+            &to,
+            &options,
+            journal.position_of(after).context("its beginning is archived")?,
+        )?;
+        let mut copy = open()?;
+        for number in after + 1..=last {
+            copy.append(journal.get(number).context("a record is missing")?)?;
+        }
+        copy.sync_now()?;
+        if overruled == Overruled::Unnoticed {
+            let note = format!(
+                "{} has acknowledged frames that the cluster has lost. Delete this file once they are dealt with.\n",
+                to.display()
+            );
+            std::fs::write(loss_marker(data), note)?;
+        }
+        for folder in [&data.join(FOLDER), data] {
+            File::open(folder)?.sync_all()?;
+        }
+        anyhow::Ok(())
+    };
+    write().with_context(|| {
+        format!("cannot set committed records aside in {}, so none is removed", to.display())
+    })?;
+    tracing::error!(
+        from = after + 1,
+        to = last,
+        "the history lacks these committed records: they are kept in {}",
+        to.display()
+    );
+    Ok(())
+}

@@ -1,0 +1,54 @@
+//! What a restore leaves in the directory of a supervisor's control log, so that the new log is told from all earlier ones.
+
+use cluster::control;
+use serde::{Deserialize, Serialize};
+use std::fs::File;
+use std::io::{self, Write as _};
+use std::path::Path;
+use wire::{Epoch, NodeId, Position};
+
+const FILE: &str = "lineage";
+
+/// The origin of a control log that began with a restore.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Lineage {
+    /// The last restored frame. The frame after it marks the restore.
+    pub restored: Position,
+    /// The supervisor that begins the log.
+    pub founder: NodeId,
+    /// The epoch of the restore on the founder's host, which tells two restores of the same history apart.
+    pub epoch: Epoch,
+}
+
+impl Lineage {
+    /// The folder of the control log in a supervisor's directory.
+    pub const CONTROL_FOLDER: &str = "control";
+
+    /// Stores it in the directory of a control log, which is created if it is missing.
+    ///
+    /// # Errors
+    /// The directory cannot be written.
+    pub fn write(&self, directory: &Path) -> io::Result<()> {
+        let (aside, bytes) =
+            (directory.join("lineage.new"), control::encode(self).map_err(io::Error::other)?);
+        std::fs::create_dir_all(directory)?;
+        let mut file = File::create(&aside)?;
+        file.write_all(&bytes).and_then(|()| file.sync_all())?;
+        std::fs::rename(aside, directory.join(FILE))?;
+        File::open(directory)?.sync_all()
+    }
+
+    /// The lineage in the directory of a control log; `None` if that log did not begin with a restore.
+    ///
+    /// # Errors
+    /// The file cannot be read, or is damaged.
+    pub fn read(directory: &Path) -> io::Result<Option<Self>> {
+        match std::fs::read(directory.join(FILE)) {
+            Ok(bytes) => control::decode(&bytes)
+                .map(Some)
+                .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, format!("{FILE}: {error}"))),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+}

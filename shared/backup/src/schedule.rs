@@ -1,0 +1,122 @@
+//! Takes the backups that `[backup]` asks for, in a thread of its own.
+
+use anyhow::Context;
+use node::configuration::BackupSchedule;
+use node::metrics::Gauge;
+use node::{Clock, Configuration, Started, health};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+use wire::Nanos;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// A run that has failed is repeated after this time, which doubles up to the interval of the runs.
+const FIRST_RETRY: Nanos = Nanos(5 * Nanos::SECOND.0);
+/// The priority of the thread: clients wait for the other ones.
+const NICE: i32 = 10;
+
+/// The backups of one supervisor. The thread ends after the drop, once its present run is over.
+#[derive(Debug)]
+pub struct Schedule {
+    is_active: Arc<AtomicBool>,
+}
+
+impl Schedule {
+    /// `None` if the configuration asks for no backups.
+    ///
+    /// # Errors
+    /// The thread cannot be started.
+    pub fn start(started: &Started) -> anyhow::Result<Option<Self>> {
+        let Started { description: configuration, clock, metrics, .. } = started;
+        let Some(schedule) = configuration.extensions.backup.clone() else { return Ok(None) };
+        let [interval, completed, damaged] = [(); 3].map(|()| Gauge::default());
+        interval.set(seconds(schedule.every));
+        metrics.add("lockstep_backup_interval_seconds", "The time between two scheduled backups", interval);
+        metrics.add(
+            "lockstep_backup_completed_timestamp_seconds",
+            "When the last complete backup of this supervisor began, in seconds since 1970; 0 before its first",
+            completed.clone(),
+        );
+        metrics.add(
+            "lockstep_backup_damaged",
+            "1 if this supervisor's last backup found a segment missing or damaged",
+            damaged.clone(),
+        );
+        let is_active = Arc::new(AtomicBool::new(false));
+        let runner = Runner {
+            configuration: configuration.clone(),
+            schedule,
+            clock: *clock,
+            is_active: Arc::downgrade(&is_active),
+            completed,
+            damaged,
+        };
+        let spawned = std::thread::Builder::new()
+            .name("backup".to_owned())
+            .spawn(health::inherit(move || runner.run()));
+        spawned.context("cannot start the thread for backups")?;
+        Ok(Some(Self { is_active }))
+    }
+
+    /// Says whether the backups fall to this node. It takes one as soon as they do, unless it has done so lately.
+    pub fn set_active(&self, is_active: bool) {
+        self.is_active.store(is_active, Ordering::Relaxed);
+    }
+}
+
+struct Runner {
+    configuration: Configuration,
+    schedule: BackupSchedule,
+    clock: Clock,
+    is_active: Weak<AtomicBool>,
+    completed: Gauge,
+    damaged: Gauge,
+}
+
+impl Runner {
+    fn run(&self) {
+        node::process::lower_priority(NICE);
+        let BackupSchedule { to, every } = &self.schedule;
+        // By the time, so that a supervisor that takes over does not check the same segments again.
+        let mut turn = self.clock.now().0 / every.0;
+        let (mut due, mut retry) = (Nanos(0), FIRST_RETRY);
+        while let Some(is_active) =
+            self.is_active.upgrade().map(|is_active| is_active.load(Ordering::Relaxed))
+        {
+            let now = self.clock.now();
+            if !is_active && now >= due {
+                self.damaged.set(0);
+            }
+            if !is_active || now < due {
+                std::thread::park_timeout(POLL_INTERVAL);
+                continue;
+            }
+            match crate::take(&self.configuration, to, Some(turn)) {
+                Ok(taken) => {
+                    self.damaged.set(taken.damage.is_some().into());
+                    self.completed.set(seconds(now));
+                    match &taken.damage {
+                        Some(damage) => tracing::error!("{damage}"),
+                        None => {
+                            tracing::info!("{to} {taken}");
+                            turn += 1;
+                        }
+                    }
+                    (due, retry) = (now.saturating_add(*every), FIRST_RETRY);
+                }
+                Err(error) => {
+                    if error.is::<crate::segments::Damaged>() {
+                        self.damaged.set(1);
+                    }
+                    tracing::error!("the scheduled backup has failed, and is tried again: {error:#}");
+                    due = self.clock.now().saturating_add(retry.min(*every));
+                    retry = Nanos(retry.0 * 2).min(*every);
+                }
+            }
+        }
+    }
+}
+
+fn seconds(time: Nanos) -> i64 {
+    (time.0 / Nanos::SECOND.0).cast_signed()
+}

@@ -310,3 +310,44 @@ tests:
           - {labels: '{alertname="LockstepIdentifiersRunOut", node="engine-1"}', value: 1}
           - {labels: '{alertname="LockstepIdentifiersRunOut", node="engine-2"}', value: 1}
           - {labels: '{alertname="LockstepIdentifiersRunOut", node="engine-4"}', value: 1}
+
+  - name: copies and certificates, of a cluster that is well and of two that are not
+    interval: 15s
+    input_series:
+      - {series: 'lockstep_backup_interval_seconds{cluster="good", node="supervisor-1"}', values: '60x120'}
+      - {series: 'lockstep_backup_completed_timestamp_seconds{cluster="good", node="supervisor-1"}', values: '0+15x120'}
+      - {series: 'lockstep_backup_completed_timestamp_seconds{cluster="good", node="supervisor-2"}', values: '0x120'}
+      - {series: 'lockstep_backup_damaged{cluster="good", node="supervisor-1"}', values: '0x120'}
+      - {series: 'lockstep_backup_interval_seconds{cluster="bad", node="supervisor-1"}', values: '60x120'}
+      - {series: 'lockstep_backup_completed_timestamp_seconds{cluster="bad", node="supervisor-1"}', values: '0+15x8 120x110'}
+      - {series: 'lockstep_backup_damaged{cluster="bad", node="supervisor-1"}', values: '0x8 1x110'}
+      - {series: 'lockstep_sequencer_committed_position{cluster="good", node="sequencer-1"}', values: '0+100x120'}
+      - {series: 'lockstep_sequencer_committed_position{cluster="stuck", node="sequencer-1"}', values: '0+100x120'}
+      - {series: 'lockstep_relay_connected{cluster="good", node="relay-1"}', values: '1x20 0 0 1x100'}
+      - {series: 'lockstep_relay_held_position{cluster="good", node="relay-1"}', values: '0+100x120'}
+      - {series: 'lockstep_relay_delay_microseconds{cluster="good", node="relay-1"}', values: '9000x120'}
+      - {series: 'lockstep_relay_connected{cluster="bad", node="relay-1"}', values: '1x40 0x80'}
+      - {series: 'lockstep_relay_delay_microseconds{cluster="bad", node="relay-1"}', values: '9000000x120'}
+      - {series: 'lockstep_relay_connected{cluster="stuck", node="relay-1"}', values: '1x120'}
+      - {series: 'lockstep_relay_held_position{cluster="stuck", node="relay-1"}', values: '7x120'}
+      - {series: 'lockstep_certificate_expiry_timestamp_seconds{cluster="good", node="gateway-1"}', values: '2592000x120'}
+      - {series: 'lockstep_certificate_expiry_timestamp_seconds{cluster="bad", node="gateway-1"}', values: '864000x120'}
+      - {series: 'lockstep_logger_lost_history{cluster="good", node="logger-1"}', values: '0x120'}
+      - {series: 'lockstep_logger_lost_history{cluster="bad", node="logger-1"}', values: '0x8 1x110'}
+      - {series: 'lockstep_gateway_open{cluster="good", node="gateway-1"}', values: '1x120'}
+      - {series: 'lockstep_ready{cluster="good", node="gateway-1", role="gateway"}', values: '0x120'}
+      - {series: 'lockstep_ready{cluster="good", node="gateway-2", role="gateway"}', values: '1x120'}
+      - {series: 'lockstep_gateway_open{cluster="bad", node="gateway-1"}', values: '1x120'}
+      - {series: 'lockstep_ready{cluster="bad", node="gateway-1", role="gateway"}', values: '0x120'}
+    promql_expr_test:
+      - expr: 'group by (alertname, cluster) (last_over_time(ALERTS{alertstate="firing", alertname=~"Lockstep(Backup|Second|Cert|History|Clients).*"}[1h]))'
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="LockstepBackupOld", cluster="bad"}', value: 1}
+          - {labels: '{alertname="LockstepBackupDamaged", cluster="bad"}', value: 1}
+          - {labels: '{alertname="LockstepSecondSiteDown", cluster="bad"}', value: 1}
+          - {labels: '{alertname="LockstepSecondSiteLags", cluster="bad"}', value: 1}
+          - {labels: '{alertname="LockstepSecondSiteLags", cluster="stuck"}', value: 1}
+          - {labels: '{alertname="LockstepCertificateExpires", cluster="bad"}', value: 1}
+          - {labels: '{alertname="LockstepHistoryLost", cluster="bad"}', value: 1}
+          - {labels: '{alertname="LockstepClientsUnserved", cluster="bad"}', value: 1}

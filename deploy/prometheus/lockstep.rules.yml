@@ -68,6 +68,21 @@ groups:
           summary: "{{ $labels.cluster }}: too few voting loggers are left"
           description: "Acknowledged orders are at risk only if you accept a loss. Start all loggers that can be started before you type `lockstep recover --accept-loss`. If all run and this alert stays: docs/reference/runbook.md#the-power-was-cut."
           runbook: "docs/reference/runbook.md#a-majority-of-the-loggers-is-gone"
+      - alert: LockstepHistoryLost
+        expr: lockstep_logger_lost_history > 0
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.node }} holds acknowledged orders that the cluster has lost"
+          description: "Data is at risk: this logger may have the only copy. Delete none of its files, and halt trading until you know what was lost."
+          runbook: "docs/reference/runbook.md#acknowledged-orders-were-lost"
+      - alert: LockstepClientsUnserved
+        expr: max by (cluster) (lockstep_ready{role="gateway"}) == 0 and on (cluster) (lockstep_gateway_open == 1)
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.cluster }}: no gateway can serve its clients"
+          description: "No data is at risk. `lockstep status` has each gateway's reason, and `lockstep status --network` shows which hosts hear each other."
+          runbook: "docs/reference/runbook.md#a-node-reports-a-problem"
       - alert: LockstepEnginesDiffer
         expr: max by (cluster) (lockstep_supervisor_dispute_open) > 0
         labels: {severity: page}
@@ -301,6 +316,54 @@ groups:
           summary: "{{ $labels.node }} has nearly as many files and connections open as it may"
           description: "Raise LimitNOFILE= of its unit and restart it."
           runbook: "docs/reference/runbook.md#where-to-look"
+
+  - name: lockstep-copies
+    rules:
+      # A supervisor that starts has completed none, and takes one as soon as it leads.
+      - alert: LockstepBackupOld
+        expr: >
+          time() - max by (cluster) (lockstep_backup_completed_timestamp_seconds) > 2 * max by (cluster) (lockstep_backup_interval_seconds)
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.cluster }}: the scheduled backups do not complete"
+          description: "The loss of all hosts would take everything since the last one. The leading supervisor's log has the reason."
+          runbook: "docs/reference/runbook.md#a-backup-is-old-or-damaged"
+      - alert: LockstepBackupDamaged
+        expr: max by (cluster) (lockstep_backup_damaged) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.cluster }}: a segment of the backup is missing or damaged"
+          description: "A restore would end there. Point backup.to at an empty place."
+          runbook: "docs/reference/runbook.md#a-backup-is-old-or-damaged"
+      - alert: LockstepSecondSiteDown
+        expr: lockstep_relay_connected == 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.cluster }}: the second site does not answer"
+          description: "The loss of this site would take everything since. Check the link, `lockstep relay keep` and the relay's log."
+          runbook: "docs/reference/runbook.md#the-second-site-lags-or-is-down"
+      - alert: LockstepSecondSiteLags
+        expr: >
+          lockstep_relay_connected == 1 and on (cluster, node) (
+            lockstep_relay_delay_microseconds > 5e6
+            or (delta(lockstep_relay_held_position[1m]) <= 0 and on (cluster) delta(lockstep_sequencer_committed_position[1m]) > 0)
+          )
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.cluster }}: the second site is more than five seconds behind"
+          description: "The loss of this site would take that much. Look at the link and at the other site's disk."
+          runbook: "docs/reference/runbook.md#the-second-site-lags-or-is-down"
+      - alert: LockstepCertificateExpires
+        expr: lockstep_certificate_expiry_timestamp_seconds - time() < 21 * 86400
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.node }}: a certificate expires in {{ $value | humanizeDuration }}"
+          description: "Then its clients, or the second site, cannot connect. Replace the file."
+          runbook: "docs/reference/runbook.md#a-certificate-expires"
 
   - name: lockstep-clocks
     rules:

@@ -56,6 +56,11 @@ spec:
                   fieldPath: metadata.name
             - name: LOCKSTEP_LOG_FORMAT
               value: json
+          # For backups in a bucket: AWS_ENDPOINT, AWS_REGION and the keys.
+          envFrom:
+            - secretRef:
+                name: bucket
+                optional: true
           ports:
             - name: fix
               containerPort: 9878
@@ -69,6 +74,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # Ready: the gateway serves clients, and the other nodes have caught up since the pod started.
           readinessProbe:
             httpGet:
               path: /readyz
@@ -93,10 +99,22 @@ spec:
             - name: configuration
               mountPath: /etc/lockstep
               readOnly: true
+            - name: temporary
+              mountPath: /tmp
       volumes:
+        # The files of the secret appear beside cluster.toml. Nodes reject secret files that all users can read.
         - name: configuration
-          configMap:
-            name: cluster
+          projected:
+            defaultMode: 0440
+            sources:
+              - configMap:
+                  name: cluster
+              - secret:
+                  name: cluster
+                  optional: true
+        # A backup passes through here, and its largest file is a snapshot.
+        - name: temporary
+          emptyDir: {}
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -13,6 +13,11 @@ spec:
         - podSelector:
             matchLabels:
               app.kubernetes.io/name: lockstep
+    # Pods that run the console or a backup.
+    - from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: lockstep-console
     # Clients, from the namespaces with this label.
     - from:
         - namespaceSelector:

@@ -14,13 +14,14 @@ const USUAL_LENGTHS: [usize; 4] = [1_422, 1_372, 1_232, 512];
 const ROUNDS: usize = 40;
 /// The rounds in which the longest probe must arrive once.
 const RECENT_ROUNDS: usize = 8;
-/// In so many of these something must have arrived, or the cause may be loss.
+/// In so many rounds since its last arrival something must have arrived, or the cause may be loss.
 const MIN_HEARD_ROUNDS: usize = 6;
 /// Nothing arrives from a host whose last probe is older than this.
-const SILENT_AFTER: Nanos = Nanos(4 * PROBE_INTERVAL.0);
+const SILENT_AFTER: Nanos = Nanos(RECENT_ROUNDS as u64 * PROBE_INTERVAL.0);
 /// A probe begins with these bytes. Releases without probes take it for a damaged control message.
 const MAGIC: [u8; 8] = *b"LSprobe1";
-const HEADER_LEN: usize = 28;
+/// The fields, and their checksum.
+const HEADER_LEN: usize = 32;
 
 /// A datagram of the control group that only tests the network. It is padded with zeros.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,6 +43,7 @@ impl Probe {
         let (cluster, round) = (self.cluster.to_le_bytes(), self.round.to_le_bytes());
         let mut bytes =
             [&MAGIC[..], &cluster, &round, &self.from.0.to_le_bytes(), &self.longest.to_le_bytes()].concat();
+        bytes.extend(crc32fast::hash(&bytes).to_le_bytes());
         bytes.resize(self.length, 0);
         bytes
     }
@@ -49,7 +51,11 @@ impl Probe {
     /// The probe in a datagram; `None` if the datagram is something else.
     #[must_use]
     pub fn read(bytes: &[u8]) -> Option<Self> {
-        let (cluster, rest) = bytes.strip_prefix(&MAGIC)?.split_first_chunk()?;
+        let (fields, checksum) = bytes.get(..HEADER_LEN)?.split_last_chunk()?;
+        let (cluster, rest) = fields.strip_prefix(&MAGIC)?.split_first_chunk()?;
+        if crc32fast::hash(fields) != u32::from_le_bytes(*checksum) {
+            return None;
+        }
         let (round, rest) = rest.split_first_chunk()?;
         let (from, rest) = rest.split_first_chunk()?;
         Some(Self {
@@ -164,8 +170,9 @@ impl Links {
             let arrived =
                 arrivals.rounds.range(since(ROUNDS)..).filter(|(_, round)| round.has_shortest).count();
             let recent = arrivals.rounds.range(since(RECENT_ROUNDS)..);
-            let longest = recent.clone().map(|(_, round)| round.longest).max().unwrap_or(0);
-            let is_blocked = longest < arrivals.longest && recent.count() >= MIN_HEARD_ROUNDS;
+            let longest = recent.map(|(_, round)| round.longest).max().unwrap_or(0);
+            let without = arrivals.rounds.values().rev().take_while(|round| round.longest < arrivals.longest);
+            let is_blocked = longest < arrivals.longest && without.count() >= MIN_HEARD_ROUNDS;
             Some(Link {
                 from: *from,
                 loss: (100 - 100 * arrived as u64 / sent) as u8, // at most 100
@@ -221,7 +228,9 @@ mod tests {
             pair.run(8, |_, length| length <= 1_252),
             Some(Link { longest: 1_232, blocked: Some(1_472), ..well })
         );
-        assert_eq!(pair.run(1, |_, _| true), Some(well));
+        let lossy = pair.run(10, |round, length| round == 5 && length <= 1_252).unwrap();
+        assert_eq!(lossy.blocked, Some(1_472), "loss does not end the report");
+        assert_eq!(pair.run(1, |_, _| true), Some(Link { loss: lossy.loss, ..well }));
     }
 
     #[test]
@@ -231,6 +240,16 @@ mod tests {
         assert_eq!((lossy.loss, lossy.blocked), (75, None));
         assert_eq!(pair.run(20, |_, _| false), None);
         assert_eq!(pair.run(1, |_, length| length < 100).unwrap().blocked, None);
+    }
+
+    #[test]
+    fn a_damaged_probe_is_none() {
+        let [shortest, ..] = links(1).poll_probes(Nanos::SECOND).unwrap();
+        for at in 0..HEADER_LEN {
+            let mut bytes = shortest.to_bytes();
+            bytes[at] ^= 1;
+            assert_eq!(Probe::read(&bytes), None, "byte {at}");
+        }
     }
 
     #[test]

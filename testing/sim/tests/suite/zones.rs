@@ -20,7 +20,8 @@ fn counts(plans: impl Iterator<Item = Plan>) -> Counts {
 
 #[test]
 fn a_healthy_majority_serves_its_clients_and_other_gateways_report_a_problem() {
-    let counts = counts((0..40).map(Plan::with_network_faults));
+    // Seeds that once failed follow the first ones.
+    let counts = counts((0..40).chain([997, 1_582]).map(Plan::with_network_faults));
     OF_NETWORK_FAULTS.iter().for_each(|(what, _)| assert!(counts.contains_key(what), "never: {what}"));
 }
 

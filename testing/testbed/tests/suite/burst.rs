@@ -23,17 +23,18 @@ const BURST: Burst = Burst {
 #[test]
 fn gateways_refuse_the_excess_of_a_burst_at_once_and_accepted_orders_are_executed_in_time() {
     let plan = LocalPlan { sessions: 5, more: burst::settings(RING), ..LocalPlan::default() };
-    let mut cluster = Cluster::start(&plan);
-    let directory = tempfile::tempdir().unwrap();
-    let report = BURST
-        .run(
-            &mut cluster.cluster,
-            &plan.comp_ids(),
-            &plan.instruments,
-            directory.path(),
-            &Shutdown::default(),
-        )
-        .unwrap_or_else(|error| panic!("{error:#}"));
+    let run = |seconds| {
+        let (mut cluster, directory) = (Cluster::start(&plan), tempfile::tempdir().unwrap());
+        let burst = Burst { duration: Nanos(seconds * Nanos::SECOND.0), ..BURST };
+        let (clients, shutdown) = (plan.comp_ids(), Shutdown::default());
+        let report =
+            burst.run(&mut cluster.cluster, &clients, &plan.instruments, directory.path(), &shutdown);
+        (cluster, directory, report.unwrap_or_else(|error| panic!("{error:#}")))
+    };
+    // Clients cancel only orders that were acknowledged, which on a slow machine may take longer than a short burst.
+    let with_cancels =
+        [3, 12, 48].into_iter().map(run).find(|(.., report)| !report.answer_times.cancels.is_empty());
+    let (cluster, _directory, report) = with_cancels.expect("an order is acknowledged during a burst");
 
     let BurstReport { answer_times, refused_by_gateways, sequencer_waits, measured, .. } = &report;
     let median = |histogram: &Histogram<u64>| Duration::from_nanos(histogram.value_at_quantile(0.5));
@@ -54,10 +55,7 @@ fn gateways_refuse_the_excess_of_a_burst_at_once_and_accepted_orders_are_execute
         refused < accepted,
         "a refusal waits for no engine: it took {refused:?}, an accepted order {accepted:?}"
     );
-    assert!(
-        !answer_times.cancels.is_empty() && answer_times.cancels_refused == 0,
-        "gateways refuse no cancels:\n{measured}"
-    );
+    assert_eq!(answer_times.cancels_refused, 0, "gateways refuse no cancels:\n{measured}");
 
     assert_eq!(cluster.cluster.board().disagreement(), None);
     let configuration = cluster.cluster.configuration().clone();

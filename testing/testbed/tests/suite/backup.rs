@@ -170,6 +170,7 @@ fn the_leading_supervisor_takes_backups_and_notices_damage_and_its_successor_con
     hosts.kill(leader);
     wait_for_backup(&hosts, &hosts.place(leader % 3 + 1, "second", 1)[0]);
     assert_eq!(highest(&hosts, "lockstep_backup_damaged"), 0.0);
+    assert!(highest(&hosts, "lockstep_backup_interval_seconds") > 0.0);
     flip(&hosts.files("copy/log", ".seg")[0], journal::HEADER_LEN as u64 + 20);
     wait::until("the damage is reported", || highest(&hosts, "lockstep_backup_damaged") == 1.0);
 }

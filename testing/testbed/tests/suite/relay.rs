@@ -70,6 +70,7 @@ fn another_site_has_an_equal_copy_of_the_log_in_spite_of_killed_processes_and_co
             });
             scanned.is_ok() && is_shipped
         });
+        crate::support::monitoring::has_metrics(home.node("relay-1").unwrap(), "lockstep_relay_");
         std::thread::park_timeout(Duration::from_millis(300 + 170 * round));
         if round == 1 {
             let relay = home.node("relay-1").unwrap();

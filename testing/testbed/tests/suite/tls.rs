@@ -79,6 +79,7 @@ fn a_client_can_only_log_on_under_the_comp_id_of_its_certificate() {
     cluster.wait_until_ready(&Shutdown::default()).unwrap();
     let gateway = cluster.configuration().node("gateway-1").unwrap();
     assert_eq!(gateway.fix, None);
+    crate::support::monitoring::has_metrics(gateway, "lockstep_certificate_");
     let address = gateway.fix_tls.unwrap();
 
     let mut client = Client::log_on_over(Box::new(authority.connect(address, "CLIENT1")));

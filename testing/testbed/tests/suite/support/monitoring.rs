@@ -10,7 +10,27 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
-/// All nodes are healthy and ready, and have all metrics that the files in `deploy` use.
+/// The beginnings of metrics that only some clusters have. The tests of those clusters look for them.
+const OPTIONAL: [&str; 3] = ["lockstep_backup_", "lockstep_certificate_", "lockstep_relay_"];
+
+/// The metrics that the files in `deploy` use.
+fn used_metrics() -> BTreeSet<String> {
+    let deploy = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy");
+    let files = ["prometheus/lockstep.rules.yml", "grafana/lockstep.json"];
+    files.iter().flat_map(|file| metrics_in(&std::fs::read_to_string(deploy.join(file)).unwrap())).collect()
+}
+
+/// Waits until a node has all metrics with this beginning that the files in `deploy` use.
+pub(crate) fn has_metrics(node: &node::NodeEntry, beginning: &str) {
+    let used: Vec<_> = used_metrics().into_iter().filter(|name| name.starts_with(beginning)).collect();
+    assert!(!used.is_empty(), "{beginning}");
+    testing::wait::until(&format!("{} has {used:?}", node.name), || {
+        let text = get(node.metrics.unwrap(), "/metrics").unwrap_or_default().1;
+        used.iter().all(|name| samples(&text).any(|sample| sample.name == name))
+    });
+}
+
+/// All nodes are healthy and ready, and have all other metrics that the files in `deploy` use.
 pub(crate) fn all_nodes_are_healthy(cluster: &LocalCluster) {
     let mut names = BTreeSet::new();
     for node in &cluster.configuration().nodes {
@@ -22,12 +42,8 @@ pub(crate) fn all_nodes_are_healthy(cluster: &LocalCluster) {
         assert!(samples(&text).all(|sample| sample.label("node") == Some(&node.name)), "{text}");
         names.extend(samples(&text).map(|sample| sample.name.to_owned()));
     }
-    let deploy = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy");
-    let files = ["prometheus/lockstep.rules.yml", "grafana/lockstep.json"];
-    let asked: BTreeSet<_> = files
-        .iter()
-        .flat_map(|file| metrics_in(&std::fs::read_to_string(deploy.join(file)).unwrap()))
-        .collect();
+    let mut asked = used_metrics();
+    asked.retain(|name| !OPTIONAL.iter().any(|beginning| name.starts_with(beginning)));
     assert!(asked.len() > 20, "{asked:?}");
     let unknown: Vec<_> = asked.difference(&names).collect();
     assert!(unknown.is_empty(), "no node has {unknown:?}, but {names:?}");

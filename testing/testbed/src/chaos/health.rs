@@ -114,8 +114,17 @@ pub fn missing(
     if current.clone().filter(hot).count() != 1 {
         missing.push(format!("{} engines say that they are hot", current.clone().filter(hot).count()));
     }
-    if !current.clone().any(|status| matches!(status.detail, Detail::Supervisor { leads: true, .. })) {
-        missing.push("no supervisor leads".to_owned());
+    let recorded = current.clone().find_map(|status| match status.detail {
+        Detail::Supervisor { leads: true, hot, .. } => Some(hot),
+        _ => None,
+    });
+    match recorded {
+        None => missing.push("no supervisor leads".to_owned()),
+        // A successor takes over by itself, and the supervisors record that later.
+        Some(engine) if engine != current.clone().find(hot).map(|status| status.node) => {
+            missing.push("the supervisors know another engine as the hot one".to_owned());
+        }
+        Some(_) => {}
     }
     if let Some(Disputes { number, open: Some(_), .. }) = board.disputes() {
         missing.push(format!("engines differ, and dispute {number} is not decided"));

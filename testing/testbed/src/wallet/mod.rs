@@ -249,7 +249,8 @@ fn kill_one_after_another(
         let cluster = &mut clusters[at];
         let configuration = cluster.configuration().clone();
         let now = cluster.clock().now();
-        let running = health::by_activity(&configuration, cluster.board(), role, &ended[at], now);
+        // The reports were current a moment ago, and count however long this thread has stood still since.
+        let running = health::by_activity(&configuration, cluster.board(), role, &ended[at], Nanos(0));
         let victim = running.first().with_context(|| format!("no {role} runs"))?;
         wallets.longest.store(0, Ordering::Release);
         let process = health::kill_process_of(cluster, victim, &mut ended[at])?;

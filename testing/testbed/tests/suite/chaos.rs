@@ -85,7 +85,7 @@ fn a_killed_logger_votes_again_in_the_same_epoch() {
 #[test]
 fn the_hot_engine_is_killed_and_the_other_one_takes_over() {
     let report = must_survive(vec![Fault::of(FaultKind::Kill, &[Role::Engine])], 1);
-    assert!(report.rounds[0].1.after_detection.is_some());
+    assert!(report.rounds[0].1.after_detection.is_some(), "{:?}", report.rounds);
 }
 
 #[test]

@@ -13,6 +13,8 @@ use testing::wait;
 use wire::Nanos;
 
 const IDLE: u32 = 300;
+/// In seconds. Beside the abusive clients on one core, the idle ones miss a heartbeat of one second.
+const HEARTBEAT: u64 = 15;
 
 #[test]
 fn a_client_is_served_beside_abusive_and_idle_ones() {
@@ -21,7 +23,7 @@ fn a_client_is_served_beside_abusive_and_idle_ones() {
     let cluster = Cluster::start(&plan);
     let (gateway, shutdown) = (cluster.fix_addresses()[0], Shutdown::default());
 
-    let mut idle_clients = IdleClients::start(&support::lockstep(), gateway, IDLE, 1).unwrap();
+    let mut idle_clients = IdleClients::start(&support::lockstep(), gateway, IDLE, HEARTBEAT).unwrap();
     idle_clients
         .wait_until_all(|status| status.logged_on, PATIENCE, &shutdown)
         .unwrap_or_else(|e| panic!("{e:#}"));

@@ -317,10 +317,12 @@ fn each_node_restarts_while_the_first_frames_are_only_in_archives() {
 
     test.restart("engine-1", BEGUN, |_| {});
 
-    // A logger that was down while the others archived the frames that it lacks. It keeps its incarnation.
-    let text = test.restart("logger-3", "looking for it in the other loggers' logs", |test| {
-        let before = segments(&test.log_of(&test.node("logger-1")));
-        while segments(&test.log_of(&test.node("logger-1"))).first() <= before.last() {
+    // A logger that was down while the others archived the frames that it lacks. It keeps its incarnation. Whether it asks the
+    // stream first depends on how many orders were needed meanwhile.
+    let text = test.restart("logger-3", ACKNOWLEDGES, |test| {
+        let held = |test: &ArchiveTest, name| segments(&test.log_of(&test.node(name)));
+        let before = held(test, "logger-3");
+        while ["logger-1", "logger-2"].iter().any(|name| held(test, name).first() <= before.last()) {
             test.trade();
         }
     });

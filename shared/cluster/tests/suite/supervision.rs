@@ -1151,7 +1151,7 @@ fn a_voter_is_removed_only_once_a_majority_of_the_others_holds_what_is_committed
     bench.lead(1, 2, 52, 52);
     for node in [4, 7, 8] {
         bench.present(Role::Logger, node, |heartbeat| {
-            (heartbeat.epoch, heartbeat.position) = (Epoch(2), place(2, 52))
+            (heartbeat.epoch, heartbeat.position) = (Epoch(2), place(2, 52));
         });
     }
     bench.pass(3 * FAILOVER);

@@ -3,7 +3,7 @@
 
 use crate::io::connections::{ClientConnections, ConnectionLimits};
 use crate::io::duplicate_process::DuplicateProcessCheck;
-use crate::io::passwords::{PasswordThread, WakerCell, WatchedCredentials};
+use crate::io::passwords::PasswordThread;
 use crate::io::used_ids::{self, IdIndexWriter};
 use crate::{ClientOutput, GatewayNode, GatewayPorts, GatewaySettings, SessionsConfig, check_snapshot};
 use anyhow::Context;
@@ -12,8 +12,7 @@ use bus::Multicast;
 use node::{Clock, Duty, Idle, Service, Started, StatusPublisher, StreamPosition, process};
 use secrets::TlsIdentity;
 use std::os::fd::RawFd;
-use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use wire::Nanos;
 
 /// The most files and sockets that a gateway opens beside its clients' connections.
@@ -39,6 +38,9 @@ pub fn open(started: &Started) -> anyhow::Result<Box<dyn Service>> {
     duplicate_check.finish(started)?;
     Ok(Box::new(service))
 }
+
+/// It is set when the gateway's thread has started.
+type WakerCell = Arc<OnceLock<Arc<mio::Waker>>>;
 
 struct GatewayService {
     node: GatewayNode<Multicast>,
@@ -67,6 +69,7 @@ impl GatewayService {
             unsent_bytes: fix.max_unsent,
         };
         let mut clients = ClientConnections::open(limits)?;
+        clients.set_proxies(configuration.extensions.fix_proxies.clone());
         if let Some(address) = node.listeners.fix {
             clients.listen(configuration.listen_address(node, address), None)?;
             tracing::info!(%address, "listening for FIX clients");
@@ -93,7 +96,13 @@ impl GatewayService {
             .with_used_ids(Box::new(used_ids));
         let waker = WakerCell::default();
         if let Some(file) = &fix.credentials {
-            gateway = gateway.with_passwords(Box::new(check_passwords(file, started, &waker)?));
+            let waker = Arc::clone(&waker);
+            let wake = move || {
+                if let Some(Err(error)) = waker.get().map(|waker| waker.wake()) {
+                    tracing::warn!(%error, "cannot wake the gateway's thread; it looks again by itself");
+                }
+            };
+            gateway = gateway.with_passwords(Box::new(PasswordThread::open(file, started, wake)?));
         } else if node.listeners.fix.is_some() || fix.tls.as_ref().is_none_or(|tls| !tls.client_required) {
             tracing::warn!(
                 "no fix.credentials: anybody who reaches this gateway can log on as any session. It trusts its network"
@@ -126,21 +135,6 @@ fn raise_file_limit(connections: usize) {
              that cannot connect. Raise the hard limit (`ulimit -Hn`, or LimitNOFILE= of the service), or lower fix.max_connections"
         );
     }
-}
-
-/// Reads the credentials, and starts the thread that checks passwords.
-fn check_passwords(file: &Path, started: &Started, waker: &WakerCell) -> anyhow::Result<PasswordThread> {
-    let sessions: Vec<_> =
-        started.description.sessions.iter().map(|session| session.comp_id.clone()).collect();
-    let watched = WatchedCredentials::open(file.to_owned(), sessions.clone())?.reload_on_sighup()?;
-    let without: Vec<_> =
-        sessions.iter().filter(|comp_id| !watched.credentials().knows(comp_id)).map(String::as_str).collect();
-    if !without.is_empty() {
-        let (count, some) = (without.len(), without[..without.len().min(8)].join(", "));
-        tracing::warn!(count, some, "sessions without a credential cannot log on");
-    }
-    tracing::info!(file = %file.display(), sessions = watched.credentials().count(), "a Logon needs its password");
-    PasswordThread::start(watched, Arc::clone(waker), &started.shutdown)
 }
 
 fn ports(started: &Started) -> anyhow::Result<GatewayPorts<Multicast>> {

@@ -1,6 +1,6 @@
 //! What a gateway takes from the cluster's configuration.
 
-use crate::{BackpressureLimits, ClientConfig, PendingLogonLimits, SessionsConfig, ThrottleSettings};
+use crate::{BackpressureLimits, ClientConfig, PendingLogonLimits, SessionsConfig};
 use cluster::Role;
 use node::configuration::Divergence;
 use node::{Configuration, NodeEntry, SessionNames};
@@ -124,16 +124,7 @@ impl SessionsConfig {
                 })
                 .collect(),
             heartbeat_limits_secs: (seconds(fix.heartbeat_min), seconds(fix.heartbeat_max)),
-            pending_logons: PendingLogonLimits {
-                logon_timeout: fix.logon_timeout,
-                max_logon_bytes: fix.max_logon,
-                max_received_bytes: fix.max_before_logon,
-                max_connections: fix.max_strangers,
-                throttle: ThrottleSettings {
-                    max_failures: fix.failed_logons,
-                    retry_interval: fix.failed_logon_wait,
-                },
-            },
+            pending_logons: PendingLogonLimits::of(fix),
             resend_messages: fix.resend_messages,
             resend_bytes: fix.resend_bytes,
             max_report: wire::ReportSeq::LIMIT,

@@ -1,4 +1,4 @@
-"""Pages from declarations in the source: configuration keys, metrics, alerts and error codes."""
+"""Pages from declarations in the source: configuration keys, permissions, metrics, alerts and error codes."""
 
 import re
 
@@ -28,6 +28,21 @@ def configuration_keys():
         tables[name] = f"## {title}\n\n{about[:1].upper()}{about[1:]}\n\n".replace("\n\n\n\n", "\n\n") + table(["key", "default", "meaning"], rows)
     ordered = [tables.pop(name) for name in FIRST_TABLES] + list(tables.values())
     return "# Configuration keys\n\nThe keys of `cluster.toml`. [Configuration](../configuration.md) says how to write and change them.\n\n" + "".join(ordered)
+
+
+def permissions():
+    source = read("shared/cluster/src/permissions.rs")
+    found = re.findall(r"// (`.+?`): (.+)\n *\(\w+::(\w+) as u8, (\w+), (\w+)\)", source)
+    if len(found) != int(re.search(r"COMMANDS: \[Row; (\d+)\]", source)[1]):
+        raise SystemExit("permissions.rs: each row of COMMANDS needs a comment of the form `command`: effect")
+    rows = [[given, kind, effect, f"`{may.lower()}`", "yes" * (reaches == "true")] for given, effect, kind, may, reaches in found]
+    rows.append(["`promote`, `drain`, `return`, `remove-host`", "", "changes which nodes work and vote.", "`nodes`", ""])
+    rows.append(["`recover --accept-loss`, `quarantine`", "", "gives up frames, or a command.", "`recovery`", ""])
+    about = (
+        "Every instruction of an [operator](../../guides/security.md#operators). If `operators.two` has `money`, one that reaches money"
+        " needs two operators, who both have its permission and `money`."
+    )
+    return f"# Permissions\n\n{about}\n\n" + table(["given by", "in the log", "effect", "permission", "reaches money"], rows)
 
 
 def unescape(literal):

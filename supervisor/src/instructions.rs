@@ -1,25 +1,34 @@
 //! Verifies operators' instructions: cluster, expiry, signatures and permissions. No I/O.
 
-use cluster::{
-    Instruction, InstructionRefusal, OperatorPermission, OperatorRequest, OperatorSignature,
-    SignedInstruction,
-};
-use node::configuration::{OperatorEntry, Operators};
+use cluster::instruction::instance_id;
+use cluster::{Instruction, InstructionRefusal, OperatorRequest, OperatorSignature, SignedInstruction};
+use node::configuration::Operators;
 use ring::signature::{ED25519, UnparsedPublicKey};
-use wire::{Nanos, OperatorName};
+use std::sync::Arc;
+use wire::Nanos;
 
 /// Verifies instructions against the operators that the configuration lists.
 #[derive(Clone, Debug, Default)]
 pub struct InstructionVerifier {
     cluster: u64,
-    operators: Operators,
+    instance: Option<u64>,
+    operators: Arc<Operators>,
 }
 
 impl InstructionVerifier {
     /// A verifier for this cluster with these operators.
     #[must_use]
     pub fn new(cluster: u64, operators: Operators) -> Self {
-        Self { cluster, operators }
+        Self { cluster, instance: None, operators: Arc::new(operators) }
+    }
+
+    pub(crate) fn set_operators(&mut self, operators: Arc<Operators>) {
+        self.operators = operators;
+    }
+
+    /// Takes the nonce of each grant in the control log, and returns the cluster's instance.
+    pub(crate) fn handle_grant(&mut self, nonce: u64) -> u64 {
+        *self.instance.get_or_insert(instance_id(self.cluster, nonce))
     }
 
     /// The instruction, if it is valid now and enough permitted operators signed it.
@@ -32,85 +41,57 @@ impl InstructionVerifier {
         signed: &SignedInstruction,
     ) -> Result<Instruction, (u64, InstructionRefusal)> {
         let instruction = signed.instruction().map_err(|_| (0, InstructionRefusal::Unreadable))?;
-        self.refusal(now, signed, &instruction).map_or(Ok(()), |why| Err((instruction.id, why)))?;
+        self.check(now, signed, &instruction).map_err(|why| (instruction.id, why))?;
         Ok(instruction)
     }
 
-    fn refusal(
+    fn check(
         &self,
         now: Nanos,
         signed: &SignedInstruction,
         instruction: &Instruction,
-    ) -> Option<InstructionRefusal> {
-        if instruction.cluster != self.cluster {
-            return Some(InstructionRefusal::OtherCluster);
+    ) -> Result<(), InstructionRefusal> {
+        // Earlier consoles sign for the name alone.
+        if instruction.cluster != self.cluster && Some(instruction.cluster) != self.instance {
+            return Err(InstructionRefusal::OtherCluster);
         }
         if instruction.until < now || instruction.until.since(now) > cluster::instruction::MAX_VALIDITY {
-            return Some(InstructionRefusal::Expired);
+            return Err(InstructionRefusal::Expired);
         }
-        let Some(permission) = instruction.request.required_permission() else {
-            let kind = match &instruction.request {
-                OperatorRequest::Command(order) => order.kind,
-                _ => 0,
-            };
-            return Some(InstructionRefusal::NotAnOperatorCommand(kind));
-        };
+        let requirement = instruction.request.requirement()?;
         if let OperatorRequest::Command(order) = &instruction.request {
-            match order.any_command() {
-                Ok(_) if order.operators().any(|named| named != instruction.by) => {
-                    return Some(InstructionRefusal::OperatorMismatch);
-                }
-                Ok(_) => {}
-                Err(_) => return Some(InstructionRefusal::Unreadable),
+            order.any_command().map_err(|_| InstructionRefusal::Unreadable)?;
+            if order.operators().any(|named| named != instruction.by) {
+                return Err(InstructionRefusal::OperatorMismatch);
             }
         }
         if self.operators.entries.is_empty() {
-            return None;
+            return Ok(());
         }
-        self.signature_refusal(signed, instruction.by, permission)
-    }
-
-    /// Checks that the instruction's author signed it, and as many others as the permission demands.
-    fn signature_refusal(
-        &self,
-        signed: &SignedInstruction,
-        by: OperatorName,
-        permission: OperatorPermission,
-    ) -> Option<InstructionRefusal> {
-        let message = signed.signed_bytes();
-        let mut signers: Vec<OperatorName> = Vec::new();
+        let (message, mut signers) = (signed.signed_bytes(), Vec::new());
         for OperatorSignature { by, signature } in &signed.signatures {
-            let Some(entry) = self.entry(*by) else { return Some(InstructionRefusal::UnknownOperator(*by)) };
-            if UnparsedPublicKey::new(&ED25519, entry.key).verify(&message, signature).is_err() {
-                return Some(InstructionRefusal::InvalidSignature(*by));
-            }
-            if !entry.may.contains(&permission) {
-                return Some(InstructionRefusal::NotAllowed { by: *by, permission });
-            }
-            if !signers.contains(by) {
-                signers.push(*by);
-            }
+            let entry = self.operators.entries.iter().find(|entry| entry.name == *by);
+            let entry = entry.ok_or(InstructionRefusal::UnknownOperator(*by))?;
+            let verified = UnparsedPublicKey::new(&ED25519, entry.key).verify(&message, signature);
+            verified.map_err(|_| InstructionRefusal::InvalidSignature(*by))?;
+            signers.push(entry.signer());
         }
-        if !signers.contains(&by) {
-            return Some(InstructionRefusal::Unsigned);
+        if signers.iter().all(|signer| signer.name != instruction.by) {
+            return Err(InstructionRefusal::Unsigned);
         }
-        (self.operators.two.contains(&permission) && signers.len() < 2)
-            .then_some(InstructionRefusal::NeedsSecondOperator(permission))
-    }
-
-    fn entry(&self, name: OperatorName) -> Option<&OperatorEntry> {
-        self.operators.entries.iter().find(|entry| entry.name == name)
+        requirement.check(&self.operators.two, &signers)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cluster::{AdminCommand, NodeOperation};
+    use cluster::{AdminCommand, NodeOperation, OperatorPermission};
+    use node::configuration::OperatorEntry;
     use ring::signature::{Ed25519KeyPair, KeyPair};
     use wire::command::EndDay;
     use wire::terms::OperatorAction;
-    use wire::{NodeId, ReasonText};
+    use wire::{NodeId, OperatorName, ReasonText};
 
     const NOW: Nanos = Nanos(1_000 * Nanos::SECOND.0);
 
@@ -208,6 +189,19 @@ mod tests {
         }
         let cut = SignedInstruction { bytes: good.bytes[1..].to_vec(), ..good };
         assert_eq!(verifier.verify(NOW, &cut), Err((0, InstructionRefusal::Unreadable)));
+    }
+
+    #[test]
+    fn an_instruction_for_one_cluster_is_refused_by_another_of_the_same_name() {
+        let (mut rehearsal, mut real) = (verifier(), verifier());
+        let by_name = instruction("anna", end_day("anna"));
+        let bound =
+            signed(&Instruction { cluster: rehearsal.handle_grant(71), ..by_name.clone() }, &["anna"]);
+        real.handle_grant(72);
+        rehearsal.handle_grant(73);
+        assert_eq!(refusal(&rehearsal, &bound), None);
+        assert_eq!(refusal(&real, &bound), Some(InstructionRefusal::OtherCluster));
+        assert_eq!(refusal(&real, &signed(&by_name, &["anna"])), None, "as released consoles sign it");
     }
 
     #[test]

@@ -115,6 +115,11 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
         self.configured = voters.map(|node| node.id).collect();
     }
 
+    /// Replaces the operators whose instructions it follows.
+    pub fn set_operators(&mut self, operators: std::sync::Arc<node::configuration::Operators>) {
+        self.verifier.set_operators(operators);
+    }
+
     /// See [`Supervisor::set_restored_at`].
     pub fn set_restored_at(&mut self, last: Option<Seq>) {
         self.core.set_restored_at(last);
@@ -188,6 +193,9 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
             work += 1;
             self.applied += 1;
             if self.core.handle_applied(now, &record) {
+                if let ControlRecord::Grant { nonce, .. } = record {
+                    self.ports.status_publisher.set_instance(self.verifier.handle_grant(nonce));
+                }
                 self.decisions.record(now, &record);
                 log_decision(&record, &self.core);
             } else {

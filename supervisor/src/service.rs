@@ -10,6 +10,7 @@ use backup::{Lineage, Schedule};
 use bus::Multicast;
 use cluster::{ControlRecord, Role};
 use mio::Waker;
+use secrets::LiveOperators;
 use std::os::fd::RawFd;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -47,6 +48,7 @@ struct SupervisorService {
     exits: ExitWatch,
     _tcp_probe: TcpProbe,
     backups: Option<Schedule>,
+    operators: LiveOperators,
     /// The last reported problem.
     problem: Option<String>,
     /// Another thread has something new for the node.
@@ -130,6 +132,7 @@ impl SupervisorService {
             exits,
             _tcp_probe,
             backups,
+            operators: LiveOperators::watch(configuration)?,
             problem: None,
             has_news,
             due: Nanos(0),
@@ -162,6 +165,7 @@ impl Duty for SupervisorService {
         if let Some(error) = self.node.log().failure() {
             return Err(error).context("this supervisor takes no part any more; start it again");
         }
+        self.node.set_operators(self.operators.current());
         self.exits.take().for_each(|sequencer| self.node.handle_exit(sequencer));
         self.node.set_restored_at(self.node.log().lineage().map(|lineage| lineage.restored.seq.next()));
         // A supervisor that leads before this cycle has applied all records of earlier leaders after it.

@@ -171,7 +171,8 @@ const COMMON_NAME: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.4.3");
 
 /// Returns the CompIDs that a certificate names: the DNS names of its subjectAltName or, without any, its
 /// common names. A certificate that cannot be read names none.
-pub(crate) fn certified_comp_ids(certificate: &CertificateDer<'_>) -> Vec<String> {
+#[must_use]
+pub fn certified_comp_ids(certificate: &CertificateDer<'_>) -> Vec<String> {
     let Ok(certificate) = Certificate::from_der(certificate) else { return Vec::new() };
     let certificate = certificate.tbs_certificate;
     let alternatives = certificate.get::<SubjectAltName>().ok().flatten().map(|(_, names)| names.0);

@@ -1,14 +1,15 @@
 //! The clients' TCP connections: accept, read, write, close. Nonblocking and edge triggered.
 
 use crate::io::channel::{Channel, certified_comp_ids};
+use crate::io::proxied::{Accepted, AwaitingHeader};
 use crate::{ClientEvent, ConnectionId, ConnectionRefusal, RefusalLog};
 use anyhow::Context;
 use bus::readiness;
 use hashbrown::HashMap;
 use mio::event::Event;
-use mio::net::{TcpListener, TcpStream};
+use mio::net::TcpListener;
 use mio::{Events, Interest, Poll, Token};
-use node::listener::client_network;
+use node::listener::{Proxies, client_network};
 use rustc_hash::FxBuildHasher;
 use secrets::TlsIdentity;
 use std::collections::{BTreeMap, VecDeque};
@@ -86,6 +87,8 @@ pub(crate) struct ClientConnections {
     events: Events,
     listeners: Vec<ListenAddress>,
     limits: ConnectionLimits,
+    proxies: Proxies,
+    awaiting_header: AwaitingHeader,
     /// One counter for each address with connections; each connection holds a clone.
     addresses: BTreeMap<IpAddr, Arc<()>>,
     refusals: RefusalLog,
@@ -116,6 +119,8 @@ impl ClientConnections {
             events: Events::with_capacity(EVENTS_PER_CYCLE),
             listeners: Vec::new(),
             limits,
+            proxies: Proxies::default(),
+            awaiting_header: AwaitingHeader::default(),
             addresses: BTreeMap::new(),
             refusals: RefusalLog::default(),
             connections: HashMap::default(),
@@ -129,6 +134,11 @@ impl ClientConnections {
             now: Nanos(0),
             buffer: vec![0; READ_BYTES],
         })
+    }
+
+    /// Connections from these addresses must begin with a header of the PROXY protocol.
+    pub(crate) fn set_proxies(&mut self, proxies: Proxies) {
+        self.proxies = proxies;
     }
 
     /// Accepts clients at an address, plain or under TLS.
@@ -181,8 +191,13 @@ impl ClientConnections {
         for _ in 0..self.readable.len() {
             let Some(connection) = self.readable.pop_front() else { break };
             work += 1;
-            self.read(connection, &mut handle);
+            if self.awaiting_header.contains(connection) {
+                self.read_header(connection, &mut handle);
+            } else {
+                self.read(connection, &mut handle);
+            }
         }
+        self.awaiting_header.expire(now, &mut self.refusals);
         for (connection, change) in std::mem::take(&mut self.send_changes) {
             work += 1;
             let event = match change {
@@ -259,7 +274,13 @@ impl ClientConnections {
                 Ok((stream, peer)) => {
                     accepted += 1;
                     self.is_accept_failing = false;
-                    if let Err(error) = self.add(stream, listener, client_network(peer.ip()), handle) {
+                    let new = Accepted { stream, listener, address: peer.ip() };
+                    let added = if self.proxies.contains(peer.ip()) {
+                        self.await_header(new)
+                    } else {
+                        self.add(new, handle)
+                    };
+                    if let Err(error) = added {
                         tracing::warn!(%peer, %error, "a connection could not be set up");
                     }
                 }
@@ -280,13 +301,44 @@ impl ClientConnections {
         accepted
     }
 
+    /// Watches a socket under the next number.
+    fn register(&mut self, stream: &mut mio::net::TcpStream) -> io::Result<ConnectionId> {
+        let connection = ConnectionId(self.next);
+        self.next += 1;
+        let token = Token(usize::try_from(connection.0).unwrap_or(usize::MAX));
+        self.poll.registry().register(stream, token, Interest::READABLE | Interest::WRITABLE)?;
+        Ok(connection)
+    }
+
+    fn await_header(&mut self, mut accepted: Accepted) -> io::Result<()> {
+        let connection = self.register(&mut accepted.stream)?;
+        self.awaiting_header.add(self.now, connection, accepted);
+        Ok(())
+    }
+
+    /// A connection whose header is complete begins again under a new number, since the numbers of clients must rise.
+    fn read_header(
+        &mut self,
+        connection: ConnectionId,
+        handle: &mut impl FnMut(&mut Self, ConnectionId, ClientEvent<'_>),
+    ) {
+        let Some(mut accepted) = self.awaiting_header.read(self.now, connection, &mut self.refusals) else {
+            return;
+        };
+        let peer = accepted.address;
+        let added =
+            self.poll.registry().deregister(&mut accepted.stream).and_then(|()| self.add(accepted, handle));
+        if let Err(error) = added {
+            tracing::warn!(%peer, %error, "a connection could not be set up");
+        }
+    }
+
     fn add(
         &mut self,
-        stream: TcpStream,
-        listener: usize,
-        address: IpAddr,
+        Accepted { stream, listener, address }: Accepted,
         handle: &mut impl FnMut(&mut Self, ConnectionId, ClientEvent<'_>),
     ) -> io::Result<()> {
+        let address = client_network(address);
         if self.addresses.len() > 2 * self.connections.len() {
             self.addresses.retain(|_, counter| Arc::strong_count(counter) > 1);
         }
@@ -301,10 +353,7 @@ impl ClientConnections {
             None => Channel::Plain(stream),
             Some(papers) => Channel::tls(stream, papers.current()).map_err(io::Error::other)?,
         };
-        let connection = ConnectionId(self.next);
-        self.next += 1;
-        let token = Token(usize::try_from(connection.0).unwrap_or(usize::MAX));
-        self.poll.registry().register(stream.socket(), token, Interest::READABLE | Interest::WRITABLE)?;
+        let connection = self.register(stream.socket())?;
         self.connections.insert(
             connection,
             Connection {
@@ -547,6 +596,48 @@ mod tests {
                 .unwrap();
         }
         full
+    }
+
+    #[test]
+    fn a_load_balancer_names_its_clients_in_either_version_of_the_proxy_protocol() {
+        // As HAProxy's specification lays them out in its sections 2.1 and 2.2. The last one is the command LOCAL.
+        let signature = b"\r\n\r\n\0\r\nQUIT\n";
+        let binary =
+            [&signature[..], &[0x21, 0x11, 0, 12, 203, 0, 113, 9, 10, 0, 0, 1, 0xDC, 4, 1, 0xBB]].concat();
+        let headers = [
+            (b"PROXY TCP4 192.168.0.1 192.168.0.11 56324 443\r\n".to_vec(), "192.168.0.1"),
+            (binary, "203.0.113.9"),
+            ([&signature[..], &[0x20, 0, 0, 0]].concat(), "127.0.0.1"),
+        ];
+        let (mut connections, address) = listening(ConnectionLimits { connections: 9, ..LIMITS });
+        connections.set_proxies(Proxies::parse(&["127.0.0.0/8"]).unwrap());
+        let mut clients = Vec::new();
+        for (header, expected) in headers {
+            let mut client = std::net::TcpStream::connect(address).unwrap();
+            client.write_all(&header[..9]).unwrap();
+            while connections.poll(Nanos(0), |_, _, _| panic!("half a header")).unwrap() > 0 {}
+            client.write_all(&[&header[9..], b"8=FIX"].concat()).unwrap();
+            let (mut from, mut received) = (None, Vec::new());
+            while received.is_empty() {
+                let polled = connections.poll(Nanos(0), |_, _, event| match event {
+                    ClientEvent::Connected(address) => from = Some(address.to_string()),
+                    ClientEvent::Received(bytes) => received.extend_from_slice(bytes),
+                    _ => {}
+                });
+                polled.unwrap();
+            }
+            assert_eq!((from.as_deref(), &received[..]), (Some(expected), &b"8=FIX"[..]));
+            clients.push(client);
+        }
+        for sent in ["8=FIX.4.4", "PROXY TCP4"] {
+            let (mut refused, mut now) = (std::net::TcpStream::connect(address).unwrap(), Nanos(0));
+            refused.write_all(sent.as_bytes()).unwrap();
+            refused.set_nonblocking(true).unwrap();
+            while refused.read(&mut [0]).is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock) {
+                now = now.saturating_add(Nanos::SECOND);
+                connections.poll(now, |_, _, _| panic!("{sent}")).unwrap();
+            }
+        }
     }
 
     #[test]

@@ -7,4 +7,5 @@ pub(crate) mod duplicate_process;
 mod event_queue;
 mod index_backlog;
 pub(crate) mod passwords;
+mod proxied;
 pub(crate) mod used_ids;

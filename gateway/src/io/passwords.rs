@@ -2,22 +2,18 @@
 
 use crate::credentials::{CredentialStore, CredentialsError};
 use crate::{ConnectionId, PasswordCheck, PasswordVerdict, PasswordVerifier};
-use mio::Waker;
-use node::Shutdown;
 use node::process::spawn_essential;
+use node::{Shutdown, Started};
 use secrets::{CHECK_INTERVAL, WatchedFiles};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, SyncSender, channel, sync_channel};
-use std::sync::{Arc, OnceLock};
 
-/// Checks that the thread accepts in advance. Others wait in the gateway's queue.
+/// Checks that the thread accepts in advance. Others wait in the node's queue.
 const MAX_SUBMITTED: usize = 4;
 
-/// Wakes the gateway's thread. It is set when that thread has started.
-pub(crate) type WakerCell = Arc<OnceLock<Arc<Waker>>>;
-
-/// The gateway's end of the channels to the thread.
-pub(crate) struct PasswordThread {
+/// A node's end of the channels to the thread.
+#[derive(Debug)]
+pub struct PasswordThread {
     checks: SyncSender<PasswordCheck>,
     verdicts: Receiver<(ConnectionId, PasswordVerdict)>,
     /// Checks without a result.
@@ -25,19 +21,37 @@ pub(crate) struct PasswordThread {
 }
 
 impl PasswordThread {
-    /// Starts the thread.
+    /// Reads the credentials, and starts the thread. It calls `wake` after each check.
     ///
     /// # Errors
-    /// The system cannot start a thread.
-    pub(crate) fn start(
+    /// The file is refused, or the system cannot start a thread.
+    pub fn open(file: &Path, started: &Started, wake: impl Fn() + Send + 'static) -> anyhow::Result<Self> {
+        let sessions: Vec<_> =
+            started.description.sessions.iter().map(|session| session.comp_id.clone()).collect();
+        let mut watched = WatchedCredentials::open(file.to_owned(), sessions.clone())?;
+        watched.changes = watched.changes.reload_on_sighup()?;
+        let without: Vec<_> = sessions
+            .iter()
+            .filter(|comp_id| !watched.credentials.knows(comp_id))
+            .map(String::as_str)
+            .collect();
+        if !without.is_empty() {
+            let (count, some) = (without.len(), without[..without.len().min(8)].join(", "));
+            tracing::warn!(count, some, "sessions without a credential cannot log on");
+        }
+        tracing::info!(file = %file.display(), sessions = watched.credentials.count(), "a Logon needs its password");
+        Self::start(watched, wake, &started.shutdown)
+    }
+
+    fn start(
         file: WatchedCredentials,
-        waker: WakerCell,
+        wake: impl Fn() + Send + 'static,
         shutdown: &Shutdown,
     ) -> anyhow::Result<Self> {
         let (checks, receiver) = sync_channel(MAX_SUBMITTED);
         let (sender, verdicts) = channel();
         // Without this thread no client could log on any more.
-        spawn_essential("passwords", shutdown, move |_| check_passwords(file, &receiver, &sender, &waker))?;
+        spawn_essential("passwords", shutdown, move |_| check_passwords(file, &receiver, &sender, &wake))?;
         Ok(Self { checks, verdicts, submitted: 0 })
     }
 }
@@ -65,7 +79,7 @@ fn check_passwords(
     mut file: WatchedCredentials,
     checks: &Receiver<PasswordCheck>,
     verdicts: &Sender<(ConnectionId, PasswordVerdict)>,
-    waker: &OnceLock<Arc<Waker>>,
+    wake: &dyn Fn(),
 ) {
     loop {
         let check = match checks.recv_timeout(CHECK_INTERVAL) {
@@ -78,16 +92,12 @@ fn check_passwords(
         if verdicts.send((connection, file.credentials.verify(&credentials))).is_err() {
             return;
         }
-        if let Some(waker) = waker.get()
-            && let Err(error) = waker.wake()
-        {
-            tracing::warn!(%error, "cannot wake the gateway's thread; it looks again by itself");
-        }
+        wake();
     }
 }
 
 /// The credentials file, which is read again when it changes.
-pub(crate) struct WatchedCredentials {
+struct WatchedCredentials {
     path: PathBuf,
     /// The CompIDs that the file may name.
     sessions: Vec<String>,
@@ -100,22 +110,10 @@ impl WatchedCredentials {
     ///
     /// # Errors
     /// The file is refused.
-    pub(crate) fn open(path: PathBuf, sessions: Vec<String>) -> Result<Self, CredentialsError> {
+    fn open(path: PathBuf, sessions: Vec<String>) -> Result<Self, CredentialsError> {
         let changes = WatchedFiles::new(vec![path.clone()]);
         let credentials = CredentialStore::read(&path, &sessions)?;
         Ok(Self { path, sessions, credentials, changes })
-    }
-
-    /// Reads the file again after SIGHUP too.
-    ///
-    /// # Errors
-    /// As for [`WatchedFiles::reload_on_sighup`].
-    pub(crate) fn reload_on_sighup(self) -> anyhow::Result<Self> {
-        Ok(Self { changes: self.changes.reload_on_sighup()?, ..self })
-    }
-
-    pub(crate) fn credentials(&self) -> &CredentialStore {
-        &self.credentials
     }
 
     /// Reads the file again if it has changed or if SIGHUP came. A file that is refused changes nothing.
@@ -141,7 +139,6 @@ mod tests {
     use crate::credentials::{HashingCost, line};
     use fix::Secret;
     use std::os::unix::fs::PermissionsExt;
-    use std::path::Path;
 
     fn write(path: &Path, password: &str, mode: u32) {
         let cost = HashingCost { memory_kib: 8, passes: 1 };
@@ -165,7 +162,7 @@ mod tests {
         write(&path, "the first one", 0o600);
         let sessions = vec!["CLIENT1".to_owned()];
         let file = WatchedCredentials::open(path.clone(), sessions).unwrap();
-        let mut thread = PasswordThread::start(file, Arc::default(), &Shutdown::default()).unwrap();
+        let mut thread = PasswordThread::start(file, || {}, &Shutdown::default()).unwrap();
         let mut next = 0;
         let mut judge = |password: &str| {
             next += 1;

@@ -28,8 +28,25 @@ pub struct PendingLogonLimits {
     pub throttle: ThrottleSettings,
 }
 
-/// All connections that have not logged on.
-pub(crate) struct PendingLogons {
+impl PendingLogonLimits {
+    /// Those of `[fix]`.
+    #[must_use]
+    pub fn of(fix: &node::configuration::Fix) -> Self {
+        Self {
+            logon_timeout: fix.logon_timeout,
+            max_logon_bytes: fix.max_logon,
+            max_received_bytes: fix.max_before_logon,
+            max_connections: fix.max_strangers,
+            throttle: ThrottleSettings {
+                max_failures: fix.failed_logons,
+                retry_interval: fix.failed_logon_wait,
+            },
+        }
+    }
+}
+
+/// All connections that have not logged on, at a gateway or a publisher. Their numbers must rise.
+pub struct PendingLogons {
     limits: PendingLogonLimits,
     /// Whether a Logon needs a password.
     needs_password: bool,
@@ -71,7 +88,7 @@ struct SubmittedCheck {
 }
 
 /// What to do with a connection that has sent something, or whose password was checked.
-pub(crate) enum LogonDecision {
+pub enum LogonDecision {
     /// Nothing yet.
     Wait,
     /// Close it without an answer.
@@ -81,18 +98,21 @@ pub(crate) enum LogonDecision {
 }
 
 /// A connection whose CompID is known and, where that is required, authenticated.
-pub(crate) struct IdentifiedConnection {
-    pub(crate) address: IpAddr,
+pub struct IdentifiedConnection {
+    /// Where it comes from.
+    pub address: IpAddr,
     /// It has proved its CompID with a password or a certificate.
-    pub(crate) is_authenticated: bool,
+    pub is_authenticated: bool,
     /// SenderCompID (49) of its Logon.
-    pub(crate) comp_id: Vec<u8>,
+    pub comp_id: Vec<u8>,
     /// The Logon, with the password overwritten, and the bytes that followed it.
-    pub(crate) received: Zeroizing<Vec<u8>>,
+    pub received: Zeroizing<Vec<u8>>,
 }
 
 impl PendingLogons {
-    pub(crate) fn new(limits: PendingLogonLimits) -> Self {
+    /// Begins without a connection, and requires no passwords.
+    #[must_use]
+    pub fn new(limits: PendingLogonLimits) -> Self {
         Self {
             limits,
             needs_password: false,
@@ -108,17 +128,17 @@ impl PendingLogons {
     }
 
     /// Requires a password of every Logon from now on.
-    pub(crate) fn require_passwords(&mut self) {
+    pub fn require_passwords(&mut self) {
         self.needs_password = true;
     }
 
     /// The session with this CompID has this password from now on.
-    pub(crate) fn set_password(&mut self, comp_id: Vec<u8>, password: TokenHash) {
+    pub fn set_password(&mut self, comp_id: Vec<u8>, password: TokenHash) {
         self.logged_passwords.insert(comp_id, password);
     }
 
     /// Adds a connection. Returns another one that is to be closed if there are too many.
-    pub(crate) fn handle_connected(
+    pub fn handle_connected(
         &mut self,
         now: Nanos,
         connection: ConnectionId,
@@ -134,7 +154,7 @@ impl PendingLogons {
 
     /// Refuses a connection to make room for another: the oldest one of the address with the most
     /// connections. So an address that takes all the room loses it first.
-    pub(crate) fn make_room(&mut self, now: Nanos, refusal: ConnectionRefusal) -> Option<ConnectionId> {
+    pub fn make_room(&mut self, now: Nanos, refusal: ConnectionRefusal) -> Option<ConnectionId> {
         let mut counts = BTreeMap::<IpAddr, usize>::new();
         for pending in self.connections.values() {
             *counts.entry(pending.address).or_default() += 1;
@@ -147,22 +167,19 @@ impl PendingLogons {
 
     /// The certificate of a connection was verified. It names these CompIDs; the connection can log on as no
     /// other.
-    pub(crate) fn handle_certificate(&mut self, connection: ConnectionId, comp_ids: Vec<String>) {
+    pub fn handle_certificate(&mut self, connection: ConnectionId, comp_ids: Vec<String>) {
         if let Some(pending) = self.connections.get_mut(&connection) {
             pending.certified = Some(comp_ids);
         }
     }
 
-    pub(crate) fn handle_disconnected(&mut self, connection: ConnectionId) {
+    /// Forgets a connection that has ended.
+    pub fn handle_disconnected(&mut self, connection: ConnectionId) {
         self.connections.remove(&connection);
     }
 
-    pub(crate) fn handle_bytes(
-        &mut self,
-        now: Nanos,
-        connection: ConnectionId,
-        bytes: &[u8],
-    ) -> LogonDecision {
+    /// Takes what a connection has sent.
+    pub fn handle_bytes(&mut self, now: Nanos, connection: ConnectionId, bytes: &[u8]) -> LogonDecision {
         let Some(pending) = self.connections.get_mut(&connection) else { return LogonDecision::Wait };
         let PendingLogon { address, certified, received, state, .. } = pending;
         append(received, bytes);
@@ -211,7 +228,7 @@ impl PendingLogons {
     }
 
     /// Returns the next password to be checked.
-    pub(crate) fn poll_password_check(&mut self, now: Nanos) -> Option<PasswordCheck> {
+    pub fn poll_password_check(&mut self, now: Nanos) -> Option<PasswordCheck> {
         loop {
             let connection = self.queue.pop_front()?;
             let Some(pending) = self.connections.get_mut(&connection) else { continue };
@@ -233,7 +250,7 @@ impl PendingLogons {
     }
 
     /// Takes the result of a check.
-    pub(crate) fn handle_verdict(
+    pub fn handle_verdict(
         &mut self,
         now: Nanos,
         connection: ConnectionId,
@@ -252,7 +269,7 @@ impl PendingLogons {
     }
 
     /// Returns a connection that is to be closed: it was refused, or its time is over.
-    pub(crate) fn poll_closed(&mut self, now: Nanos) -> Option<ConnectionId> {
+    pub fn poll_closed(&mut self, now: Nanos) -> Option<ConnectionId> {
         if let Some(connection) = self.refused.pop() {
             return Some(connection);
         }
@@ -278,12 +295,7 @@ impl PendingLogons {
     }
 
     /// Logs that a connection was refused though its Logon was accepted here.
-    pub(crate) fn log_refusal(
-        &mut self,
-        now: Nanos,
-        refusal: ConnectionRefusal,
-        identified: &IdentifiedConnection,
-    ) {
+    pub fn log_refusal(&mut self, now: Nanos, refusal: ConnectionRefusal, identified: &IdentifiedConnection) {
         self.log.log_refusal(now, refusal, identified.address, &identified.comp_id);
     }
 

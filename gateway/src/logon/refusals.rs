@@ -18,6 +18,8 @@ pub enum ConnectionRefusal {
     NotLogon,
     /// The first message is longer than a Logon may be.
     LogonTooLong,
+    /// A load balancer has not named its client.
+    NoProxyHeader,
     /// TLS failed.
     TlsFailed,
     /// The certificate does not name the CompID.
@@ -51,6 +53,7 @@ impl fmt::Display for ConnectionRefusal {
         f.write_str(match self {
             Self::NotLogon => "what came first is no Logon",
             Self::LogonTooLong => "its first message is longer than a Logon may be (fix.max_logon)",
+            Self::NoProxyHeader => "it comes from fix.proxies, and does not begin with a header of the PROXY protocol: turn that on at the load balancer",
             Self::TlsFailed => "its TLS has failed",
             Self::CertificateMismatch => "its certificate does not name this SenderCompID(49)",
             Self::LogonTimeout => "no Logon came in time",

@@ -2,19 +2,12 @@
 //! the next steps of the trading calendar.
 
 use anyhow::{Context, bail, ensure};
-use archive::{ClientError, HistoryClient};
 use launcher::stdout;
 use node::configuration::{Comparison, Contradiction, Definitions, Durability};
 use node::{Clock, Configuration};
-use seal::Peer;
 use std::io::Write;
 use std::path::PathBuf;
-use std::time::Duration;
-use wire::{Event, Nanos, Outbound, prelude};
-
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// Alignment of events in the journal.
-const EVENT_ALIGNMENT: usize = 8;
+use wire::{Nanos, Outbound};
 
 /// The options of `lockstep check`.
 #[derive(Clone, Debug, clap::Args)]
@@ -54,6 +47,7 @@ pub(crate) fn check(args: &CheckArgs) -> anyhow::Result<()> {
              orders. \"synced\" prevents that"
         )?;
     }
+    super::exposure::print(&configuration, &mut out)?;
     let (log, upto) = definitions(&configuration)?;
     let Comparison { contradictions, differences, additions, .. } = configuration.compare(&log);
     if contradictions.is_empty() && differences.is_empty() && additions.is_empty() {
@@ -92,60 +86,13 @@ pub(crate) fn check(args: &CheckArgs) -> anyhow::Result<()> {
 pub(super) fn definitions(configuration: &Configuration) -> anyhow::Result<(Definitions, Outbound)> {
     let mut reasons = Vec::new();
     for logger in configuration.event_peers() {
-        match of_logger(logger) {
-            Ok(found) => return Ok(found),
+        let mut log = Definitions::default();
+        match follower::read_definitions(logger, &mut |data, attached| log.handle_attached(data, attached)) {
+            Ok(last) => return Ok((log, last)),
             Err(error) => reasons.push(format!("{error:#}")),
         }
     }
     bail!("no logger returned the definitions of the log: {}", reasons.join("; "))
-}
-
-/// Reads the newest snapshot, if there is one, and the events after it.
-fn of_logger(logger: Peer) -> anyhow::Result<(Definitions, Outbound)> {
-    let mut client = HistoryClient::connect(logger, CONNECT_TIMEOUT)?;
-    let mut log = Definitions::default();
-    let mut next = Outbound(1);
-    if let Some(newest) = client.list_snapshots()?.last() {
-        let beginning = client.fetch_metadata(newest.position.seq, newest.position)?;
-        add_events(&mut log, beginning.definitions(), 1, &mut Outbound(0))?;
-        next = beginning.info().outbound;
-    }
-    let last = client.last_synced_event()?;
-    let mut last_read = Outbound(next.0.saturating_sub(1));
-    if last_read < last {
-        let mut events = match client.follow_events(next) {
-            Ok(events) => events,
-            // The logger has no events after the snapshot.
-            Err(ClientError::EventsEnd { .. }) => return Ok((log, last_read)),
-            Err(error) => return Err(error.into()),
-        };
-        while last_read < last {
-            let piece = events.next_piece()?;
-            add_events(&mut log, piece, EVENT_ALIGNMENT, &mut last_read)?;
-        }
-    }
-    Ok((log, last_read))
-}
-
-/// Adds the definitions of consecutive events, each at a multiple of `align`.
-fn add_events(
-    log: &mut Definitions,
-    mut bytes: &[u8],
-    align: usize,
-    last: &mut Outbound,
-) -> anyhow::Result<()> {
-    while !bytes.is_empty() {
-        let length = usize::from(prelude::peek(bytes).context("what a logger sent is no event")?.length);
-        let event = bytes.get(..length).context("what a logger sent breaks off in an event")?;
-        let event = Event::read(event)?;
-        // An event of a later release may be unknown.
-        if let Ok(happening) = event.data() {
-            log.handle_attached(&happening, event.attachments());
-        }
-        *last = event.header().outbound;
-        bytes = &bytes[length.next_multiple_of(align).min(bytes.len())..];
-    }
-    Ok(())
 }
 
 /// The options of `lockstep calendar`.

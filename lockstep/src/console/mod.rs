@@ -5,6 +5,7 @@ pub(crate) mod configuration;
 pub(crate) mod copy_ids;
 pub(crate) mod credential;
 pub(crate) mod disk;
+mod exposure;
 pub(crate) mod gateway;
 pub(crate) mod health;
 pub(crate) mod init;

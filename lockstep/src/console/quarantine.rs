@@ -122,9 +122,7 @@ pub(crate) fn quarantine(args: &QuarantineArgs) -> anyhow::Result<()> {
     if !args.identity.yes {
         confirm(&question, &seq.to_string())?;
     }
-    let cluster = state.monitor.configuration.cluster_id();
-    let Some(signed) = args.identity.sign(cluster, state.monitor.now(), OperatorRequest::Quarantine(at))?
-    else {
+    let Some(signed) = args.identity.sign(&mut state.monitor, OperatorRequest::Quarantine(at))? else {
         return Ok(());
     };
     submit(&mut InstructionClient::open(&args.target)?, at, &signed, &mut out)

@@ -317,9 +317,8 @@ pub(crate) fn recover(args: &RecoverArgs) -> anyhow::Result<()> {
         return Ok(());
     };
     ensure!(!short.present.is_empty(), "no logger is here: there is nothing to continue with");
-    let (cluster, now) = (state.monitor.configuration.cluster_id(), state.monitor.now());
     let recovery = short.accept_loss();
-    let Some(signed) = identity.sign(cluster, now, OperatorRequest::Recover(recovery.clone()))? else {
+    let Some(signed) = identity.sign(&mut state.monitor, OperatorRequest::Recover(recovery.clone()))? else {
         return Ok(());
     };
     submit(&mut InstructionClient::open(&args.target)?, &recovery, &signed, &mut out)

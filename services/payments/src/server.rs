@@ -13,6 +13,8 @@ pub(crate) async fn serve(listener: TcpListener, router: Router, tls: Option<Tls
         // A shop or a proxy is one address.
         max_per_address: usize::MAX,
         blocked: Vec::new(),
+        proxies: Default::default(),
+        stall_timeout: Duration::from_secs(30),
         head_timeout: Duration::from_secs(10),
         // Room for the cookies that a single sign-on proxy adds to requests for the staff pages.
         max_head_bytes: 408 << 10,

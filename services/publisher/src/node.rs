@@ -3,7 +3,7 @@
 
 use crate::checkpoint;
 use crate::depth::DepthFeed;
-use crate::fix_feed::{UpdateCollector, UpdateSender};
+use crate::fix_feed::{SessionSender, UpdateCollector, UpdateSender};
 use crate::{Feed, FeedChannel};
 use anyhow::Context;
 use archive::{ClientError, HistoryClient};
@@ -39,6 +39,7 @@ pub struct PublisherNode {
     depth: Option<(DepthFeed, FeedChannel)>,
     /// The changes for the members on FIX, and the way to their thread.
     fix: Option<(UpdateCollector, UpdateSender)>,
+    sessions: Option<SessionSender>,
     candles: CandleStore,
     closed_candles: Vec<ClosedCandle>,
     loggers: Vec<Peer>,
@@ -78,6 +79,7 @@ impl PublisherNode {
         Self {
             feed: Feed::with_format(&limits, format),
             fix: None,
+            sessions: None,
             channel,
             depth,
             candles,
@@ -93,7 +95,8 @@ impl PublisherNode {
     }
 
     /// Passes the market on to the thread that serves it over FIX.
-    pub(crate) fn serve_fix(&mut self, sender: UpdateSender) {
+    pub(crate) fn serve_fix(&mut self, sender: UpdateSender, sessions: SessionSender) {
+        self.sessions = Some(sessions);
         self.fix = Some((UpdateCollector::default(), sender));
     }
 
@@ -195,6 +198,7 @@ impl View for PublisherNode {
         if let Some((updates, _)) = &mut self.fix {
             updates.apply(event, &change, &self.feed);
         }
+        self.sessions.iter().for_each(|sessions| sessions.handle(event));
         (self.position, self.time) = (EventPosition::of(event), event.header().timestamp);
         Ok(())
     }

@@ -63,8 +63,9 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     let mut helpers = vec![spawn_essential("snapshots", shutdown, move |shutdown| {
         snapshots.run(shutdown).context("cannot serve snapshots")
     })?];
-    if let Some((server, sender)) = fix {
-        publisher.serve_fix(sender);
+    let sessions = fix.as_ref().map(|(.., sessions)| sessions.clone());
+    if let Some((server, sender, sessions)) = fix {
+        publisher.serve_fix(sender, sessions);
         helpers.push(spawn_essential("fix", shutdown, move |shutdown| server.run(shutdown))?);
     }
     for (place, mut channel) in channels.into_iter().enumerate() {
@@ -80,6 +81,12 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
         let progress = Progress::default();
         StatusThread::start(started, &progress).and_then(|status| {
             let position = publisher.begin();
+            if let Some(sessions) = sessions.filter(|_| position.outbound.0 > 0) {
+                let (loggers, shutdown) = (configuration.event_peers(), shutdown.clone());
+                let send = move || sessions.send_earlier(&loggers, position.outbound, &shutdown);
+                let spawned = std::thread::Builder::new().name("sessions".to_owned()).spawn(send);
+                spawned.context("cannot start the thread that reads the created sessions")?;
+            }
             let mut follower = Follower::of_node(started, position);
             follower::follow(started, &mut follower, &mut publisher, &progress, status)
         })

@@ -14,9 +14,8 @@ use follower::Progress;
 use node::configuration::Web;
 use node::{Clock, Configuration};
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
-use wire::{NodeId, SessionId};
+use wire::NodeId;
 
 /// The state that all request handlers share.
 #[derive(Debug)]
@@ -39,8 +38,11 @@ pub(crate) struct App {
     /// The changes of orders that are in progress.
     pub(crate) changes: RequestQueue,
     pub(crate) deadlines: Deadlines,
-    pub(crate) by_address: RateLimiter<IpAddr>,
-    pub(crate) by_key: RateLimiter<SessionId>,
+    pub(crate) requests: RateLimiter,
+    /// What reads and subscriptions cost. It is counted apart, so that they never keep a client from cancelling.
+    pub(crate) reads: RateLimiter,
+    /// The runtime that answers reads.
+    pub(crate) reader: tokio::runtime::Handle,
     /// For requests without an Idempotency-Key.
     pub(crate) cl_ord_ids: ClOrdIdGenerator,
     pub(crate) hashed_keys: Arc<HashedKeys>,

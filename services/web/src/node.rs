@@ -1,5 +1,5 @@
-//! The node. One thread follows the exchange, one the status of the cluster, one answers public requests and
-//! one those of traders, so that public requests do not delay the traders' ones. Operators have two threads of their own.
+//! The node. One thread follows the exchange, one the status of the cluster, one answers public requests, one the changes of traders
+//! and one their reads, so that nothing else delays an order. Operators have two threads of their own.
 
 use crate::admin::{self, Control, Results};
 use crate::answered::AnsweredOrders;
@@ -73,7 +73,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     let (pending, channels, latency) =
         (Arc::<PendingRequests>::default(), Arc::<Channels>::default(), Arc::<LatencySamples>::default());
     let progress = Progress::default();
-    let (public, private) = (runtime()?, runtime()?);
+    let (public, private, reads) = (runtime()?, runtime()?, runtime()?);
     let protocol = tokio::sync::watch::Sender::new(None);
     let router = node.api.map(|_| {
         let _inside = private.enter();
@@ -97,8 +97,9 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
             state: Arc::clone(&state),
             progress: progress.clone(),
             channels: Arc::clone(&channels),
-            by_address: RateLimiter::new(configuration.web.max_rate),
-            by_key: RateLimiter::new(configuration.web.max_key_rate),
+            requests: RateLimiter::of(&configuration.web),
+            reads: RateLimiter::of(&configuration.web),
+            reader: if router.is_some() { &reads } else { &public }.handle().clone(),
             payments: payments.clone(),
             answered: AnsweredOrders::default(),
             probes: api::wallet::position::Probes::default(),
@@ -120,11 +121,14 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     );
     let listen = |runtime: &Runtime, address: SocketAddr, router: Router, what: &str| {
         let _inside = runtime.enter();
-        let listener = node::listen(configuration.listen_address(node, address))
-            .and_then(tokio::net::TcpListener::from_std);
+        // Without operators' keys only the address protects the administration.
+        let is_unprotected = what == "admin" && configuration.operators.entries.is_empty();
+        let listener =
+            node::listen(if is_unprotected { address } else { configuration.listen_address(node, address) })
+                .and_then(tokio::net::TcpListener::from_std);
         let listener =
             listener.with_context(|| format!("cannot answer at {address} (the node's field `{what}`)"))?;
-        runtime.spawn(serve(listener, router, server_limits(&configuration.web), tls_identity.clone()));
+        runtime.spawn(serve(listener, router, server_limits(configuration), tls_identity.clone()));
         let scheme = if tls_identity.is_some() { "https" } else { "http" };
         tracing::info!("answering at {scheme}://{address} ({what})");
         anyhow::Ok(())
@@ -139,19 +143,20 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
             "admin needs an entry with `trusted = true` in this node's file of keys: see docs/guides/administration.md",
         )?;
         let (operators, (control, thread)) = (runtime()?, Control::start(started)?);
-        let router = admin::router(&app(ApiKeys::default(), None), control, Arc::clone(&results), own);
+        let router = admin::router(&app(ApiKeys::default(), None), control, Arc::clone(&results), own)?;
         listen(&operators, address, router, "admin")?;
         answering.extend([thread, start_server(operators, "admin", shutdown)?]);
     }
     if let Some(address) = node.listeners.api {
         listen(&private, address, api::private(&app(keys, router)), "api")?;
     }
-    answering
-        .extend([start_server(public, "public", shutdown)?, start_server(private, "private", shutdown)?]);
     if let Some(file) = &configuration.extensions.webhooks {
         let sending = runtime()?;
         crate::webhooks::start(file, &configuration.data_of(node), &app(ApiKeys::default(), None), &sending)?;
         answering.push(start_server(sending, "webhooks", shutdown)?);
+    }
+    for (runtime, name) in [(public, "public"), (private, "private"), (reads, "reads")] {
+        answering.push(start_server(runtime, name, shutdown)?);
     }
     let (watcher, watcher_state) =
         (started.clone(), (Arc::clone(&channels), Arc::clone(&latency), progress.clone()));
@@ -235,11 +240,14 @@ fn remove_old_history(started: &Started, directory: &Path) -> std::io::Result<()
     })
 }
 
-fn server_limits(web: &node::configuration::Web) -> ServerLimits {
+fn server_limits(configuration: &Configuration) -> ServerLimits {
+    let web = &configuration.web;
     ServerLimits {
         max_connections: web.max_connections,
         max_per_address: web.max_per_address,
         blocked: web.blocked.clone(),
+        proxies: configuration.extensions.web_proxies.clone(),
+        stall_timeout: Duration::from_secs(30),
         head_timeout: Duration::from_secs(15),
         max_head_bytes: 16 << 10,
         max_headers: 64,

@@ -1,59 +1,35 @@
-//! Limits the requests a second of each address and each key.
+//! Limits what each address and each key may ask in a second.
 
-use node::TokenBucket;
+use node::configuration::Web;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
-use wire::Nanos;
+use std::fmt;
+use std::net::IpAddr;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use wire::{Nanos, SessionId};
 
-/// The number of clients that are remembered. Beyond it idle ones are dropped first, then all.
+/// The number of clients that are remembered. Beyond it idle ones are dropped first, then all addresses.
 const MAX_CLIENTS: usize = 1 << 16;
 
-/// The remaining requests of each client.
-#[derive(Debug)]
-pub(crate) struct RateLimiter<K> {
-    rate: u32,
-    clients: Mutex<BTreeMap<K, TokenBucket>>,
+/// Whose rate a request counts against. A key has its own, since it may share an address with anyone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Client {
+    Address(IpAddr),
+    Key(SessionId),
 }
 
-impl<K: Ord> RateLimiter<K> {
-    /// Allows `rate` requests a second for each client.
-    #[must_use]
-    pub(crate) fn new(rate: u32) -> Self {
-        Self { rate, clients: Mutex::default() }
+impl fmt::Display for Client {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(if matches!(self, Self::Key(_)) { "a key" } else { "an address" })
     }
+}
 
-    /// Counts requests.
-    ///
-    /// # Errors
-    /// The limit is exceeded. The error is the time to wait.
-    pub(crate) fn acquire(&self, now: Nanos, who: K, requests: u32) -> Result<(), Nanos> {
-        let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
-        if clients.len() >= MAX_CLIENTS && !clients.contains_key(&who) {
-            clients.retain(|_, bucket| !bucket.is_full(now));
-            if clients.len() >= MAX_CLIENTS {
-                clients.clear();
-            }
-        }
-        let bucket = clients.entry(who).or_insert_with(|| TokenBucket::full(self.rate));
-        // A batch is never larger than the bucket alone.
-        let requests = u64::from(requests.min(self.rate));
-        if bucket.take(now, requests) { Ok(()) } else { Err(bucket.wait(now)) }
-    }
-
-    /// How many requests a client may send at once, and when that is the whole limit again.
-    pub(crate) fn quota(&self, now: Nanos, who: &K) -> Quota {
-        let clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
-        let bucket = clients.get(who).copied().unwrap_or_else(|| TokenBucket::full(self.rate));
-        // The highest number that could be taken.
-        let (mut low, mut high) = (0, self.rate);
-        while low < high {
-            let middle = high - (high - low) / 2;
-            let mut trial = bucket;
-            if trial.take(now, u64::from(middle)) { low = middle } else { high = middle - 1 }
-        }
-        // A bucket fills up within a second.
-        Quota { limit: self.rate, remaining: low, reset: u32::from(low < self.rate) }
-    }
+/// Each client may use what it gets in a second at once.
+#[derive(Debug)]
+pub(crate) struct RateLimiter {
+    address_rate: u32,
+    key_rate: u32,
+    /// When each client will have paid for what it has used.
+    paid_at: Mutex<BTreeMap<Client, Nanos>>,
 }
 
 /// The requests of a client.
@@ -67,29 +43,105 @@ pub(crate) struct Quota {
     pub(crate) reset: u32,
 }
 
+impl RateLimiter {
+    pub(crate) fn of(web: &Web) -> Self {
+        Self::new(web.max_rate, web.max_key_rate)
+    }
+
+    /// Both rates are at least 1.
+    fn new(address_rate: u32, key_rate: u32) -> Self {
+        Self { address_rate, key_rate, paid_at: Mutex::default() }
+    }
+
+    pub(crate) fn rate_of(&self, client: Client) -> u32 {
+        if matches!(client, Client::Key(_)) { self.key_rate } else { self.address_rate }
+    }
+
+    fn price(&self, client: Client, requests: u32) -> Nanos {
+        Nanos(Nanos::SECOND.0 / u64::from(self.rate_of(client)) * u64::from(requests))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<Client, Nanos>> {
+        self.paid_at.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn debt(&self, now: Nanos, client: Client) -> Nanos {
+        self.lock().get(&client).map_or(Nanos(0), |paid_at| paid_at.since(now))
+    }
+
+    /// Counts requests if they are allowed. More than those of one second never are.
+    ///
+    /// # Errors
+    /// The limit is exceeded. The error is the time to wait.
+    pub(crate) fn acquire(&self, now: Nanos, client: Client, requests: u32) -> Result<(), Nanos> {
+        match self.debt(now, client).saturating_add(self.price(client, requests)).since(Nanos::SECOND) {
+            Nanos(0) => {
+                self.charge(now, client, requests);
+                Ok(())
+            }
+            wait => Err(wait),
+        }
+    }
+
+    /// Counts work that is done, even beyond the limit.
+    pub(crate) fn charge(&self, now: Nanos, client: Client, requests: u32) {
+        let mut clients = self.lock();
+        if clients.len() >= MAX_CLIENTS && !clients.contains_key(&client) {
+            clients.retain(|_, paid_at| *paid_at > now);
+            if clients.len() >= MAX_CLIENTS / 2 {
+                clients.retain(|client, _| matches!(client, Client::Key(_)));
+            }
+        }
+        let paid_at = clients.entry(client).or_default();
+        *paid_at = now.max(*paid_at).saturating_add(self.price(client, requests));
+    }
+
+    /// How many requests a client may send at once, and when that is the whole limit again.
+    pub(crate) fn quota(&self, now: Nanos, client: Client) -> Quota {
+        let limit = self.rate_of(client);
+        let used = self.debt(now, client).0.div_ceil(self.price(client, 1).0.max(1));
+        let remaining = limit.saturating_sub(u32::try_from(used).unwrap_or(u32::MAX));
+        Quota { limit, remaining, reset: u32::from(remaining < limit) }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::net::Ipv4Addr;
 
-    #[test]
-    fn only_the_client_beyond_its_rate_must_wait() {
-        let limiter = RateLimiter::new(2);
-        let now = Nanos(9 * Nanos::SECOND.0);
-        assert!(limiter.acquire(now, 1, 1).is_ok() && limiter.acquire(now, 1, 1).is_ok());
-        assert_eq!(limiter.acquire(now, 1, 1), Err(Nanos(Nanos::SECOND.0 / 2)));
-        assert_eq!(limiter.acquire(now, 2, 1), Ok(()));
-        assert_eq!(limiter.quota(now, &1), Quota { limit: 2, remaining: 0, reset: 1 });
-        assert_eq!(limiter.quota(now, &2), Quota { limit: 2, remaining: 1, reset: 1 });
-        assert_eq!(limiter.quota(now, &3), Quota { limit: 2, remaining: 2, reset: 0 });
-        assert_eq!(limiter.acquire(Nanos(now.0 + Nanos::SECOND.0 / 2), 1, 1), Ok(()));
+    const NOW: Nanos = Nanos(9 * Nanos::SECOND.0);
+
+    fn key(number: u32) -> Client {
+        Client::Key(SessionId(number))
     }
 
     #[test]
-    fn the_number_of_remembered_clients_is_bounded() {
-        let limiter = RateLimiter::new(1);
-        for who in 0..=MAX_CLIENTS {
-            assert_eq!(limiter.acquire(Nanos(5), who, 1), Ok(()));
+    fn only_the_client_beyond_its_rate_must_wait() {
+        let limiter = RateLimiter::new(1, 2);
+        assert!(limiter.acquire(NOW, key(1), 1).is_ok() && limiter.acquire(NOW, key(1), 1).is_ok());
+        assert_eq!(limiter.acquire(NOW, key(1), 1), Err(Nanos(Nanos::SECOND.0 / 2)));
+        assert_eq!(limiter.acquire(NOW, key(2), 1), Ok(()));
+        assert_eq!(limiter.quota(NOW, key(1)), Quota { limit: 2, remaining: 0, reset: 1 });
+        assert_eq!(limiter.quota(NOW, key(2)), Quota { limit: 2, remaining: 1, reset: 1 });
+        assert_eq!(limiter.quota(NOW, key(3)), Quota { limit: 2, remaining: 2, reset: 0 });
+        assert_eq!(limiter.acquire(Nanos(NOW.0 + Nanos::SECOND.0 / 2), key(1), 1), Ok(()));
+    }
+
+    #[test]
+    fn work_beyond_the_limit_is_paid_for_before_the_next_request() {
+        let limiter = RateLimiter::new(1, 10);
+        limiter.charge(NOW, key(1), 29);
+        assert_eq!(limiter.acquire(NOW, key(1), 1), Err(Nanos(2 * Nanos::SECOND.0)));
+    }
+
+    #[test]
+    fn a_flood_of_addresses_takes_bounded_memory_and_resets_no_key() {
+        let limiter = RateLimiter::new(1, 1);
+        assert_eq!(limiter.acquire(NOW, key(1), 1), Ok(()));
+        for bits in 0..=MAX_CLIENTS as u32 {
+            assert_eq!(limiter.acquire(NOW, Client::Address(Ipv4Addr::from_bits(bits).into()), 1), Ok(()));
         }
-        assert!(limiter.clients.lock().expect("no panic").len() <= MAX_CLIENTS);
+        assert!(limiter.lock().len() <= MAX_CLIENTS && limiter.acquire(NOW, key(1), 1).is_err());
     }
 }

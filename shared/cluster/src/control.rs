@@ -96,10 +96,10 @@ mod tests {
     /// The checksum of the encodings of all messages of the first release.
     const RELEASED: u32 = 4_026_518_082;
     /// Later releases added variants to these types, from this one on.
-    const ADDED_VARIANTS: [(&str, u32); 3] =
-        [("Message", 20), ("NodeOperation", 3), ("InstructionRefusal", 13)];
+    const ADDED_VARIANTS: [(&str, u32); 4] =
+        [("Message", 20), ("NodeOperation", 3), ("InstructionRefusal", 13), ("OperatorPermission", 5)];
     /// The checksum of the encodings of all messages.
-    const CURRENT: u32 = 1_896_995_555;
+    const CURRENT: u32 = 1_924_455_481;
 
     /// All types in the messages between nodes.
     fn types() -> Registry {

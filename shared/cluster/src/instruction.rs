@@ -1,22 +1,32 @@
 //! Operators' instructions to a running cluster. Each is signed, expires, and is followed at most once.
 
 use crate::control::{self, ControlError};
+use crate::permissions::OperatorPermission;
 use crate::quorum_loss::RecoveryOrder;
 use serde::{Deserialize, Serialize};
-use std::fmt;
 use wire::customers::Receipt;
+use wire::keys::TokenHash;
+use wire::terms::{Phase, Trading};
 use wire::{
-    Attachments, Command, CommandKind, ExtraCommandKind, FrameError, Nanos, NodeId, OperatorName, Position,
+    AnyCommand, Attachments, Command, ExtraCommand, FrameError, Nanos, NodeId, OperatorName, Position,
     ReasonText, Rules,
 };
 
 /// The maximum validity of an instruction. It leaves enough time for the signature of a second operator.
 pub const MAX_VALIDITY: Nanos = Nanos(24 * 3_600 * Nanos::SECOND.0);
 
+/// Tells clusters of the same name apart, by the nonce of the first grant in their control logs. A restore begins a new control log, which
+/// has forgotten the ids of instructions, so earlier ones must not be valid for it either.
+#[must_use]
+pub const fn instance_id(cluster: u64, first_nonce: u64) -> u64 {
+    cluster ^ first_nonce
+}
+
 /// An operator's instruction.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Instruction {
-    /// The cluster, by [`wire::cluster_id`].
+    /// The cluster: the [instance](instance_id) that its supervisors report, or [`wire::cluster_id`], which is valid for every cluster of
+    /// that name.
     pub cluster: u64,
     /// A random id. Repetitions with the same id are followed once.
     pub id: u64,
@@ -46,7 +56,7 @@ pub enum OperatorRequest {
 /// A command for the log, encoded as in a frame.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct AdminCommand {
-    /// The [`CommandKind`].
+    /// The [`wire::CommandKind`].
     pub kind: u8,
     /// The encoded body, and its attachments as a frame ends with them.
     pub body: Vec<u8>,
@@ -77,8 +87,8 @@ impl AdminCommand {
     ///
     /// # Errors
     /// As [`AdminCommand::command`].
-    pub fn any_command(&self) -> Result<wire::AnyCommand<'_>, FrameError> {
-        wire::AnyCommand::read(self.kind, self.parts().0)
+    pub fn any_command(&self) -> Result<AnyCommand<'_>, FrameError> {
+        AnyCommand::read(self.kind, self.parts().0)
     }
 
     /// Adds attachments to a command without any.
@@ -104,14 +114,8 @@ impl AdminCommand {
     /// The body and the attachments. Bodies have fixed lengths, so what follows one is attached.
     #[must_use]
     pub fn parts(&self) -> (&[u8], Attachments<'_>) {
-        let is_plain = wire::AnyCommand::read(self.kind, &self.body).is_ok();
+        let is_plain = AnyCommand::read(self.kind, &self.body).is_ok();
         Attachments::split(&self.body).filter(|_| !is_plain).unwrap_or((&self.body, Attachments::NONE))
-    }
-
-    /// Whether programs send such commands by the thousand. They must not keep out a halt.
-    #[must_use]
-    pub fn is_bulk(&self) -> bool {
-        self.kind == ExtraCommandKind::CreateCustomer as u8
     }
 
     /// The operators that it names: in its body, and in its receipt.
@@ -127,7 +131,7 @@ impl AdminCommand {
     /// As [`AdminCommand::command`].
     pub fn since(&self) -> Result<Rules, FrameError> {
         let since = match self.any_command()? {
-            wire::AnyCommand::Base(Command::DefineCurrency(body)) if body.decimals > 12 => Rules(6),
+            AnyCommand::Base(Command::DefineCurrency(body)) if body.decimals > 12 => Rules(6),
             command => command.since(),
         };
         Ok(if self.parts().1.is_empty() { since } else { since.max(Rules::ATTACHMENTS_SINCE) })
@@ -157,93 +161,33 @@ impl NodeOperation {
     }
 }
 
-/// A permission of an operator. The `may` lists of the configuration use the lowercase names.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum OperatorPermission {
-    /// Instruments, trading phases, trades, and orders of participants.
-    Market,
-    /// Money, shares, limits, and rights in the ledger.
-    Money,
-    /// Participants, accounts, sessions, API keys.
-    Members,
-    /// The work of nodes, and the version of the exchange's rules.
-    Nodes,
-    /// Instructions that give up data: accepting a loss, skipping a command, taking the time back.
-    Recovery,
-}
-
-impl fmt::Display for OperatorPermission {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Market => "market",
-            Self::Money => "money",
-            Self::Members => "members",
-            Self::Nodes => "nodes",
-            Self::Recovery => "recovery",
-        })
-    }
+/// How an instruction competes with others for the supervisors.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Priority {
+    /// It stops something, or keeps the cluster running. No other work may hold it up.
+    Urgent,
+    /// Daily work.
+    Normal,
+    /// Programs send such instructions by the thousand.
+    Bulk,
 }
 
 impl OperatorRequest {
-    /// The permission that the request needs; `None` for a command that operators cannot give.
+    /// How it competes with others.
     #[must_use]
-    pub fn required_permission(&self) -> Option<OperatorPermission> {
-        match self {
-            Self::Command(order) => match ExtraCommandKind::of(order.kind) {
-                Some(ExtraCommandKind::ResetTime) => Some(OperatorPermission::Recovery),
-                Some(ExtraCommandKind::SetReference | ExtraCommandKind::SetMarket) => {
-                    Some(OperatorPermission::Market)
-                }
-                Some(ExtraCommandKind::SetLedgerRights | ExtraCommandKind::SetFeeTier) => {
-                    Some(OperatorPermission::Money)
-                }
-                Some(
-                    ExtraCommandKind::CreateKey
-                    | ExtraCommandKind::RevokeKey
-                    | ExtraCommandKind::TrustSession
-                    | ExtraCommandKind::CreateCustomer
-                    | ExtraCommandKind::OpenAccountFor
-                    | ExtraCommandKind::SetSession,
-                ) => Some(OperatorPermission::Members),
-                _ => permission_for(CommandKind::of(order.kind)?),
-            },
-            Self::Node(_) => Some(OperatorPermission::Nodes),
-            Self::Recover(_) | Self::Quarantine(_) => Some(OperatorPermission::Recovery),
-        }
+    pub fn priority(&self) -> Priority {
+        let Self::Command(command) = self else { return Priority::Urgent };
+        let is_urgent = match command.any_command() {
+            Ok(AnyCommand::Base(Command::SetPhase(body))) => body.phase == Phase::Halted,
+            Ok(AnyCommand::Base(Command::SetTrading(body))) => body.trading == Trading::Stopped,
+            Ok(AnyCommand::Extra(ExtraCommand::RevokeKey(_))) => true,
+            Ok(AnyCommand::Extra(ExtraCommand::TrustSession(body))) => body.token == TokenHash::NONE,
+            Ok(AnyCommand::Extra(ExtraCommand::SetSession(body))) => body.login.password == TokenHash::NONE,
+            Ok(AnyCommand::Extra(ExtraCommand::CreateCustomer(_))) => return Priority::Bulk,
+            _ => false,
+        };
+        if is_urgent { Priority::Urgent } else { Priority::Normal }
     }
-}
-
-/// The permission that a command needs.
-const fn permission_for(kind: CommandKind) -> Option<OperatorPermission> {
-    Some(match kind {
-        CommandKind::DefineInstrument
-        | CommandKind::SetPhase
-        | CommandKind::SetBands
-        | CommandKind::SetLead
-        | CommandKind::SetTrading
-        | CommandKind::BustTrade
-        | CommandKind::CorrectTrade
-        | CommandKind::CancelFor
-        | CommandKind::MassCancelFor
-        | CommandKind::EndDay => OperatorPermission::Market,
-        CommandKind::DefineCurrency
-        | CommandKind::MoveMoney
-        | CommandKind::MoveShares
-        | CommandKind::SetLimits
-        | CommandKind::SetAccountStatus
-        | CommandKind::MoveAccount => OperatorPermission::Money,
-        CommandKind::DefineParticipant
-        | CommandKind::DefineAccount
-        | CommandKind::AssignSession
-        | CommandKind::SetVerification
-        | CommandKind::SetPermission
-        | CommandKind::SetDropCopy
-        | CommandKind::ResetSession
-        | CommandKind::NameSession => OperatorPermission::Members,
-        CommandKind::RulesVersion | CommandKind::RaiseLimit => OperatorPermission::Nodes,
-        _ => return None,
-    })
 }
 
 /// An encoded instruction with its signatures.
@@ -295,7 +239,7 @@ pub enum InstructionRefusal {
     #[error("the supervisors cannot decode it: is this console of the same release?")]
     Unreadable,
     /// It is for another cluster.
-    #[error("it is for a cluster of another name")]
+    #[error("it is for another cluster, or was signed before this one was restored")]
     OtherCluster,
     /// It has expired, or its validity is too long.
     #[error("it has expired, or is valid for more than a day: is the clock of this host right?")]
@@ -321,7 +265,7 @@ pub enum InstructionRefusal {
     },
     /// It needs the signature of a second operator.
     #[error(
-        "instructions of \"{0}\" need a second operator here: write it with --hand-over, and let another one `lockstep approve` it"
+        "instructions of \"{0}\" need a second operator here, with a key of their own: write it with --hand-over, and let another one `lockstep approve` it"
     )]
     NeedsSecondOperator(OperatorPermission),
     /// Operators cannot give this kind of command.
@@ -358,9 +302,9 @@ pub enum InstructionRefusal {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wire::command::{EndDay, MoveMoney, RulesVersion};
+    use wire::command::MoveMoney;
     use wire::terms::{OperatorAction, Transfer};
-    use wire::{AccountId, CurrencyId, MAX_FRAME_LEN, Money, Rules};
+    use wire::{AccountId, CommandKind, CurrencyId, MAX_FRAME_LEN, Money};
 
     fn act() -> OperatorAction {
         OperatorAction {
@@ -382,26 +326,8 @@ mod tests {
         let order = AdminCommand::of(&money);
         assert_eq!(order.command(), Ok(Command::MoveMoney(&money)));
         assert_eq!(order.command().ok().and_then(|command| command.act()), Some(act()));
-        assert_eq!(OperatorRequest::Command(order).required_permission(), Some(OperatorPermission::Money));
         let cut = AdminCommand { kind: CommandKind::EndDay as u8, body: vec![1; 3] };
         assert!(cut.command().is_err());
-    }
-
-    #[test]
-    fn exactly_the_commands_of_operators_need_a_permission() {
-        for kind in CommandKind::ALL {
-            let order = OperatorRequest::Command(AdminCommand { kind: *kind as u8, body: Vec::new() });
-            assert_eq!(order.required_permission().is_some(), kind.from_operator(), "{kind:?}");
-        }
-        for kind in ExtraCommandKind::ALL {
-            let order = OperatorRequest::Command(AdminCommand { kind: *kind as u8, body: Vec::new() });
-            let is_of_clients = matches!(kind, ExtraCommandKind::LedgerBatch | ExtraCommandKind::MassQuote);
-            assert_eq!(order.required_permission().is_none(), is_of_clients, "{kind:?}");
-        }
-        let rules = AdminCommand::of(&RulesVersion { rules: Rules(2), reserved: [0; 4] });
-        assert_eq!(OperatorRequest::Command(rules).required_permission(), Some(OperatorPermission::Nodes));
-        let day = AdminCommand::of(&EndDay { act: act() });
-        assert_eq!(OperatorRequest::Command(day).required_permission(), Some(OperatorPermission::Market));
     }
 
     #[test]

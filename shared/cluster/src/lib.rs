@@ -10,6 +10,7 @@
 //! | [`commit`], [`committed_stream`] | the commit rule, and a follower that only acts on committed frames |
 //! | [`clocks`] | whether a node's clock agrees with those of a majority of the loggers' hosts |
 //! | [`links`] | which datagrams arrive from each other host |
+//! | [`instruction`], [`permissions`] | operators' instructions, and who must sign each |
 //! | [`stream_state`] | the state of the stream that a sequencer needs to continue it |
 //! | [`message`], [`status`], [`control`] | the control group's messages, the status, their encoding |
 //!
@@ -52,6 +53,7 @@ pub mod leadership;
 pub mod links;
 pub mod message;
 pub mod operators;
+pub mod permissions;
 pub mod planted;
 pub mod quarantine;
 pub mod quorum_loss;
@@ -74,12 +76,13 @@ pub use divergence::{
 pub use electorate::{Electorate, Voter};
 pub use gateway_instance::GatewayInstance;
 pub use instruction::{
-    AdminCommand, Instruction, InstructionRefusal, NodeOperation, OperatorPermission, OperatorRequest,
-    OperatorSignature, SignedInstruction,
+    AdminCommand, Instruction, InstructionRefusal, NodeOperation, OperatorRequest, OperatorSignature,
+    Priority, SignedInstruction,
 };
 pub use leadership::{Leadership, LeadershipChange, LeadershipHistory};
 pub use message::{Envelope, HotEngine, IssuedIncarnation, LeaderHeartbeat, Message, NodeHeartbeat};
 pub use operators::{AcceptedInstruction, InstructionEffect, OperatorCommand, OperatorState};
+pub use permissions::{OperatorPermission, Signer};
 pub use quarantine::{Quarantine, QuarantineRefusal, StoppedEngine};
 pub use quorum_loss::{QuorumLoss, RecoveryOrder, SurvivingLogger};
 pub use role::{EngineMode, Role};

@@ -1,15 +1,11 @@
 //! The state that results from operators' instructions: their commands for the stream, and the promoted,
 //! drained and removed nodes.
 
-use crate::instruction::{AdminCommand, NodeOperation, OperatorRequest};
+use crate::instruction::{AdminCommand, NodeOperation};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use wire::{Nanos, NodeId, OperatorName, ReasonText};
 
-/// The maximum number of instructions that are remembered until they expire, so that none is followed twice.
-const MAX_REMEMBERED: usize = 4_096;
-/// Bulk commands leave so many of these places to the others.
-const RESERVED: usize = 256;
 /// The maximum size of all uncommitted commands in bytes: they must fit in one datagram.
 const MAX_UNCOMMITTED_BYTES: usize = 1_000;
 /// The size of a command there without its body.
@@ -63,8 +59,8 @@ pub struct OperatorCommand {
 pub struct OperatorState {
     /// The latest acceptance time.
     now: Nanos,
-    /// The accepted instructions that have not expired: their expiry times and the numbers of their commands.
-    accepted: BTreeMap<u64, (Nanos, Option<u64>)>,
+    /// All accepted instructions, with the numbers of their commands. Expired ones stay, since the time can be taken back.
+    accepted: BTreeMap<u64, Option<u64>>,
     /// The number of the last command.
     last_command: u64,
     /// The latest commands in order. They include all that may be uncommitted.
@@ -84,9 +80,7 @@ impl OperatorState {
     pub fn accept(&mut self, accepted: &AcceptedInstruction) -> bool {
         let AcceptedInstruction { id, until, at, effect, .. } = accepted;
         self.now = self.now.max(*at);
-        let now = self.now;
-        self.accepted.retain(|_, (until, _)| *until >= now);
-        if *until < now || self.accepted.contains_key(id) || self.accepted.len() >= MAX_REMEMBERED {
+        if *until < self.now || self.accepted.contains_key(id) {
             return false;
         }
         let number = match effect {
@@ -106,7 +100,7 @@ impl OperatorState {
                 None
             }
         };
-        self.accepted.insert(*id, (*until, number));
+        self.accepted.insert(*id, number);
         true
     }
 
@@ -139,14 +133,6 @@ impl OperatorState {
         waiting.chain([command]).map(command_len).sum::<usize>() <= MAX_UNCOMMITTED_BYTES
     }
 
-    /// Whether this request cannot be remembered at this time.
-    pub(crate) fn is_full(&self, at: Nanos, request: &OperatorRequest) -> bool {
-        let is_bulk = matches!(request, OperatorRequest::Command(command) if command.is_bulk());
-        let places = if is_bulk { MAX_REMEMBERED - RESERVED } else { MAX_REMEMBERED };
-        self.accepted.len() >= places
-            && self.accepted.values().filter(|(until, _)| *until >= at).count() >= places
-    }
-
     /// Ends the promotion of this node: it has the lead now, or was drained.
     pub(crate) fn clear_promotion(&mut self, node: NodeId) {
         self.promoted = self.promoted.filter(|(promoted, _)| *promoted != node);
@@ -155,7 +141,7 @@ impl OperatorState {
     /// Whether this instruction was accepted, and the number of its command if it has one.
     #[must_use]
     pub fn accepted(&self, id: u64) -> Option<Option<u64>> {
-        self.accepted.get(&id).map(|(_, number)| *number)
+        self.accepted.get(&id).copied()
     }
 
     /// The number of the next command, if those up to `done` are committed. After a restore the stream has commands that this
@@ -251,8 +237,11 @@ mod tests {
         assert!(!state.accept(&accepted(7, 100, 50, command(2, 0))), "a repetition");
         assert_eq!(state.accepted(7), Some(Some(1)));
         assert!(state.accept(&accepted(8, 200, 101, command(2, 0))));
-        assert_eq!(state.accepted(7), None, "it has expired");
-        assert!(!state.accept(&accepted(7, 100, 60, command(3, 0))), "a slow clock does not revive it");
+        assert!(
+            !state.accept(&accepted(7, 300, 102, command(3, 0))),
+            "a clock that went back does not revive it"
+        );
+        assert!(!state.accept(&accepted(6, 100, 60, command(3, 0))), "nor does a slow one accept another");
         assert!(!state.accept(&accepted(9, 100, 101, command(3, 0))), "expired");
     }
 

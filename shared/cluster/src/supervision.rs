@@ -278,7 +278,7 @@ impl Supervisor {
                 }
                 ControlRecord::HotEngine { .. } => self.hot_engine_since = now,
                 ControlRecord::Dispute { .. } | ControlRecord::Settle { .. } => self.disputes.reset(now),
-                ControlRecord::Instruction(accepted) => self.handle_accepted_instruction(now, accepted.id),
+                ControlRecord::Instruction(_) => self.handle_accepted_instruction(now),
                 _ => {}
             }
             self.announce_at = now;

@@ -53,12 +53,14 @@
 #![forbid(unsafe_code)]
 
 mod checkpoints;
+mod definitions;
 mod follower;
 mod node;
 mod progress;
 
 pub use crate::node::{FollowerNode, StatusThread, follow, run};
 pub use checkpoints::Checkpoints;
+pub use definitions::read_definitions;
 pub use follower::{EventPosition, FollowError, Follower, Received, View};
 pub use progress::{MAX_STALENESS, Progress};
 

@@ -13,4 +13,5 @@ pub mod client;
 pub mod problem;
 mod problem_stream;
 pub mod server;
+mod upload;
 pub mod webhooks;

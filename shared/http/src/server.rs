@@ -1,18 +1,20 @@
-//! Accepts connections, with or without TLS, and limits their number and the head of each request.
+//! Accepts connections, with or without TLS, and limits their number, the head of each request, and how long a client may stall.
 
 use crate::problem_stream::ProblemStream;
+use crate::upload::TimedBody;
 use axum::Router;
-use hyper::Request;
+use axum::http::header::AUTHORIZATION;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
+use hyper::{HeaderMap, Request};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
-use node::listener::{client_address, client_network};
+use node::listener::{Proxies, client_address, client_network};
 use secrets::TlsIdentity;
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -35,6 +37,10 @@ pub struct ServerLimits {
     pub max_per_address: usize,
     /// Addresses whose connections are closed.
     pub blocked: Vec<IpAddr>,
+    /// Load balancers. They have no limit of connections, and name each request's client in `X-Forwarded-For`.
+    pub proxies: Proxies,
+    /// How long a client may send none of a body, or read none of a response.
+    pub stall_timeout: Duration,
     /// The time for a TLS handshake, and for the head of a request.
     pub head_timeout: Duration,
     /// The size of a request's head: its URL and headers.
@@ -82,6 +88,35 @@ pub struct Peer {
     _place: Arc<(CountedConnection, OwnedSemaphorePermit)>,
 }
 
+impl Peer {
+    /// The client for which a proxy has sent a request. Each proxy appends the address of its own peer, so whatever stands before the
+    /// last address that is no proxy's was written by the client.
+    fn behind(&self, proxies: &Proxies, headers: &HeaderMap) -> Self {
+        let mut address = self.address;
+        let lines = headers.get_all("x-forwarded-for").iter().rev();
+        let mut hops = lines.flat_map(|line| line.as_bytes().rsplit(|byte| *byte == b','));
+        while proxies.contains(address)
+            && let Some(hop) = hops.next().and_then(forwarded_address)
+        {
+            address = client_address(hop);
+        }
+        Self { address, network: client_network(address), ..self.clone() }
+    }
+}
+
+/// Some load balancers add the port.
+fn forwarded_address(text: &[u8]) -> Option<IpAddr> {
+    let text = std::str::from_utf8(text).ok()?.trim();
+    text.parse().or_else(|_| text.parse().map(|address: SocketAddr| address.ip())).ok()
+}
+
+/// The token of `Authorization: Bearer`, whose name may have any letter case (RFC 9110, 11.1).
+#[must_use]
+pub fn bearer_token(headers: &HeaderMap) -> Option<&str> {
+    let (scheme, token) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
+}
+
 impl Drop for CountedConnection {
     fn drop(&mut self) {
         let mut counts = self.counts.lock();
@@ -125,10 +160,13 @@ pub async fn serve(
             continue;
         }
         let network = client_network(peer.ip());
-        let Some(counted) = counts.count(network, limits.max_per_address) else { continue };
-        let peer = Peer { address: peer.ip(), network, _place: Arc::new((counted, place)) };
+        let most = if limits.proxies.contains(peer.ip()) { usize::MAX } else { limits.max_per_address };
+        let Some(counted) = counts.count(network, most) else { continue };
+        let peer = Peer { address: client_address(peer.ip()), network, _place: Arc::new((counted, place)) };
         // Otherwise short responses could be delayed.
         let _ = stream.set_nodelay(true);
+        // The kernel ends a connection whose client takes nothing of what waits for it.
+        let _ = socket2::SockRef::from(&stream).set_tcp_user_timeout(Some(limits.stall_timeout));
         let (router, tls_identity) = (router.clone(), tls_identity.as_ref().map(TlsIdentity::current));
         let limits = Arc::clone(&limits);
         tokio::spawn(async move {
@@ -154,9 +192,11 @@ async fn serve_connection(
     limits: Arc<ServerLimits>,
 ) {
     let service = TowerToHyperService::new(router);
+    let for_requests = Arc::clone(&limits);
     let service = service_fn(move |mut request: Request<Incoming>| {
-        request.extensions_mut().insert(peer.clone());
-        service.call(request)
+        let client = peer.behind(&for_requests.proxies, request.headers());
+        request.extensions_mut().insert(client);
+        service.call(request.map(|body| TimedBody::new(body, for_requests.stall_timeout)))
     });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
@@ -187,6 +227,8 @@ pub(crate) mod tests {
             max_connections: 8,
             max_per_address: 8,
             blocked: Vec::new(),
+            proxies: Proxies::default(),
+            stall_timeout: Duration::from_secs(60),
             head_timeout: Duration::from_secs(60),
             max_head_bytes: 16 << 10,
             max_headers: 64,
@@ -199,6 +241,65 @@ pub(crate) mod tests {
         // A disconnected client may have read nothing, or only a part.
         let _ = stream.read_to_end(&mut answer).await;
         String::from_utf8_lossy(&answer).into_owned()
+    }
+
+    async fn start(router: Router, limits: ServerLimits) -> SocketAddr {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+        let address = listener.local_addr().unwrap();
+        tokio::spawn(serve(listener, router, limits, None));
+        address
+    }
+
+    #[tokio::test]
+    async fn a_stalled_upload_and_a_client_that_does_not_read_lose_their_connections() {
+        let router = Router::new()
+            .route("/", get(|| async { "welcome" }).post(|_: axum::body::Bytes| async {}))
+            .route("/long", get(|| async { vec![0; 64 << 20] }));
+        let stall_timeout = Duration::from_millis(500);
+        let address = start(router, ServerLimits { max_connections: 1, stall_timeout, ..limits() }).await;
+        for stalling in ["POST / HTTP/1.1\r\ncontent-length: 500\r\n\r\n{", "GET /long HTTP/1.1\r\n\r\n"] {
+            let mut stalled = TcpStream::connect(address).await.unwrap();
+            stalled.write_all(stalling.as_bytes()).await.unwrap();
+            let next = request(TcpStream::connect(address).await.unwrap());
+            assert!(timeout(Duration::from_secs(50), next).await.expect(stalling).ends_with("welcome"));
+        }
+    }
+
+    #[tokio::test]
+    async fn only_a_proxy_is_believed_about_the_address_of_its_client() {
+        let own = |peer: axum::Extension<Peer>| async move { format!(" {}", peer.address) };
+        for (proxies, forwarded, client) in [
+            (&[][..], "203.0.113.9", "127.0.0.1"),
+            (&["127.0.0.1"], "198.51.100.1, 203.0.113.9", "203.0.113.9"),
+            (
+                &["127.0.0.1", "10.0.0.0/8"],
+                "198.51.100.1\r\nx-forwarded-for: 203.0.113.9:4711,10.1.1.1",
+                "203.0.113.9",
+            ),
+            (&["127.0.0.1"], "[2001:db8::1]:443", "2001:db8::1"),
+            (&["127.0.0.1"], "198.51.100.1, unknown", "127.0.0.1"),
+        ] {
+            let limits = ServerLimits { proxies: Proxies::parse(proxies).unwrap(), ..limits() };
+            let mut stream =
+                TcpStream::connect(start(Router::new().route("/", get(own)), limits).await).await.unwrap();
+            let head = format!("GET / HTTP/1.1\r\nconnection: close\r\nX-Forwarded-For: {forwarded}\r\n\r\n");
+            stream.write_all(head.as_bytes()).await.unwrap();
+            let mut answer = String::new();
+            stream.read_to_string(&mut answer).await.unwrap();
+            assert_eq!(answer.rsplit(' ').next(), Some(client), "{forwarded}");
+        }
+    }
+
+    #[test]
+    fn bearer_is_read_in_any_letter_case() {
+        let token = |value: &'static str| {
+            bearer_token(&HeaderMap::from_iter([(AUTHORIZATION, value.parse().unwrap())])).map(str::to_owned)
+        };
+        assert_eq!(
+            ["Bearer aB", "bearer aB", "BEARER  aB"].map(token),
+            ["aB"; 3].map(|it| Some(it.to_owned()))
+        );
+        assert_eq!(["Basic aB", "BeareraB"].map(token), [None, None]);
     }
 
     #[tokio::test]

@@ -1,5 +1,7 @@
-//! Listeners for clients, over IPv4 and IPv6.
+//! Listeners for clients, over IPv4 and IPv6, and which address counts as a client's.
 
+use ipnet::IpNet;
+use serde::de::{Deserialize, Deserializer, Error as _};
 use socket2::{Domain, Socket, Type};
 use std::io;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr, TcpListener};
@@ -46,6 +48,40 @@ pub fn client_network(peer: IpAddr) -> IpAddr {
     }
 }
 
+/// The load balancers that are trusted to name a client's address.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Proxies(Vec<IpNet>);
+
+impl Proxies {
+    /// Reads addresses and networks.
+    ///
+    /// # Errors
+    /// One is neither.
+    pub fn parse(texts: &[impl AsRef<str>]) -> Result<Self, String> {
+        let parse = |text: &str| {
+            let address = text.parse().map(|address: IpAddr| address.to_canonical().into());
+            address.or_else(|_| text.parse()).map_err(|_| {
+                format!(
+                    "\"{text}\" is neither an address nor a network, as in \"10.0.3.7\" or \"10.0.3.0/24\""
+                )
+            })
+        };
+        texts.iter().map(|text| parse(text.as_ref().trim())).collect::<Result<_, _>>().map(Self)
+    }
+
+    /// Whether a peer is one of them.
+    #[must_use]
+    pub fn contains(&self, peer: IpAddr) -> bool {
+        self.0.iter().any(|network| network.contains(&client_address(peer)))
+    }
+}
+
+impl<'de> Deserialize<'de> for Proxies {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        Self::parse(&Vec::<String>::deserialize(from)?).map_err(D::Error::custom)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -66,6 +102,17 @@ mod tests {
         if let Ok(_ipv6) = TcpStream::connect((Ipv6Addr::LOCALHOST, port)) {
             assert_eq!(client_address(listener.accept().unwrap().1.ip()), IpAddr::from(Ipv6Addr::LOCALHOST));
         }
+    }
+
+    #[test]
+    fn proxies_are_addresses_or_networks_of_either_family() {
+        let proxies = Proxies::parse(&["10.0.3.0/24", " 10.9.9.9", "2001:db8::/32"]).unwrap();
+        let peers = ["10.0.3.200", "::ffff:10.9.9.9", "2001:db8::1", "10.0.4.1", "10.9.9.8"];
+        assert_eq!(
+            peers.map(|peer| proxies.contains(peer.parse().unwrap())),
+            [true, true, true, false, false]
+        );
+        assert!(Proxies::parse(&["balancer"]).is_err_and(|error| error.contains("\"balancer\" is neither")));
     }
 
     #[test]

@@ -42,6 +42,7 @@ pub struct StatusPublisher<S = DatagramSocket> {
     active_rules: Option<Rules>,
     limits: Vec<LimitUsage>,
     voters: Option<Voters>,
+    instance: Option<u64>,
     disk_usage: Option<Arc<DiskUsage>>,
     last_supplement: Option<Supplement>,
     /// When the next supplement is due even if nothing has changed.
@@ -94,6 +95,7 @@ impl<S: Socket> StatusPublisher<S> {
             active_rules: None,
             limits: Vec::new(),
             voters: None,
+            instance: None,
             disk_usage: None,
             last_supplement: None,
             supplement_due: Nanos(0),
@@ -140,6 +142,7 @@ impl<S: Socket> StatusPublisher<S> {
                     clock_offset_ms,
                     log_ahead_s,
                     voters: self.voters.clone(),
+                    instance: self.instance,
                     udp,
                     tcp,
                     ..supplement
@@ -158,6 +161,11 @@ impl<S: Socket> StatusPublisher<S> {
     /// Sets the voters as this supervisor knows them, for the next supplement.
     pub fn set_voters(&mut self, voters: Voters) {
         self.voters = Some(voters);
+    }
+
+    /// Sets [`Supplement::instance`].
+    pub fn set_instance(&mut self, instance: u64) {
+        self.instance = Some(instance);
     }
 
     /// Sets the rules under which this engine executes commands, for the next supplement.
@@ -354,6 +362,9 @@ pub struct Supplement {
     /// A supervisor: the voters. Releases that cannot remove a voter do not report them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub voters: Option<Voters>,
+    /// A supervisor: what tells this cluster from others of its name. Releases that do not report it know only the name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub instance: Option<u64>,
     /// A node that probes for its host: the hosts whose datagrams arrive.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub udp: Option<Vec<Link>>,

@@ -1,5 +1,5 @@
 //! Files that only one node may read: passwords, tokens, private keys, and the TLS configuration made from
-//! keys and certificates.
+//! keys and certificates; and the operators' public keys.
 //!
 //! Invariants:
 //!
@@ -10,8 +10,10 @@
 
 mod expiry;
 mod files;
+mod operators;
 mod tls;
 
 pub use expiry::report_expiry;
 pub use files::{CHECK_INTERVAL, SecretsError, WatchedFiles, read, write};
+pub use operators::LiveOperators;
 pub use tls::{TlsIdentity, client_config, server_config};

@@ -202,10 +202,20 @@ impl StatusBoard {
     /// The voters, as the leading supervisor reports them.
     #[must_use]
     pub fn voters(&self) -> Option<&Voters> {
+        self.of_leading_supervisor()?.voters.as_ref()
+    }
+
+    /// What instructions must name as their cluster to be valid for no other one, once the leading supervisor has reported.
+    #[must_use]
+    pub fn instance(&self) -> Option<u64> {
+        Some(self.of_leading_supervisor()?.instance.unwrap_or(self.configuration.cluster_id()))
+    }
+
+    fn of_leading_supervisor(&self) -> Option<&Supplement> {
         let leads =
             |known: &&NodeState| matches!(known.status.detail, Detail::Supervisor { leads: true, .. });
         let leader = self.nodes.values().filter(leads).max_by_key(|known| known.heard_at)?;
-        self.supplement(leader.status.node)?.voters.as_ref()
+        self.supplement(leader.status.node)
     }
 
     /// The highest position at which two engines had the same digest, compared here or by an engine.

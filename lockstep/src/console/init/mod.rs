@@ -5,6 +5,7 @@ mod nodes;
 mod ports;
 mod prometheus;
 pub(crate) mod remove_nodes;
+mod secure;
 
 use anyhow::{Context, ensure};
 use launcher::{ApiKey, DEVELOPMENT_SECTIONS, Shape, Transport, stdout};
@@ -12,6 +13,7 @@ use node::Configuration;
 use nodes::{PlannedNode, nodes_of_host, write_process};
 use ports::PortChooser;
 use rand::Rng as _;
+use secure::Secrets;
 use std::fmt::Write as _;
 use std::fs::{File, Permissions};
 use std::io::{ErrorKind, Write as _};
@@ -48,6 +50,12 @@ pub(crate) struct InitArgs {
     /// Write a ledger without instruments: accounts and transfers over HTTP and FIX.
     #[arg(long)]
     wallet: bool,
+    /// Also write a cluster key, a first operator and passwords, and give the cluster a name of its own.
+    #[arg(long)]
+    secure: bool,
+    /// The name of that operator.
+    #[arg(long, value_name = "NAME", default_value = "admin", value_parser = super::operator::name, requires = "secure")]
+    operator: wire::OperatorName,
     /// The file to write. An existing one is not changed.
     #[arg(long, value_name = "FILE", default_value = "cluster.toml")]
     config: PathBuf,
@@ -73,6 +81,7 @@ pub(crate) struct NewCluster<'a> {
     pub(crate) is_wallet: bool,
     /// The directory of the nodes' files.
     pub(crate) data: &'a str,
+    pub(crate) secrets: Option<&'a Secrets>,
 }
 
 impl NewCluster<'_> {
@@ -83,6 +92,7 @@ impl NewCluster<'_> {
         transport: Transport::Multicast,
         is_wallet: false,
         data: DATA_DIRECTORY,
+        secrets: None,
     };
 
     fn has_web_node(&self) -> bool {
@@ -94,8 +104,11 @@ impl NewCluster<'_> {
 pub(crate) fn init(args: &InitArgs) -> anyhow::Result<()> {
     let InitArgs { shape, transport, wallet: is_wallet, .. } = *args;
     let data = if args.hosts.is_empty() { DATA_DIRECTORY } else { SERVICE_DATA_DIRECTORY };
-    let cluster = NewCluster { shape, hosts: &args.hosts, transport, is_wallet, data };
-    let configuration = write(&args.config, cluster)?;
+    let secrets = args.secure.then(|| Secrets::begin(&args.config, args.operator)).transpose()?;
+    let cluster =
+        NewCluster { shape, hosts: &args.hosts, transport, is_wallet, data, secrets: secrets.as_ref() };
+    let configuration =
+        write(&args.config, cluster).inspect_err(|_| secrets.iter().for_each(Secrets::discard))?;
     let (mut out, file) = (stdout(), args.config.display());
     let nodes = configuration.nodes.len();
     let processes = configuration.process_names();
@@ -105,6 +118,8 @@ pub(crate) fn init(args: &InitArgs) -> anyhow::Result<()> {
             writeln!(out, "wrote {}: an API key, for the host of {} only", keys.display(), node.name)?;
         }
     }
+    secrets.map(|secrets| secrets.finish(&configuration, &mut out)).transpose()?;
+    super::exposure::print(&configuration, &mut out)?;
     let option =
         if args.config == Path::new("cluster.toml") { String::new() } else { format!(" --config {file}") };
     if args.hosts.is_empty() {
@@ -211,8 +226,10 @@ fn network_section(cluster: NewCluster<'_>) -> String {
             "max_datagram = \"1372B\" # fits the tunnels of cloud and container networks; 1472B on plain Ethernet"
         });
         keys.push("# listen = \"0.0.0.0\"  # if a host's address is translated, or changes");
-        keys.push("# key = \"cluster.key\" # authenticates the nodes: docs/guides/security.md");
     }
+    let without = (!hosts.is_empty())
+        .then_some("# key = \"cluster.key\" # authenticates the nodes: docs/guides/security.md");
+    keys.extend(cluster.secrets.map(|secrets| &*secrets.network_key).or(without));
     if keys.is_empty() { String::new() } else { format!("\n[network]\n{}\n", keys.join("\n")) }
 }
 
@@ -233,13 +250,14 @@ fn text(cluster: NewCluster<'_>, keys_file: &str, mut ports: PortChooser) -> any
         }
     };
     let mut text = format!("{guarantee}\n# docs/reference/configuration.md has every key.\n\n");
+    let name = cluster.secrets.map_or("exchange", |secrets| &secrets.name);
     // Other clusters of the same network have other groups.
     let mut random = rand::rng();
     let group: [u8; 2] = [random.random(), random.random_range(0..=30)];
     let group = |last: u8| format!("239.255.{}.{}", group[0], group[1] * 8 + last);
     writeln!(
         text,
-        "[cluster]\nname = \"exchange\"    # logs of a cluster with another name are refused; fixed once there is a log\n\
+        "[cluster]\nname = \"{name}\"    # logs of a cluster with another name are refused; fixed once there is a log\n\
          tag = \"EXC\"          # three upper-case letters or digits: begins every MoldUDP64 session\n\
          data = \"{data}\"        # each node keeps its files in {data}/NAME\n\
          compact_events = true    # the transfers of a batch share one event, and its number"
@@ -273,6 +291,7 @@ fn text(cluster: NewCluster<'_>, keys_file: &str, mut ports: PortChooser) -> any
              durability = \"synced\""
         )?;
     }
+    text.extend(cluster.secrets.map(|secrets| &*secrets.sections));
     for node in &nodes {
         node.write(&mut text, keys_file, &mut ports)?;
     }

@@ -48,7 +48,6 @@ pub(crate) fn approve(args: &ApproveArgs) -> anyhow::Result<()> {
     let mut signed: SignedInstruction = control::decode(&bytes).with_context(invalid)?;
     let instruction = signed.instruction().with_context(invalid)?;
     let mut client = InstructionClient::open(&args.target)?;
-    ensure!(instruction.cluster == client.configuration().cluster_id(), "{shown} is for another cluster");
     ensure!(instruction.by != args.by, "{} has written this: another operator must approve it", args.by);
     let mut out = launcher::stdout();
     let Instruction { by, why, request: what, .. } = &instruction;

@@ -182,12 +182,9 @@ impl<T: clap::Args> WithIdentity<T> {
         }
         checks::check(&commands, &mut client, &mut out)?;
         identity.confirm("Order this?")?;
-        let cluster = client.configuration().cluster_id();
         for order in commands {
             let order = client.with_operator(order, identity)?;
-            if let Some(signed) =
-                identity.sign(cluster, client.monitor.now(), OperatorRequest::Command(order))?
-            {
+            if let Some(signed) = identity.sign(&mut client.monitor, OperatorRequest::Command(order))? {
                 client.send_command(&signed, &mut out)?;
             }
         }

@@ -28,6 +28,13 @@ pub(crate) struct KeyArgs {
 
 /// Makes a key, and prints its entry for the cluster's configuration.
 pub(crate) fn make(args: &KeyArgs) -> anyhow::Result<()> {
+    let entry = write_new_key(args.name, &args.key)?;
+    let permissions = cluster::OperatorPermission::ALL.map(|permission| permission.to_string()).join(", ");
+    Ok(writeln!(launcher::stdout(), "{entry}may = [\"market\"]    # of {permissions}")?)
+}
+
+/// Writes a new key into a new file. Returns its entry for the configuration, without `may`.
+pub(crate) fn write_new_key(name: OperatorName, path: &Path) -> anyhow::Result<String> {
     let random = SystemRandom::new();
     let document =
         Ed25519KeyPair::generate_pkcs8(&random).ok().context("the system gives no random numbers")?;
@@ -35,23 +42,18 @@ pub(crate) fn make(args: &KeyArgs) -> anyhow::Result<()> {
         Ed25519KeyPair::from_pkcs8(document.as_ref()).ok().context("a key that was just made is none")?;
     let text = Zeroizing::new(format!(
         "# The key of the operator \"{}\". This file is all that it takes to give orders to the exchange under that name.\n{}\n",
-        args.name,
+        name,
         *hexadecimal(document.as_ref())
     ));
     let mut file = File::options()
         .write(true)
         .create_new(true)
         .mode(0o600)
-        .open(&args.key)
-        .with_context(|| format!("cannot write the new file {}", args.key.display()))?;
+        .open(path)
+        .with_context(|| format!("cannot write the new file {}", path.display()))?;
     file.write_all(text.as_bytes()).and_then(|()| file.sync_all()).context("cannot write the key")?;
-    writeln!(
-        launcher::stdout(),
-        "[[operator]]\nname = \"{}\"\nkey = \"{}\"\nmay = [\"market\"]    # of market, money, members, nodes, recovery",
-        args.name,
-        *hexadecimal(pair.public_key().as_ref())
-    )?;
-    Ok(())
+    let (name, public) = (toml::Value::from(name.to_string()), hexadecimal(pair.public_key().as_ref()));
+    Ok(format!("[[operator]]\nname = {name}\nkey = \"{}\"\n", *public))
 }
 
 /// Adds this operator's signature.

@@ -33,7 +33,7 @@ mod remove_host;
 pub(crate) use approve::{ApproveArgs, approve};
 pub(crate) use client::InstructionClient;
 pub(crate) use commands::ExchangeCommand;
-pub(crate) use key::{KeyArgs, make};
+pub(crate) use key::{KeyArgs, make, write_new_key};
 pub(crate) use nodes::NodeCommand;
 pub(crate) use remove_host::RemoveHostArgs;
 
@@ -42,11 +42,15 @@ use cluster::{Instruction, OperatorRequest, SignedInstruction, instruction};
 use std::io::{BufRead, Write};
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
+use watch::monitor::ClusterMonitor;
 use wire::terms::OperatorAction;
 use wire::{Nanos, OperatorName, ReasonText, TextError};
 
 /// An instruction is valid for this time: longer than the console waits for a result, and too short to be replayed later.
 const VALID_FOR: Nanos = Nanos(60 * Nanos::SECOND.0);
+
+/// Longer than the election of a supervisor, and its next report.
+const INSTANCE_TIMEOUT: Nanos = Nanos(5 * Nanos::SECOND.0);
 
 pub(crate) fn name(text: &str) -> Result<OperatorName, TextError> {
     OperatorName::new(text.as_bytes())
@@ -99,10 +103,10 @@ impl Identity {
     /// Signs an instruction. Returns `None` if it was written into a file for another operator.
     pub(crate) fn sign(
         &self,
-        cluster: u64,
-        now: Nanos,
+        monitor: &mut ClusterMonitor,
         what: OperatorRequest,
     ) -> anyhow::Result<Option<SignedInstruction>> {
+        let (cluster, now) = (self.cluster_to_sign_for(monitor)?, monitor.now());
         let valid_for = if self.hand_over.is_some() { instruction::MAX_VALIDITY } else { VALID_FOR };
         // A minute less than the maximum, since clocks differ.
         let until = Nanos(now.0 + valid_for.0 - if self.hand_over.is_some() { VALID_FOR.0 } else { 0 });
@@ -120,6 +124,25 @@ impl Identity {
             "Nothing was sent yet. The instruction is in {path}: have another operator `lockstep approve {path}`."
         )?;
         Ok(None)
+    }
+
+    /// A signature is to be valid for this cluster alone, and not for a rehearsal with the same name and operators.
+    fn cluster_to_sign_for(&self, monitor: &mut ClusterMonitor) -> anyhow::Result<u64> {
+        let name = monitor.configuration.cluster_id();
+        if self.key.is_none() {
+            return Ok(name);
+        }
+        let until = monitor.now().saturating_add(INSTANCE_TIMEOUT);
+        while monitor.board.instance().is_none() && monitor.now() < until {
+            monitor.poll(&mut |_, _| {})?;
+        }
+        if monitor.board.instance().is_none() {
+            writeln!(
+                std::io::stderr(),
+                "warning: no leading supervisor is heard, so this instruction is valid for every cluster with this name and these operators"
+            )?;
+        }
+        Ok(monitor.board.instance().unwrap_or(name))
     }
 
     /// Asks for a confirmation, unless `--yes` is given.

@@ -44,10 +44,7 @@ impl NodeCommand {
         let mut out = launcher::stdout();
         writeln!(out, "{}", in_words(staffing, &client.monitor))?;
         args.identity.confirm("Do it?")?;
-        let cluster = client.configuration().cluster_id();
-        let Some(signed) =
-            args.identity.sign(cluster, client.monitor.now(), OperatorRequest::Node(staffing))?
-        else {
+        let Some(signed) = args.identity.sign(&mut client.monitor, OperatorRequest::Node(staffing))? else {
             return Ok(());
         };
         submit(&mut client, staffing, &signed, &mut out)

@@ -52,9 +52,7 @@ impl RemoveHostArgs {
             let (mut client, operation) =
                 (InstructionClient::open(&self.target)?, NodeOperation::Remove(node.id));
             let request = OperatorRequest::Node(operation);
-            let Some(signed) =
-                self.identity.sign(configuration.cluster_id(), client.monitor.now(), request)?
-            else {
+            let Some(signed) = self.identity.sign(&mut client.monitor, request)? else {
                 return Ok(());
             };
             nodes::submit(&mut client, operation, &signed, &mut out)

@@ -18,7 +18,7 @@ use crate::staff::reader::Reader;
 use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, Path, State};
-use axum::http::header::{AUTHORIZATION, CONTENT_TYPE};
+use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
@@ -99,8 +99,8 @@ pub(crate) fn router(
 
 impl Api {
     fn caller(&self, headers: &HeaderMap) -> Result<Caller, Problem> {
-        let token = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok()?.strip_prefix("Bearer "));
-        let caller = token.and_then(|token| self.callers.get(&hash(token.trim())));
+        let caller =
+            http_common::server::bearer_token(headers).and_then(|token| self.callers.get(&hash(token)));
         caller.cloned().ok_or_else(|| {
             Problem::new(
                 StatusCode::UNAUTHORIZED,

@@ -40,7 +40,7 @@ impl RateLimit {
 /// The key of a request: a bearer token, or the user name of basic authentication (`curl -u KEY:`).
 fn key_of(headers: &HeaderMap) -> Option<String> {
     let value = headers.get(AUTHORIZATION)?.to_str().ok()?;
-    if let Some(token) = value.strip_prefix("Bearer ") {
+    if let Some(token) = http_common::server::bearer_token(headers) {
         return Some(token.to_owned());
     }
     let decoded = base64::engine::general_purpose::STANDARD.decode(value.strip_prefix("Basic ")?).ok()?;

@@ -7,7 +7,8 @@
 //! | `requests`, `messages` | reads V and e; writes W, X, Y and f |
 //! | `subscription` | what one subscriber has of one book, and what it must be sent |
 //! | `member` | one member's FIX session |
-//! | `logon`, `server` | the only I/O: authentication; sockets, TLS and timers |
+//! | `sessions` | the sessions that operators have created |
+//! | `server` | sockets, TLS and timers. Logons take the same path as at a gateway |
 //!
 //! # Invariants
 //!
@@ -16,15 +17,16 @@
 //! - Nothing here is stored: a session and its subscriptions end with their connection.
 
 mod books;
-mod logon;
 mod member;
 mod messages;
 mod requests;
 mod server;
+mod sessions;
 mod subscription;
 mod updates;
 
 pub use books::{Changes, PublicBooks};
 pub use member::{Member, MemberLimits};
 pub(crate) use server::{FixServer, UpdateSender};
+pub(crate) use sessions::SessionSender;
 pub use updates::{UpdateCollector, Updates};

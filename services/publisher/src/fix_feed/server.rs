@@ -1,24 +1,29 @@
 //! The FIX thread: listeners, a task for each connection, and the updates of the publishing thread.
 
-use super::logon::{Passwords, certifies, read_logon};
+use super::sessions::{CreatedSession, SessionSender};
 use super::{Member, MemberLimits, PublicBooks, Updates};
 use anyhow::Context;
-use gateway::{ConnectionRefusal, RefusalLog};
-use node::configuration::SessionEntry;
+use gateway::{
+    ConnectionId, ConnectionRefusal, IdentifiedConnection, LogonDecision, PasswordThread, PasswordVerifier,
+    PendingLogonLimits, PendingLogons, RefusalLog, certified_comp_ids,
+};
 use node::{Clock, Configuration, Shutdown, Started};
 use secrets::TlsIdentity;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::task::{AbortHandle, LocalSet, spawn_local};
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 use wire::Nanos;
+use wire::customers::FixVersion;
+use zeroize::Zeroizing;
 
 /// How often the thread checks whether to stop, and the pause after a failure to accept.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -42,26 +47,34 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Stream for T {}
 pub(crate) struct FixServer {
     listeners: Vec<(std::net::TcpListener, Option<TlsIdentity>)>,
     updates: mpsc::Receiver<Updates>,
+    sessions: mpsc::UnboundedReceiver<CreatedSession>,
     configuration: Configuration,
-    passwords: Option<Passwords>,
+    passwords: Option<PasswordThread>,
+    /// A password was checked.
+    checked: Arc<Notify>,
     clock: Clock,
 }
 
 /// What the tasks share. No borrow lasts over an `await`.
 struct Shared {
     configuration: Configuration,
-    passwords: Option<Passwords>,
+    passwords: Option<RefCell<PasswordThread>>,
+    logons: RefCell<PendingLogons>,
+    /// The sessions that operators have created, by their CompIDs.
+    created: RefCell<BTreeMap<String, fix::Version>>,
     clock: Clock,
     books: RefCell<PublicBooks>,
-    /// By a number that rises with each connection.
-    connections: RefCell<BTreeMap<u64, Connection>>,
+    connections: RefCell<BTreeMap<ConnectionId, Connection>>,
+    last_connection: Cell<u64>,
     refusals: RefCell<RefusalLog>,
 }
 
 struct Connection {
     address: IpAddr,
     task: AbortHandle,
-    /// `None` until it is known who has connected.
+    /// Tells the task who has connected.
+    identified: Option<oneshot::Sender<IdentifiedConnection>>,
+    /// `None` until then.
     session: Option<Rc<MemberSession>>,
 }
 
@@ -74,7 +87,7 @@ struct MemberSession {
 
 impl FixServer {
     /// Opens the publisher's addresses for FIX; `None` if it has none.
-    pub(crate) fn open(started: &Started) -> anyhow::Result<Option<(Self, UpdateSender)>> {
+    pub(crate) fn open(started: &Started) -> anyhow::Result<Option<(Self, UpdateSender, SessionSender)>> {
         let Started { description: configuration, node, clock, .. } = started;
         let (settings, fix) = (configuration.publisher_settings(node), &configuration.fix);
         let mut listeners = Vec::new();
@@ -94,8 +107,13 @@ impl FixServer {
             return Ok(None);
         }
         node::process::raise_file_limit((fix.max_connections + MAX_OWN_FILES) as u64);
-        let passwords =
-            fix.credentials.as_ref().map(|file| Passwords::open(file, configuration)).transpose()?;
+        let checked = Arc::new(Notify::new());
+        let wake = Arc::clone(&checked);
+        let passwords = fix
+            .credentials
+            .as_ref()
+            .map(|file| PasswordThread::open(file, started, move || wake.notify_one()));
+        let passwords = passwords.transpose()?;
         if passwords.is_none()
             && (settings.market_fix.is_some() || fix.tls.as_ref().is_none_or(|tls| !tls.client_required))
         {
@@ -103,36 +121,51 @@ impl FixServer {
                 "no fix.credentials: anybody who reaches this publisher can log on as any session. It trusts its network"
             );
         }
-        let (sender, updates) = mpsc::channel(1);
-        Ok(Some((
-            Self {
-                listeners,
-                updates,
-                configuration: Configuration::clone(configuration),
-                passwords,
-                clock: *clock,
-            },
-            sender,
-        )))
+        let ((sender, updates), (session_sender, sessions)) = (mpsc::channel(1), mpsc::unbounded_channel());
+        let configuration = Configuration::clone(configuration);
+        let server = Self { listeners, updates, sessions, configuration, passwords, checked, clock: *clock };
+        Ok(Some((server, sender, SessionSender(session_sender))))
     }
 
     /// Serves until the process is to stop.
     pub(crate) fn run(self, shutdown: &Shutdown) -> anyhow::Result<()> {
-        let Self { listeners, mut updates, configuration, passwords, clock } = self;
+        let Self { listeners, mut updates, mut sessions, configuration, passwords, checked, clock } = self;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_io().enable_time().build();
         let runtime = runtime.context("cannot set up waiting for FIX clients")?;
-        let (books, connections, refusals) = Default::default();
-        let shared = Rc::new(Shared { configuration, passwords, clock, books, connections, refusals });
+        let mut logons = PendingLogons::new(PendingLogonLimits::of(&configuration.fix));
+        if passwords.is_some() {
+            logons.require_passwords();
+        }
+        let (passwords, logons) = (passwords.map(RefCell::new), RefCell::new(logons));
+        let (created, books, connections, last_connection, refusals) = Default::default();
+        let shared = Rc::new(Shared {
+            configuration,
+            passwords,
+            logons,
+            created,
+            clock,
+            books,
+            connections,
+            last_connection,
+            refusals,
+        });
         LocalSet::new().block_on(&runtime, async {
             for (listener, tls) in listeners {
                 spawn_local(accept(Rc::clone(&shared), TcpListener::from_std(listener)?, tls));
             }
             while !shutdown.requested() {
-                match timeout(POLL_INTERVAL, updates.recv()).await {
-                    Ok(Some(updates)) => shared.publish(updates),
-                    Ok(None) => break,
-                    Err(_) => {}
+                tokio::select! {
+                    // Logons are accepted from the first updates on, so the passwords before them must be known by then.
+                    biased;
+                    Some(created) = sessions.recv() => shared.handle_created(created),
+                    updates = updates.recv() => match updates {
+                        Some(updates) => shared.publish(updates),
+                        None => break,
+                    },
+                    () = checked.notified() => {}
+                    () = sleep(POLL_INTERVAL) => {}
                 }
+                shared.poll_logons();
                 // The connections send what they have got before more is added.
                 tokio::task::yield_now().await;
             }
@@ -177,61 +210,93 @@ impl Shared {
         self.refusals.borrow_mut().log_refusal(self.clock.now(), refusal, from, comp_id);
     }
 
-    /// Makes room for a connection within the limits of `[fix]`. Of those that have not logged on, the address with the most loses its
-    /// oldest, so a flood from one address does not lock out the others.
-    fn admit(&self, address: IpAddr) -> Result<(), ConnectionRefusal> {
-        let (fix, mut connections) = (&self.configuration.fix, self.connections.borrow_mut());
-        let of_address = || connections.values().filter(|connection| connection.address == address).count();
-        if fix.max_per_address.is_some_and(|most| of_address() >= most) {
-            return Err(ConnectionRefusal::TooManyFromAddress);
+    /// Adds a session of the log, or takes its new password.
+    fn handle_created(&self, CreatedSession { comp_id, login, is_earlier }: CreatedSession) {
+        let is_configured = self.configuration.sessions.iter().any(|entry| entry.comp_id == comp_id);
+        if is_configured || is_earlier && self.created.borrow().contains_key(&comp_id) {
+            return;
         }
-        let mut pending = BTreeMap::<IpAddr, Vec<u64>>::new();
-        for (number, connection) in connections.iter().filter(|(_, connection)| connection.session.is_none())
-        {
-            pending.entry(connection.address).or_default().push(*number);
-        }
-        let refusal = if connections.len() >= fix.max_connections {
-            ConnectionRefusal::TooManyConnections
-        } else if pending.values().map(Vec::len).sum::<usize>() >= fix.max_strangers {
-            ConnectionRefusal::TooManyPending
-        } else {
-            return Ok(());
-        };
-        let oldest = pending.values().max_by_key(|numbers| numbers.len()).and_then(|numbers| numbers.first());
-        let evicted = oldest.and_then(|number| connections.remove(number)).ok_or(refusal)?;
-        evicted.task.abort();
-        self.refuse(refusal, evicted.address, &[]);
-        Ok(())
+        self.logons.borrow_mut().set_password(comp_id.clone().into_bytes(), login.password);
+        self.log_out(
+            |other| other == comp_id,
+            "the exchange has changed or revoked the password of this session",
+        );
+        let version =
+            if login.version == FixVersion::Fix42 { fix::Version::Fix42 } else { fix::Version::Fix44 };
+        self.created.borrow_mut().insert(comp_id, version);
     }
 
-    /// Creates a member from its Logon. A session has one connection, so an accepted Logon ends an earlier one.
-    fn log_on(&self, number: u64, entry: &SessionEntry, logon: &[u8]) -> Rc<MemberSession> {
+    fn decide(&self, number: ConnectionId, decision: LogonDecision) {
+        let mut connections = self.connections.borrow_mut();
+        match decision {
+            LogonDecision::Wait => {}
+            LogonDecision::Close => {
+                connections.remove(&number).into_iter().for_each(|closed| closed.task.abort());
+            }
+            LogonDecision::Accept(identified) => {
+                let task = connections.get_mut(&number).and_then(|connection| connection.identified.take());
+                _ = task.map(|task| task.send(identified));
+            }
+        }
+    }
+
+    /// Has passwords checked, and closes the connections that are refused or late.
+    fn poll_logons(&self) {
+        let (now, mut logons) = (self.clock.now(), self.logons.borrow_mut());
+        if let Some(mut passwords) = self.passwords.as_ref().map(RefCell::borrow_mut) {
+            while let Some((number, verdict)) = passwords.poll() {
+                self.decide(number, logons.handle_verdict(now, number, verdict));
+            }
+            while passwords.has_room()
+                && let Some(check) = logons.poll_password_check(now)
+            {
+                passwords.submit(check);
+            }
+        }
+        while let Some(number) = logons.poll_closed(now) {
+            self.decide(number, LogonDecision::Close);
+        }
+    }
+
+    /// Creates a member from its Logon, if its session is known. A session has one connection, so an accepted Logon ends an earlier one.
+    fn log_on(
+        &self,
+        number: ConnectionId,
+        identified: &IdentifiedConnection,
+    ) -> Result<Rc<MemberSession>, ConnectionRefusal> {
         let (fix, now) = (&self.configuration.fix, self.clock.now());
+        let IdentifiedConnection { comp_id, received: logon, .. } = identified;
+        // Market data has no binary protocol.
+        if !logon.starts_with(b"8=") {
+            return Err(ConnectionRefusal::NotLogon);
+        }
+        let comp_id = String::from_utf8(comp_id.clone()).map_err(|_| ConnectionRefusal::UnknownCompId)?;
+        let configured = self.configuration.sessions.iter().find(|entry| entry.comp_id == comp_id);
+        // A session may have been created since its Logon was let through without a password.
+        let created = self.created.borrow().get(&comp_id).copied().filter(|_| identified.is_authenticated);
+        let created = created.map(|version| (version, self.configuration.extensions.created_sessions.0));
+        let (version, limits) = configured
+            .map(|entry| (entry.version, entry.limits))
+            .or(created)
+            .ok_or(ConnectionRefusal::UnknownCompId)?;
         let seconds = |nanos: Nanos| nanos.0 / Nanos::SECOND.0;
         let config = fix::Config {
-            version: entry.version,
+            version,
             heartbeat_limits_secs: (seconds(fix.heartbeat_min), seconds(fix.heartbeat_max)),
-            ..fix::Config::acceptor(&fix.comp_id, &entry.comp_id)
+            ..fix::Config::acceptor(&fix.comp_id, &comp_id)
         };
         let mut member =
-            Member::new(now, config, MemberLimits { unsent_bytes: fix.max_unsent, rate: entry.limits.rate });
+            Member::new(now, config, MemberLimits { unsent_bytes: fix.max_unsent, rate: limits.rate });
         member.handle_bytes(now, logon, &self.books.borrow());
         if member.is_logged_on() {
-            self.log_out(
-                |comp_id| comp_id == entry.comp_id,
-                "this session has logged on over another connection",
-            );
-            tracing::info!(client = entry.comp_id, "logged on for market data");
+            self.log_out(|other| other == comp_id, "this session has logged on over another connection");
+            tracing::info!(client = comp_id, "logged on for market data");
         }
-        let session = Rc::new(MemberSession {
-            comp_id: entry.comp_id.clone(),
-            member: RefCell::new(member),
-            wake: Notify::new(),
-        });
+        let session = Rc::new(MemberSession { comp_id, member: RefCell::new(member), wake: Notify::new() });
         if let Some(connection) = self.connections.borrow_mut().get_mut(&number) {
             connection.session = Some(Rc::clone(&session));
         }
-        session
+        Ok(session)
     }
 }
 
@@ -251,69 +316,77 @@ async fn accept(shared: Rc<Shared>, listener: TcpListener, tls: Option<TlsIdenti
         };
         is_failing = false;
         let address = node::listener::client_network(peer.ip());
-        if let Err(refusal) = shared.admit(address) {
-            shared.refuse(refusal, address, &[]);
+        let (fix, now) = (&shared.configuration.fix, shared.clock.now());
+        let of_address =
+            || shared.connections.borrow().values().filter(|other| other.address == address).count();
+        if fix.max_per_address.is_some_and(|most| of_address() >= most) {
+            shared.refuse(ConnectionRefusal::TooManyFromAddress, address, &[]);
             continue;
         }
-        let mut connections = shared.connections.borrow_mut();
-        // A number is free again once its connection has ended or was aborted, and neither task runs any more.
-        let number = connections.last_key_value().map_or(0, |(last, _)| last + 1);
+        shared.last_connection.set(shared.last_connection.get() + 1);
+        let (number, (sender, identified)) = (ConnectionId(shared.last_connection.get()), oneshot::channel());
         let tls = tls.as_ref().map(|identity| TlsAcceptor::from(identity.current()));
-        let shared = Rc::clone(&shared);
+        let own = Rc::clone(&shared);
         let task = spawn_local(async move {
-            serve(&shared, number, socket, address, tls).await;
-            shared.connections.borrow_mut().remove(&number);
+            if let Some((stream, session)) = identify(&own, (number, address), socket, tls, identified).await
+            {
+                let ended = exchange(&own, stream, &session).await;
+                let why = ended.map_or_else(|error| error.to_string(), |why| why.to_string());
+                tracing::info!(client = session.comp_id, why, "a market data connection has ended");
+            }
+            own.logons.borrow_mut().handle_disconnected(number);
+            own.connections.borrow_mut().remove(&number);
         });
-        connections.insert(number, Connection { address, task: task.abort_handle(), session: None });
+        let connection =
+            Connection { address, task: task.abort_handle(), identified: Some(sender), session: None };
+        shared.connections.borrow_mut().insert(number, connection);
+        let mut logons = shared.logons.borrow_mut();
+        let is_full = shared.connections.borrow().len() > fix.max_connections;
+        let evicted = logons.handle_connected(now, number, address);
+        let evicted = evicted
+            .or_else(|| is_full.then(|| logons.make_room(now, ConnectionRefusal::TooManyConnections))?);
+        evicted.into_iter().for_each(|evicted| shared.decide(evicted, LogonDecision::Close));
     }
-}
-
-async fn serve(shared: &Shared, number: u64, socket: TcpStream, address: IpAddr, tls: Option<TlsAcceptor>) {
-    let patience = Duration::from_nanos(shared.configuration.fix.logon_timeout.0);
-    let Ok(identified) = timeout(patience, identify(shared, number, socket, address, tls)).await else {
-        return shared.refuse(ConnectionRefusal::LogonTimeout, address, &[]);
-    };
-    let Some((stream, session)) = identified else { return };
-    let ended = exchange(shared, stream, &session).await;
-    let why = ended.map_or_else(|error| error.to_string(), |why| why.to_string());
-    tracing::info!(client = session.comp_id, why, "a market data connection has ended");
 }
 
 /// Finds out who has connected, and hands the Logon to its session. A peer that fails learns nothing; the log has the reason.
 async fn identify(
     shared: &Shared,
-    number: u64,
+    (number, address): (ConnectionId, IpAddr),
     socket: TcpStream,
-    address: IpAddr,
     tls: Option<TlsAcceptor>,
+    mut identified: oneshot::Receiver<IdentifiedConnection>,
 ) -> Option<(Box<dyn Stream>, Rc<MemberSession>)> {
     socket.set_nodelay(true).ok()?;
-    let (mut stream, certificate): (Box<dyn Stream>, _) = match tls {
-        None => (Box::new(socket), None),
+    let mut stream: Box<dyn Stream> = match tls {
+        None => Box::new(socket),
         Some(tls) => {
             let log = |error: &std::io::Error| {
                 shared.refusals.borrow_mut().log_tls_error(shared.clock.now(), address, error);
             };
             let stream = tls.accept(socket).await.inspect_err(log).ok()?;
-            let certificate = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first()).cloned();
-            (Box::new(stream), certificate)
+            if let Some([certificate, ..]) = stream.get_ref().1.peer_certificates() {
+                shared.logons.borrow_mut().handle_certificate(number, certified_comp_ids(certificate));
+            }
+            Box::new(stream)
         }
     };
-    let read = read_logon(&mut stream, shared.configuration.fix.max_logon).await;
-    let (credentials, logon) = read.inspect_err(|refusal| shared.refuse(*refusal, address, &[])).ok()??;
-    let comp_id = credentials.comp_id.clone();
-    let checked = async {
-        if certificate.is_some_and(|certificate| !certifies(&certificate, &comp_id)) {
-            return Err(ConnectionRefusal::CertificateMismatch);
+    let mut bytes = Zeroizing::new(vec![0; READ_BYTES]);
+    let identified = loop {
+        tokio::select! {
+            // Once it is identified, further bytes belong to the session.
+            biased;
+            identified = &mut identified => break identified.ok()?,
+            read = stream.read(&mut bytes) => {
+                let bytes = &bytes[..read.ok().filter(|count| *count > 0)?];
+                let decision = shared.logons.borrow_mut().handle_bytes(shared.clock.now(), number, bytes);
+                shared.decide(number, decision);
+                shared.poll_logons();
+            }
         }
-        if let Some(passwords) = &shared.passwords {
-            passwords.check(credentials, address, shared.clock).await?;
-        }
-        let mut sessions = shared.configuration.sessions.iter();
-        sessions.find(|entry| entry.comp_id.as_bytes() == comp_id).ok_or(ConnectionRefusal::UnknownCompId)
     };
-    let entry = checked.await.inspect_err(|refusal| shared.refuse(*refusal, address, &comp_id)).ok()?;
-    Some((stream, shared.log_on(number, entry, &logon)))
+    let session = shared.log_on(number, &identified);
+    Some((stream, session.inspect_err(|refusal| shared.refuse(*refusal, address, &identified.comp_id)).ok()?))
 }
 
 /// Carries bytes between a connection and its member until the session ends.

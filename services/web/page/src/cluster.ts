@@ -91,6 +91,11 @@ export class Cluster {
   }
 
   private update({ cluster, delay, time }: ClusterUpdate) {
+    // Only a cluster for development shows its nodes to visitors.
+    if (cluster.nodes.length === 0) {
+      for (const part of document.querySelectorAll('#cluster, .views [href="#cluster"]')) part.remove();
+      return;
+    }
     this.cluster = cluster;
     this.recoveries.update(time, cluster.nodes);
     for (const node of cluster.nodes) {

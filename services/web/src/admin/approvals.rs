@@ -14,7 +14,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use cluster::{Instruction, OperatorRequest, SignedInstruction, control};
+use cluster::{Instruction, OperatorRequest, Priority, SignedInstruction, control};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -43,7 +43,7 @@ impl Approvals {
         signed: SignedInstruction,
     ) -> Result<(), Problem> {
         let mut waiting = self.at(now);
-        if waiting.len() >= MAX_WAITING {
+        if waiting.len() >= MAX_WAITING && instruction.request.priority() != Priority::Urgent {
             let detail = format!(
                 "{MAX_WAITING} instructions wait for a second operator: approve or discard some first"
             );
@@ -114,14 +114,7 @@ fn find(admin: &Admin, operator: &Operator, id: &str) -> Result<(Instruction, Si
         .and_then(|id| admin.approvals.at(admin.app.clock.now()).get(&id).cloned());
     let found =
         found.ok_or_else(|| Problem::not_found(Code::NotFound, "no such instruction waits at this node"))?;
-    match found.0.request.required_permission().filter(|needed| !operator.may.contains(needed)) {
-        Some(needed) => Err(Problem::new(
-            StatusCode::FORBIDDEN,
-            Code::NotPermitted,
-            format!("this needs an operator who may \"{needed}\""),
-        )),
-        None => Ok(found),
-    }
+    operator.suffices_for(admin, &found.0.request).map(|_| found)
 }
 
 pub(super) async fn approve(

@@ -1,30 +1,32 @@
 //! The thread that sends instructions to the supervisors until they have decided, and watches the cluster for the page.
 
 use cluster::status::Detail;
-use cluster::{EngineMode, InstructionRefusal, Message, Role, SignedInstruction};
+use cluster::{EngineMode, InstructionRefusal, Message, Priority, Role, SignedInstruction};
 use node::process::spawn_essential;
 use node::{LimitUsage, Started};
 use serde_json::Value;
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{JoinHandle, Thread};
-use tokio::sync::oneshot;
+use tokio::sync::{Semaphore, oneshot, watch as latest};
 use watch::monitor::ClusterMonitor;
 use wire::Nanos;
 
 /// How often an instruction is repeated until it is answered.
 const REPEAT_INTERVAL: Nanos = Nanos::from_millis(100);
 const STATUS_INTERVAL: Nanos = Nanos::from_millis(500);
-/// Instructions that wait for the thread.
+/// Instructions that wait for the supervisors, beside the urgent ones.
 const MAX_WAITING: usize = 1_024;
-/// So many new customers are sent at a time. The supervisors record one instruction after the other, and a halt waits for those before it.
+/// So many new customers are sent at a time. The supervisors record one instruction after the other, and other work waits for those before it.
 const MAX_BULK_SENT: usize = 3;
+/// The same for other instructions that are not urgent. The supervisors have a limited number of places for all web nodes.
+const MAX_NORMAL_SENT: usize = 8;
 
 #[derive(Debug)]
 struct Submission {
     id: u64,
     signed: SignedInstruction,
-    is_bulk: bool,
+    priority: Priority,
     send_at: Nanos,
     /// Closed once the request has ended.
     verdict: oneshot::Sender<Result<(), InstructionRefusal>>,
@@ -40,7 +42,9 @@ pub(super) struct ClusterView {
 
 #[derive(Debug)]
 pub(crate) struct Control {
-    submissions: SyncSender<Submission>,
+    submissions: Sender<Submission>,
+    places: Semaphore,
+    instance: latest::Receiver<Option<u64>>,
     thread: Thread,
     view: Arc<Mutex<ClusterView>>,
 }
@@ -49,17 +53,17 @@ impl Control {
     pub(crate) fn start(started: &Started) -> anyhow::Result<(Self, JoinHandle<()>)> {
         let (configuration, interface) =
             (started.description.clone(), started.description.interface_of(&started.node));
-        let ((submissions, received), view) =
-            (sync_channel(MAX_WAITING), Arc::<Mutex<ClusterView>>::default());
-        let shown = Arc::clone(&view);
+        let ((submissions, received), view) = (channel(), Arc::<Mutex<ClusterView>>::default());
+        let (shown, (heard, instance)) = (Arc::clone(&view), latest::channel(None));
         let handle = spawn_essential("instructions", &started.shutdown, move |shutdown| {
             let ran = ClusterMonitor::open(configuration, Some(interface))
-                .and_then(|monitor| run(monitor, &received, &shown, &|| shutdown.requested()));
+                .and_then(|monitor| run(monitor, &received, &shown, &heard, &|| shutdown.requested()));
             if let Err(error) = ran {
                 tracing::error!("the administration API cannot reach the supervisors: {error:#}");
             }
         })?;
-        Ok((Self { submissions, thread: handle.thread().clone(), view }, handle))
+        let places = Semaphore::new(MAX_WAITING);
+        Ok((Self { submissions, places, instance, thread: handle.thread().clone(), view }, handle))
     }
 
     /// The supervisors' decision; `None` if too many instructions wait. It is sent until the future is dropped.
@@ -67,12 +71,18 @@ impl Control {
         &self,
         id: u64,
         signed: SignedInstruction,
-        is_bulk: bool,
+        priority: Priority,
     ) -> Option<Result<(), InstructionRefusal>> {
         let (verdict, decided) = oneshot::channel();
-        self.submissions.try_send(Submission { id, signed, is_bulk, send_at: Nanos(0), verdict }).ok()?;
+        let _place = if priority == Priority::Urgent { None } else { Some(self.places.try_acquire().ok()?) };
+        self.submissions.send(Submission { id, signed, priority, send_at: Nanos(0), verdict }).ok()?;
         self.thread.unpark();
         decided.await.ok()
+    }
+
+    /// What the last leading supervisor has reported as the cluster's instance. This waits for the first report.
+    pub(super) async fn instance(&self) -> Option<u64> {
+        *self.instance.clone().wait_for(Option::is_some).await.ok()?
     }
 
     pub(super) fn view(&self) -> ClusterView {
@@ -84,6 +94,7 @@ fn run(
     mut monitor: ClusterMonitor,
     received: &Receiver<Submission>,
     view: &Mutex<ClusterView>,
+    instance: &latest::Sender<Option<u64>>,
     has_to_stop: &dyn Fn() -> bool,
 ) -> anyhow::Result<()> {
     let (mut open, mut show_at) = (Vec::<Submission>::new(), Nanos(0));
@@ -102,15 +113,22 @@ fn run(
             }
         })?;
         open.retain(|submission| !submission.verdict.is_closed());
-        open.extend(received.try_iter().take(MAX_WAITING.saturating_sub(open.len())));
+        open.extend(received.try_iter());
 
-        let (now, mut bulk) = (monitor.now(), 0);
+        let (now, mut bulk, mut normal) = (monitor.now(), 0..MAX_BULK_SENT, 0..MAX_NORMAL_SENT);
         for submission in &mut open {
-            bulk += usize::from(submission.is_bulk);
-            if submission.send_at <= now && (!submission.is_bulk || bulk <= MAX_BULK_SENT) {
+            let has_turn = match submission.priority {
+                Priority::Urgent => true,
+                Priority::Normal => normal.next().is_some(),
+                Priority::Bulk => bulk.next().is_some(),
+            };
+            if has_turn && submission.send_at <= now {
                 submission.send_at = now.saturating_add(REPEAT_INTERVAL);
                 monitor.send(Message::Instruction(submission.signed.clone()));
             }
+        }
+        if let Some(heard) = monitor.board.instance() {
+            instance.send_if_modified(|known| known.replace(heard) != Some(heard));
         }
         if now >= show_at {
             show_at = now.saturating_add(STATUS_INTERVAL);

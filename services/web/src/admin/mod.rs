@@ -38,6 +38,7 @@ use axum::http::{HeaderValue, StatusCode};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use secrets::LiveOperators;
 use std::net::IpAddr;
 use std::sync::Arc;
 use wire::SessionId;
@@ -50,6 +51,7 @@ pub(crate) struct Admin {
     control: Control,
     results: Arc<Results>,
     approvals: Approvals,
+    operators: LiveOperators,
     /// This node's session for the keys of the log, and its token.
     own_session: (SessionId, TokenHash),
 }
@@ -59,19 +61,20 @@ pub(crate) fn router(
     control: Control,
     results: Arc<Results>,
     own_session: (SessionId, TokenHash),
-) -> Router {
+) -> anyhow::Result<Router> {
     let admin = Arc::new(Admin {
         app: Arc::clone(app),
         control,
         results,
         approvals: Approvals::default(),
+        operators: LiveOperators::watch(&app.configuration)?,
         own_session,
     });
     let mut current = Router::new();
     for endpoint in description::endpoints().into_iter().filter(|endpoint| endpoint.path != reads::OVERVIEW) {
         current = current.route(endpoint.path, endpoint.handler);
     }
-    current
+    Ok(current
         .route_layer(from_fn_with_state(Arc::clone(app), guard::require_current))
         // The health of the cluster matters most while the exchange does not run.
         .route(reads::OVERVIEW, get(reads::overview))
@@ -83,7 +86,7 @@ pub(crate) fn router(
         })
         .layer(from_fn_with_state(Arc::clone(app), bodies::read))
         .layer(from_fn_with_state(Arc::clone(&admin), pass))
-        .with_state(admin)
+        .with_state(admin))
 }
 
 async fn index() -> Response {
@@ -116,6 +119,6 @@ async fn pass(State(admin): State<Arc<Admin>>, request: Request, next: Next) -> 
 
 impl Admin {
     fn has_operators(&self) -> bool {
-        !self.app.configuration.operators.entries.is_empty()
+        !self.operators.current().entries.is_empty()
     }
 }

@@ -6,7 +6,9 @@ use crate::api::{Code, Problem, guard};
 use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
-use cluster::{OperatorPermission, OperatorSignature, SignedInstruction};
+use cluster::{
+    InstructionRefusal, OperatorPermission, OperatorRequest, OperatorSignature, SignedInstruction, Signer,
+};
 use ring::signature::{Ed25519KeyPair, KeyPair};
 use std::sync::Arc;
 use wire::OperatorName;
@@ -20,6 +22,19 @@ pub(super) struct Operator {
 }
 
 impl Operator {
+    /// Whether it can give a request by itself, as the supervisors will decide.
+    ///
+    /// # Errors
+    /// It may not give the request at all.
+    pub(super) fn suffices_for(&self, admin: &Admin, request: &OperatorRequest) -> Result<bool, Problem> {
+        let alone = [Signer { name: self.name, key: &[], may: &self.may }];
+        match request.requirement().and_then(|needed| needed.check(&admin.operators.current().two, &alone)) {
+            Ok(()) => Ok(true),
+            Err(InstructionRefusal::NeedsSecondOperator(_)) => Ok(false),
+            Err(why) => Err(super::submit::refused(&why)),
+        }
+    }
+
     /// Adds its signature.
     pub(super) fn sign(&self, signed: &mut SignedInstruction) {
         if let Some(key) = &self.key {
@@ -38,17 +53,16 @@ impl FromRequestParts<Arc<Admin>> for Operator {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, admin: &Arc<Admin>) -> Result<Self, Problem> {
-        use OperatorPermission::{Market, Members, Money, Nodes, Recovery};
-        let token = guard::token(&parts.headers).unwrap_or_default().trim();
-        let (found, detail) = if admin.has_operators() {
-            let entries = &admin.app.configuration.operators.entries;
+        let token = guard::token(&parts.headers).unwrap_or_default();
+        let entries = &admin.operators.current().entries;
+        let (found, detail) = if !entries.is_empty() {
             let found = key_of(token).and_then(|key| {
                 let entry = entries.iter().find(|entry| entry.key == key.public_key().as_ref())?;
                 Some(Self { name: entry.name, may: entry.may.clone(), key: Some(key) })
             });
             (found, "send Authorization: Bearer KEY, with the last line of the key file of an [[operator]]")
         } else {
-            let may = vec![Market, Money, Members, Nodes, Recovery];
+            let may = OperatorPermission::ALL.to_vec();
             let found = OperatorName::new(token.as_bytes()).ok().map(|name| Self { name, may, key: None });
             (
                 found,

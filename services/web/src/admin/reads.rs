@@ -264,7 +264,7 @@ pub(super) async fn overview(State(admin): State<Arc<Admin>>, operator: Operator
     json(&Overview {
         operator: operator.name.to_string(),
         may: words(&operator.may),
-        needs_two: words(&app.configuration.operators.two),
+        needs_two: words(&admin.operators.current().two),
         approvals: admin.approvals.count(now),
         trusted: state.directory.trusted.get(&session) == Some(&token),
         alerts,

@@ -20,7 +20,7 @@ use wire::event::RejectReason;
 use wire::terms::OperatorAction;
 use wire::{Event, EventData, Nanos};
 
-/// Supervisors remember some thousand instructions until they expire, so a short time allows many a second.
+/// No longer than its request waits, so that it is not executed after the answer that its result is unknown.
 const VALID_FOR: Nanos = Nanos(10 * Nanos::SECOND.0);
 /// After this time an instruction that was not accepted has expired.
 const TIMEOUT: Duration = Duration::from_secs(11);
@@ -123,15 +123,10 @@ impl Admin {
     ) -> Result<Outcome, Problem> {
         let id = rand::random();
         let request = OperatorRequest::Command(command.with_value(&Receipt { id, act }));
-        let permission = request.required_permission().expect("only commands of operators are built here");
-        if !operator.may.contains(&permission) {
-            return Err(refused(&InstructionRefusal::NotAllowed { by: operator.name, permission }));
-        }
-        let (configuration, now) = (&self.app.configuration, self.app.clock.now());
-        let needs_two = configuration.operators.two.contains(&permission);
+        let needs_two = !operator.suffices_for(self, &request)?;
+        let (cluster, now) = (self.cluster_to_sign_for().await?, self.app.clock.now());
         let until = now.saturating_add(if needs_two { MAX_VALIDITY.since(CLOCK_MARGIN) } else { VALID_FOR });
-        let instruction =
-            Instruction { cluster: configuration.cluster_id(), id, until, by: act.by, why: act.why, request };
+        let instruction = Instruction { cluster, id, until, by: act.by, why: act.why, request };
         let mut signed = SignedInstruction::new(&instruction).map_err(|error| {
             Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, error.to_string())
         })?;
@@ -141,6 +136,17 @@ impl Admin {
         } else {
             self.send(&instruction, signed, refusals).await
         }
+    }
+
+    /// A signature is to be valid for this cluster alone, and not for a rehearsal with the same name and operators.
+    async fn cluster_to_sign_for(&self) -> Result<u64, Problem> {
+        if !self.has_operators() {
+            return Ok(self.app.configuration.cluster_id());
+        }
+        tokio::time::timeout(TIMEOUT, self.control.instance()).await.ok().flatten().ok_or_else(|| {
+            let detail = "this web node has not heard a leading supervisor yet; nothing was changed";
+            Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::NotCurrent, detail).later(Nanos::SECOND)
+        })
     }
 
     fn await_approval(
@@ -183,7 +189,6 @@ impl Admin {
             waiters.retain(|_, waiter| !waiter.is_closed());
             waiters.insert(id, waiter);
         }
-        let is_bulk = command.is_some_and(AdminCommand::is_bulk);
         let decided = async {
             let busy = Problem::new(
                 StatusCode::TOO_MANY_REQUESTS,
@@ -192,7 +197,7 @@ impl Admin {
             );
             match self
                 .control
-                .submit(instruction.id, signed.clone(), is_bulk)
+                .submit(instruction.id, signed.clone(), instruction.request.priority())
                 .await
                 .ok_or(busy.later(Nanos::SECOND))?
             {
@@ -224,7 +229,7 @@ fn unknown() -> Problem {
     Problem::new(StatusCode::GATEWAY_TIMEOUT, Code::OutcomeUnknown, detail)
 }
 
-fn refused(why: &InstructionRefusal) -> Problem {
+pub(super) fn refused(why: &InstructionRefusal) -> Problem {
     Problem::new(StatusCode::FORBIDDEN, Code::NotPermitted, format!("{why}; nothing was changed"))
 }
 

@@ -4,12 +4,14 @@
 use super::fields::Fields;
 use super::problem::{Code, Problem};
 use crate::app::App;
+use axum::Extension;
 use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::Response;
 use cluster::status::Detail;
 use cluster::{EngineMode, Status};
+use http_common::server::Peer;
 use node::health::system_process;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
@@ -38,6 +40,7 @@ impl KillTarget {
 
 pub(super) async fn kill(
     State(app): State<Arc<App>>,
+    Extension(peer): Extension<Peer>,
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, Problem> {
@@ -45,7 +48,8 @@ pub(super) async fn kill(
     let is_json = headers
         .get(header::CONTENT_TYPE)
         .is_some_and(|kind| kind.as_bytes().starts_with(b"application/json"));
-    if !app.settings().demo || !is_json {
+    // `network.listen` opens the page to other hosts, and must not open this.
+    if !app.settings().demo || !is_json || !peer.address.is_loopback() {
         return Err(Problem::not_found(Code::NotFound, "this is no demonstration"));
     }
     let mut fields = Fields::of_body(&body)?;

@@ -1,18 +1,19 @@
-//! Checks for requests: the rate limit of the address, the origin of the page, and whether the exchange's
+//! Checks for requests: the rate limit of the key or else of the address, the origin of the page, and whether the exchange's
 //! state is current.
 //! It also authenticates owners of API keys.
 
 use super::problem::{Code, Problem};
 use crate::answered::AnsweredOrders;
 use crate::app::App;
-use crate::rate_limit::Quota;
+use crate::rate_limit::{Client, Quota};
 use axum::extract::{FromRequestParts, Request, State};
-use axum::http::header::{self, AUTHORIZATION, HeaderName, HeaderValue};
+use axum::http::header::{self, HeaderName, HeaderValue};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use http_common::server::Peer;
+pub(crate) use http_common::server::bearer_token as token;
 use std::sync::Arc;
 use wire::keys::{Scopes, TokenHash};
 use wire::{Nanos, SessionId};
@@ -31,13 +32,26 @@ const QUOTA_HEADERS: [HeaderName; 3] = [
     HeaderName::from_static("ratelimit-reset"),
 ];
 
-pub(super) async fn pass(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
-    let peer = request.extensions().get::<Peer>().map(|peer| peer.network);
+pub(super) async fn pass(State(app): State<Arc<App>>, mut request: Request, next: Next) -> Response {
+    let peer = request.extensions().get::<Peer>();
     let trader = token(request.headers()).and_then(|token| Trader::authenticate(&app, token).ok());
+    let client =
+        trader.map(|trader| Client::Key(trader.session)).or(peer.map(|peer| Client::Address(peer.network)));
+    // The server has closed the connections of blocked addresses, but not those of a proxy.
+    let allowed = match client {
+        _ if peer.is_some_and(|peer| app.settings().blocked.contains(&peer.address)) => {
+            Err(Problem::new(StatusCode::FORBIDDEN, Code::NotPermitted, "this address is blocked"))
+        }
+        Some(client) => count(&app, client, 1),
+        None => Ok(()),
+    };
+    if let Some(client) = client {
+        request.extensions_mut().insert(client);
+    }
     let origin = request.headers().get(header::ORIGIN).cloned();
     let known = origin
         .filter(|origin| app.settings().origins.iter().any(|known| known.as_bytes() == origin.as_bytes()));
-    let mut response = match allow(&app, &request) {
+    let mut response = match allowed {
         Err(problem) => problem.into_response(),
         // A CORS preflight request of an allowed origin.
         Ok(()) if request.method() == Method::OPTIONS && known.is_some() => {
@@ -49,11 +63,8 @@ pub(super) async fn pass(State(app): State<Arc<App>>, request: Request, next: Ne
     for (name, value) in SECURITY_HEADERS {
         headers.insert(name, HeaderValue::from_static(value));
     }
-    let now = app.clock.now();
-    // A request with a key is counted twice. The key's quota is the one that its owner plans with.
-    let quota = trader.map(|trader| app.by_key.quota(now, &trader.session));
-    if let Some(quota) = quota.or_else(|| Some(app.by_address.quota(now, &peer?))) {
-        let Quota { limit, remaining, reset } = quota;
+    if let Some(client) = client {
+        let Quota { limit, remaining, reset } = app.requests.quota(app.clock.now(), client);
         for (name, value) in QUOTA_HEADERS.into_iter().zip([limit, remaining, reset]) {
             headers.insert(name, value.into());
         }
@@ -76,15 +87,14 @@ pub(crate) async fn require_current(State(app): State<Arc<App>>, request: Reques
     Problem::not_current(&app.progress, now, then).into_response()
 }
 
-fn allow(app: &App, request: &Request) -> Result<(), Problem> {
-    let Some(peer) = request.extensions().get::<Peer>() else { return Ok(()) };
-    app.by_address.acquire(app.clock.now(), peer.network, 1).map_err(|wait| {
-        let most = app.settings().max_rate;
-        too_many(format!("an address may ask {most} times a second"), wait)
+fn count(app: &App, client: Client, requests: u32) -> Result<(), Problem> {
+    let counted = app.requests.acquire(app.clock.now(), client, requests);
+    counted.map_err(|wait| {
+        too_many(format!("{client} may ask {} times a second", app.requests.rate_of(client)), wait)
     })
 }
 
-fn too_many(detail: String, wait: Nanos) -> Problem {
+pub(super) fn too_many(detail: String, wait: Nanos) -> Problem {
     Problem::new(StatusCode::TOO_MANY_REQUESTS, Code::TooManyRequests, detail).later(wait)
 }
 
@@ -170,16 +180,8 @@ impl Trader {
     /// # Errors
     /// They exceed the limit.
     pub(crate) fn count(self, app: &App, requests: u32) -> Result<(), Problem> {
-        app.by_key.acquire(app.clock.now(), self.session, requests).map_err(|wait| {
-            let most = app.settings().max_key_rate;
-            too_many(format!("a key may ask {most} times a second"), wait)
-        })
+        count(app, Client::Key(self.session), requests)
     }
-}
-
-/// The token of a request.
-pub(crate) fn token(headers: &HeaderMap) -> Option<&str> {
-    headers.get(AUTHORIZATION)?.to_str().ok()?.strip_prefix("Bearer ")
 }
 
 impl FromRequestParts<Arc<App>> for Trader {
@@ -196,7 +198,7 @@ impl FromRequestParts<Arc<App>> for Trader {
             Some(_) => Scopes::TRANSFER,
         };
         let token = token(&parts.headers).ok_or_else(|| Self::missing_token("Authorization"))?;
-        let trader = Self::of(app, token, Scopes(0))?;
+        let trader = Self::authenticate(app, token)?;
         if needed != Scopes::TRANSFER || !trader.scopes.includes(Scopes::MANAGE) {
             trader.require(needed)?;
         }

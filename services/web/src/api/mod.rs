@@ -19,6 +19,7 @@ mod participant;
 mod preview;
 pub(crate) mod problem;
 mod queue;
+mod reads;
 mod refusals;
 pub(crate) mod trading;
 pub(crate) mod wallet;
@@ -55,6 +56,8 @@ pub(crate) const MAX_MESSAGE_LEN: usize = 2 << 10;
 const MAX_READ_LEN: usize = 16 << 10;
 /// The bytes that may wait for a slow WebSocket client. Beyond that it is disconnected.
 const MAX_UNSENT_LEN: usize = 1 << 20;
+
+const STREAM_PATH: &str = "/v1/stream";
 
 /// The public routes.
 pub(crate) fn public(app: &Arc<App>) -> Router {
@@ -129,7 +132,7 @@ fn market_data() -> Router<Arc<App>> {
 /// The routes that work in any state. Channels check the state themselves.
 fn others() -> Router<Arc<App>> {
     Router::new()
-        .route("/v1/stream", get(stream))
+        .route(STREAM_PATH, get(stream))
         .route("/v1/time", get(market::time))
         .route("/v1/openapi.json", get(description::show))
         .route("/v1/demo/kill", post(demo::kill))
@@ -139,6 +142,7 @@ fn others() -> Router<Arc<App>> {
 
 fn finish(state: Router<Arc<App>>, app: &Arc<App>) -> Router {
     state
+        .route_layer(from_fn_with_state(Arc::clone(app), reads::count))
         .route_layer(from_fn_with_state(Arc::clone(app), guard::require_current))
         .merge(others())
         .fallback(|| async {
@@ -150,6 +154,7 @@ fn finish(state: Router<Arc<App>>, app: &Arc<App>) -> Router {
         })
         .layer(from_fn_with_state(Arc::clone(app), bodies::read))
         .layer(from_fn(bodies::compress))
+        .layer(from_fn_with_state(Arc::clone(app), reads::move_aside))
         .layer(from_fn_with_state(Arc::clone(app), guard::pass))
         .with_state(Arc::clone(app))
 }
@@ -157,7 +162,7 @@ fn finish(state: Router<Arc<App>>, app: &Arc<App>) -> Router {
 /// Upgrades to a WebSocket (docs/reference/http.md).
 async fn stream(
     State(app): State<Arc<App>>,
-    peer: Option<Extension<Peer>>,
+    Extension(peer): Extension<Peer>,
     upgrade: WebSocketUpgrade,
 ) -> Response {
     upgrade
@@ -167,7 +172,7 @@ async fn stream(
         .max_message_size(MAX_READ_LEN)
         .max_frame_size(MAX_READ_LEN)
         .on_upgrade(move |socket| async move {
-            feed::serve_client(socket, app).await;
+            feed::serve_client(socket, peer.network, app).await;
             // The connection is counted until here.
             drop(peer);
         })

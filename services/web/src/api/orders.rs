@@ -552,8 +552,9 @@ pub(super) async fn batch(
     let mut fields = Fields::of_body(&body)?;
     let requests = fields.objects("requests", &BATCH)?;
     fields.finish()?;
-    // One was counted with the batch itself.
-    trader.count(&app, u32::try_from(requests.len()).unwrap_or(u32::MAX) - 1)?;
+    // One was counted with the batch itself. One that is longer than the rate costs a whole second, or it would never pass.
+    let count = u32::try_from(requests.len()).unwrap_or(u32::MAX).min(app.settings().max_key_rate);
+    trader.count(&app, count - 1)?;
     // The first poll of each sends it, unless it must wait, and they are polled in this order.
     let queue = RequestQueue::default();
     let requests: Vec<_> =

@@ -5,7 +5,7 @@ use super::{Channels, Topic};
 use crate::app::Nodes;
 use crate::json::millis;
 use follower::Progress;
-use node::Started;
+use node::{Configuration, NodeEntry, Started};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::VecDeque;
@@ -36,6 +36,7 @@ pub(crate) fn publish_cluster_state(
     let mut board = StatusBoard::open(configuration, Some(configuration.interface_of(node)))?;
     let mut detector = EventDetector::default();
     let mut recent = RecentEvents::default();
+    let shows_nodes = is_for_development(configuration);
     let (mut due, mut seq) = (clock.now(), 0);
     while !shutdown.requested() {
         std::thread::park_timeout(POLL_INTERVAL);
@@ -48,18 +49,40 @@ pub(crate) fn publish_cluster_state(
             channels.set_current(false);
         }
         detector.handle_time(now);
-        recent.publish(detector.take_events(), &|node| board.name(node), channels);
+        let events = detector.take_events();
+        if shows_nodes {
+            recent.publish(events, &|node| board.name(node), channels);
+        }
         if now >= due {
             due = now.saturating_add(PUBLISH_INTERVAL);
             let channel = channels.channel(Topic::Cluster);
             seq += 1;
+            // Clients take this channel for a heartbeat, so it is sent in any case.
+            let cluster = if shows_nodes { board.document(now) } else { without_nodes(configuration) };
             let message = json!({
-                "channel": "cluster", "seq": seq, "time": millis(now), "cluster": board.document(now), "delay": latency.summarize(),
+                "channel": "cluster", "seq": seq, "time": millis(now), "cluster": cluster, "delay": latency.summarize(),
             });
             channels.publish_state(&channel, seq, &message.to_string());
         }
     }
     Ok(())
+}
+
+/// Whether the cluster has no operators, and no other host reaches a node.
+fn is_for_development(configuration: &Configuration) -> bool {
+    let is_local = |node: &NodeEntry| {
+        let addresses =
+            [Some(node.address.into()), node.listeners.http, node.listeners.api].into_iter().flatten();
+        addresses
+            .map(|address| configuration.listen_address(node, address))
+            .all(|address| address.ip().is_loopback())
+    };
+    configuration.operators.entries.is_empty() && configuration.nodes.iter().all(is_local)
+}
+
+fn without_nodes(configuration: &Configuration) -> Value {
+    let engines = json!({ "agreed_position": null, "comparisons": 0, "differ": null, "open_dispute": null });
+    json!({ "cluster": configuration.name, "epoch": null, "leader": null, "hot_engine": null, "engines": engines, "nodes": [] })
 }
 
 /// The recent events of the cluster, numbered.

@@ -13,9 +13,11 @@ use crate::api::{
 };
 use crate::app::App;
 use crate::intervals::Interval;
+use crate::rate_limit;
 use axum::extract::ws::{CloseFrame, Message, Utf8Bytes, WebSocket, close_code};
 use futures_util::FutureExt;
 use serde_json::{Map, Value, json};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
@@ -31,6 +33,8 @@ const PING_INTERVAL: Duration = Duration::from_secs(20);
 const SEND_TIMEOUT: Duration = Duration::from_secs(10);
 /// The time in which a client must answer the end of the connection.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The pause of a connection that subscribes faster than its rate.
+const SUBSCRIBE_PAUSE: Duration = Duration::from_millis(100);
 /// The most requests for orders that may be in progress.
 const MAX_REQUESTS: usize = 64;
 
@@ -76,6 +80,7 @@ impl From<Disconnected> for End {
 /// The connection to a client.
 struct Client {
     socket: WebSocket,
+    address: IpAddr,
     wakeup: Arc<Notify>,
     subscriptions: Vec<Subscription>,
     /// Requests that are carried out when the exchange's state is current again.
@@ -88,10 +93,11 @@ struct Client {
 }
 
 /// Serves a client until it disconnects.
-pub(crate) async fn serve_client(socket: WebSocket, app: Arc<App>) {
+pub(crate) async fn serve_client(socket: WebSocket, address: IpAddr, app: Arc<App>) {
     let (answers, answered) = channel(MAX_REQUESTS);
     let mut client = Client {
         socket,
+        address,
         wakeup: Arc::default(),
         subscriptions: Vec::new(),
         postponed: Vec::new(),
@@ -335,6 +341,12 @@ impl Client {
     }
 
     async fn handle_request(&mut self, app: &App, text: &Utf8Bytes) -> Result<(), Disconnected> {
+        // Each subscription costs a snapshot. A client that subscribes to many channels at once is slowed down, and loses none.
+        let key = self.trader.map(|trader| rate_limit::Client::Key(trader.session));
+        let client = key.unwrap_or(rate_limit::Client::Address(self.address));
+        while app.reads.acquire(app.clock.now(), client, 1).is_err() {
+            sleep(SUBSCRIBE_PAUSE).await;
+        }
         // A subscription includes what was answered before. If that does not arrive, the state is outdated.
         AnsweredOrders::arrived(app).await;
         let request = parse_request(app, text);

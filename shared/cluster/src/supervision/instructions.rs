@@ -3,7 +3,7 @@
 use super::{Roster, Supervisor};
 use crate::clocks::ClockOffset;
 use crate::control_log::ControlRecord;
-use crate::instruction::{Instruction, InstructionRefusal, NodeOperation, OperatorRequest};
+use crate::instruction::{Instruction, InstructionRefusal, NodeOperation, OperatorRequest, Priority};
 use crate::message::Message;
 use crate::operators::{AcceptedInstruction, InstructionEffect, OperatorCommand};
 use crate::quarantine::Quarantine;
@@ -13,7 +13,7 @@ use wire::{Nanos, NodeId, Seq};
 /// An instruction is considered for this many failover timeouts after its last arrival: the operator's
 /// console repeats it.
 const REQUEST_VALIDITY: u64 = 4;
-/// The maximum number of instructions that are considered at a time.
+/// The maximum number of instructions that are considered at a time. Urgent ones have as many places again.
 const MAX_RECEIVED: usize = 64;
 
 /// Each announcement repeats the answers to at most so many.
@@ -23,6 +23,7 @@ const MAX_ANSWERED: usize = 16;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Received {
     instruction: Instruction,
+    is_urgent: bool,
     first: Nanos,
     last: Nanos,
     /// The last committed frame at its first arrival.
@@ -40,8 +41,6 @@ pub(super) struct PendingInstructions {
     clock_offset: ClockOffset,
     /// When the last instruction was applied, by this supervisor's clock.
     applied_at: Nanos,
-    /// All instructions that were ever accepted. The control state forgets an id when it expires, but the time can go back.
-    followed: BTreeSet<u64>,
 }
 
 impl Supervisor {
@@ -64,10 +63,12 @@ impl Supervisor {
                     self.instructions.received.retain(|id, _| operators.accepted(*id).is_none());
                 }
                 let known = self.instructions.received.get(&instruction.id);
-                if known.is_some() || self.instructions.received.len() < MAX_RECEIVED {
+                let is_urgent = instruction.request.priority() == Priority::Urgent;
+                let places = if is_urgent { 2 * MAX_RECEIVED } else { MAX_RECEIVED };
+                if known.is_some() || self.instructions.received.len() < places {
                     let (first, committed) =
                         known.map_or((now, self.committed), |known| (known.first, known.committed));
-                    let received = Received { instruction, first, last: now, committed };
+                    let received = Received { instruction, is_urgent, first, last: now, committed };
                     self.instructions.received.insert(received.instruction.id, received);
                     // The operator's console waits for the response.
                     self.announce_at = now;
@@ -81,8 +82,7 @@ impl Supervisor {
         self.instructions.clock_offset = offset;
     }
 
-    pub(super) fn handle_accepted_instruction(&mut self, now: Nanos, id: u64) {
-        self.instructions.followed.insert(id);
+    pub(super) fn handle_accepted_instruction(&mut self, now: Nanos) {
         self.instructions.applied_at = now;
     }
 
@@ -101,8 +101,8 @@ impl Supervisor {
         self.instructions.committed = number;
     }
 
-    /// The instructions that are not recorded yet, the oldest first: in the order of their random ids, one with a high id could expire
-    /// while others keep arriving.
+    /// The instructions that are not recorded yet: the urgent ones, then the oldest. In the order of their random ids, one with a high id
+    /// could expire while others keep arriving.
     fn open_instructions(&self, now: Nanos) -> impl Iterator<Item = &Instruction> {
         let fresh = Nanos(self.timeouts.failover.0 * REQUEST_VALIDITY);
         let is_open = |received: &&Received| {
@@ -110,7 +110,7 @@ impl Supervisor {
                 && self.control.operators().accepted(received.instruction.id).is_none()
         };
         let mut open: Vec<_> = self.instructions.received.values().filter(is_open).collect();
-        open.sort_by_key(|received| received.first);
+        open.sort_by_key(|received| (!received.is_urgent, received.first));
         open.into_iter().map(|received| &received.instruction)
     }
 
@@ -120,9 +120,13 @@ impl Supervisor {
         let knows_numbers = self.control.operators().last_command() > 0
             || self.control.epoch().0 <= 1
             || self.leader_heartbeat().is_some_and(|leading| leading.open);
+        let mut may_add_command = knows_numbers;
         let instruction = self.open_instructions(now).find(|instruction| {
             let is_command = matches!(instruction.request, OperatorRequest::Command(_));
-            (knows_numbers || !is_command) && self.refusal(now, instruction).is_none()
+            let refusal = self.refusal(now, instruction);
+            // Shorter commands must not keep taking the room that an earlier one waits for.
+            may_add_command &= refusal != Some(InstructionRefusal::TooManyPending);
+            (may_add_command || !is_command) && refusal.is_none()
         })?;
         let Instruction { id, until, by, why, .. } = *instruction;
         let at = self.record_time(now);
@@ -147,10 +151,6 @@ impl Supervisor {
         match &instruction.request {
             _ if instruction.until < self.instructions.clock_offset.add_to(now) => {
                 Some(InstructionRefusal::Expired)
-            }
-            _ if self.instructions.followed.contains(&instruction.id) => Some(InstructionRefusal::Expired),
-            _ if self.control.operators().is_full(self.record_time(now), &instruction.request) => {
-                Some(InstructionRefusal::TooManyPending)
             }
             OperatorRequest::Command(command) => {
                 (!self.control.operators().has_room(command, self.instructions.committed))

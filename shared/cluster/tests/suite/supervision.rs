@@ -954,22 +954,47 @@ fn instructions_are_accepted_in_the_order_of_their_first_arrival() {
 }
 
 #[test]
-fn new_customers_leave_room_for_other_instructions() {
+fn any_number_of_instructions_is_accepted_before_the_first_expires_and_none_twice() {
     let mut bench = Bench::running();
     let (by, why) = (OperatorName::new(b"anna").unwrap(), ReasonText::new(b"a test").unwrap());
-    let customer = AdminCommand { kind: wire::ExtraCommandKind::CreateCustomer as u8, body: Vec::new() };
-    let mut is_accepted = |id: u64, command: AdminCommand| {
-        let (until, request) = (Nanos::SECOND, OperatorRequest::Command(command));
+    for id in (1..=20_000).chain([1, 20_000]) {
+        let (until, request) = (Nanos::SECOND, OperatorRequest::Command(end_day()));
         let instruction = Instruction { cluster: 1, id, until, by, why, request };
         bench.supervisor.handle_instruction(Nanos(bench.now), instruction);
         let recorded = bench.supervisor.control().operators().last_command();
         bench.leading.as_mut().unwrap().1.operator_commands = recorded;
         bench.pass(10);
-        bench.supervisor.control().operators().accepted(id).is_some()
-    };
-    let customers = (1..10_000).take_while(|id| is_accepted(*id, customer.clone())).count();
-    assert!((3_000..4_096).contains(&customers), "{customers}");
-    assert!(is_accepted(10_000, end_day()));
+        assert_eq!(bench.supervisor.control().operators().accepted(id), Some(Some(id)));
+    }
+    assert_eq!(bench.supervisor.control().operators().last_command(), 20_000);
+}
+
+#[test]
+fn a_halt_and_a_drain_overtake_any_number_of_waiting_instructions() {
+    let mut bench = Bench::running();
+    let short = || OperatorRequest::Command(AdminCommand { kind: 0x50, body: Vec::new() });
+    // No command is committed, so these fill the datagram for the sequencer, and then all places.
+    for id in 1..=200 {
+        bench.instruct(id, short());
+        if id == 60 {
+            bench.pass(150);
+        }
+    }
+    bench.pass(10);
+    let before = bench.supervisor.control().operators().last_command();
+    assert!((60..100).contains(&before), "{before}");
+    let (instrument, phase, act) =
+        (wire::InstrumentId::ALL, wire::terms::Phase::Halted, OperatorAction::default());
+    let halt = AdminCommand::of(&wire::command::SetPhase { instrument, phase, reserved: [0; 3], act });
+    for committed in 0..=6 {
+        bench.leading.as_mut().unwrap().1.operator_commands = committed;
+        (100..300).for_each(|id| bench.instruct(id, short()));
+        bench.instruct(1_000, OperatorRequest::Command(halt.clone()));
+        bench.instruct(1_001, OperatorRequest::Node(NodeOperation::Drain(NodeId(6))));
+        bench.pass(10);
+    }
+    let operators = bench.supervisor.control().operators();
+    assert_eq!([1_000, 1_001].map(|id| operators.accepted(id)), [Some(Some(before + 1)), Some(None)]);
 }
 
 #[test]

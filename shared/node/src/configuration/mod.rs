@@ -209,6 +209,10 @@ pub struct Extensions {
     pub webhooks: Option<PathBuf>,
     /// `[backup]`, if it names a place.
     pub backup: Option<BackupSchedule>,
+    /// `fix.proxies`.
+    pub fix_proxies: crate::listener::Proxies,
+    /// `web.proxies`.
+    pub web_proxies: crate::listener::Proxies,
     host_names: host_names::HostNames,
     loggers_without_events: std::collections::BTreeSet<NodeId>,
     publishers: BTreeMap<NodeId, PublisherSettings>,

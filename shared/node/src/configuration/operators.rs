@@ -3,7 +3,7 @@
 use super::ConfigurationError;
 use super::raw::File;
 use super::source::{SourceFile, ascii};
-use cluster::OperatorPermission;
+use cluster::{OperatorPermission, Signer};
 use std::collections::BTreeSet;
 use wire::OperatorName;
 
@@ -31,6 +31,14 @@ pub struct OperatorEntry {
     pub may: Vec<OperatorPermission>,
 }
 
+impl OperatorEntry {
+    /// This operator, once its signature is verified.
+    #[must_use]
+    pub fn signer(&self) -> Signer<'_> {
+        Signer { name: self.name, key: &self.key, may: &self.may }
+    }
+}
+
 pub(super) fn operators(source: &SourceFile<'_>, file: &File) -> Result<Operators, ConfigurationError> {
     let mut names = BTreeSet::new();
     let mut entries = Vec::new();
@@ -46,15 +54,15 @@ pub(super) fn operators(source: &SourceFile<'_>, file: &File) -> Result<Operator
         })?;
         if raw.may.is_empty() {
             return Err(refused(
-                "may must name at least one office, or the operator can do nothing".to_owned(),
+                "may must name at least one permission, or the operator can do nothing".to_owned(),
             ));
         }
         entries.push(OperatorEntry { name, key, may: raw.may.clone() });
     }
     let two = file.operators.two.clone();
-    for office in &two {
-        if entries.iter().filter(|entry| entry.may.contains(office)).count() < 2 {
-            let reason = format!("\"{office}\" needs two operators, and fewer than two may do that");
+    for permission in &two {
+        if entries.iter().filter(|entry| entry.may.contains(permission)).count() < 2 {
+            let reason = format!("\"{permission}\" needs two operators, and fewer than two may do that");
             return Err(source.error_in("operators", "two", reason));
         }
     }

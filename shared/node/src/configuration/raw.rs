@@ -10,6 +10,7 @@
 use super::address::HostPort;
 use super::{Divergence, Durability, Retain, Standby};
 use crate::duty_cycle::IdleStrategy;
+use crate::listener::Proxies;
 use crate::quantity::{Duration, Share, Size, parse_duration};
 use ::calendar::{Date, Time, Weekday, Zone};
 use cluster::{EngineMode, OperatorPermission, Role};
@@ -344,6 +345,9 @@ section! {
         max_in_flight: u32 = 4_096,
         /// Connections from one address, or one /64 network of IPv6. By default there is no limit.
         max_per_address: Option<usize>,
+        /// Load balancers before the gateways, as in `["10.0.3.0/24"]`. Their connections must begin with a header of the PROXY
+        /// protocol, version 1 or 2, whose address then counts as the client's.
+        proxies: Proxies,
         /// Connections without an accepted Logon.
         max_strangers: usize = 256,
         /// The longest Logon: 512B to 1MiB.
@@ -388,12 +392,15 @@ section! {
         max_connections: usize = 20_000,
         /// Connections from one address.
         max_per_address: usize = 1_000,
-        /// Requests a second from one address. They may come in one burst.
+        /// Requests a second without a key from one address, and as many subscriptions. They may come in one burst.
         max_rate: u32 = 200,
         /// The same with one key.
         max_key_rate: u32 = 1_000,
         /// Blocked addresses, as in `["10.1.2.3", "2001:db8::7"]`.
         block: Vec<IpAddr>,
+        /// Load balancers, as in `["10.0.3.0/24"]`. For their requests, the last other address in `X-Forwarded-For` counts as the
+        /// client's.
+        proxies: Proxies,
         /// Origins whose pages may use the API, as in `["https://desk.example"]`.
         origins: Vec<String>,
         /// As `[fix.tls]`. Web nodes then accept only TLS.
@@ -597,7 +604,7 @@ pub(super) struct Operator {
     pub(super) name: String,
     /// The public key that `lockstep operator` prints.
     pub(super) key: String,
-    /// Permissions: `market`, `money`, `members`, `nodes`, `recovery`.
+    /// Permissions: `market`, `money`, `members`, `nodes`, `recovery`, `signup`: see [Permissions](permissions.md).
     pub(super) may: Vec<OperatorPermission>,
 }
 

@@ -151,6 +151,8 @@ pub(super) fn configuration(path: &Path, text: &str) -> Result<Configuration, Co
         instruments,
         extensions: super::Extensions {
             backup: super::archive::backup(&source, &file)?,
+            fix_proxies: file.fix.proxies.clone(),
+            web_proxies: file.web.proxies.clone(),
             loggers_without_events,
             compact_events: file.cluster.compact_events,
             scrub_rate: file.log.scrub_rate.0,

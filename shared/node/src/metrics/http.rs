@@ -7,17 +7,18 @@ use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use prometheus_client::encoding::prometheus_text;
+use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
-use tokio::sync::{Notify, Semaphore};
+use tokio::sync::Notify;
 
-/// Connections that are served at the same time; others wait in the kernel's queue. A client that does not
-/// read its response takes one of them, and the memory of that response.
-pub(super) const MAX_CONNECTIONS: usize = 16;
+/// Connections that are served at the same time. A further one takes the place of the oldest, so that clients which send or read
+/// nothing cannot keep out a health check.
+pub(super) const MAX_CONNECTIONS: usize = 32;
 /// A connection on which a request is not sent and answered within this time is closed.
 const CONNECTION_TIMEOUT: Duration = Duration::from_secs(10);
 /// Pause after a connection could not be accepted, as when the process has too many files open.
@@ -74,9 +75,8 @@ impl Server {
 }
 
 async fn accept_connections(listener: tokio::net::TcpListener, subject: Arc<Subject>) {
-    let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
+    let mut connections = VecDeque::<tokio::task::JoinHandle<()>>::new();
     loop {
-        let Ok(permit) = Arc::clone(&permits).acquire_owned().await else { return };
         let stream = match listener.accept().await {
             Ok((stream, _)) => stream,
             Err(error) => {
@@ -85,8 +85,12 @@ async fn accept_connections(listener: tokio::net::TcpListener, subject: Arc<Subj
                 continue;
             }
         };
+        connections.retain(|connection| !connection.is_finished());
+        if connections.len() == MAX_CONNECTIONS {
+            connections.pop_front().inspect(|oldest| oldest.abort());
+        }
         let subject = Arc::clone(&subject);
-        tokio::spawn(async move {
+        connections.push_back(tokio::spawn(async move {
             let service = service_fn(|request: Request<hyper::body::Incoming>| {
                 let response = respond(request.method(), request.uri().path(), &subject);
                 async { Ok::<_, Infallible>(response) }
@@ -97,8 +101,9 @@ async fn accept_connections(listener: tokio::net::TcpListener, subject: Arc<Subj
                 .serve_connection(TokioIo::new(stream), service);
             // A client that sends no valid request, disconnects or does not read gets no other response.
             let _ = tokio::time::timeout(CONNECTION_TIMEOUT, connection).await;
-            drop(permit);
-        });
+        }));
+        // A request that is there already is answered before later connections can displace it.
+        tokio::task::yield_now().await;
     }
 }
 

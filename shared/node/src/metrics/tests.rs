@@ -98,7 +98,7 @@ fn a_node_is_ready_once_it_does_its_work_and_unhealthy_once_a_thread_hangs() {
 #[test]
 fn clients_that_send_slowly_delay_neither_other_clients_nor_the_node() {
     let (health, address, _) = serve_metrics();
-    let slow: Vec<_> = (1..MAX_CONNECTIONS)
+    let slow: Vec<_> = (0..3 * MAX_CONNECTIONS)
         .map(|_| {
             let mut stream = TcpStream::connect(address).unwrap();
             stream.write_all(b"GET /metrics HT").unwrap();
@@ -109,5 +109,8 @@ fn clients_that_send_slowly_delay_neither_other_clients_nor_the_node() {
     health.set_status(gateway(true));
     let (status, text) = get(address, "/metrics");
     assert!(status == "200" && text.contains("lockstep_epoch{"), "{text}");
-    drop(slow);
+    // It has not waited for the others to time out: the last of them is still connected.
+    let mut last = &slow[slow.len() - 1];
+    last.write_all(b"TP/1.1\r\n\r\n").unwrap();
+    assert!(std::io::read_to_string(last).unwrap().starts_with("HTTP/1.1 200"));
 }

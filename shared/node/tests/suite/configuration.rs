@@ -494,7 +494,7 @@ fn a_permission_that_needs_two_operators_is_refused_if_fewer_than_two_have_it() 
     let short = operator("anna", "key = \"0a\"\nmay = [\"market\"]");
     assert!(refused(&short).contains("64 hexadecimal digits"), "{}", refused(&short));
     let idle = operator("anna", &good.replace("\"market\", \"nodes\"", ""));
-    assert!(refused(&idle).contains("at least one office"), "{}", refused(&idle));
+    assert!(refused(&idle).contains("at least one permission"), "{}", refused(&idle));
     let alone = format!("{}[operators]\ntwo = [\"nodes\"]", operator("anna", &good));
     assert!(refused(&alone).contains("\"nodes\" needs two operators"), "{}", refused(&alone));
     assert!(with(&(operator("ben", &good) + &alone)).is_ok());

@@ -20,20 +20,20 @@ const IDS: [&str; 5] = [
     "no-4711",
 ];
 
-struct Venue(Cluster);
+pub(crate) struct Venue(pub(crate) Cluster);
 
 /// It repeats a request after 503, which says that nothing was done.
-fn post(client: &HttpClient, path: &str, body: &Value) -> Response {
+pub(crate) fn post(client: &HttpClient, path: &str, body: &Value) -> Response {
     let mut answer = None;
     wait::until(path, || answer.insert(client.request("POST", path, None, &body.to_string())).status != 503);
     answer.unwrap()
 }
 
-fn instruct(operator: &HttpClient, path: &str, body: Value) -> Response {
+pub(crate) fn instruct(operator: &HttpClient, path: &str, body: Value) -> Response {
     post(operator, &format!("/admin/v1/{path}"), &with(body, &json!({ "reason": "a test" })))
 }
 
-fn order(symbol: &str, side: &str, quantity: &str, price: &str) -> Value {
+pub(crate) fn order(symbol: &str, side: &str, quantity: &str, price: &str) -> Value {
     json!({ "symbol": symbol, "side": side, "quantity": quantity, "price": price })
 }
 
@@ -43,12 +43,18 @@ fn in_path(text: &str) -> String {
 
 impl Venue {
     /// `more` ends the configuration. The web nodes are not trusted yet.
-    fn start(more: &str) -> Self {
-        let more = format!("{}{more}", testbed::wallet::NO_RATE_LIMITS);
+    pub(crate) fn start(more: &str) -> Self {
+        Self::named(None, more)
+    }
+
+    pub(crate) fn named(name: Option<&str>, more: &str) -> Self {
+        let rates = if more.contains("[web]") { "" } else { testbed::wallet::NO_RATE_LIMITS };
+        let more = format!("{rates}{more}");
         Self(Cluster::start(&LocalPlan {
             webs: 2,
             admin: true,
             sessions: 1,
+            name: name.map(str::to_owned),
             more,
             ..LocalPlan::of(Shape::Development)
         }))
@@ -82,7 +88,7 @@ impl Venue {
         client
     }
 
-    fn operator(&self, web: usize, token: &str) -> HttpClient {
+    pub(crate) fn operator(&self, web: usize, token: &str) -> HttpClient {
         let configuration = self.0.cluster.configuration();
         let address = configuration.extensions.admin[&configuration.node(&format!("web-{web}")).unwrap().id];
         let operator =
@@ -95,19 +101,19 @@ impl Venue {
         operator
     }
 
-    fn customer(&self, web: usize, token: &str) -> HttpClient {
+    pub(crate) fn customer(&self, web: usize, token: &str) -> HttpClient {
         let address = self.0.cluster.configuration().node(&format!("web-{web}")).unwrap().api.unwrap();
         self.answering(HttpClient { address, token: Some(token.to_owned()) }, "/v1/account")
     }
 
-    fn done(&self, path: &str, body: Value) -> Value {
+    pub(crate) fn done(&self, path: &str, body: Value) -> Value {
         let answer = instruct(&self.operator(1, "anna"), path, body);
         assert_eq!((answer.status, &answer.body["status"]), (200, &json!("done")), "{path}: {answer:?}");
         answer.body
     }
 
     /// Creates a verified customer with so much of each asset, and returns its number and its token.
-    fn create(&self, account: &str, assets: &[(&str, &str)]) -> (Value, String) {
+    pub(crate) fn create(&self, account: &str, assets: &[(&str, &str)]) -> (Value, String) {
         let created = self.done(
             "participants",
             json!({ "account": account, "verification": "verified", "scopes": ALL_SCOPES }),
@@ -368,10 +374,7 @@ fn operators_do_only_what_they_may_and_money_needs_a_second_one() {
     let all = all.map(|(name, may)| Operator::new(name, may, directory.path()));
     let entries = all.each_ref().map(|operator| operator.entry.as_str()).join("\n");
     let venue = Venue::start(&format!("{entries}\n[operators]\ntwo = [\"money\"]\n"));
-    let key = |operator: Operator| {
-        std::fs::read_to_string(operator.key).unwrap().lines().last().unwrap().to_owned()
-    };
-    let [anna, ben, carla] = all.map(|operator| venue.operator(1, &key(operator)));
+    let [anna, ben, carla] = all.map(|operator| venue.operator(1, &operator.token()));
     assert_eq!(
         HttpClient { token: Some("anna".to_owned()), ..anna.clone() }.get("/admin/v1/overview").status,
         401

@@ -28,6 +28,7 @@ mod failover;
 mod fix_client;
 mod followers;
 mod full_disk;
+mod guards;
 mod host_faults;
 mod host_names;
 mod lab;

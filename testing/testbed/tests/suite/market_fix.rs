@@ -1,11 +1,14 @@
 //! Market data over FIX from a publisher's process: to QuickFIX in both versions, under TLS, and to a member that does not read.
 
+use crate::administration::instruct;
 use crate::support::client::{Client, value};
+use crate::support::web::HttpClient;
 use crate::support::{self, binaries};
 use crate::tls::Authority;
 use gateway::credentials::{HashingCost, line};
 use launcher::{LocalCluster, LocalPlan, Ports};
 use node::{Clock, Configuration, Shutdown};
+use serde_json::json;
 use std::io::{BufRead as _, BufReader, ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, SocketAddrV4, TcpStream};
 use std::path::Path;
@@ -238,5 +241,40 @@ fn a_member_that_does_not_read_is_logged_out_and_holds_up_nobody() {
     assert!(publisher::blocks::messages(&feed).any(|message| message[0] == b'A' && message.len() == 52));
     let trade_on = || crate::market_data::trade(&cluster, &plan, 200);
     crate::market_data::check_sample(crate::market_data::sample_consumer(publisher), &plan, trade_on);
+    cluster.stop().unwrap();
+}
+
+#[test]
+fn a_created_session_logs_on_with_its_newest_password_also_after_a_restart_of_the_publisher() {
+    let (directory, plan) = (tempfile::tempdir().unwrap(), LocalPlan { webs: 1, admin: true, ..plan("") });
+    let (mut cluster, address) = start(&plan, directory.path(), "market_fix", "");
+    let configuration = cluster.configuration().clone();
+    let admin = configuration.extensions.admin.values().next().unwrap().to_string().parse().unwrap();
+    let operator = HttpClient { address: admin, token: Some("anna".to_owned()) };
+    let set_password = || {
+        let mut secret = None;
+        // The web node may not know the participant yet.
+        wait::until("the session is set", || {
+            let answer = instruct(&operator, "sessions", json!({ "participant": 1, "compId": "NEW1" }));
+            secret = answer.body["secret"].as_str().map(|secret| format!("554={secret}|"));
+            secret.is_some()
+        });
+        secret.unwrap()
+    };
+    let answer = |password: &str| answer_to_logon(Client::connect(address), "NEW1", password);
+    let first = set_password();
+    wait::until("the first password counts", || answer(&first).contains("|35=A|"));
+    assert_eq!(answer(""), "");
+    let mut member = Client::log_on_with("NEW1", Box::new(Client::connect(address)), &first);
+    let second = set_password();
+    member.wait_for("|58=the exchange has changed or revoked the password");
+    assert_eq!(answer(&first), "");
+
+    // It continues from the checkpoint of its stop.
+    cluster.stop_node("publisher-1").unwrap();
+    cluster.start_node(configuration.node("publisher-1").unwrap()).unwrap();
+    wait::until("the publisher listens", || TcpStream::connect(address).is_ok());
+    wait::until("the second password counts", || answer(&second).contains("|35=A|"));
+    assert_eq!(answer(&first), "");
     cluster.stop().unwrap();
 }

@@ -38,6 +38,11 @@ impl Operator {
         Self { name, key, entry }
     }
 
+    /// What it sends to the administration API.
+    pub(crate) fn token(&self) -> String {
+        std::fs::read_to_string(&self.key).unwrap().lines().last().unwrap().to_owned()
+    }
+
     /// Runs a console command for the cluster of this configuration.
     fn run(&self, config: &Path, words: &[&str]) -> Output {
         let (config, key) = (config.to_str().unwrap(), self.key.to_str().unwrap());
@@ -48,14 +53,14 @@ impl Operator {
     }
 
     /// Runs a command that must succeed. Returns its output.
-    fn succeeds(&self, config: &Path, words: &[&str]) -> String {
+    pub(crate) fn succeeds(&self, config: &Path, words: &[&str]) -> String {
         let done = self.run(config, words);
         assert!(done.status.success(), "{words:?}: {}{}", text(&done.stdout), text(&done.stderr));
         text(&done.stdout)
     }
 
     /// Runs a command that must fail. Returns its error.
-    fn fails(&self, config: &Path, words: &[&str]) -> String {
+    pub(crate) fn fails(&self, config: &Path, words: &[&str]) -> String {
         let refused = self.run(config, words);
         assert!(!refused.status.success(), "{words:?}: {}", text(&refused.stdout));
         text(&refused.stderr)

@@ -286,3 +286,37 @@ fn every_program_says_its_version() {
         assert_eq!(text.contains("(commit "), name == "lockstep", "{text}");
     }
 }
+
+#[test]
+fn init_lists_what_is_open_and_a_secure_cluster_needs_its_password_and_its_operators_key() {
+    let run = |installed: &Installation, line: &str| {
+        let done = installed.command(&line.split(' ').collect::<Vec<_>>()).output().unwrap();
+        (done.status.success(), String::from_utf8([done.stdout, done.stderr].concat()).unwrap())
+    };
+    let hosts = "init --shape three-hosts --hosts 10.0.0.1,10.0.0.2,10.0.0.3";
+    for (option, expected) in [("", true), (" --secure", false)] {
+        let (is_written, printed) = run(&Installation::new(), &format!("{hosts}{option}"));
+        let listed =
+            ["no [[operator]]", "no network.key", "no fix.credentials"].map(|open| printed.contains(open));
+        assert!(is_written && listed == [expected; 3] && printed.contains("fix_tls"), "{printed}");
+    }
+
+    let installed = Installation::new();
+    assert!(!run(&installed, "init --secure --transport aeron").0);
+    assert_eq!(std::fs::read_dir(installed.folder()).unwrap().count(), 0, "a refusal leaves no key");
+    assert!(run(&installed, "init --secure --operator anna").0);
+    change_ports(&installed.folder().join("cluster.toml"));
+    let _up = Up(installed.command(&["up"]).stdout(Stdio::null()).spawn().unwrap());
+    for (needed, line) in [
+        ("", "status --until settled --patience 120"),
+        (
+            "--password-file cluster.passwords/CLIENT1 ",
+            "order --session CLIENT1 --patience 2 --id a buy AMZN 1 220",
+        ),
+        ("--key cluster.operator.key ", "halt --patience 120 --by anna --why test --yes AMZN"),
+    ] {
+        let with = line.replacen(' ', &format!(" {needed}"), 1).replace("--patience 2 ", "--patience 120 ");
+        let (is_done, printed) = run(&installed, &with);
+        assert!(is_done && (needed.is_empty() || !run(&installed, line).0), "{line}: {printed}");
+    }
+}

@@ -1,0 +1,77 @@
+//! Connections of load balancers, until their header of the PROXY protocol has named the client.
+
+use crate::{ConnectionId, ConnectionRefusal, RefusalLog};
+use mio::net::TcpStream;
+use proxy_header::{Error, ParseConfig, ProxyHeader};
+use std::collections::BTreeMap;
+use std::io::{ErrorKind, Read};
+use std::net::IpAddr;
+use wire::Nanos;
+
+/// A load balancer sends the header as soon as it has connected.
+const HEADER_TIMEOUT: Nanos = Nanos(5 * Nanos::SECOND.0);
+/// Room for the fields that version 2 may add.
+const MAX_HEADER_BYTES: usize = 4 << 10;
+const MAX_WAITING: usize = 1_024;
+
+/// A connection that was accepted.
+pub(super) struct Accepted {
+    pub(super) stream: TcpStream,
+    pub(super) listener: usize,
+    pub(super) address: IpAddr,
+}
+
+/// The connections whose header has not arrived, with the times of their beginnings.
+#[derive(Default)]
+pub(super) struct AwaitingHeader(BTreeMap<ConnectionId, (Accepted, Nanos)>);
+
+impl AwaitingHeader {
+    pub(super) fn add(&mut self, now: Nanos, connection: ConnectionId, accepted: Accepted) {
+        self.0.insert(connection, (accepted, now));
+    }
+
+    pub(super) fn contains(&self, connection: ConnectionId) -> bool {
+        self.0.contains_key(&connection)
+    }
+
+    /// Closes the connections that have waited too long, and the oldest ones if there are too many.
+    pub(super) fn expire(&mut self, now: Nanos, log: &mut RefusalLog) {
+        while let Some((_, (oldest, since))) = self.0.first_key_value()
+            && (now.since(*since) >= HEADER_TIMEOUT || self.0.len() > MAX_WAITING)
+        {
+            log.log_refusal(now, ConnectionRefusal::NoProxyHeader, oldest.address, &[]);
+            self.0.pop_first();
+        }
+    }
+
+    /// Returns the connection with its client's address once the header is complete. What follows the header stays unread.
+    pub(super) fn read(
+        &mut self,
+        now: Nanos,
+        connection: ConnectionId,
+        log: &mut RefusalLog,
+    ) -> Option<Accepted> {
+        let mut bytes = zeroize::Zeroizing::new([0; MAX_HEADER_BYTES]);
+        let count = match self.0.get(&connection)?.0.stream.peek(&mut *bytes) {
+            Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => {
+                return None;
+            }
+            peeked => peeked.unwrap_or(0),
+        };
+        let parsed = ProxyHeader::parse(&bytes[..count], ParseConfig::default());
+        if matches!(parsed, Err(Error::BufferTooShort)) && (1..MAX_HEADER_BYTES).contains(&count) {
+            return None;
+        }
+        let (mut accepted, _) = self.0.remove(&connection)?;
+        let Ok((header, len)) = parsed else {
+            // Health checks connect and leave.
+            if count > 0 {
+                log.log_refusal(now, ConnectionRefusal::NoProxyHeader, accepted.address, &[]);
+            }
+            return None;
+        };
+        // A header without an address is that of the load balancer's own connection.
+        accepted.address = header.proxied_address().map_or(accepted.address, |proxied| proxied.source.ip());
+        accepted.stream.read_exact(&mut bytes[..len]).ok().map(|()| accepted)
+    }
+}

@@ -1,0 +1,58 @@
+//! The sessions that operators have created, from the log to the FIX thread.
+
+use node::Shutdown;
+use seal::Peer;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::sync::mpsc::UnboundedSender;
+use wire::customers::SessionLogin;
+use wire::{Attachments, CompId, EventData, Outbound};
+
+/// The pause before the loggers are asked again.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// What the log says about a session.
+#[derive(Debug)]
+pub(super) struct CreatedSession {
+    pub(super) comp_id: String,
+    pub(super) login: SessionLogin,
+    /// It was read from a logger, and counts only if no event about this session was followed.
+    pub(super) is_earlier: bool,
+}
+
+/// The way to the FIX thread. That ends only with the process, so a failure to send needs no handling.
+#[derive(Clone, Debug)]
+pub(crate) struct SessionSender(pub(super) UnboundedSender<CreatedSession>);
+
+fn login_in(data: &EventData<'_>, attached: Attachments<'_>) -> Option<(CompId, SessionLogin)> {
+    let EventData::SessionNamed(named) = data else { return None };
+    Some((named.comp_id, attached.value()?))
+}
+
+impl SessionSender {
+    /// Passes on an event that creates a session or changes its password.
+    pub(crate) fn handle(&self, event: &wire::Event<'_>) {
+        if let Some((comp_id, login)) =
+            event.data().ok().and_then(|data| login_in(&data, event.attachments()))
+        {
+            let _ = self.0.send(CreatedSession { comp_id: comp_id.to_string(), login, is_earlier: false });
+        }
+    }
+
+    /// Passes on the sessions that were created up to a checkpoint, which does not hold them. This waits until a logger answers.
+    pub(crate) fn send_earlier(&self, loggers: &[Peer], checkpoint: Outbound, shutdown: &Shutdown) {
+        for logger in loggers.iter().cycle().take_while(|_| !shutdown.requested()) {
+            let mut found = BTreeMap::new();
+            let read = follower::read_definitions(*logger, &mut |data, attached| {
+                found.extend(login_in(data, attached).map(|(comp_id, login)| (comp_id.to_string(), login)));
+            });
+            if read.is_ok_and(|last| last >= checkpoint) {
+                for (comp_id, login) in found {
+                    let _ = self.0.send(CreatedSession { comp_id, login, is_earlier: true });
+                }
+                return;
+            }
+            std::thread::park_timeout(RETRY_INTERVAL);
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! Reads are answered on a thread of their own, so that orders do not wait for them, and count by their length.
+
+use super::guard::too_many;
+use crate::app::App;
+use crate::rate_limit::Client;
+use axum::body::HttpBody as _;
+use axum::extract::{Request, State};
+use axum::http::header::CONTENT_TYPE;
+use axum::http::{Method, StatusCode};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use std::sync::Arc;
+use tokio::task::JoinSet;
+
+/// So many bytes of a response count as one request.
+const BYTES_PER_REQUEST: u64 = 32 << 10;
+/// The same for a table, whose bytes take more work.
+const TABLE_BYTES_PER_REQUEST: u64 = 4 << 10;
+
+fn is_read(request: &Request) -> bool {
+    // Orders arrive over WebSockets too.
+    matches!(*request.method(), Method::GET | Method::HEAD) && request.uri().path() != super::STREAM_PATH
+}
+
+/// Moves a read to the thread for reads. It ends if its client leaves.
+pub(super) async fn move_aside(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
+    if !is_read(&request) {
+        return next.run(request).await;
+    }
+    let mut task = JoinSet::new();
+    task.spawn_on(next.run(request), &app.reader);
+    let response = task.join_next().await.and_then(Result::ok);
+    response.unwrap_or_else(|| StatusCode::INTERNAL_SERVER_ERROR.into_response())
+}
+
+/// Rejects a read while its client has not paid for the earlier ones.
+pub(super) async fn count(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
+    let Some(&client) = request.extensions().get::<Client>().filter(|_| is_read(&request)) else {
+        return next.run(request).await;
+    };
+    if let Err(wait) = app.reads.acquire(app.clock.now(), client, 0) {
+        let detail = format!(
+            "{client} has read too much: long lists count as many requests, so ask for less at a time"
+        );
+        return too_many(detail, wait).into_response();
+    }
+    let response = next.run(request).await;
+    let is_table =
+        response.headers().get(CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"text/csv"));
+    let cost = response.body().size_hint().lower()
+        / if is_table { TABLE_BYTES_PER_REQUEST } else { BYTES_PER_REQUEST };
+    app.reads.charge(app.clock.now(), client, u32::try_from(cost).unwrap_or(u32::MAX));
+    response
+}

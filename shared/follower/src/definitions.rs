@@ -1,0 +1,63 @@
+//! Reads what the log defines, without following it from its beginning.
+
+use anyhow::Context;
+use archive::{ClientError, HistoryClient};
+use seal::Peer;
+use std::time::Duration;
+use wire::{Attachments, Event, EventData, Outbound, prelude};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// Alignment of events in the journal.
+const EVENT_ALIGNMENT: usize = 8;
+
+/// Passes on the definitions of a logger's newest snapshot, if it has one, and all synced events after it. Returns the last event that
+/// they include.
+///
+/// # Errors
+/// The logger does not answer.
+pub fn read_definitions(
+    logger: Peer,
+    handle: &mut dyn FnMut(&EventData<'_>, Attachments<'_>),
+) -> anyhow::Result<Outbound> {
+    let mut client = HistoryClient::connect(logger, CONNECT_TIMEOUT)?;
+    let mut next = Outbound(1);
+    if let Some(newest) = client.list_snapshots()?.last() {
+        let beginning = client.fetch_metadata(newest.position.seq, newest.position)?;
+        read_events(beginning.definitions(), 1, handle)?;
+        next = beginning.info().outbound;
+    }
+    let last = client.last_synced_event()?;
+    let mut last_read = Outbound(next.0.saturating_sub(1));
+    if last_read < last {
+        let mut events = match client.follow_events(next) {
+            Ok(events) => events,
+            // The logger has no events after the snapshot.
+            Err(ClientError::EventsEnd { .. }) => return Ok(last_read),
+            Err(error) => return Err(error.into()),
+        };
+        while last_read < last {
+            last_read = read_events(events.next_piece()?, EVENT_ALIGNMENT, handle)?.unwrap_or(last_read);
+        }
+    }
+    Ok(last_read)
+}
+
+/// Passes on consecutive events, each at a multiple of `align`. Returns the number of the last one.
+fn read_events(
+    mut bytes: &[u8],
+    align: usize,
+    handle: &mut dyn FnMut(&EventData<'_>, Attachments<'_>),
+) -> anyhow::Result<Option<Outbound>> {
+    let mut last = None;
+    while !bytes.is_empty() {
+        let length = usize::from(prelude::peek(bytes).context("what a logger sent is no event")?.length);
+        let event = Event::read(bytes.get(..length).context("what a logger sent breaks off in an event")?)?;
+        // An event of a later release may be unknown.
+        if let Ok(data) = event.data() {
+            handle(&data, event.attachments());
+        }
+        last = Some(event.header().outbound);
+        bytes = &bytes[length.next_multiple_of(align).min(bytes.len())..];
+    }
+    Ok(last)
+}

@@ -1,0 +1,136 @@
+//! What one operator cannot do alone, and what one client cannot take from others.
+
+use crate::administration::{Venue, instruct, order, post};
+use crate::operators::Operator;
+use crate::support::web::{HttpClient, WebSocketClient};
+use serde_json::json;
+use std::time::{Duration, Instant};
+use testing::wait;
+
+const ALL: &str = "[\"market\", \"money\", \"members\"]";
+
+fn with_two_for_money(operators: &[&Operator]) -> String {
+    let entries: Vec<_> = operators.iter().map(|operator| operator.entry.as_str()).collect();
+    format!("{}\n[operators]\ntwo = [\"money\"]\n", entries.join("\n"))
+}
+
+#[test]
+fn where_money_needs_two_operators_so_does_every_way_to_it_but_a_sign_up() {
+    let directory = tempfile::tempdir().unwrap();
+    let all =
+        [("anna", ALL), ("ben", ALL), ("cleo", "[\"market\", \"members\"]"), ("service", "[\"signup\"]")];
+    let all = all.map(|(name, may)| Operator::new(name, may, directory.path()));
+    let venue = Venue::start(&with_two_for_money(&all.each_ref()));
+    let [anna, ben, cleo, service] = all.each_ref().map(|operator| venue.operator(1, &operator.token()));
+
+    for (path, body) in [
+        ("trust", json!({})),
+        ("keys", json!({ "participant": 1, "scopes": ["withdraw"] })),
+        ("keys", json!({ "participant": 1, "scopes": ["trade"] })),
+        ("sessions", json!({ "participant": 1, "compId": "NEW1" })),
+        ("accounts", json!({ "participant": 1, "account": "users:2" })),
+        ("participants", json!({ "account": "users:3", "scopes": ["withdraw"] })),
+    ] {
+        let refused = instruct(&cleo, path, body.clone());
+        assert!(refused.status == 403 && refused.text("detail").contains("\"money\""), "{path}: {refused:?}");
+        let waiting = instruct(&anna, path, body);
+        let approve = |operator| {
+            post(operator, &format!("/admin/v1/approvals/{}", waiting.text("approval")), &json!({}))
+        };
+        assert_eq!([&anna, &cleo, &ben].map(|operator| approve(operator).status), [403, 403, 200], "{path}");
+    }
+    // The supervisors decide it, whatever a web node lets through.
+    let config = &venue.0.cluster.configuration().path;
+    assert!(all[2].fails(config, &["bust", "1"]).contains("\"money\""));
+    assert!(all[0].fails(config, &["bust", "1"]).contains("second operator"));
+
+    let reader = instruct(&cleo, "keys", json!({ "participant": 1, "scopes": ["read"] }));
+    assert_eq!(instruct(&cleo, "keys/revoke", json!({ "key": reader.text("key") })).status, 200);
+    let created = instruct(&service, "participants", json!({ "account": "users:4", "scopes": ["withdraw"] }));
+    venue.customer(
+        1,
+        instruct(&service, "participants", json!({ "account": "users:5", "scopes": ["read"] }))
+            .text("secret"),
+    );
+    let second_key = json!({ "participant": created.body["participant"], "scopes": ["read"] });
+    assert_eq!((created.status, instruct(&service, "keys", second_key).status), (200, 403));
+
+    let mut visitor =
+        WebSocketClient::open(venue.0.cluster.configuration().node("web-1").unwrap().api.unwrap());
+    visitor.send(&json!({ "subscribe": "cluster" }));
+    assert_eq!(visitor.receive()["cluster"]["nodes"], json!([]));
+}
+
+#[test]
+fn an_instruction_counts_in_one_cluster_and_operators_change_without_a_restart() {
+    let directory = tempfile::tempdir().unwrap();
+    let [anna, ben, dora] = ["anna", "ben", "dora"].map(|name| Operator::new(name, ALL, directory.path()));
+    let [rehearsal, real] =
+        [(); 2].map(|()| Venue::named(Some("exchange"), &with_two_for_money(&[&anna, &ben])));
+    let [for_rehearsal, for_real] = [&rehearsal, &real].map(|venue| &venue.0.cluster.configuration().path);
+    let hand_over = |name: &str| {
+        let file = directory.path().join(name).to_str().unwrap().to_owned();
+        anna.succeeds(for_rehearsal, &["deposit", "1", "500", "USD", "--id", name, "--hand-over", &file]);
+        file
+    };
+    let file = hand_over("first");
+    assert!(ben.fails(for_real, &["approve", &file]).contains("another cluster"));
+    ben.succeeds(for_rehearsal, &["approve", &file]);
+
+    let text = std::fs::read_to_string(for_rehearsal).unwrap();
+    std::fs::write(for_rehearsal, text.replace(&ben.entry, &dora.entry)).unwrap();
+    let at_web_node = rehearsal.operator(1, &dora.token());
+    wait::until("the supervisor knows dora", || {
+        instruct(&at_web_node, "instruments/phase", json!({ "symbol": "AMZN", "phase": "halted" })).status
+            == 200
+    });
+    assert_eq!(HttpClient { token: Some(ben.token()), ..at_web_node }.get("/admin/v1/overview").status, 401);
+    let file = hand_over("second");
+    assert!(ben.fails(for_rehearsal, &["approve", &file]).contains("no [[operator]] \"ben\""));
+    dora.succeeds(for_rehearsal, &["approve", &file]);
+}
+
+#[test]
+fn visitors_do_not_use_up_the_rate_of_a_key_at_their_address() {
+    let venue = Venue::start("[web]\nmax_rate = 1\n");
+    venue.operator(1, "anna");
+    venue.done("trust", json!({}));
+    let customer = venue.customer(1, &venue.create("users:1", &[("USD", "100000")]).1);
+    let (visitor, buy) =
+        (HttpClient { token: None, ..customer.clone() }, order("AMZN", "buy", "1", "200.00"));
+    for _ in 0..3 {
+        wait::until("the address has used its rate", || visitor.get("/v1/time").status == 429);
+        assert_eq!(post(&customer, "/v1/order", &buy).status, 201);
+    }
+}
+
+#[test]
+fn a_long_table_counts_as_many_reads() {
+    let (venue, buy) = (Venue::start("[web]\nmax_key_rate = 4\n"), order("AMZN", "buy", "1", "200.00"));
+    venue.operator(1, "anna");
+    venue.done("trust", json!({}));
+    let customer = venue.customer(1, &venue.create("users:1", &[("USD", "100000")]).1);
+    let place = |number: usize| {
+        let id = json!({ "clientOrderId": format!("{number:0>120}") });
+        let order = crate::web_bots::with(buy.clone(), &id);
+        json!({ "place": order })
+    };
+    for batch in 0..8 {
+        let requests: Vec<_> = (0..20).map(|number| place(20 * batch + number)).collect();
+        // It is longer than the rate. Each attempt counts too, so a client must follow Retry-After.
+        let mut retry_at = Instant::now();
+        wait::until("a batch is accepted", || {
+            if Instant::now() < retry_at {
+                return false;
+            }
+            let answer = post(&customer, "/v1/order/batch", &json!({ "requests": requests }));
+            let seconds = answer.header("retry-after").map_or(0, |seconds| seconds.parse().unwrap());
+            retry_at = Instant::now() + Duration::from_secs(seconds);
+            answer.status == 200
+        });
+    }
+    wait::until("an export has cost more than the next second", || {
+        let answer = customer.get("/v1/order?format=csv");
+        answer.status == 429 && answer.text("detail").contains("has read too much")
+    });
+}

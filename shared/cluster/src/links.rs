@@ -230,7 +230,7 @@ mod tests {
         );
         let lossy = pair.run(10, |round, length| round == 5 && length <= 1_252).unwrap();
         assert_eq!(lossy.blocked, Some(1_472), "loss does not end the report");
-        assert_eq!(pair.run(1, |_, _| true), Some(Link { loss: lossy.loss, ..well }));
+        assert_eq!(pair.run(1, |_, _| true), Some(Link { loss: 24, ..well }), "9 of 39 rounds");
     }
 
     #[test]

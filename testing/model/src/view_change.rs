@@ -35,8 +35,16 @@ impl ViewChange {
     /// If the protocol does not get there without faults.
     #[must_use]
     pub fn established(&self) -> State {
-        let bounds =
-            Bounds { epochs: 1, commands: 0, crashes: 0, losses: 0, damages: 0, silences: 0, ..self.bounds };
+        let bounds = Bounds {
+            epochs: 1,
+            commands: 0,
+            crashes: 0,
+            losses: 0,
+            removals: 0,
+            damages: 0,
+            silences: 0,
+            ..self.bounds
+        };
         let without_faults = Self { bounds: Bounds { observer: false, ..bounds }, coverage: Arc::default() };
         let mut state = State::empty(&self.bounds);
         let mut actions = Vec::new();

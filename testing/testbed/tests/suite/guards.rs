@@ -105,6 +105,7 @@ fn visitors_do_not_use_up_the_rate_of_a_key_at_their_address() {
 }
 
 #[test]
+#[expect(clippy::disallowed_methods, reason = "a client follows Retry-After by its own clock")]
 fn a_long_table_counts_as_many_reads() {
     let (venue, buy) = (Venue::start("[web]\nmax_key_rate = 4\n"), order("AMZN", "buy", "1", "200.00"));
     venue.operator(1, "anna");

@@ -119,7 +119,9 @@ fn a_killed_engine_recovers_from_the_newest_valid_snapshot_and_can_take_over() {
     cluster.kill(&hot.name).unwrap();
     trade(&configuration, 3);
     let words = log_text(&configuration, warm);
-    assert!(words.contains("the hot engine has fallen silent: taking over"), "{words}");
+    // On a busy machine the supervisors may name it before it notices the silence.
+    let ways = ["the hot engine has fallen silent: taking over", "promoted: this engine is the hot one"];
+    assert!(ways.iter().any(|way| words.contains(way)), "{words}");
     cluster.start_node(hot).unwrap();
     cluster.wait_until_settled(PATIENCE, &shutdown).unwrap();
     cluster.stop().unwrap_or_else(|error| panic!("{error:#}"));

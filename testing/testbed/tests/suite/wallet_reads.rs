@@ -51,7 +51,7 @@ fn a_past_balance_is_final([one, other]: &[WalletKey; 2]) {
         early.join().unwrap()
     });
     assert_eq!(early, available(one, "b", &format!("seq={ahead}")));
-    let never = one.client.get("/v1/wallet/accounts/b?min_seq=999999999");
+    let never = one.client.get_once("/v1/wallet/accounts/b?min_seq=999999999");
     assert_eq!((never.status, never.text("code")), (503, "notCurrent"));
     assert_eq!(one.get("/accounts/b?at=2200-01-01").text("code"), "invalidTime");
     // No event follows this time, until the read causes one.
@@ -135,11 +135,7 @@ fn a_replaced_node_denies_nothing(Cluster { cluster, .. }: &mut Cluster, [one, o
     cluster.start_node(&node).unwrap();
     assert_eq!(other.read("/accounts"), one.read("/accounts"));
     for path in past {
-        let mut answer = Value::Null;
-        wait::until("the node is current", || {
-            answer = other.client.get(&format!("/v1/wallet{path}")).body;
-            answer["code"] != "notCurrent"
-        });
+        let answer = other.client.get(&format!("/v1/wallet{path}")).body;
         assert_eq!(answer["code"], "historyUnavailable", "{path}: {answer}");
     }
     assert_eq!(other.get("/transfers/never").status, 404);

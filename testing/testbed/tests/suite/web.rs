@@ -424,10 +424,10 @@ fn a_web_node_answers_only_from_the_current_state_and_its_channels_continue_unde
     });
     let order = json!({ "symbol": "AMZN", "side": "buy", "price": "10.00", "quantity": "1" }).to_string();
     for answer in [
-        public_client.get(book),
-        public_client.get("/v1/marketdata/instruments"),
-        trader.get("/v1/order"),
-        trader.get("/v1/account"),
+        public_client.get_once(book),
+        public_client.get_once("/v1/marketdata/instruments"),
+        trader.get_once("/v1/order"),
+        trader.get_once("/v1/account"),
         trader.request("POST", "/v1/order", None, &order),
         trader.request("DELETE", "/v1/order/7", None, ""),
     ] {
@@ -460,7 +460,7 @@ fn a_web_node_answers_only_from_the_current_state_and_its_channels_continue_unde
 
     // A running web node that loses the loggers does not answer from its old state.
     all_loggers(&cluster, Signal::STOP);
-    wait::until("the book is unavailable", || public_client.get(book).status == 503);
+    wait::until("the book is unavailable", || public_client.get_once(book).status == 503);
     let message = stream.receive_until(|message| !message["error"].is_null());
     assert_eq!(message["error"]["status"], 503, "{message}");
     all_loggers(&cluster, Signal::CONT);

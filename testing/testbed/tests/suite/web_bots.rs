@@ -23,14 +23,14 @@ fn named(name: &str) -> Value {
 }
 
 pub(crate) fn place(trader: &HttpClient, order: &Value) -> Value {
-    let placed = trader.request("POST", "/v1/order", None, &order.to_string());
+    let placed = trader.request_when_current("POST", "/v1/order", &order.to_string());
     assert_eq!(placed.status, 201, "{placed:?}");
     placed.body
 }
 
 pub(crate) fn batch(trader: &HttpClient, requests: &[Value]) -> Vec<Value> {
     let answer =
-        trader.request("POST", "/v1/order/batch", None, &json!({ "requests": requests }).to_string());
+        trader.request_when_current("POST", "/v1/order/batch", &json!({ "requests": requests }).to_string());
     answer.body["results"].as_array().unwrap_or_else(|| panic!("{answer:?}")).clone()
 }
 
@@ -68,7 +68,8 @@ fn ids(records: &[Value]) -> Vec<String> {
 }
 
 pub(crate) fn operate(cluster: &Cluster, command: &[&str]) {
-    cluster.cluster.console(&[command, &["--by", "test", "--why", "test", "--yes"]].concat()).unwrap();
+    let options = ["--by", "test", "--why", "test", "--yes", "--patience", "120"];
+    cluster.cluster.console(&[command, &options].concat()).unwrap();
 }
 
 fn wait_for_node(trader: &HttpClient) {

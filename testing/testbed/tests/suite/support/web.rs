@@ -2,7 +2,7 @@
 use serde_json::Value;
 use std::io::{Read, Write};
 use std::net::{SocketAddrV4, TcpStream};
-use testing::wait::PATIENCE;
+use testing::wait::{self, PATIENCE};
 use tungstenite::{Message, WebSocket, client};
 
 /// The most pings while a message is awaited.
@@ -37,12 +37,26 @@ pub(crate) struct HttpClient {
 
 impl HttpClient {
     pub(crate) fn get(&self, path: &str) -> Response {
+        self.request_when_current("GET", path, "")
+    }
+
+    /// The first answer, also if the node is not current.
+    pub(crate) fn get_once(&self, path: &str) -> Response {
         self.request("GET", path, None, "")
+    }
+
+    /// On a busy machine a web node can fall behind at any moment. It then says that nothing was done, and this asks again.
+    pub(crate) fn request_when_current(&self, method: &str, path: &str, body: &str) -> Response {
+        let mut answer = None;
+        wait::until(path, || {
+            answer.insert(self.request(method, path, None, body)).body["code"] != "notCurrent"
+        });
+        answer.unwrap()
     }
 
     /// Whether the node has received the instruments.
     pub(crate) fn has_instruments(&self) -> bool {
-        let response = self.get("/v1/marketdata/instruments");
+        let response = self.get_once("/v1/marketdata/instruments");
         response.body["instruments"].as_array().is_some_and(|all| !all.is_empty())
     }
 

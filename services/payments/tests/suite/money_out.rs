@@ -47,7 +47,8 @@ async fn a_pay_out_ends_as_the_bank_decides_and_the_wallet_follows() {
     let card = ask(&pay_out("p-x", "1.00", "4242424242424242")).await;
     assert_eq!((card.0, &card.1["code"]), (422, &json!("cardNumber")));
     assert_eq!(world.ask("GET", "/v1/pay-outs/p-x", "").await.status, 404);
-    assert!(!world.log().contains("3704"));
+    // Four digits alone also occur in times, ports and ids.
+    assert!(!world.log().replace(' ', "").contains("DE8937040044"), "{}", world.log());
 
     for (id, destination, status) in
         [("p-2", "ba_refused", "FAILED"), ("p-3", "ba_failed", "FAILED"), ("p-4", "ba_returned", "RETURNED")]

@@ -267,7 +267,8 @@ async fn a_buyer_pays_at_the_hosted_page_and_the_sellers_have_the_money() {
             "{secret}"
         );
     }
-    assert!(!world.log().contains("4242"));
+    // Four digits alone also occur in times, ports and ids.
+    assert!(!world.log().replace(' ', "").contains("424242424242"), "{}", world.log());
 }
 
 #[tokio::test]

@@ -281,6 +281,18 @@ tests:
           - {labels: '{alertname="LockstepLimitNearlyReached", cluster="bad"}', value: 1}
           - {labels: '{alertname="LockstepClocksDisagree", cluster="bad"}', value: 1}
 
+  - name: a debt is reported until it is paid
+    interval: 1m
+    input_series:
+      - {series: 'lockstep_engine_unpaid_debts{cluster="demo", node="engine-1", role="engine"}', values: '0 1 1 0 0'}
+    promql_expr_test:
+      - expr: 'count(ALERTS{alertname="LockstepUnpaidDebts", alertstate="firing"})'
+        eval_time: 2m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: 'count(ALERTS{alertname="LockstepUnpaidDebts"})'
+        eval_time: 4m
+        exp_samples: []
+
   - name: disks and identifiers run out, with a ticket before the page
     interval: 1m
     input_series:

@@ -281,6 +281,14 @@ groups:
           summary: "{{ $labels.node }}: {{ $value | humanizePercentage }} of the capacity for client order ids or resting orders is used"
           description: "Find the member that uses it up before it is full."
           runbook: "docs/reference/runbook.md#the-exchange-runs-out-of-identifiers"
+      - alert: LockstepUnpaidDebts
+        expr: max by (cluster) (lockstep_engine_unpaid_debts) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.cluster }}: {{ $value }} balances are below zero after a bust or correction"
+          description: "Their owners had spent what was taken back. The operators' page lists them."
+          runbook: "docs/reference/runbook.md#a-bust-has-left-a-debt"
+
       - alert: LockstepLimitNearlyReached
         expr: >
           max by (cluster, limit) (lockstep_engine_limit_used{limit!="trades"})

@@ -36,6 +36,7 @@ def permissions():
     if len(found) != int(re.search(r"COMMANDS: \[Row; (\d+)\]", source)[1]):
         raise SystemExit("permissions.rs: each row of COMMANDS needs a comment of the form `command`: effect")
     rows = [[given, kind, effect, f"`{may.lower()}`", "yes" * (reaches == "true")] for given, effect, kind, may, reaches in found]
+    rows.append(["`DELETE /approvals/{id}`", "WithdrawProposal", "withdraws a proposal. One operator is enough.", "that of its command", ""])
     rows.append(["`promote`, `drain`, `return`, `remove-host`", "", "changes which nodes work and vote.", "`nodes`", ""])
     rows.append(["`recover --accept-loss`, `quarantine`", "", "gives up frames, or a command.", "`recovery`", ""])
     about = (

@@ -5,7 +5,8 @@ use cluster::{Instruction, InstructionRefusal, OperatorRequest, OperatorSignatur
 use node::configuration::Operators;
 use ring::signature::{ED25519, UnparsedPublicKey};
 use std::sync::Arc;
-use wire::Nanos;
+use wire::operators::Approval;
+use wire::{AttachmentKind, ExtraCommandKind, Nanos};
 
 /// Verifies instructions against the operators that the configuration lists.
 #[derive(Clone, Debug, Default)]
@@ -31,7 +32,7 @@ impl InstructionVerifier {
         *self.instance.get_or_insert(instance_id(self.cluster, nonce))
     }
 
-    /// The instruction, if it is valid now and enough permitted operators signed it.
+    /// The instruction, if it is valid now and enough permitted operators signed it. Its command then names the second one.
     ///
     /// # Errors
     /// The instruction's id (0 if it cannot be decoded), and why it is refused.
@@ -40,9 +41,40 @@ impl InstructionVerifier {
         now: Nanos,
         signed: &SignedInstruction,
     ) -> Result<Instruction, (u64, InstructionRefusal)> {
-        let instruction = signed.instruction().map_err(|_| (0, InstructionRefusal::Unreadable))?;
-        self.check(now, signed, &instruction).map_err(|why| (instruction.id, why))?;
+        let mut instruction = signed.instruction().map_err(|_| (0, InstructionRefusal::Unreadable))?;
+        let Instruction { id, by, .. } = instruction;
+        if let OperatorRequest::Command(command) = &instruction.request
+            && let Some(proposed) = command.proposed()
+        {
+            return self
+                .check_proposal(now, &proposed, &instruction)
+                .map(|()| instruction)
+                .map_err(|why| (id, why));
+        }
+        self.check(now, signed, &instruction).map_err(|why| (id, why))?;
+        let key_of =
+            |name| self.operators.entries.iter().find(|entry| entry.name == name).map(|entry| entry.key);
+        if let OperatorRequest::Command(command) = &mut instruction.request
+            && let Some(second) = signed.signatures.iter().find(|other| key_of(other.by) != key_of(by))
+        {
+            *command = command.approved(&Approval { id, by: second.by });
+        }
         Ok(instruction)
+    }
+
+    /// A proposal follows from the instruction inside it, which must lack nothing but its second operator.
+    fn check_proposal(
+        &self,
+        now: Nanos,
+        proposed: &SignedInstruction,
+        proposal: &Instruction,
+    ) -> Result<(), InstructionRefusal> {
+        let inner = proposed.instruction().ok().filter(|_| proposed.proposal().as_ref() == Some(proposal));
+        match self.check(now, proposed, &inner.ok_or(InstructionRefusal::Unreadable)?) {
+            Err(InstructionRefusal::NeedsSecondOperator(_)) => Ok(()),
+            Err(why) => Err(why),
+            Ok(()) => Err(InstructionRefusal::NotAnOperatorCommand(ExtraCommandKind::Propose as u8)),
+        }
     }
 
     fn check(
@@ -61,7 +93,8 @@ impl InstructionVerifier {
         let requirement = instruction.request.requirement()?;
         if let OperatorRequest::Command(order) = &instruction.request {
             order.any_command().map_err(|_| InstructionRefusal::Unreadable)?;
-            if order.operators().any(|named| named != instruction.by) {
+            let claims_approval = order.parts().1.get(AttachmentKind::Approval).is_some();
+            if claims_approval || order.operators().any(|named| named != instruction.by) {
                 return Err(InstructionRefusal::OperatorMismatch);
             }
         }
@@ -202,6 +235,36 @@ mod tests {
         assert_eq!(refusal(&rehearsal, &bound), None);
         assert_eq!(refusal(&real, &bound), Some(InstructionRefusal::OtherCluster));
         assert_eq!(refusal(&real, &signed(&by_name, &["anna"])), None, "as released consoles sign it");
+    }
+
+    #[test]
+    fn a_proposal_needs_the_signature_inside_it_and_an_approved_command_names_its_second_operator() {
+        let mut verifier = verifier();
+        let operators =
+            Operators { two: vec![OperatorPermission::Market], ..Operators::clone(&verifier.operators) };
+        verifier.set_operators(Arc::new(operators));
+        let OperatorRequest::Command(plain) = end_day("anna") else { panic!("a command") };
+        let receipt = wire::customers::Receipt { id: 5, act: plain.any_command().unwrap().act().unwrap() };
+        let given = instruction("anna", OperatorRequest::Command(plain.with_value(&receipt)));
+        let proposal = |signers: &[&str]| signed(&given, signers).proposal().unwrap();
+        assert_eq!(refusal(&verifier, &signed(&proposal(&["anna"]), &[])), None);
+        assert_eq!(
+            refusal(&verifier, &signed(&proposal(&[]), &["anna"])),
+            Some(InstructionRefusal::Unsigned)
+        );
+        let again = Instruction { id: 99, ..proposal(&["anna"]) };
+        assert_eq!(
+            refusal(&verifier, &signed(&again, &[])),
+            Some(InstructionRefusal::Unreadable),
+            "a replay"
+        );
+
+        let approved = verifier.verify(NOW, &signed(&given, &["anna", "cleo"])).unwrap();
+        let OperatorRequest::Command(command) = &approved.request else { panic!("a command") };
+        let approval = command.parts().1.value().map(|Approval { id, by }| (id, by.to_string()));
+        assert_eq!(approval, Some((given.id, "cleo".to_owned())));
+        let claimed = signed(&approved, &["anna", "cleo"]);
+        assert_eq!(refusal(&verifier, &claimed), Some(InstructionRefusal::OperatorMismatch));
     }
 
     #[test]

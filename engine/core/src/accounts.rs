@@ -24,7 +24,7 @@ impl HoldingId {
         Self(number)
     }
 
-    /// Holdings are numbered in the order of their first use.
+    /// Holdings are numbered in the order of their first use. One that is freed gives its number to a later one.
     pub(crate) fn number(self) -> u32 {
         self.0
     }
@@ -86,6 +86,8 @@ pub(crate) struct Participant {
     pub(crate) fee_tier: u8,
     /// An operator has limited one of its accounts. Then it cannot escape by opening another one: see [`crate::opened_trading`].
     pub(crate) is_limited: bool,
+    /// The account with which it was created as a customer; 0 for other participants, and before rules 7.
+    pub(crate) first_account: AccountId,
 }
 
 impl Participant {
@@ -97,6 +99,7 @@ impl Participant {
             has_stopped_itself: false,
             fee_tier: 0,
             is_limited: false,
+            first_account: AccountId(0),
         }
     }
 }
@@ -137,6 +140,19 @@ pub(crate) struct HoldingRow {
 
 const _: () = assert!(size_of::<HoldingRow>() == 64);
 
+impl HoldingRow {
+    /// A row that was freed. No account has this number.
+    const VACANT: Self = Self::new(AccountId(0), InstrumentId::ALL);
+
+    const fn new(account: AccountId, instrument: InstrumentId) -> Self {
+        Self { holding: Holding::NONE, account, instrument, own_limits: ACCOUNT_LIMITS, permission: None }
+    }
+
+    fn is_vacant(&self) -> bool {
+        self.account == Self::VACANT.account
+    }
+}
+
 /// The account's general limits apply to a holding.
 const ACCOUNT_LIMITS: u32 = u32::MAX;
 
@@ -161,6 +177,10 @@ pub(crate) struct Accounts {
     /// Holdings that orders have used or will use, by some bits of their hashes. Not part of the state.
     recent: Box<[HoldingId; RECENT_HOLDINGS]>,
     holdings: usize,
+    /// The rows that were freed, the lowest last. It follows from the rows.
+    vacant: Vec<HoldingId>,
+    /// The holdings of each participant. It follows from the rows, and is right from rules 7 on.
+    holdings_by_owner: Registry<u32>,
     /// By instrument: shares deposited less shares withdrawn.
     pub(crate) shares: Vec<i128>,
 }
@@ -181,6 +201,8 @@ impl Accounts {
             index: HashIndex::new(holdings),
             recent: Box::new([HoldingId::NONE; RECENT_HOLDINGS]),
             holdings,
+            vacant: Vec::new(),
+            holdings_by_owner: Registry::new(limits.participants, 0),
             shares: vec![0; limits.instruments as usize],
         }
     }
@@ -311,6 +333,7 @@ impl Accounts {
     /// Raises the limits of the exchange to these.
     pub(crate) fn raise(&mut self, limits: &Limits) {
         self.participants.raise(limits.participants);
+        self.holdings_by_owner.raise(limits.participants);
         self.accounts.raise(limits.accounts);
         self.opened.raise(limits.participants, places(limits));
         self.currencies.resize(limits.currencies as usize, None);
@@ -406,7 +429,49 @@ impl Accounts {
     }
 
     pub(crate) fn has_room_for_holding(&self) -> bool {
-        self.rows.len() < self.holdings
+        self.free_holdings() > 0
+    }
+
+    /// How many more holdings there is room for.
+    pub(crate) fn free_holdings(&self) -> usize {
+        self.holdings - self.holdings_len()
+    }
+
+    pub(crate) fn holdings_of(&self, participant: ParticipantId) -> u32 {
+        self.holdings_by_owner[participant.0 as usize]
+    }
+
+    /// Participant 0 has those whose account is not known yet, while a snapshot is read.
+    fn holdings_of_owner(&mut self, account: AccountId) -> &mut u32 {
+        let owner = self.terms(account).map_or(0, |terms| terms.participant.0);
+        &mut self.holdings_by_owner[owner as usize]
+    }
+
+    /// Computes what follows from the rows.
+    pub(crate) fn count_holdings(&mut self) {
+        self.holdings_by_owner.iter_mut().for_each(|(_, count)| *count = 0);
+        self.vacant.clear();
+        for at in (0..self.rows.len()).rev() {
+            match self.rows[at] {
+                row if row.is_vacant() => self.vacant.push(HoldingId(at as u32)),
+                row => *self.holdings_of_owner(row.account) += 1,
+            }
+        }
+    }
+
+    /// Adds the next row of a snapshot, vacant or not. [`Accounts::count_holdings`] must follow the last.
+    pub(crate) fn restore_holding(
+        &mut self,
+        account: AccountId,
+        instrument: InstrumentId,
+    ) -> Option<HoldingId> {
+        if account != HoldingRow::VACANT.account {
+            return self.find_or_create_holding(account, instrument).ok();
+        }
+        self.has_room_for_holding().then(|| {
+            self.rows.push(HoldingRow::VACANT);
+            HoldingId(self.rows.len() as u32 - 1)
+        })
     }
 
     /// Refused if there is no holding yet and no room for one.
@@ -421,16 +486,14 @@ impl Accounts {
         if !self.has_room_for_holding() {
             return Err(RejectReason::BookFull);
         }
-        let at = u32::try_from(self.rows.len()).expect("the limit is a u32");
-        self.rows.push(HoldingRow {
-            holding: Holding::default(),
-            account,
-            instrument,
-            own_limits: ACCOUNT_LIMITS,
-            permission: None,
+        let id = self.vacant.pop().unwrap_or_else(|| {
+            self.rows.push(HoldingRow::VACANT);
+            HoldingId(u32::try_from(self.rows.len() - 1).expect("the limit is a u32"))
         });
-        self.index.insert(hash(account, instrument), at);
-        Ok(HoldingId(at))
+        self.rows[id.0 as usize] = HoldingRow::new(account, instrument);
+        self.index.insert(hash(account, instrument), id.0);
+        *self.holdings_of_owner(account) += 1;
+        Ok(id)
     }
 
     pub(crate) fn holding(&self, id: HoldingId) -> &Holding {
@@ -439,12 +502,16 @@ impl Accounts {
 
     /// All holdings with their accounts and instruments.
     pub(crate) fn holdings(&self) -> impl Iterator<Item = (HoldingId, AccountId, InstrumentId, &Holding)> {
-        (0..).map(HoldingId).zip(&self.rows).map(|(id, row)| (id, row.account, row.instrument, &row.holding))
+        (0..)
+            .map(HoldingId)
+            .zip(&self.rows)
+            .filter(|(_, row)| !row.is_vacant())
+            .map(|(id, row)| (id, row.account, row.instrument, &row.holding))
     }
 
     /// The number of holdings.
     pub(crate) fn holdings_len(&self) -> usize {
-        self.rows.len()
+        self.rows.len() - self.vacant.len()
     }
 
     /// The account's limits for the instrument of this holding, or else its general ones.
@@ -611,6 +678,19 @@ impl Accounts {
         for row in &mut self.rows {
             row.holding.day_volume = 0;
         }
+    }
+
+    /// Frees the holdings without shares, orders, limits or a permission. No trade may be kept, since trades name their holdings.
+    pub(crate) fn free_unused_holdings(&mut self) {
+        for (at, row) in (0..).zip(&mut self.rows) {
+            let is_used =
+                row.holding != Holding::NONE || row.own_limits != ACCOUNT_LIMITS || row.permission.is_some();
+            if !is_used && !row.is_vacant() {
+                self.index.remove(hash(row.account, row.instrument), at);
+                *row = HoldingRow::VACANT;
+            }
+        }
+        self.count_holdings();
     }
 
     /// Whether orders need an account under these checks.

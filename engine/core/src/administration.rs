@@ -19,6 +19,7 @@ use wire::event::{
     SessionReset, SharesMoved,
 };
 use wire::market::{BaseAsset, MarketTerms};
+use wire::operators::FirstFree;
 use wire::{
     AccountId, AttachmentBuffer, AttachmentKind, CommandKind, CompId, CurrencyId, EventBody, InstrumentId,
     Money, Nanos, ParticipantId, ParticipantName, Price, Qty, SessionId,
@@ -56,11 +57,20 @@ fn apply_controls(
 }
 
 impl Exchange {
+    /// The number of a new currency or instrument. Several commands that were written at the same time name the same one.
+    fn number_for(&self, named: u32, is_taken: impl Fn(u32) -> bool, context: &CommandContext<'_>) -> u32 {
+        let is_chosen = self.rules.chooses_numbers() && context.attachments.value::<FirstFree>().is_some();
+        (named..=u32::MAX).find(|number| !is_chosen || !is_taken(*number)).unwrap_or(named)
+    }
+
     pub(crate) fn define_instrument(&mut self, command: &DefineInstrument, context: &mut CommandContext<'_>) {
-        let Some((controls, market)) = self.try_define_instrument(command.terms, context) else {
+        let mut terms = command.terms;
+        let is_taken = |number| self.instruments.get(InstrumentId(number)).is_some();
+        terms.instrument.0 = self.number_for(terms.instrument.0, is_taken, context);
+        let Some((controls, market)) = self.try_define_instrument(terms, context) else {
             return refuse_command(CommandKind::DefineInstrument, RejectReason::InstrumentRefused, context);
         };
-        let instrument = self.instruments.existing(command.terms.instrument);
+        let instrument = self.instruments.existing(terms.instrument);
         context.events.announce(&InstrumentDefined { terms: instrument.terms });
         let mut attached = AttachmentBuffer::default();
         if let Some(controls) = controls {
@@ -79,7 +89,7 @@ impl Exchange {
         context: &CommandContext<'_>,
     ) -> Option<(Option<PriceControls>, MarketTerms)> {
         let controls = attached_controls(context).ok()?;
-        let mut market = MarketTerms::of(&terms).changed_by(context.attachments).ok()?;
+        let mut market = self.changed_terms(&MarketTerms::of(&terms), context)?;
         market.base = context.attachments.value().map_or(CurrencyId(0), |BaseAsset(base)| base);
         let base_digits = base_digits(&terms, market.base, &self.accounts).filter(|_| !market.is_delisted)?;
         let orders = &mut self.orders;
@@ -126,6 +136,9 @@ impl Exchange {
 
     pub(crate) fn define_currency(&mut self, command: &DefineCurrency, context: &mut CommandContext<'_>) {
         let DefineCurrency { currency, decimals, code, .. } = *command;
+        // The limit is far below the numbers that do not fit.
+        let is_taken = |number| self.accounts.currency(CurrencyId(number as u16)).is_some();
+        let currency = CurrencyId(self.number_for(currency.0.into(), is_taken, context) as u16);
         let most =
             if self.rules.allows_fine_currencies() { MAX_CURRENCY_DECIMALS } else { MAX_FINER_DECIMALS };
         let done = self.accounts.define_currency(currency, (decimals, most), code);

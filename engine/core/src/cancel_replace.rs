@@ -365,8 +365,8 @@ impl Exchange {
         }
         let instrument = self.instruments.get(own.instrument).ok_or(RejectReason::UnknownInstrument)?;
         checks::check_numbers(instrument, &terms, context.timestamp)?;
-        if instrument.market.has_tick_table {
-            self.check_tick_table(&terms, Some(own))?;
+        if instrument.market.has_further_checks {
+            self.check_further_terms(&terms, Some(own))?;
         }
         terms.min_qty = own.min_qty;
         let (qty, cum) = (terms.qty, order.view.cum);

@@ -1,6 +1,7 @@
 //! Busts and corrections of trades. From rules 2 on, they also change the filled quantity and the status of the orders.
 
 use crate::cl_ord_ids::{ClOrdIdState, ClosedOrder, FilledAmount};
+use crate::debts::report_debts;
 use crate::exchange::{CommandContext, Exchange};
 use crate::forgetting::KnownOrder;
 use crate::phases::refuse_command;
@@ -8,6 +9,7 @@ use crate::trades::{Trade, TradeParty};
 use wire::command::{BustTrade, CorrectTrade, Side};
 use wire::event::{OrderStatus, OrderView, RejectReason, TradeBusted, TradeCorrected, TradeSide};
 use wire::extension::{ExecutionChange, Extended, LastReport, OrderState};
+use wire::operators::{Debt, UnlessDebt};
 use wire::terms::{MAX_PRICE, MAX_QTY};
 use wire::{ClOrdId, CommandKind, Notional, Price, Qty};
 
@@ -30,9 +32,11 @@ impl Exchange {
         let Some(kept) = self.trades.get_mut(trade) else {
             return refuse_command(CommandKind::BustTrade, RejectReason::UnknownTrade, context);
         };
-        kept.busted = true;
         let was = *kept;
-        self.rebook(&was, true);
+        let Some((is, debts)) = self.settle_again(&was, None, CommandKind::BustTrade, context) else {
+            return;
+        };
+        self.trades.find(trade).expect("it was found").busted = is.busted;
         for side in [Side::Buy, Side::Sell] {
             let addressee = (was.party(side).session, was.party(side).echo);
             let mut trade = was.report_of(side);
@@ -54,6 +58,7 @@ impl Exchange {
             }
         }
         self.restore_prices(was.instrument, was.price, act, context);
+        self.record_debts(&debts, act, context);
     }
 
     /// Reverses a trade, and settles it again with the right price and quantity.
@@ -66,12 +71,14 @@ impl Exchange {
         let market = self.instruments.existing(was.instrument).market;
         let priced = (Price(1)..=MAX_PRICE).contains(&price) && market.tick.divides(price);
         let sized = (Qty(1)..=MAX_QTY).contains(&qty) && qty.0.is_multiple_of(market.lot);
-        if !priced || !sized {
+        if !priced || !sized || qty > was.qty && self.rules.corrections_never_raise_quantity() {
             return refuse_command(CommandKind::CorrectTrade, RejectReason::OutOfRange, context);
         }
-        self.rebook(&was, true);
-        let mut is = Trade { price, qty, ..was };
-        (is.buyer.fee, is.seller.fee) = self.rebook(&is, false);
+        let Some((mut is, debts)) =
+            self.settle_again(&was, Some((price, qty)), CommandKind::CorrectTrade, context)
+        else {
+            return;
+        };
         for side in [Side::Buy, Side::Sell] {
             let addressee = (is.party(side).session, is.party(side).echo);
             let mut trade = is.report_of(side);
@@ -98,6 +105,35 @@ impl Exchange {
             *kept = is;
         }
         self.restore_prices(was.instrument, was.price, act, context);
+        self.record_debts(&debts, act, context);
+    }
+
+    /// Reverses a trade and, for a correction, settles it with other terms. Returns the trade as it is then, and the debts that this
+    /// leaves. If the command accepts none of those, it is rejected.
+    fn settle_again(
+        &mut self,
+        was: &Trade,
+        corrected: Option<PriceQty>,
+        kind: CommandKind,
+        context: &mut CommandContext<'_>,
+    ) -> Option<(Trade, Vec<Debt>)> {
+        let (before, mut is) = (self.available_around(was), Trade { busted: corrected.is_none(), ..*was });
+        self.rebook(was, true);
+        if let Some(terms) = corrected {
+            (is.price, is.qty) = terms;
+            (is.buyer.fee, is.seller.fee) = self.rebook(&is, false);
+        }
+        let debts = self.debts_since(&before);
+        if debts.is_empty() || context.attachments.value::<UnlessDebt>().is_none() {
+            return Some((is, debts));
+        }
+        if !is.busted {
+            self.rebook(&is, true);
+        }
+        self.rebook(was, false);
+        refuse_command(kind, RejectReason::InsufficientFunds, context);
+        report_debts(&debts, context);
+        None
     }
 
     /// Changes the order of one side, and puts its present ClOrdID into the report.

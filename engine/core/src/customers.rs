@@ -4,7 +4,7 @@
 use crate::exchange::{CommandContext, Exchange};
 use crate::keys::Key;
 use crate::ledger::strings;
-use crate::limits::{MAX_PARTICIPANTS, MAX_SESSIONS};
+use crate::limits::{MAX_HOLDINGS, MAX_PARTICIPANTS, MAX_SESSIONS};
 use crate::phases::refuse_extra;
 use wire::command::{EngineLimit, Verification};
 use wire::customers::FIRST_CREATED;
@@ -14,9 +14,12 @@ use wire::event::{
 use wire::extra::{CreateCustomer, OpenAccountFor, SetSession};
 use wire::keys::{ApiKey, TokenHash};
 use wire::{
-    AccountName, AttachmentBuffer, Attachments, ClOrdId, CompId, ExtraCommandKind, ParticipantId,
+    AccountId, AccountName, AttachmentBuffer, Attachments, ClOrdId, CompId, ExtraCommandKind, ParticipantId,
     ParticipantName, SessionId,
 };
+
+/// The limit of holdings grows with the customers, so that it is half full if each has so many.
+const HOLDINGS_PER_CUSTOMER: u32 = 4;
 
 /// The next free number, if `used` numbers are in use and they must be below `most`.
 fn next_number(used: usize, most: u32) -> Result<u32, RejectReason> {
@@ -42,6 +45,10 @@ impl Exchange {
             Err(reason) => return refuse_extra(ExtraCommandKind::CreateCustomer, reason, context),
         };
         self.make_room_for((EngineLimit::Participants, participant.0), MAX_PARTICIPANTS, act, context);
+        if self.rules.isolates_customers() {
+            let needed = HOLDINGS_PER_CUSTOMER * (participant.0 - FIRST_CREATED + 1);
+            self.make_room_for((EngineLimit::Holdings, needed), MAX_HOLDINGS, act, context);
+        }
         self.accounts.define_participant(participant).expect("the number is free and below the limit");
         context.events.announce(&ParticipantDefined { participant, reserved: [0; 4], name });
         if verification != Verification::Verified {
@@ -53,7 +60,10 @@ impl Exchange {
                 act,
             });
         }
-        self.open_for(participant, account, context);
+        let first = self.open_for(participant, account, context);
+        if self.rules.isolates_customers() {
+            self.make_customer(participant, first, account);
+        }
         if let Some(state) = key {
             let key = self.add_key(Key { participant, state }).expect("it was checked");
             self.announce_key_state(key, context);
@@ -64,7 +74,7 @@ impl Exchange {
         let OpenAccountFor { participant, account, .. } = *command;
         let known = self.accounts.participant(participant).ok_or(RejectReason::UnknownParticipant);
         match known.and_then(|_| self.check_account_for(participant, account, context)) {
-            Ok(()) => self.open_for(participant, account, context),
+            Ok(()) => _ = self.open_for(participant, account, context),
             Err(reason) => refuse_extra(ExtraCommandKind::OpenAccountFor, reason, context),
         }
     }
@@ -78,6 +88,21 @@ impl Exchange {
         if !self.rules.has_changing_markets() {
             return Err(RejectReason::OutOfRange);
         }
+        let owner =
+            self.find_opened(&name).and_then(|found| Some((found, self.accounts.terms(found)?.participant)));
+        if let Some((found, owner)) = owner.filter(|_| self.rules.isolates_customers()) {
+            // A sign-up service takes a repetition for success, and sends the customer's money to this name.
+            let is_repeated = if participant == ParticipantId(0) {
+                self.first_account(owner) == Some(found)
+            } else {
+                owner == participant
+            };
+            return Err(if is_repeated {
+                RejectReason::AlreadyDefined
+            } else {
+                RejectReason::AccountNotPermitted
+            });
+        }
         self.check_unused_name(&name)?;
         if self.is_reserved_name(&name, participant)
             || self.is_name_of_another(name, participant, [context.attachments, Attachments::NONE])
@@ -87,7 +112,12 @@ impl Exchange {
         if self.accounts.opened.places().has_room(participant) { Ok(()) } else { Err(RejectReason::BookFull) }
     }
 
-    fn open_for(&mut self, participant: ParticipantId, name: AccountName, context: &mut CommandContext<'_>) {
+    fn open_for(
+        &mut self,
+        participant: ParticipantId,
+        name: AccountName,
+        context: &mut CommandContext<'_>,
+    ) -> AccountId {
         let account = self.open_named(name, participant);
         context.events.announce(&AccountOpened { account, participant, name, request: ClOrdId::default() });
         if let Some(string) = context.attachments.attached_string(name.to_id()) {
@@ -96,6 +126,10 @@ impl Exchange {
             attached.add_string(string.as_bytes());
             context.events.attach(attached.get());
         }
+        if self.rules.isolates_customers() {
+            self.reserve_prefix(name, participant);
+        }
+        account
     }
 
     pub(crate) fn set_session(&mut self, command: &SetSession, context: &mut CommandContext<'_>) {

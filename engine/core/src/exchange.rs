@@ -2,6 +2,7 @@
 
 use crate::accounts::Accounts;
 use crate::cl_ord_ids::{ClOrdIdIndex, ClOrdIdState};
+use crate::customer_terms::CustomerSettings;
 use crate::disconnects::Disconnects;
 use crate::echoes::{EchoId, Echoes, StringSource};
 use crate::expiry::{Expiries, Expiry, Timer};
@@ -11,9 +12,11 @@ use crate::ledger::Ledger;
 use crate::limits::{Limits, LimitsError, MAX_RESTING_ORDERS};
 use crate::lookahead::Lookahead;
 use crate::machine::{Sequenced, StateMachine, UnknownRules};
+use crate::name_prefixes::NamePrefixes;
 use crate::open_orders::{OpenOrders, OrderRecord};
 use crate::orders::{LadderKind, Order, SessionOrders};
-use crate::phases::refuse_command;
+use crate::phases::{refuse_command, refuse_extra};
+use crate::proposals::Proposals;
 use crate::protection::Protections;
 use crate::sessions::{Owner, Sessions};
 use crate::sink::EventSink;
@@ -21,22 +24,25 @@ use crate::snapshot::{SNAPSHOT_VERSION, SnapshotError};
 use crate::trades::Trades;
 use book::auction::MarketOrders;
 use book::{LadderId, Room, Slot};
+use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
 use wire::attachment::Renumber;
 use wire::command::{
-    OpenAccount, ResetSeqNums, ResolveHold, ResolveSent, SendMoney, SessionLogon, SessionLogout,
-    TransferMoney,
+    EngineLimit, OpenAccount, OperatorAction, ResetSeqNums, ResolveHold, ResolveSent, SendMoney,
+    SessionLogon, SessionLogout, TransferMoney,
 };
 use wire::customers::Receipt;
 use wire::event::{
-    AdministrationRefused, EpochStarted, GatewayOpened, RejectReason, RulesActivated, SessionClosed,
-    SessionOpened,
+    AdministrationRefused, EpochStarted, GatewayOpened, LimitRaised, RejectReason, RulesActivated,
+    SessionClosed, SessionOpened,
 };
 use wire::extension::{ChangeIdCheck, IdCheck, LedgerIdCheck};
 use wire::keys::Agent;
+use wire::operators::Balance;
 use wire::{
-    AttachmentBuffer, Attachments, Chain, ClOrdId, Command, CommandExtension, CommandKind, Epoch, EventBody,
-    ExtraCommand, Nanos, OrderId, Price, Qty, Rules, Seq, SessionId,
+    AnyCommand, AttachmentBuffer, AttachmentKind, Attachments, Chain, ClOrdId, Command, CommandExtension,
+    CommandKind, Epoch, EventBody, ExtraCommand, ExtraCommandBody, Nanos, OrderId, Price, Qty, Rules, Seq,
+    SessionId,
 };
 
 /// The latest version of the rulebook (docs/internals/matching.md) that this build knows. It executes all older ones too.
@@ -67,6 +73,11 @@ pub struct Exchange {
     pub(crate) trades: Trades,
     pub(crate) echoes: Echoes,
     pub(crate) protections: Protections,
+    pub(crate) proposals: Proposals,
+    pub(crate) customers: CustomerSettings,
+    pub(crate) name_prefixes: NamePrefixes,
+    /// The balances that a bust or correction has left below zero. Some may be paid since.
+    pub(crate) debts: BTreeSet<Balance>,
     /// No call ends by itself before this time. It may be too early: then the check finds nothing. Not part of the state.
     pub(crate) next_call_end: Nanos,
     pub(crate) scratch: Scratch,
@@ -175,6 +186,10 @@ impl Exchange {
             trades: Trades::new(limits.trades),
             echoes: Echoes::default(),
             protections: Protections::default(),
+            proposals: Proposals::new(),
+            customers: CustomerSettings::default(),
+            name_prefixes: NamePrefixes::new(),
+            debts: BTreeSet::new(),
             next_call_end: Nanos(u64::MAX),
             scratch: Scratch {
                 allocations: Vec::with_capacity(1024),
@@ -424,6 +439,7 @@ impl Exchange {
             _ if kind.since() > self.rules.max(Rules(1)) => {
                 refuse_command(kind, RejectReason::OutOfRange, context);
             }
+            _ if !self.take_approval(context) => refuse_command(kind, RejectReason::TooLate, context),
             Command::NewOrder(_) | Command::CancelOrder(_) | Command::ReplaceOrder(_) => {
                 unreachable!("the caller executes what is about one order")
             }
@@ -472,6 +488,9 @@ impl Exchange {
                 }
                 self.begin_history(context.chain);
                 context.events.announce(&RulesActivated { rules: version.rules, reserved: [0; 4] });
+                if self.rules.isolates_customers() && !before.isolates_customers() {
+                    self.find_customers(context);
+                }
             }
             Command::DefineInstrument(command) => self.define_instrument(command, context),
             Command::SetPhase(command) => self.set_phase(command, context),
@@ -511,12 +530,49 @@ impl Exchange {
         self.return_receipt(context);
     }
 
-    /// Adds the receipt of an operator's command to its last event.
+    /// Adds the receipt and the approval of an operator's command to its last event.
     fn return_receipt(&self, context: &mut CommandContext<'_>) {
         let is_returned = context.sender.gateway == wire::OPERATORS && self.rules.has_attachments();
         if let Some(receipt) = is_returned.then(|| context.attachments.value::<Receipt>()).flatten() {
             context.events.add_to_last(&receipt);
         }
+        if let Some(approval) = self.approval(context) {
+            context.events.add_to_last(&approval);
+        }
+    }
+
+    /// Executes a command of rules 7 whose only event says that it was executed.
+    fn execute_settings<B: ExtraCommandBody>(
+        &mut self,
+        (command, act): (&B, OperatorAction),
+        context: &mut CommandContext<'_>,
+        execute: impl FnOnce(&mut Self, &B) -> Result<(), RejectReason>,
+    ) {
+        match execute(self, command) {
+            Ok(()) => self.announce_executed(command, act, context),
+            Err(reason) => refuse_extra(B::KIND, reason, context),
+        }
+    }
+
+    /// An event for attachments alone: it changes nothing for a reader that does not know them.
+    pub(crate) fn announce_unchanged_limit(&self, act: OperatorAction, context: &mut CommandContext<'_>) {
+        let (limit, value) = (EngineLimit::Accounts, self.limits.accounts);
+        context.events.announce(&LimitRaised { limit, reserved: [0; 3], value, act });
+    }
+
+    /// See [`wire::Event::executed`]. The instruction of a proposal comes back with it.
+    pub(crate) fn announce_executed<B: ExtraCommandBody>(
+        &self,
+        command: &B,
+        act: OperatorAction,
+        context: &mut CommandContext<'_>,
+    ) {
+        self.announce_unchanged_limit(act, context);
+        let instruction = context.attachments.get(AttachmentKind::Instruction).unwrap_or_default();
+        context.events.change_last(|attached| {
+            attached.add_bytes(AttachmentKind::Executed, &[&[B::KIND as u8], command.as_bytes()].concat());
+            attached.add_bytes(AttachmentKind::Instruction, instruction);
+        });
     }
 }
 
@@ -580,12 +636,32 @@ impl StateMachine for Exchange {
         attachments: Attachments<'_>,
         events: &mut EventSink,
     ) {
+        // The sequencer has taken the time back already, so a withdrawal cannot prevent that.
         if let ExtraCommand::ResetTime(_) = command {
             self.reset_time(input.timestamp);
         }
         self.apply(input, events);
         let context = &mut CommandContext { attachments, ..CommandContext::new(input, events) };
+        let now = context.timestamp;
         match command {
+            _ if AnyCommand::Extra(command).since() > self.rules.max(Rules(6)) => {
+                refuse_extra(command.kind(), RejectReason::OutOfRange, context);
+            }
+            _ if !self.take_approval(context) => refuse_extra(command.kind(), RejectReason::TooLate, context),
+            ExtraCommand::Propose(body) => {
+                self.execute_settings((body, body.act), context, |exchange, body| {
+                    exchange.propose(body, now)
+                });
+            }
+            ExtraCommand::WithdrawProposal(body) => {
+                self.execute_settings((body, body.act), context, Self::withdraw_proposal);
+            }
+            ExtraCommand::SetCustomerTerms(body) => {
+                self.execute_settings((body, body.act), context, Self::set_customer_terms);
+            }
+            ExtraCommand::SetCustomerLimits(body) => {
+                self.execute_settings((body, body.act), context, Self::set_customer_limits);
+            }
             ExtraCommand::SetReference(command) => self.set_reference(command, context),
             ExtraCommand::SetLedgerRights(command) => self.set_ledger_rights(command, context),
             ExtraCommand::CreateKey(command) => self.create_key(command, context),

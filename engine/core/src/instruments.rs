@@ -55,7 +55,7 @@ pub(crate) struct MatchingTerms {
     /// Whether continuous trading has a price corridor.
     pub(crate) has_corridor: bool,
     /// Whether a new order's price must fit a coarser tick than `tick` somewhere.
-    pub(crate) has_tick_table: bool,
+    pub(crate) has_further_checks: bool,
     pub(crate) has_fee_tiers: bool,
 }
 
@@ -272,7 +272,8 @@ impl Instruments {
             fees: terms.fees(0),
             base: terms.base,
             base_digits,
-            has_tick_table: terms.ticks().iter().any(|band| { band.tick } != terms.grid),
+            has_further_checks: terms.ticks().iter().any(|band| { band.tick } != terms.grid)
+                || terms.minimum_value != wire::Money(0),
             has_fee_tiers: terms.fee_tiers().len() > 1,
             ..instrument.market
         };
@@ -321,7 +322,7 @@ impl Instruments {
             fees: MarketTerms::of(terms).fees(0),
             base: CurrencyId(0),
             base_digits: 0,
-            has_tick_table: false,
+            has_further_checks: false,
             has_fee_tiers: false,
             lead: lead.participant,
             currency: terms.currency,

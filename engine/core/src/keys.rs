@@ -26,6 +26,8 @@ pub(crate) struct Keys {
     count: u32,
     used_tokens: BTreeSet<TokenHash>,
     by_participant: BTreeSet<(ParticipantId, SessionId)>,
+    /// Since when a participant has created how many keys by itself.
+    pub(crate) created: BTreeMap<ParticipantId, (Nanos, u32)>,
     /// The token with which each trusted session must log on.
     pub(crate) trusted: BTreeMap<SessionId, TokenHash>,
     /// The token of each session's last logon, if that had one.
@@ -49,7 +51,23 @@ impl Keys {
         (SessionId::FIRST_KEY.0..).map(SessionId).zip(self.keys.iter())
     }
 
-    /// Revoked and expired ones too: their orders stay.
+    pub(crate) fn len(&self) -> u32 {
+        self.count
+    }
+
+    /// Leaves revoked keys without orders out of [`Keys::of`], so that they cost no time. That changes no result.
+    pub(crate) fn unlist_revoked(
+        &mut self,
+        participant: ParticipantId,
+        has_orders: impl Fn(SessionId) -> bool,
+    ) {
+        let is_gone = |key: &SessionId| self.keys[place(*key)].state.is_revoked != 0 && !has_orders(*key);
+        for key in self.of(participant).filter(is_gone).collect::<Vec<_>>() {
+            self.by_participant.remove(&(participant, key));
+        }
+    }
+
+    /// Revoked and expired ones too, as long as they have orders.
     pub(crate) fn of(&self, participant: ParticipantId) -> impl Iterator<Item = SessionId> {
         let all = (participant, SessionId::FIRST_KEY)..=(participant, SessionId::LAST_KEY);
         self.by_participant.range(all).map(|(_, key)| *key)

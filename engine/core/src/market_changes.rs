@@ -7,6 +7,7 @@ use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::MatchingTerms;
 use crate::mass_cancel::OrderScope;
 use crate::phases::refuse_extra;
+use crate::settlement::notional_value;
 use book::Slot;
 use wire::command::{Phase, Terms};
 use wire::event::{CancelReason, RejectReason, VerificationChanged};
@@ -20,7 +21,7 @@ impl Exchange {
         let changed = match self.instruments.market_terms(id) {
             _ if !self.rules.has_changing_markets() => Err(RejectReason::OutOfRange),
             None => Err(RejectReason::UnknownInstrument),
-            Some(terms) => terms.changed_by(context.attachments).map_err(|_| RejectReason::OutOfRange),
+            Some(terms) => self.changed_terms(&terms, context).ok_or(RejectReason::OutOfRange),
         };
         let mut terms = match changed {
             Ok(terms) => terms,
@@ -37,6 +38,19 @@ impl Exchange {
         let mut attached = AttachmentBuffer::default();
         terms.write(&mut attached);
         context.events.attach(attached.get());
+    }
+
+    /// These terms with the parts that the command sets; `None` if one is invalid.
+    pub(crate) fn changed_terms(
+        &self,
+        terms: &MarketTerms,
+        context: &CommandContext<'_>,
+    ) -> Option<MarketTerms> {
+        let mut changed = terms.changed_by(context.attachments).ok()?;
+        if !self.rules.has_minimum_values() {
+            changed.minimum_value = terms.minimum_value;
+        }
+        Some(changed)
     }
 
     /// Gives the terms the grid that the open orders need, and the instrument these terms.
@@ -93,9 +107,13 @@ impl Exchange {
         self.instruments.markets[&id].fees(tier)
     }
 
-    /// Checks the prices against the instrument's tick table, but for those that the order has had `before`.
+    /// Checks the prices against the instrument's tick table and the value against its minimum, unless the order has had them `before`.
     #[inline(never)]
-    pub(crate) fn check_tick_table(&self, terms: &Terms, before: Option<&Terms>) -> Result<(), RejectReason> {
+    pub(crate) fn check_further_terms(
+        &self,
+        terms: &Terms,
+        before: Option<&Terms>,
+    ) -> Result<(), RejectReason> {
         let table = &self.instruments.markets[&{ terms.instrument }];
         let fits = |price: Price, before| Some(price) == before || price.0 % table.tick_at(price).0 == 0;
         if !fits(terms.price, before.map(|before| before.price)) {
@@ -104,6 +122,15 @@ impl Exchange {
         if !fits(terms.stop_price, before.map(|before| before.stop_price)) {
             return Err(RejectReason::StopPriceRefused);
         }
-        Ok(())
+        let instrument = self.instruments.get(terms.instrument).expect("it has terms");
+        // Without a limit or a stop price, the value is estimated. Without a reference price it is unknown.
+        let value = |terms: &Terms| {
+            let price = [terms.price, terms.stop_price, instrument.reference]
+                .into_iter()
+                .find(|price| *price != Price(0));
+            price.map_or(i128::MAX, |price| notional_value(&instrument.market, price, terms.qty))
+        };
+        let least = before.map_or(i128::MAX, value).min(table.minimum_value.0);
+        if value(terms) < least { Err(RejectReason::OrderValueLimit) } else { Ok(()) }
     }
 }

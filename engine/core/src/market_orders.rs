@@ -94,7 +94,7 @@ impl Exchange {
     /// The quantity of a level that self-trade prevention leaves to an order, and whether the order gets beyond the level.
     fn offered_at(&self, level: &Level, taker: &Taker<'_>, market: &MatchingTerms) -> (u64, bool) {
         let is_own = |slot: &Slot| self.orders.tag(*slot) == taker.participant.0;
-        let mode = if taker.participant.0 == 0 { SelfTrade::Allow } else { taker.terms.self_trade };
+        let mode = self.self_trade_of(taker.participant, taker.terms.self_trade);
         if mode == SelfTrade::Allow || !self.orders.queue(level).any(|slot| is_own(&slot)) {
             return (level.total().0, true);
         }

@@ -148,7 +148,8 @@ impl Exchange {
         let (low, high) = self.corridor(market, side, context);
         context.corridor = Some((low, high));
         let pays_as_it_trades = Self::pays_as_it_trades(taker, market);
-        let prevents_self_trades = prevents_self_trades(taker);
+        let prevents_self_trades =
+            self.self_trade_of(taker.participant, taker.terms().self_trade) != SelfTrade::Allow;
         let mut traded = None;
         let mut end = SweepEnd::Done;
         while taker.leaves() > Qty(0) {
@@ -433,7 +434,7 @@ impl Exchange {
         market: &MatchingTerms,
         context: &mut CommandContext<'_>,
     ) -> SelfTradeAction {
-        let mode = taker.terms().self_trade;
+        let mode = self.self_trade_of(taker.participant, taker.terms().self_trade);
         match mode {
             SelfTrade::Allow => {}
             SelfTrade::CancelNewest => return SelfTradeAction::CancelIncoming,
@@ -538,11 +539,6 @@ impl Exchange {
 /// Why the rest of an order that cannot stay is cancelled.
 fn remainder_reason(order: &Order) -> CancelReason {
     if order.is_unpriced() { CancelReason::NoLiquidity } else { CancelReason::ImmediateRemainder }
-}
-
-/// Whether the order asks for self-trade prevention and has a participant.
-fn prevents_self_trades(order: &Order) -> bool {
-    order.participant.0 != 0 && order.terms().self_trade != SelfTrade::Allow
 }
 
 fn fill_report(order: &Order, matched: &Match, side: &MatchSide, fee: wire::Money) -> Filled {

@@ -233,8 +233,8 @@ impl Exchange {
         }
         checks::check_numbers(instrument, terms, context.timestamp)?;
         let market = instrument.market;
-        if market.has_tick_table {
-            self.check_tick_table(terms, None)?;
+        if market.has_further_checks {
+            self.check_further_terms(terms, None)?;
         }
         if !checks::phase_accepts(market.phase, terms) {
             return Err(RejectReason::NotInThisPhase);
@@ -249,7 +249,7 @@ impl Exchange {
         if rests && self.rules.shares_order_capacity() {
             self.check_share(session, participant)?;
         }
-        let found = self.check_room(&market, number, rests)?;
+        let found = self.check_room(&market, (number, participant), rests)?;
         let opened;
         let account = if number < FIRST_ACCOUNT {
             self.accounts.account(number)
@@ -322,7 +322,7 @@ impl Exchange {
     fn check_room(
         &self,
         market: &MatchingTerms,
-        account: AccountId,
+        (account, participant): (AccountId, ParticipantId),
         rests: bool,
     ) -> Result<Option<HoldingId>, RejectReason> {
         // Each open order keeps one ClOrdID free for its cancel, unless the oldest are forgotten.
@@ -335,7 +335,9 @@ impl Exchange {
             return Ok(None);
         }
         let holding = self.accounts.find_recent_holding(account, market.id);
-        if holding.is_none() && !self.accounts.has_room_for_holding() {
+        if holding.is_none()
+            && !(self.accounts.has_room_for_holding() && self.has_share_of_holdings(participant))
+        {
             return Err(RejectReason::BookFull);
         }
         Ok(holding)
@@ -358,7 +360,9 @@ impl Exchange {
         };
         if free == 0 {
             Err(RejectReason::BookFull)
-        } else if own as usize >= free {
+        } else if own as usize >= free
+            || self.customer_terms(participant).is_some_and(|terms| own >= terms.open_orders)
+        {
             Err(RejectReason::OpenOrdersLimit)
         } else {
             Ok(())

@@ -24,10 +24,12 @@ impl Exchange {
         let is_limited = self.accounts.participant(terms.participant).is_some_and(|found| found.is_limited);
         // Fills cannot be refused, so they would pass the bounds of a balance, and stay behind when an account has moved.
         let has_bounds = |currency| self.ledger.settings.bounds.contains_key(&(number, currency));
+        let (defaults, fits_defaults) = self.default_limits((number, terms.participant), market.id);
         let may_trade = (terms.status, terms.overdraft) == (AccountStatus::Open, Overdraft::Refused)
             && !market.currencies().any(has_bounds)
-            && (rights.is_some() || !is_limited);
+            && (rights.is_some() || !is_limited && fits_defaults);
         let (limits, permission) = rights.unwrap_or((RiskLimits::default(), Permission::Trade));
+        let limits = if limits == RiskLimits::default() { defaults } else { limits };
         let mut account = Account::new(terms.participant, limits);
         account.permission = permission;
         account.status = if may_trade { AccountStatus::Open } else { AccountStatus::Frozen };

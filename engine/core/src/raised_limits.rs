@@ -5,9 +5,9 @@ use crate::exchange::{CommandContext, Exchange};
 use crate::forgetting;
 use crate::limits::Limits;
 use crate::phases::refuse_command;
-use wire::CommandKind;
 use wire::command::{EngineLimit, OperatorAction, RaiseLimit};
 use wire::event::{LimitRaised, RejectReason};
+use wire::{CommandKind, SessionId};
 
 /// How much of a limit is used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -67,6 +67,8 @@ impl Exchange {
         exchange.cl_ord_ids.seed(self.cl_ord_ids.seed);
         exchange.cl_ord_ids.forgotten = self.cl_ord_ids.forgotten;
         exchange.seed_ledger(self.ledger.seed);
+        (exchange.proposals, exchange.customers) =
+            (std::mem::take(&mut self.proposals), std::mem::take(&mut self.customers));
         *self = exchange;
     }
 
@@ -103,7 +105,7 @@ impl Exchange {
                 EngineLimit::RestingOrders => self.orders.len(),
                 EngineLimit::Names => self.used_names(),
                 EngineLimit::Accounts => self.accounts.accounts.used(),
-                EngineLimit::Holdings => self.accounts.rows.len(),
+                EngineLimit::Holdings => self.accounts.holdings_len(),
                 EngineLimit::Participants => self.accounts.participants.used(),
                 EngineLimit::Currencies => {
                     self.accounts.currencies().last().map_or(0, |(currency, _)| usize::from(currency.0) + 1)
@@ -112,6 +114,17 @@ impl Exchange {
             };
             LimitUsage { limit, used: u32::try_from(used).unwrap_or(u32::MAX), value: self.limits.get(limit) }
         })
+    }
+
+    /// The name, the used rows and all rows of each table that has no limit of its own. The first two grow with `names`.
+    #[must_use]
+    pub fn table_usage(&self) -> [(&'static str, u32, u32); 3] {
+        let all_keys = SessionId::LAST_KEY.0 - SessionId::FIRST_KEY.0 + 1;
+        [
+            ("ledger_accounts", self.accounts.opened.places().total(), crate::ledger::places(&self.limits)),
+            ("holds", self.ledger.holds.shares().total(), self.limits.names),
+            ("keys", self.sessions.keys.len(), all_keys),
+        ]
     }
 
     /// How many of the `names` are needed: by open orders, which get half of them under rules 3, by holds, or by the accounts of the ledger.

@@ -207,12 +207,17 @@ impl EventSink {
 
     /// Adds an attachment to the last event, if there is one. It may have others.
     pub(crate) fn add_to_last(&mut self, value: &impl Attachment) {
+        self.change_last(|all| all.add(value));
+    }
+
+    /// The same for any number of them.
+    pub(crate) fn change_last(&mut self, add: impl FnOnce(&mut AttachmentBuffer)) {
         let Some(event) = self.last().and_then(|last| Event::read_verified(self.bytes(last)).ok()) else {
             return;
         };
         let mut all = AttachmentBuffer::default();
         all.set(event.attachments());
-        all.add(value);
+        add(&mut all);
         self.append(event.bytes().len() - event.attachments().added_len(), all.get());
     }
 

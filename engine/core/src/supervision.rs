@@ -159,6 +159,9 @@ impl Exchange {
         }
         self.accounts.end_day();
         self.trades.end_day();
+        if self.rules.frees_holdings() {
+            self.accounts.free_unused_holdings();
+        }
         let orders = &mut self.orders;
         self.cl_ord_ids.end_day(|slot, id| orders.record_mut(slot).cl_ord_id_ref = id);
         if self.rules.forgets_old_ids() {

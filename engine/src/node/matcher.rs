@@ -444,6 +444,13 @@ impl<T: Transport> Duty for MatcherAgent<T> {
             self.status_publisher.set_attested(attested);
             self.status_publisher.set_client_order_ids(self.replica.machine().names_needed() as u64);
             self.status_publisher.set_active_rules(self.replica.stream_state().rules());
+            self.status_publisher.set_unpaid_debts(self.replica.machine().unpaid_debts() as u64);
+            let tables = self.replica.machine().table_usage();
+            self.status_publisher.set_tables(tables.map(|(name, used, value)| node::LimitUsage {
+                name: name.into(),
+                used,
+                value,
+            }));
             let limits = self.replica.machine().limit_usage();
             self.status_publisher.set_limits(limits.map(|LimitUsage { limit, used, value }| {
                 node::LimitUsage { name: limit.name().into(), used, value }

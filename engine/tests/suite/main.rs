@@ -9,6 +9,7 @@ mod failover;
 mod frame_gate;
 mod harness;
 mod node;
+mod one_operator;
 mod poison;
 mod snapshot_file;
 mod snapshot_writer;

@@ -357,7 +357,11 @@ fn an_order_is_rejected_without_funds_shares_or_permission() {
     harness.settle();
     for (name, terms, text) in [
         ("c", "54=1|38=51|44=1.00", "OrderQty(38) is above the account's limit"),
-        ("d", "54=1|38=50|44=5.00", "the order's value is above the account's limit"),
+        (
+            "d",
+            "54=1|38=50|44=5.00",
+            "the order's value is above the account's limit, or below the instrument's minimum",
+        ),
         ("e", "54=1|38=11|44=1.00", "the position could go above the account's limit"),
         ("f", "54=2|38=26|44=1.00", "the day's volume could go above the account's limit"),
     ] {

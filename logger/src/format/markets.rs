@@ -3,10 +3,16 @@
 use super::{keys, shared};
 use std::fmt;
 use wire::customers::{Receipt, SessionLogin};
-use wire::extra::{CreateCustomer, OpenAccountFor, SetFeeTier, SetMarket, SetSession};
+use wire::extra::{
+    CreateCustomer, OpenAccountFor, Propose, SetCustomerLimits, SetCustomerTerms, SetFeeTier, SetMarket,
+    SetSession, WithdrawProposal,
+};
 use wire::keys::TokenHash;
-use wire::market::{Balances, BaseAsset, Delisted, FeeTier, Fees, HouseFees, Lot, PriceGrid, TickBand};
-use wire::{Attachments, CurrencyId, ExtraCommand};
+use wire::market::{
+    Balances, BaseAsset, Delisted, FeeTier, Fees, HouseFees, Lot, MinimumValue, PriceGrid, TickBand,
+};
+use wire::operators::{Approval, Balance, Debt, FirstFree, UnlessDebt};
+use wire::{AttachmentKind, Attachments, CurrencyId, ExtraCommand};
 
 pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &ExtraCommand<'_>) -> fmt::Result {
     let act = match *command {
@@ -41,6 +47,22 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &ExtraCommand<'_>) ->
         }
         ExtraCommand::SetFeeTier(&SetFeeTier { participant, tier, act }) => {
             write!(f, "set fee tier {tier} for participant {participant}")?;
+            act
+        }
+        ExtraCommand::Propose(&Propose { id, proposed, act, .. }) => {
+            write!(f, "propose instruction {id:016x}, a command of kind {proposed:#04x}")?;
+            act
+        }
+        ExtraCommand::WithdrawProposal(&WithdrawProposal { id, act, .. }) => {
+            write!(f, "withdraw instruction {id:016x}")?;
+            act
+        }
+        ExtraCommand::SetCustomerTerms(&SetCustomerTerms { participant, terms, act }) => {
+            write!(f, "set the terms of customer {participant}: {terms:?}")?;
+            act
+        }
+        ExtraCommand::SetCustomerLimits(&SetCustomerLimits { instrument, limits, act }) => {
+            write!(f, "set the limits of customers in instrument {instrument}: {limits:?}")?;
             act
         }
         other => return write!(f, "{other:?}"),
@@ -88,6 +110,22 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
         )?;
     }
     attached.value().map_or(Ok(()), |login| session_login(f, login))?;
+    attached.value().map_or(Ok(()), |MinimumValue(value)| write!(f, "; minimum order value {value}"))?;
+    attached.value().map_or(Ok(()), |FirstFree(_)| f.write_str("; or the next free number"))?;
+    attached.value().map_or(Ok(()), |UnlessDebt(_)| f.write_str("; unless it leaves a debt"))?;
+    for &Debt { of: Balance { account, currency, instrument }, amount } in Debt::all_of(attached) {
+        match currency {
+            CurrencyId(0) => write!(f, "; account {account} owes {amount} of instrument {instrument}")?,
+            _ => write!(f, "; account {account} owes {amount} of currency {currency}")?,
+        }
+    }
+    if let Some([kind, body @ ..]) = attached.get(AttachmentKind::Executed)
+        && let Ok(executed) = ExtraCommand::read(*kind, body)
+    {
+        f.write_str("; the limit is unchanged, and this was executed: ")?;
+        command(f, &executed)?;
+    }
+    attached.value().map_or(Ok(()), |Approval { by, .. }| write!(f, "; approved by {by:?}"))?;
     attached
         .value()
         .map_or(Ok(()), |Receipt { id, act }| write!(f, "; receipt {id:x}{}", shared::operator(act)))

@@ -173,6 +173,7 @@ impl ExchangeState {
         self.wallet.long_names.save(to);
         self.has_any_ids.save(to);
         self.own_tokens.iter().map(|(token, (session, _))| (token.0, *session)).collect::<Vec<_>>().save(to);
+        self.directory.rules_7.save(to);
     }
 
     /// The part that checkpoints with short postings have too.
@@ -251,6 +252,9 @@ impl ExchangeState {
             (self.wallet.custodians, self.wallet.long_names, self.has_any_ids) = from.read()?;
             let has_all = self.has_past_of_own_tokens(&from.read::<Vec<_>>()?);
             ensure!(has_all, "it does not have what a new API key did at other web nodes");
+            if !from.is_empty() {
+                self.directory.rules_7 = from.read()?;
+            }
         }
         ensure!(self.serves_customers || !needs_customers, "it does not have the past of all API keys");
         from.finish()?;

@@ -3,14 +3,15 @@
 use crate::history::{LogKey, Record};
 use crate::state::ExchangeState;
 use persist::{Bytes, Malformed, Persist, Reader};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use watch::actions::{Names, describe_event};
-use wire::customers::{Receipt, SessionLogin};
+use wire::customers::{CustomerTerms, Receipt, SessionLogin};
 use wire::keys::{TokenHash, Trusted};
+use wire::operators::{Approval, Debt};
 use wire::terms::{InstrumentTerms, OperatorAction, Permission, RiskLimits, Trading, Verification};
 use wire::{
-    AccountId, CompId, CurrencyCode, CurrencyId, Event, EventData, InstrumentId, Nanos, ParticipantId,
-    ParticipantName, Seq, SessionId, TradeId,
+    AccountId, AttachmentKind, CompId, CurrencyCode, CurrencyId, Event, EventData, ExtraCommand,
+    InstrumentId, Nanos, ParticipantId, ParticipantName, Seq, SessionId, TradeId,
 };
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
@@ -39,7 +40,43 @@ pub(crate) struct Directory {
     pub(crate) sessions: BTreeMap<SessionId, (CompId, Option<SessionLogin>)>,
     pub(crate) trusted: BTreeMap<SessionId, TokenHash>,
     pub(crate) rights: BTreeMap<(AccountId, InstrumentId), Rights>,
+    pub(crate) rules_7: SinceRules7,
 }
+
+/// It stands at the end of a checkpoint, where those of earlier releases lack it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct SinceRules7 {
+    /// The active rules; 0 if they were activated before such a checkpoint.
+    pub(crate) rules: u32,
+    /// The signed instructions that wait for a second operator, with their expiry times.
+    pub(crate) proposals: BTreeMap<u64, (Nanos, Bytes)>,
+    /// The defaults are those of participant 0.
+    terms: BTreeMap<ParticipantId, StoredTerms>,
+    /// The balances that a bust or correction has left below zero. Some may be paid since.
+    pub(crate) debts: BTreeSet<(AccountId, CurrencyId, InstrumentId)>,
+}
+
+persist::persist!(SinceRules7 { rules, proposals, terms, debts });
+
+#[derive(Clone, Copy, Debug, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
+#[repr(C, packed)]
+struct StoredTerms(CustomerTerms);
+
+persist::persist_bytes!(StoredTerms);
+
+/// Where the limits stand that customers have by default.
+pub(crate) const CUSTOMERS: AccountId = AccountId(0);
+
+impl SinceRules7 {
+    /// The terms that hold for a customer; for participant 0, those of new ones.
+    pub(crate) fn terms_of(&self, customer: ParticipantId) -> CustomerTerms {
+        let set = |of| self.terms.get(&of).map_or(CustomerTerms::UNSET, |stored| stored.0);
+        set(customer).or(set(ParticipantId(0))).or(CustomerTerms::INITIAL)
+    }
+}
+
+/// The beginning of the record that names a command's second operator.
+pub(crate) const APPROVED_BY: &str = "approved by ";
 
 /// The most bytes of what one event says. A longer text is cut.
 const MAX_TEXT_LEN: usize = 440;
@@ -76,7 +113,32 @@ impl Record for AuditRecord {
 impl Directory {
     fn apply(&mut self, event: &Event<'_>, data: &EventData<'_>) -> Option<()> {
         let unrestricted = Rights { limits: RiskLimits::default(), permission: Permission::Trade };
+        let (attached, now, added) = (event.attachments(), event.header().timestamp, &mut self.rules_7);
+        attached.value().and_then(|Approval { id, .. }| added.proposals.remove(&id));
         match data {
+            EventData::RulesActivated(body) => added.rules = body.rules.0,
+            EventData::LimitRaised(_) => match event.executed() {
+                Some(ExtraCommand::Propose(body)) => {
+                    added.proposals.retain(|_, (until, _)| *until >= now);
+                    added.proposals.insert(
+                        body.id,
+                        (body.until, Bytes(attached.get(AttachmentKind::Instruction)?.to_vec())),
+                    );
+                }
+                Some(ExtraCommand::WithdrawProposal(body)) => _ = added.proposals.remove(&{ body.id }),
+                Some(ExtraCommand::SetCustomerTerms(body)) => {
+                    _ = added.terms.insert(body.participant, StoredTerms(body.terms));
+                }
+                Some(ExtraCommand::SetCustomerLimits(body)) => {
+                    self.rights
+                        .insert((CUSTOMERS, body.instrument), Rights { limits: body.limits, ..unrestricted });
+                }
+                _ => added.debts.extend(
+                    Debt::all_of(attached)
+                        .iter()
+                        .map(|debt| (debt.of.account, debt.of.currency, debt.of.instrument)),
+                ),
+            },
             EventData::ParticipantDefined(body) => {
                 let (verification, trading) = (Verification::Verified, Trading::Allowed);
                 self.participants
@@ -113,7 +175,7 @@ impl ExchangeState {
     pub(crate) fn record_administration(&mut self, event: &Event<'_>) {
         let (header, Ok(data)) = (event.header(), event.data()) else { return };
         self.directory.apply(event, &data);
-        let receipt = event.attachments().value::<Receipt>();
+        let (receipt, approval) = (event.attachments().value::<Receipt>(), event.attachments().value());
         let (text, act) = match (describe_event(event, self), data, receipt) {
             (Some(described), ..) => described,
             (None, EventData::AdministrationRefused(body), Some(_)) => {
@@ -123,10 +185,13 @@ impl ExchangeState {
             (None, _, None) => return,
         };
         let act = receipt.map_or(act, |receipt| receipt.act);
-        let mut record =
-            AuditRecord { at: header.timestamp, seq: header.cause_seq, act, text: [0; MAX_TEXT_LEN] };
-        record.text.iter_mut().zip(text.bytes()).for_each(|(to, byte)| *to = byte);
-        self.history.push(LogKey::Audit, &record);
+        let approved = approval.map(|Approval { by, .. }| format!("{APPROVED_BY}{by}"));
+        for text in [text].into_iter().chain(approved) {
+            let mut record =
+                AuditRecord { at: header.timestamp, seq: header.cause_seq, act, text: [0; MAX_TEXT_LEN] };
+            record.text.iter_mut().zip(text.bytes()).for_each(|(to, byte)| *to = byte);
+            self.history.push(LogKey::Audit, &record);
+        }
     }
 }
 
@@ -186,6 +251,12 @@ impl Persist for Directory {
         let sessions = from.read::<Vec<_>>()?.into_iter().map(session).collect::<Option<_>>().ok_or(wrong)?;
         let trusted =
             from.read::<Vec<(SessionId, [u8; 32])>>()?.into_iter().map(|(id, token)| (id, TokenHash(token)));
-        Ok(Self { participants, sessions, trusted: trusted.collect(), rights })
+        Ok(Self {
+            participants,
+            sessions,
+            trusted: trusted.collect(),
+            rights,
+            rules_7: SinceRules7::default(),
+        })
     }
 }

@@ -65,6 +65,8 @@ pub(crate) struct Listing {
     pub(crate) ticks: Vec<TickBand>,
     /// The fees by tier, from 0 on. Participants in a higher tier pay those of the last one.
     pub(crate) fee_tiers: Vec<FeeTier>,
+    /// The lowest value of an order, if there is such a limit.
+    pub(crate) minimum_value: Option<String>,
     /// It has no orders, and stays closed.
     pub(crate) delisted: bool,
 }
@@ -102,6 +104,8 @@ impl Listing {
                 .map(|band| TickBand { from: price(band.from), tick: price(band.tick) })
                 .collect(),
             fee_tiers: market.fee_tiers().iter().map(tier).collect(),
+            minimum_value: (market.minimum_value.0 != 0)
+                .then(|| amount(market.minimum_value.0, state.ledger.money_decimals(&instrument.terms))),
             delisted: market.is_delisted,
         }
     }

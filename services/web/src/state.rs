@@ -425,6 +425,11 @@ impl ExchangeState {
         self.market.books().market_orders_name_no_price()
     }
 
+    /// The active rules, as far as the administration API needs to know them: it does not work before rules 6.
+    pub(crate) fn administered_rules(&self) -> wire::Rules {
+        wire::Rules(self.directory.rules_7.rules.max(6))
+    }
+
     /// The instrument with this symbol.
     #[must_use]
     pub fn instrument(&self, symbol: &str) -> Option<&Instrument> {

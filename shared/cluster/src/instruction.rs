@@ -5,11 +5,12 @@ use crate::permissions::OperatorPermission;
 use crate::quorum_loss::RecoveryOrder;
 use serde::{Deserialize, Serialize};
 use wire::customers::Receipt;
+use wire::extra::Propose;
 use wire::keys::TokenHash;
-use wire::terms::{Phase, Trading};
+use wire::terms::{OperatorAction, Phase, Trading};
 use wire::{
-    AnyCommand, Attachments, Command, ExtraCommand, FrameError, Nanos, NodeId, OperatorName, Position,
-    ReasonText, Rules,
+    AnyCommand, AttachmentKind, Attachments, Command, ExtraCommand, FrameError, Nanos, NodeId, OperatorName,
+    Position, ReasonText, Rules,
 };
 
 /// The maximum validity of an instruction. It leaves enough time for the signature of a second operator.
@@ -111,6 +112,20 @@ impl AdminCommand {
         Self { kind: self.kind, body: body.to_vec() }.with(all.get())
     }
 
+    /// The command with its second operator. Supervisors do not know the active rules, and those before 6 have no attachments, so a
+    /// command without any stays as it is. From rules 7 on, consoles and web nodes attach a receipt to each.
+    #[must_use]
+    pub fn approved(&self, approval: &wire::operators::Approval) -> Self {
+        if self.parts().1.is_empty() { self.clone() } else { self.with_value(approval) }
+    }
+
+    /// The instruction that it proposes, if it is a proposal.
+    #[must_use]
+    pub fn proposed(&self) -> Option<SignedInstruction> {
+        let bytes = self.parts().1.get(AttachmentKind::Instruction);
+        control::decode(bytes.filter(|_| self.kind == wire::ExtraCommandKind::Propose as u8)?).ok()
+    }
+
     /// The body and the attachments. Bodies have fixed lengths, so what follows one is attached.
     #[must_use]
     pub fn parts(&self) -> (&[u8], Attachments<'_>) {
@@ -132,6 +147,12 @@ impl AdminCommand {
     pub fn since(&self) -> Result<Rules, FrameError> {
         let since = match self.any_command()? {
             AnyCommand::Base(Command::DefineCurrency(body)) if body.decimals > 12 => Rules(6),
+            _ if [AttachmentKind::MinimumValue, AttachmentKind::UnlessDebt]
+                .iter()
+                .any(|kind| self.parts().1.get(*kind).is_some()) =>
+            {
+                Rules(7)
+            }
             command => command.since(),
         };
         Ok(if self.parts().1.is_empty() { since } else { since.max(Rules::ATTACHMENTS_SINCE) })
@@ -177,10 +198,13 @@ impl OperatorRequest {
     #[must_use]
     pub fn priority(&self) -> Priority {
         let Self::Command(command) = self else { return Priority::Urgent };
+        if let Some(proposed) = command.proposed().and_then(|signed| signed.instruction().ok()) {
+            return proposed.request.priority();
+        }
         let is_urgent = match command.any_command() {
             Ok(AnyCommand::Base(Command::SetPhase(body))) => body.phase == Phase::Halted,
             Ok(AnyCommand::Base(Command::SetTrading(body))) => body.trading == Trading::Stopped,
-            Ok(AnyCommand::Extra(ExtraCommand::RevokeKey(_))) => true,
+            Ok(AnyCommand::Extra(ExtraCommand::RevokeKey(_) | ExtraCommand::WithdrawProposal(_))) => true,
             Ok(AnyCommand::Extra(ExtraCommand::TrustSession(body))) => body.token == TokenHash::NONE,
             Ok(AnyCommand::Extra(ExtraCommand::SetSession(body))) => body.login.password == TokenHash::NONE,
             Ok(AnyCommand::Extra(ExtraCommand::CreateCustomer(_))) => return Priority::Bulk,
@@ -229,6 +253,24 @@ impl SignedInstruction {
     /// It is damaged, or of another release.
     pub fn instruction(&self) -> Result<Instruction, ControlError> {
         control::decode(&self.bytes)
+    }
+
+    /// The instruction that writes this one into the log, where it waits for a second operator. It needs no signature but the one inside.
+    /// `None` unless this is a command that can carry an approval: see [`AdminCommand::approved`].
+    #[must_use]
+    pub fn proposal(&self) -> Option<Instruction> {
+        let Instruction { cluster, id, until, by, why, request: OperatorRequest::Command(command) } =
+            self.instruction().ok()?
+        else {
+            return None;
+        };
+        let act = OperatorAction { by, why };
+        let mut attached = wire::AttachmentBuffer::of(&Receipt { id: !id, act });
+        attached.add_bytes(AttachmentKind::Instruction, &control::encode(self).ok()?);
+        let proposal =
+            AdminCommand::of_extra(&Propose { id, until, proposed: command.kind, act }).with(attached.get());
+        let request = OperatorRequest::Command(proposal);
+        (!command.parts().1.is_empty()).then_some(Instruction { cluster, id: !id, until, by, why, request })
     }
 }
 
@@ -297,6 +339,9 @@ pub enum InstructionRefusal {
         "without node {0}, no majority of the voting loggers runs and holds every committed frame: start the others, and wait until `lockstep status --until settled` succeeds"
     )]
     VoteNeeded(NodeId),
+    /// The command would never fit the datagram for the sequencer.
+    #[error("the command is too long: give its parts one after the other")]
+    TooLong,
 }
 
 #[cfg(test)]

@@ -93,4 +93,4 @@ pub use suspicion::SuspicionTimeout;
 
 /// The latest version of the exchange's rules that this release knows. Its engines can execute them, and all
 /// its nodes can decode their commands and events.
-pub const KNOWN_RULES: wire::Rules = wire::Rules(6);
+pub const KNOWN_RULES: wire::Rules = wire::Rules(7);

@@ -49,7 +49,7 @@ type Row = (u8, OperatorPermission, bool);
 
 /// All commands that operators can give. `scripts/reference` makes the manual's table of these rows and their comments.
 #[rustfmt::skip]
-const COMMANDS: [Row; 37] = [
+const COMMANDS: [Row; 39] = [
     // `define`: lists an instrument.
     (CommandKind::DefineInstrument as u8, Market, false),
     // `halt`, `phase`: changes the trading phase.
@@ -90,6 +90,10 @@ const COMMANDS: [Row; 37] = [
     (ExtraCommandKind::SetLedgerRights as u8, Money, false),
     // `fee-tier`: sets a participant's fees.
     (ExtraCommandKind::SetFeeTier as u8, Money, false),
+    // `POST /customers/limits`: sets the risk limits that customers have by default.
+    (ExtraCommandKind::SetCustomerLimits as u8, Money, false),
+    // `POST /customers/terms`: sets customers' shares of the tables, and their self-trade prevention.
+    (ExtraCommandKind::SetCustomerTerms as u8, Members, false),
     // `define`: adds a participant.
     (CommandKind::DefineParticipant as u8, Members, false),
     // `define`: adds a numbered account.
@@ -158,6 +162,8 @@ pub struct Requirement {
     permission: OperatorPermission,
     reaches_money: bool,
     is_signup: bool,
+    /// It only prevents something, so one operator is always enough.
+    is_withdrawal: bool,
 }
 
 impl OperatorRequest {
@@ -166,19 +172,26 @@ impl OperatorRequest {
     /// # Errors
     /// Operators cannot give this command.
     pub fn requirement(&self) -> Result<Requirement, InstructionRefusal> {
-        let plain = |permission| Ok(Requirement { permission, reaches_money: false, is_signup: false });
+        let plain = |permission| {
+            Ok(Requirement { permission, reaches_money: false, is_signup: false, is_withdrawal: false })
+        };
         let command = match self {
             Self::Command(command) => command,
             Self::Node(_) => return plain(Nodes),
             Self::Recover(_) | Self::Quarantine(_) => return plain(Recovery),
         };
-        let row = COMMANDS.into_iter().find(|(kind, ..)| *kind == command.kind);
+        let withdrawn = match command.any_command() {
+            Ok(AnyCommand::Extra(ExtraCommand::WithdrawProposal(body))) => Some(body.proposed),
+            _ => None,
+        };
+        let row = COMMANDS.into_iter().find(|(kind, ..)| *kind == withdrawn.unwrap_or(command.kind));
         let (kind, permission, can_reach) =
             row.ok_or(InstructionRefusal::NotAnOperatorCommand(command.kind))?;
         Ok(Requirement {
             permission,
             reaches_money: can_reach && !command.any_command().is_ok_and(|command| is_harmless(&command)),
             is_signup: kind == ExtraCommandKind::CreateCustomer as u8,
+            is_withdrawal: withdrawn.is_some(),
         })
     }
 }
@@ -203,7 +216,9 @@ impl Requirement {
         }
         let has_two_keys = signers.iter().any(|signer| signer.key != signers[0].key);
         match needed.iter().find(|permission| two.contains(permission)) {
-            Some(&permission) if !has_two_keys => Err(InstructionRefusal::NeedsSecondOperator(permission)),
+            Some(&permission) if !has_two_keys && !self.is_withdrawal => {
+                Err(InstructionRefusal::NeedsSecondOperator(permission))
+            }
             _ => Ok(()),
         }
     }
@@ -243,8 +258,10 @@ mod tests {
             assert_eq!(of_kind(*kind as u8).requirement().is_ok(), kind.from_operator(), "{kind:?}");
         }
         for kind in ExtraCommandKind::ALL {
-            let is_of_clients = matches!(kind, ExtraCommandKind::LedgerBatch | ExtraCommandKind::MassQuote);
-            assert_eq!(of_kind(*kind as u8).requirement().is_err(), is_of_clients, "{kind:?}");
+            use ExtraCommandKind::{LedgerBatch, MassQuote, Propose, WithdrawProposal};
+            // A proposal and its withdrawal need the permission of the proposed command.
+            let has_none = matches!(kind, LedgerBatch | MassQuote | Propose | WithdrawProposal);
+            assert_eq!(of_kind(*kind as u8).requirement().is_err(), has_none, "{kind:?}");
         }
     }
 

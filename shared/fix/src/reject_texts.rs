@@ -45,7 +45,9 @@ pub const fn reject_text(reason: RejectReason) -> &'static str {
         RejectReason::AccountNotPermitted => "Account(1) is not of the session's participant",
         RejectReason::ParticipantStopped => "trading of this participant was stopped by the exchange",
         RejectReason::OrderQtyLimit => "OrderQty(38) is above the account's limit",
-        RejectReason::OrderValueLimit => "the order's value is above the account's limit",
+        RejectReason::OrderValueLimit => {
+            "the order's value is above the account's limit, or below the instrument's minimum"
+        }
         RejectReason::PositionLimit => "the position could go above the account's limit",
         RejectReason::DayVolumeLimit => "the day's volume could go above the account's limit",
         RejectReason::OpenOrdersLimit => "the account has as many open orders as it may have",

@@ -43,6 +43,8 @@ pub struct Health {
     votes: AtomicU8,
     /// An engine: the client order ids that were used today.
     client_order_ids: AtomicU64,
+    /// An engine: the balances that a bust or correction has left below zero.
+    pub(crate) unpaid_debts: AtomicU64,
     /// An engine: how full its limits are.
     limits: Mutex<Vec<LimitUsage>>,
     /// The memory that the node could still use, in bytes; 0 while that is not known.
@@ -152,6 +154,7 @@ impl Health {
             peer_heard_at: AtomicU64::new(0),
             votes: AtomicU8::new(VOTES_UNKNOWN),
             client_order_ids: AtomicU64::new(0),
+            unpaid_debts: AtomicU64::new(0),
             limits: Mutex::new(Vec::new()),
             free_memory: AtomicU64::new(0),
             problems: Mutex::new(BTreeMap::new()),

@@ -41,6 +41,7 @@ pub struct StatusPublisher<S = DatagramSocket> {
     attested: Option<Position>,
     active_rules: Option<Rules>,
     limits: Vec<LimitUsage>,
+    tables: Vec<LimitUsage>,
     voters: Option<Voters>,
     instance: Option<u64>,
     disk_usage: Option<Arc<DiskUsage>>,
@@ -94,6 +95,7 @@ impl<S: Socket> StatusPublisher<S> {
             attested: None,
             active_rules: None,
             limits: Vec::new(),
+            tables: Vec::new(),
             voters: None,
             instance: None,
             disk_usage: None,
@@ -137,6 +139,7 @@ impl<S: Socket> StatusPublisher<S> {
                     attested,
                     votes,
                     limits,
+                    tables: self.tables.clone(),
                     free_memory,
                     disk_usage,
                     clock_offset_ms,
@@ -194,6 +197,19 @@ impl<S: Socket> StatusPublisher<S> {
         if let Some(health) = self.health {
             health.set_client_order_ids(used);
         }
+    }
+
+    /// Sets the number of balances that a bust or correction has left below zero, for the metrics.
+    pub fn set_unpaid_debts(&self, count: u64) {
+        if let Some(health) = self.health {
+            health.unpaid_debts.store(count, std::sync::atomic::Ordering::Relaxed);
+        }
+    }
+
+    /// Sets [`Supplement::tables`].
+    pub fn set_tables(&mut self, tables: impl IntoIterator<Item = LimitUsage>) {
+        self.tables.clear();
+        self.tables.extend(tables);
     }
 
     /// Sends the supplement: at once if it has changed, else at its interval.
@@ -351,6 +367,9 @@ pub struct Supplement {
     pub votes: Option<bool>,
     /// An engine: how full its limits are.
     pub limits: Vec<LimitUsage>,
+    /// An engine: how full its tables are that have no limit of their own.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub tables: Vec<LimitUsage>,
     /// The memory that the node could still use, in bytes, if that is known.
     pub free_memory: Option<u64>,
     /// What the node's files take, once it is known.
@@ -402,6 +421,7 @@ impl Supplement {
                 Err(_) if supplement.problems.len() > 1 => drop(supplement.problems.pop()),
                 Err(_) if !supplement.tcp.is_empty() => supplement.tcp.clear(),
                 Err(_) if supplement.udp.take().is_some() => {}
+                Err(_) if !supplement.tables.is_empty() => supplement.tables.clear(),
                 Err(_) if supplement.disk_usage.take().is_some() => {}
                 Err(_) if !supplement.limits.is_empty() => supplement.limits.clear(),
                 Err(_) if supplement.problems.pop().is_some() => {}

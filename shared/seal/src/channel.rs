@@ -140,8 +140,11 @@ impl SecureChannel {
         let Some(request) = request.strip_prefix(&HANDSHAKE_MAGIC) else {
             return Err(ChannelError::Unencrypted);
         };
-        let mut handshake = handshake(key, purpose, false);
-        handshake.read_message(request, &mut []).map_err(|_| ChannelError::WrongKey)?;
+        let read = |key: Key| {
+            let mut handshake = handshake(&key, purpose, false);
+            handshake.read_message(request, &mut []).ok().map(|_| handshake)
+        };
+        let mut handshake = key.accepted().find_map(read).ok_or(ChannelError::WrongKey)?;
         let mut reply = [0; HANDSHAKE_REPLY_LEN];
         let written = handshake.write_message(&[], &mut reply);
         assert_eq!(written, Ok(HANDSHAKE_REPLY_LEN), "the pattern says so");
@@ -222,6 +225,8 @@ mod tests {
         assert_eq!(reply([7; 32], ChannelPurpose::History, &request), Ok(()));
         assert_eq!(reply([8; 32], ChannelPurpose::History, &request), Err(ChannelError::WrongKey));
         assert_eq!(reply([7; 32], ChannelPurpose::ControlLog, &request), Err(ChannelError::WrongKey));
+        let rotating = Key::parse(&format!("{}\n{}", "08".repeat(32), "07".repeat(32))).unwrap();
+        assert!(SecureChannel::accept(&rotating, ChannelPurpose::History, &request).is_ok());
         let mut clear = request;
         clear[0] ^= 1;
         assert_eq!(reply([7; 32], ChannelPurpose::History, &clear), Err(ChannelError::Unencrypted));

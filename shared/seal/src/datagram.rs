@@ -194,13 +194,22 @@ pub struct DatagramVerifier {
     senders: BTreeMap<SenderId, ReplayWindow>,
     /// The ciphers of those that encrypt.
     ciphers: BTreeMap<SenderId, SenderCipher>,
+    /// The first datagram of such a sender, while the keys are tried.
+    undecrypted: Vec<u8>,
 }
 
 impl DatagramVerifier {
     /// A verifier for this key and port. Datagrams sent before `now` are refused.
     #[must_use]
     pub fn new(key: Key, port: u16, now: Nanos) -> Self {
-        Self { key, port, started_at: now, senders: BTreeMap::new(), ciphers: BTreeMap::new() }
+        Self {
+            key,
+            port,
+            started_at: now,
+            senders: BTreeMap::new(),
+            ciphers: BTreeMap::new(),
+            undecrypted: Vec::new(),
+        }
     }
 
     /// Verifies a datagram, decrypts it in its place if it is encrypted, and returns its contents.
@@ -216,12 +225,22 @@ impl DatagramVerifier {
             return self.verify(now, sealed);
         }
         let length = sealed.len() - SEAL_LEN;
-        let (datagram, mut new) = (&mut sealed[..length], None);
-        let cipher =
-            self.ciphers.get(&sender).unwrap_or_else(|| new.insert(SenderCipher::new(&self.key, sender)));
-        if !cipher.decrypt(datagram, &field_bytes, tag) {
-            return Err(DatagramError::NotAuthentic);
-        }
+        let datagram = &mut sealed[..length];
+        let new = match self.ciphers.get(&sender) {
+            Some(cipher) if cipher.decrypt(datagram, &field_bytes, tag) => None,
+            Some(_) => return Err(DatagramError::NotAuthentic),
+            None => {
+                // A failed attempt destroys the bytes.
+                self.undecrypted.clear();
+                self.undecrypted.extend_from_slice(datagram);
+                let mut ciphers = self.key.accepted().map(|key| SenderCipher::new(&key, sender));
+                let found = ciphers.find(|cipher| {
+                    datagram.copy_from_slice(&self.undecrypted);
+                    cipher.decrypt(datagram, &field_bytes, tag)
+                });
+                Some(found.ok_or(DatagramError::NotAuthentic)?)
+            }
+        };
         self.admit(now, SealFields { sent_at: Nanos(sent_at.0 & !ENCRYPTED), ..fields })?;
         // Only now, so that forged senders take no memory.
         if let Some(cipher) = new {
@@ -237,13 +256,16 @@ impl DatagramVerifier {
     pub fn verify<'a>(&mut self, now: Nanos, sealed: &'a [u8]) -> Result<&'a [u8], DatagramError> {
         let (authenticated, tag) = sealed.split_last_chunk::<TAG_LEN>().ok_or(DatagramError::NotAuthentic)?;
         // Compares all bytes, so that the time taken reveals nothing.
-        let mismatch = authentication_tag(&self.key, authenticated)
-            .iter()
-            .zip(tag)
-            .fold(0, |bits, (own, other)| bits | (own ^ other));
+        let is_authentic = self.key.accepted().any(|key| {
+            authentication_tag(&key, authenticated)
+                .iter()
+                .zip(tag)
+                .fold(0, |bits, (own, other)| bits | (own ^ other))
+                == 0
+        });
         let (datagram, fields) = SealFields::read_from_suffix(authenticated)
             .map_or((authenticated, None), |(datagram, fields)| (datagram, Some(fields)));
-        let (Some(fields), 0) = (fields, mismatch) else {
+        let Some(fields) = fields.filter(|_| is_authentic) else {
             return Err(DatagramError::NotAuthentic);
         };
         self.admit(now, fields).map(|()| datagram)
@@ -313,6 +335,23 @@ mod tests {
             hex.concat(),
             "03aabee5cd05000000000019790010a5d4e800008046157dd70d8a7bace55a96b7e998050d"
         );
+    }
+
+    #[test]
+    fn nodes_in_neighbouring_steps_of_a_rotation_hear_each_other_and_the_old_key_ends() {
+        let (old, new) = ("07".repeat(32), "08".repeat(32));
+        let steps = [old.clone(), format!("{old}\n{new}"), format!("{new}\r\n{old}\n"), new];
+        let steps = steps.map(|text| Key::parse(&text).unwrap());
+        for (from, to, encrypts) in (0..32_usize).map(|case| (case % 4, case / 4 % 4, case >= 16)) {
+            let mut sealer = DatagramSealer::new(steps[from], SenderId::new(5), 0);
+            if encrypts {
+                sealer.use_cipher();
+            }
+            let mut bytes = sealed(&mut sealer, NOW, b"order");
+            let opened = DatagramVerifier::new(steps[to], PORT, NOW).open(NOW, &mut bytes).ok();
+            let is_accepted = if from < 2 { to < 3 } else { to > 0 };
+            assert_eq!(opened, is_accepted.then_some(&b"order"[..]), "{from} to {to}, {encrypts}");
+        }
     }
 
     #[test]

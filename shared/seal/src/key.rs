@@ -3,32 +3,44 @@
 use std::fmt;
 use std::net::SocketAddr;
 
-/// The secret that all nodes of a cluster share.
+/// The secret that all nodes of a cluster share. While it is being replaced, a node accepts a second one too.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub struct Key([u8; 32]);
+pub struct Key {
+    own: [u8; 32],
+    also_accepted: Option<[u8; 32]>,
+}
 
 impl Key {
     /// A key from its bytes.
     #[must_use]
     pub const fn new(bytes: [u8; 32]) -> Self {
-        Self(bytes)
+        Self { own: bytes, also_accepted: None }
     }
 
-    /// Parses a key of 64 hexadecimal digits.
+    /// Parses a key of 64 hexadecimal digits, which another one may follow that is only accepted.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
-        wire::hexadecimal(text).map(Self)
+        match text.split_whitespace().map(wire::hexadecimal).collect::<Option<Vec<_>>>()?[..] {
+            [own] => Some(Self::new(own)),
+            [own, other] => Some(Self { own, also_accepted: Some(other) }),
+            _ => None,
+        }
+    }
+
+    /// The keys that peers may use, this node's own first.
+    pub(crate) fn accepted(&self) -> impl Iterator<Item = Self> {
+        [Some(self.own), self.also_accepted].into_iter().flatten().map(Self::new)
     }
 
     /// A number by which holders of the key find each other. It tells nothing of the key.
     #[must_use]
     pub fn fingerprint(&self) -> u64 {
-        let hash = blake3::derive_key("Lockstep 2026-12-24 fingerprint of a cluster's key", &self.0);
+        let hash = blake3::derive_key("Lockstep 2026-12-24 fingerprint of a cluster's key", &self.own);
         u64::from_le_bytes(std::array::from_fn(|at| hash[at]))
     }
 
     pub(crate) const fn bytes(&self) -> &[u8; 32] {
-        &self.0
+        &self.own
     }
 }
 

@@ -1,14 +1,16 @@
 //! What operators do, in words: with names and decimal amounts. For the audit trail, for an operator who approves, and for the console.
 
+use cluster::{OperatorRequest, SignedInstruction, control};
 use fix::amount::format as decimal;
 use wire::batch::LedgerRights;
 use wire::batch::NamedAccount;
-use wire::customers::SessionLogin;
+use wire::customers::{CustomerTerms, SessionLogin};
 use wire::keys::{ApiKey, TokenHash, Trusted};
-use wire::market::{BaseAsset, Delisted, FeeTier, Fees, HouseFees, Lot, TickBand};
+use wire::market::{BaseAsset, Delisted, FeeTier, Fees, HouseFees, Lot, MinimumValue, TickBand};
+use wire::operators::{Balance, Debt, UnlessDebt};
 use wire::terms::{
-    AccountStatus, InstrumentTerms, MassScope, OperatorAction, Permission, Phase, RiskLimits, Trading,
-    Transfer, Verification,
+    AccountStatus, InstrumentTerms, MassScope, OperatorAction, Permission, Phase, RiskLimits, SelfTrade,
+    Trading, Transfer, Verification,
 };
 use wire::{
     AccountId, AnyCommand, AttachmentKind, Attachments, Command, CurrencyCode, CurrencyId, Event, EventData,
@@ -37,6 +39,9 @@ pub fn describe_event(event: &Event<'_>, names: &dyn Names) -> Option<(String, O
     let (say, unnamed) = (Phrases { names, attached: event.attachments() }, OperatorAction::default());
     if event.header().copied().is_some() {
         return None;
+    }
+    if let Some(command) = event.executed().map(AnyCommand::Extra) {
+        return Some((describe_command(&command, say.attached, names)?, command.act()?));
     }
     Some(match event.data().ok()? {
         EventData::RulesActivated(body) => (format!("activate rules {}", { body.rules }), unnamed),
@@ -71,7 +76,9 @@ pub fn describe_event(event: &Event<'_>, names: &dyn Names) -> Option<(String, O
         EventData::SharesMoved(body) => {
             (say.movement(body.direction, &say.shares(body.qty, body.instrument), body.account), body.act)
         }
-        EventData::LimitsChanged(body) => (say.limits(body.account, body.instrument, &body.limits), body.act),
+        EventData::LimitsChanged(body) => {
+            (say.limits(&say.account(body.account), body.instrument, &body.limits), body.act)
+        }
         EventData::PermissionChanged(body) => {
             (say.permission(body.account, body.instrument, body.permission), body.act)
         }
@@ -107,12 +114,37 @@ pub fn describe_event(event: &Event<'_>, names: &dyn Names) -> Option<(String, O
         EventData::SessionReset(body) if !body.act.by.is_empty() => {
             (format!("reset the numbers of {}", say.session(body.session)), body.act)
         }
+        EventData::LimitRaised(body) if !Debt::all_of(say.attached).is_empty() => {
+            (describe_debts(say.attached, names), body.act)
+        }
         EventData::LimitRaised(body) => {
             (format!("raise the limit {} to {}", body.limit.name(), { body.value }), body.act)
         }
         EventData::DayEnded(body) => ("end the trading day".to_owned(), body.act),
         _ => return None,
     })
+}
+
+/// The attached debts, as in "account users:7 owes 0.1 BTC".
+#[must_use]
+pub fn describe_debts(attached: Attachments<'_>, names: &dyn Names) -> String {
+    let say = Phrases { names, attached };
+    let debt = |&Debt { of: Balance { account, currency, instrument }, amount }: &Debt| {
+        let owed = match currency {
+            CurrencyId(0) => say.shares(Qty(u64::try_from(amount).unwrap_or(u64::MAX)), instrument),
+            currency => say.money(Money(amount), currency),
+        };
+        format!("{} owes {owed}", say.account(account))
+    };
+    Debt::all_of(attached).iter().map(debt).collect::<Vec<_>>().join(", ")
+}
+
+/// The command of the attached instruction, in words.
+fn describe_proposed(attached: Attachments<'_>, names: &dyn Names) -> Option<String> {
+    let signed: SignedInstruction = control::decode(attached.get(AttachmentKind::Instruction)?).ok()?;
+    let OperatorRequest::Command(proposed) = signed.instruction().ok()?.request else { return None };
+    let command = proposed.any_command().ok()?;
+    describe_command(&command, proposed.parts().1, names).or_else(|| Some(command.name()))
 }
 
 /// What a command would do; `None` for those that the administration API does not send.
@@ -134,7 +166,9 @@ pub fn describe_command(
         Base(Command::MoveShares(body)) => {
             say.movement(body.direction, &say.shares(body.qty, body.instrument), body.account)
         }
-        Base(Command::SetLimits(body)) => say.limits(body.account, body.instrument, &body.limits),
+        Base(Command::SetLimits(body)) => {
+            say.limits(&say.account(body.account), body.instrument, &body.limits)
+        }
         Base(Command::SetPermission(body)) => say.permission(body.account, body.instrument, body.permission),
         Base(Command::SetTrading(body)) => say.trading(body.participant, body.trading),
         Base(Command::SetVerification(body)) => say.verification(body.participant, body.verification),
@@ -143,11 +177,11 @@ pub fn describe_command(
                 + if body.overdraft as u8 == 0 { "" } else { ", with overdraft" }
         }
         Base(Command::MassCancelFor(body)) => say.cancel(body.scope, body.subject),
-        Base(Command::BustTrade(body)) => format!("bust trade {}", { body.trade }),
+        Base(Command::BustTrade(body)) => format!("bust trade {}{}", { body.trade }, say.condition()),
         Base(Command::CorrectTrade(body)) => {
             let traded =
                 names.traded_instrument(body.trade).map(|id| say.traded(id, body.price, body.qty))?;
-            format!("correct trade {} to {traded}", { body.trade })
+            format!("correct trade {} to {traded}{}", { body.trade }, say.condition())
         }
         Base(Command::RaiseLimit(body)) => {
             format!("raise the limit {} to {}", body.limit.name(), { body.value })
@@ -177,6 +211,14 @@ pub fn describe_command(
         }
         Extra(ExtraCommand::RevokeKey(body)) => format!("revoke API key {}", { body.key }),
         Extra(ExtraCommand::TrustSession(body)) => say.trust(body.session, body.token),
+        Extra(ExtraCommand::Propose(body)) => {
+            format!("propose to {} ({:016x})", describe_proposed(attached, names)?, { body.id })
+        }
+        Extra(ExtraCommand::WithdrawProposal(body)) => format!("withdraw the proposal {:016x}", { body.id }),
+        Extra(ExtraCommand::SetCustomerTerms(body)) => say.customer_terms(body.participant, body.terms),
+        Extra(ExtraCommand::SetCustomerLimits(body)) => {
+            say.limits("customers", body.instrument, &body.limits)
+        }
         _ => return None,
     })
 }
@@ -333,7 +375,7 @@ impl Phrases<'_> {
         )
     }
 
-    fn limits(&self, account: AccountId, id: InstrumentId, limits: &RiskLimits) -> String {
+    fn limits(&self, whose: &str, id: InstrumentId, limits: &RiskLimits) -> String {
         let RiskLimits { order_qty, order_value, position, day_volume, open_orders, .. } = *limits;
         let currency = self.names.instrument(id).map(|terms| terms.currency);
         let value = currency
@@ -347,7 +389,31 @@ impl Phrases<'_> {
         parts.extend((order_value != Money(0)).then(|| format!("order value {value}")));
         parts.extend((open_orders != 0).then(|| format!("{open_orders} open orders")));
         let parts = if parts.is_empty() { "none".to_owned() } else { parts.join(", ") };
-        format!("set the limits of {} in {}: {parts}", self.account(account), self.symbol(id))
+        format!("set the limits of {whose} in {}: {parts}", self.symbol(id))
+    }
+
+    fn customer_terms(&self, id: ParticipantId, terms: CustomerTerms) -> String {
+        let CustomerTerms { accounts, holdings, open_orders, holds, keys, self_trade } = terms;
+        let shares = [
+            (accounts, "accounts"),
+            (holdings, "holdings"),
+            (open_orders, "open orders"),
+            (holds, "holds"),
+            (keys, "keys"),
+        ];
+        let set =
+            shares.into_iter().filter(|(most, _)| *most != 0).map(|(most, what)| format!("{most} {what}, "));
+        let prevention =
+            (self_trade != SelfTrade::Allow).then(|| format!("self-trade prevention {}, ", word(self_trade)));
+        let whose = if id == ParticipantId(0) { "all customers".to_owned() } else { self.participant(id) };
+        format!(
+            "set the terms of {whose}: {}otherwise the defaults",
+            set.chain(prevention).collect::<String>()
+        )
+    }
+
+    fn condition(&self) -> &'static str {
+        if self.attached.value::<UnlessDebt>().is_some() { ", unless that leaves a debt" } else { "" }
     }
 
     fn cancel(&self, scope: MassScope, subject: u32) -> String {
@@ -377,7 +443,13 @@ impl Phrases<'_> {
         let decimals =
             self.names.instrument(id).map(|terms| (terms.price_decimals, terms.quantity_decimals()));
         let (price_decimals, qty_decimals) = decimals.unwrap_or_default();
-        match (self.attached.value(), self.terms(price_decimals, qty_decimals)) {
+        let currency = self.names.instrument(id).map(|terms| terms.currency).unwrap_or_default();
+        let minimum = self
+            .attached
+            .value()
+            .map(|MinimumValue(value)| format!("orders from {}", self.money(value, currency)));
+        let parts = Some(self.terms(price_decimals, qty_decimals)).filter(|parts| !parts.is_empty());
+        match (self.attached.value(), parts.into_iter().chain(minimum).collect::<Vec<_>>().join(", ")) {
             (Some(Delisted(1..)), _) => format!("delist {}", self.symbol(id)),
             (_, parts) if parts.is_empty() => format!("list {} again", self.symbol(id)),
             (_, parts) => format!("set the terms of {}: {parts}", self.symbol(id)),

@@ -137,6 +137,20 @@ pub enum AttachmentKind {
     CompactEvents = 0xAE,
     /// The [transfers](crate::event::compact::CompactTransfers) of a compact event.
     Transfers = 0xAF,
+    /// Kind and body of the command that an event [stands for](crate::Event::executed).
+    Executed = 0xB0,
+    /// The signed instruction of a `Propose`, as a file of `--hand-over` holds it.
+    Instruction = 0xB1,
+    /// [`Approval`](crate::operators::Approval).
+    Approval = 0xB2,
+    /// [`FirstFree`](crate::operators::FirstFree).
+    FirstFree = 0xB3,
+    /// [`MinimumValue`](crate::market::MinimumValue).
+    MinimumValue = 0xB4,
+    /// [`UnlessDebt`](crate::operators::UnlessDebt).
+    UnlessDebt = 0xB5,
+    /// The [`Debt`](crate::operators::Debt)s of a bust or correction.
+    Debts = 0xB6,
 }
 
 /// An attachment with a fixed layout.

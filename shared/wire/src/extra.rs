@@ -5,10 +5,10 @@
 
 use crate::batch::LedgerRights;
 use crate::bodies::bodies;
-use crate::customers::SessionLogin;
+use crate::customers::{CustomerTerms, SessionLogin};
 use crate::keys::{Scopes, TokenHash};
 use crate::quotes::{Protection, QuoteAction};
-use crate::terms::{OperatorAction, PostOnly, SelfTrade, Verification};
+use crate::terms::{OperatorAction, PostOnly, RiskLimits, SelfTrade, Verification};
 use crate::{
     AccountId, AccountName, ClOrdId, Command, CommandKind, CompId, FrameError, InstrumentId, Nanos,
     ParticipantId, ParticipantName, Price, Rules, SessionId,
@@ -193,6 +193,49 @@ bodies! {
         /// The operator, and the reason.
         act: OperatorAction,
     }
+
+    /// An instruction, which is attached, waits for a second operator. Its command comes with an [`Approval`](crate::operators::Approval)
+    /// then. The events of this command and the following ones [hold the command](crate::Event::executed). Rules 7.
+    0x75 Propose {
+        /// The id of the instruction.
+        id: u64,
+        /// When it expires.
+        until: Nanos,
+        /// The kind of its command.
+        proposed: u8,
+        /// The operator, and the reason.
+        act: OperatorAction,
+    }
+
+    /// Withdraws a proposal: its command is rejected if it is approved later.
+    0x76 WithdrawProposal {
+        /// The id of the instruction.
+        id: u64,
+        /// The kind of its command, which decides who may withdraw it.
+        proposed: u8,
+        /// The operator, and the reason.
+        act: OperatorAction,
+    }
+
+    /// Replaces the terms of a customer, or the defaults of all.
+    0x77 SetCustomerTerms {
+        /// The customer; 0 for the defaults.
+        participant: ParticipantId,
+        /// Its terms.
+        terms: CustomerTerms,
+        /// The operator, and the reason.
+        act: OperatorAction,
+    }
+
+    /// Replaces the risk limits of those accounts of customers that have none of their own.
+    0x78 SetCustomerLimits {
+        /// The instrument; [`InstrumentId::ALL`] for each one that has no such limits.
+        instrument: InstrumentId,
+        /// The limits.
+        limits: RiskLimits,
+        /// The operator, and the reason.
+        act: OperatorAction,
+    }
 }
 
 /// A command of either table.
@@ -218,6 +261,7 @@ impl<'a> AnyCommand<'a> {
     pub const fn since(&self) -> Rules {
         match self {
             Self::Base(command) => command.kind().since(),
+            Self::Extra(command) if command.kind() as u8 >= ExtraCommandKind::Propose as u8 => Rules(7),
             Self::Extra(_) => Rules(6),
         }
     }
@@ -258,6 +302,10 @@ impl<'a> AnyCommand<'a> {
             Self::Extra(ExtraCommand::SetSession(body)) => Some(body.act),
             Self::Extra(ExtraCommand::SetMarket(body)) => Some(body.act),
             Self::Extra(ExtraCommand::SetFeeTier(body)) => Some(body.act),
+            Self::Extra(ExtraCommand::Propose(body)) => Some(body.act),
+            Self::Extra(ExtraCommand::WithdrawProposal(body)) => Some(body.act),
+            Self::Extra(ExtraCommand::SetCustomerTerms(body)) => Some(body.act),
+            Self::Extra(ExtraCommand::SetCustomerLimits(body)) => Some(body.act),
             Self::Extra(ExtraCommand::LedgerBatch(_) | ExtraCommand::MassQuote(_)) => None,
         }
     }

@@ -54,6 +54,7 @@ pub mod keys;
 mod ledger;
 pub mod long_text;
 pub mod market;
+pub mod operators;
 pub mod position;
 pub mod prelude;
 pub mod quotes;

@@ -19,6 +19,8 @@ pub const MAX_FEE_TIERS: usize = 16;
 pub const WHOLE_VALUE: i32 = 1_000_000;
 
 attachments! {
+    /// The lowest value of an instrument's orders, in the smallest unit of its currency; 0 for none. Rules 7.
+    MinimumValue(Money);
     /// The currency that an instrument's quantities count. Only its definition sets this.
     BaseAsset(CurrencyId);
     /// The quantities of new orders are multiples of this.
@@ -140,6 +142,8 @@ pub struct MarketTerms {
     pub lot: Qty,
     /// It has no orders and stays closed.
     pub is_delisted: bool,
+    /// The lowest value of a new or changed order; 0 for none.
+    pub minimum_value: Money,
     ticks: [TickBand; MAX_TICK_BANDS],
     bands: usize,
     fees: [Fees; MAX_FEE_TIERS],
@@ -164,7 +168,17 @@ impl MarketTerms {
         ticks[0].tick = terms.tick;
         fees[0] = Fees { maker: rate(terms.maker_fee), taker: rate(terms.taker_fee) };
         let (grid, lot) = (terms.tick, terms.lot);
-        Self { base: CurrencyId(0), grid, lot, is_delisted: false, ticks, bands: 1, fees, tiers: 1 }
+        Self {
+            base: CurrencyId(0),
+            grid,
+            lot,
+            is_delisted: false,
+            minimum_value: Money(0),
+            ticks,
+            bands: 1,
+            fees,
+            tiers: 1,
+        }
     }
 
     /// The instrument and its terms, if the event defines or changes them.
@@ -194,6 +208,9 @@ impl MarketTerms {
         to.add(&Lot(self.lot));
         to.add(&Delisted(self.is_delisted.into()));
         to.add(&PriceGrid(self.grid));
+        if self.minimum_value != Money(0) {
+            to.add(&MinimumValue(self.minimum_value));
+        }
     }
 
     /// These terms with the parts that a command sets, but for the base asset. The grid becomes that of the ticks alone.
@@ -213,6 +230,9 @@ impl MarketTerms {
         }
         if let Some(Delisted(is_delisted)) = attached.value() {
             self.is_delisted = is_delisted != 0;
+        }
+        if let Some(MinimumValue(value)) = attached.value() {
+            self.minimum_value = value.max(Money(0));
         }
         Ok(self)
     }

@@ -112,4 +112,21 @@ behaviours! {
     has_changing_markets since 6;
     /// A currency can have up to 18 decimals, not 12.
     allows_fine_currencies since 6;
+
+    /// Commands that wait for a second operator are in the log, and events name who has approved them.
+    has_proposals since 7;
+    /// The engine can choose the number of a new currency or instrument.
+    chooses_numbers since 7;
+    /// Customers have shares of the tables, default limits, and cannot open the names of others.
+    isolates_customers since 7;
+    /// Holdings that nothing refers to are freed at the end of the day.
+    frees_holdings since 7;
+    /// Only valid keys count against a participant's limit.
+    counts_valid_keys since 7;
+    /// An instrument can have a minimum order value.
+    has_minimum_values since 7;
+    /// A correction cannot raise the quantity of a trade.
+    corrections_never_raise_quantity since 7;
+    /// A bust or correction reports the debts that it leaves, and can be made to depend on leaving none.
+    reports_debts since 7;
 }

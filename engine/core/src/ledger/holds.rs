@@ -91,7 +91,7 @@ impl Holds {
         self.shares.raise(participants, limit);
     }
 
-    pub(super) fn shares(&self) -> &Shares {
+    pub(crate) fn shares(&self) -> &Shares {
         &self.shares
     }
 

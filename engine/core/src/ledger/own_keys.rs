@@ -7,10 +7,13 @@ use crate::keys::Key;
 use wire::batch::{AddKey, RefusalDetail, RemoveKey};
 use wire::event::RejectReason;
 use wire::keys::ApiKey;
-use wire::{AccountId, Nanos};
+use wire::{AccountId, Nanos, SessionId};
 
-/// The keys that a participant can have had. A key keeps its memory for good.
-const MAX_OWN_KEYS: usize = 1_000;
+/// The valid keys of a participant that is no customer; before rules 7, all keys that any participant has had.
+const MAX_OWN_KEYS: u32 = 1_000;
+/// A key keeps its number and its memory for good, so a participant creates no more in 24 hours.
+const MAX_CREATED_A_DAY: u32 = 10_000;
+const DAY: Nanos = Nanos(24 * 3_600 * Nanos::SECOND.0);
 
 impl Exchange {
     /// The new key can do no more than the one that creates it, and expires no later.
@@ -26,11 +29,25 @@ impl Exchange {
             return Err(RefusalDetail::KeyNotPermitted.into());
         }
         let (participant, state) = (request.participant, ApiKey { token, expires, scopes, is_revoked: 0 });
-        if self.sessions.keys.of(participant).count() >= MAX_OWN_KEYS {
+        let (now, keys, counts_valid) =
+            (context.timestamp, &self.sessions.keys, self.rules.counts_valid_keys());
+        let counts =
+            |key: &SessionId| !counts_valid || keys.get(*key).is_some_and(|key| key.state.is_valid_at(now));
+        let most = self.customer_terms(participant).map_or(MAX_OWN_KEYS, |terms| terms.keys);
+        let recent = keys
+            .created
+            .get(&participant)
+            .filter(|(since, _)| (*since..since.saturating_add(DAY)).contains(&now));
+        let (since, created) = recent.copied().unwrap_or((now, 0));
+        if keys.of(participant).filter(counts).count() >= most as usize || created >= MAX_CREATED_A_DAY {
             return Err(RejectReason::OpenOrdersLimit.into());
         }
-        self.check_new_key(&state, context.timestamp)?;
+        self.check_new_key(&state, now)?;
         let key = self.add_key(Key { participant, state })?;
+        if counts_valid {
+            self.sessions.keys.created.insert(participant, (since, created + 1));
+            self.sessions.keys.unlist_revoked(participant, |key| self.session_orders.count(key) > 0);
+        }
         self.answer_change(AccountId(0), request, context);
         self.announce_key_state(key, context);
         Ok(())

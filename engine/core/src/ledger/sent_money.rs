@@ -38,7 +38,7 @@ impl Exchange {
         }
         self.payable(payer, currency, amount, AmountRule::Exact).map_err(of_leg(1))?;
         self.check_places(&[debit, via], currency)?;
-        if !self.ledger.holds.shares().has_room(participant) {
+        if !self.has_share_of_holds(participant) {
             return Err(RejectReason::BookFull.into());
         }
         // The balance of the account that receives has its place from now on, so that there is room when the money is posted.

@@ -12,6 +12,7 @@ use wire::batch::{
 use wire::command::{AmountRule, HoldAction, TransferMode};
 use wire::customers::owner_in_name;
 use wire::event::{AccountOpened, HoldResolved, LegPosted, MoneyTransferred, RejectReason};
+use wire::strings::IdString;
 use wire::{AccountId, AttachmentBuffer, ClOrdId, CurrencyId, Money, Nanos, SessionId};
 use wire::{AccountName, AttachmentKind, Attachments, ParticipantId};
 
@@ -64,7 +65,10 @@ impl Exchange {
     ) -> Result<(), Refusal> {
         let participant = request.participant;
         self.check_unused_name(&name)?;
+        let attached = request.operation.attachments.attached_string(name.to_id());
+        let string = attached.map_or_else(|| context.attachments.string_of(name.to_id()), IdString::Attached);
         let is_reserved = self.is_reserved_name(&name, participant)
+            || self.is_closed_name(&string, participant)
             || self.is_name_of_another(
                 name,
                 participant,
@@ -73,7 +77,7 @@ impl Exchange {
         if is_reserved && request.rebook.is_none() {
             return Err(RefusalDetail::ReservedName.into());
         }
-        if !self.accounts.opened.places().has_room(participant) {
+        if !self.has_share_of_accounts(participant) {
             return Err(RejectReason::BookFull.into());
         }
         let account = self.add_account(name, participant);
@@ -114,7 +118,7 @@ impl Exchange {
         self.check_upper_bound(credit, currency, amount, request).map_err(of_leg(2))?;
         self.check_places(&[debit, credit], currency)?;
         let is_hold = mode == TransferMode::Hold;
-        if is_hold && !self.ledger.holds.shares().has_room(request.participant) {
+        if is_hold && !self.has_share_of_holds(request.participant) {
             return Err(RejectReason::BookFull.into());
         }
         let custodian = payer.is_foreign.then_some(Custodian { participant: request.participant });

@@ -69,7 +69,7 @@ impl Exchange {
         require!((Price(1)..=MAX_PRICE).contains(&price));
         let key = market.key(price);
         require!(market.price(key) == price);
-        require!(!market.has_tick_table || self.check_tick_table(terms, None).is_ok());
+        require!(!market.has_further_checks || self.check_further_terms(terms, None).is_ok());
         require!(checks::check_bands_of(instrument, terms.side, price, instrument.reference).is_ok());
         Some((instrument, key))
     }
@@ -126,7 +126,8 @@ impl Accounts {
     #[inline(always)]
     fn may_trade(&self, participant: ParticipantId) -> bool {
         matches!(self.participants.near(participant.0), Some(Some(found))
-            if found.trading != Trading::Stopped && found.verification == Verification::Verified && !found.has_stopped_itself)
+            if found.trading != Trading::Stopped && found.verification == Verification::Verified && !found.has_stopped_itself
+                && found.first_account == AccountId(0))
     }
 
     /// The account, if its permission, limits, money and shares allow the request. `more`: what it would withhold beyond the present.

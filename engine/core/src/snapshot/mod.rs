@@ -40,7 +40,8 @@ use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 /// - 10: the state of rules 5: accounts that have moved to other clusters
 /// - 11: the state of rules 6: corridors and calls, what market buys withhold, attachments, dead man's and kill switches, API keys; the
 ///   ledger's bounds, rights and links; base assets, tick tables, fees, and what operators have set for customers
-pub const SNAPSHOT_VERSION: u32 = 11;
+/// - 12: the state of rules 7: proposals, customers with their terms and names, debts, holdings that were freed
+pub const SNAPSHOT_VERSION: u32 = 12;
 /// The oldest version that this build reads.
 pub const OLDEST_SNAPSHOT_VERSION: u32 = 1;
 const MAGIC: [u8; 8] = *b"LOCKSTEP";
@@ -131,6 +132,7 @@ mod ledger;
 mod ledger_settings;
 mod markets;
 mod rules_6;
+mod rules_7;
 
 /// A boolean with two valid values.
 #[derive(Clone, Copy, PartialEq, Eq, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]

@@ -125,6 +125,10 @@ impl Exchange {
             exchange.read_ledger_settings(from)?;
             exchange.read_markets(from)?;
         }
+        if head.version >= 12 {
+            exchange.read_rules_7(from)?;
+        }
+        exchange.accounts.count_holdings();
         exchange.scratch = Scratch::default();
         exchange.audit()?;
         Ok(exchange)
@@ -221,7 +225,7 @@ impl Exchange {
             Some(())
         })?;
         read_section(from, "holdings", |record: HoldingRecord| {
-            let id = self.accounts.find_or_create_holding(record.account, record.instrument).ok()?;
+            let id = self.accounts.restore_holding(record.account, record.instrument)?;
             let row: &mut HoldingRow = self.accounts.rows.get_mut(id.number() as usize)?;
             row.holding = Holding {
                 position: record.position,

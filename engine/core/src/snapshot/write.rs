@@ -33,8 +33,10 @@ impl Exchange {
     /// The version in which this state is written: the oldest that can hold all of it.
     #[must_use]
     pub fn snapshot_version(&self) -> u32 {
-        if self.rules.has_attachments() {
+        if self.rules.has_proposals() {
             SNAPSHOT_VERSION
+        } else if self.rules.has_attachments() {
+            11
         } else if self.rules.reserves_forwarded_ids() {
             10
         } else if self.rules.limits_are_in_the_log() {
@@ -160,6 +162,9 @@ impl Exchange {
             self.write_rules_6(to)?;
             self.write_ledger_settings(to)?;
             self.write_markets(to)?;
+        }
+        if version >= 12 {
+            self.write_rules_7(to)?;
         }
         Ok(())
     }

@@ -736,6 +736,8 @@ fn the_strings_of_accounts_and_open_holds_survive_a_failed_chain_and_a_snapshot_
 }
 
 mod compact_events;
+mod customers;
 mod keys;
 mod markets;
+mod operators;
 mod plain_path;

@@ -173,12 +173,19 @@ fn a_bust_returns_money_shares_and_fees_and_is_reported_to_the_buyer_first() {
 fn an_account_can_be_in_debt_after_a_bust() {
     let mut venue = traded();
     venue.money(VAULT, Transfer::Withdrawal, 356_400);
-    venue.bust(1);
-    assert_eq!(venue.cash(VAULT).0, -356_400);
+    let (bust, before) = (BustTrade { trade: wire::TradeId(1), act: act() }, venue.cash(SAVINGS));
+    assert_eq!(
+        lines(&venue.send_with(&bust, &wire::operators::UnlessDebt(1))),
+        ["refused: InsufficientFunds"]
+    );
+    assert_eq!((venue.cash(SAVINGS), venue.cash(VAULT), venue.position(SAVINGS)), (before, (0, 0), 40));
+    venue.send(&bust);
+    assert_eq!((venue.cash(VAULT).0, venue.replica.machine().unpaid_debts()), (-356_400, 1));
     let command = for_account(VAULT, order(BOB, "x", Buy, 10, 50));
     assert_eq!(reason(&venue.send(&command)), RejectReason::InsufficientFunds);
     venue.money(VAULT, Transfer::Deposit, 1_000_000);
     assert_eq!(venue.run(&command), ["x accepted"]);
+    assert_eq!(venue.replica.machine().unpaid_debts(), 0);
     venue.audit();
 }
 
@@ -194,7 +201,8 @@ fn a_corrected_trade_is_settled_anew_and_can_be_corrected_again() {
     for (qty, price) in [(0, 100), (15, 100), (20, 0), (20, 101), (10 << 40, 100), (10, 5 << 40)] {
         assert_eq!(venue.correct(1, qty, price), ["refused: OutOfRange"]);
     }
-    assert_eq!(venue.correct(1, 40, 90).len(), 3);
+    assert_eq!(venue.correct(1, 30, 90), ["refused: OutOfRange"], "the quantity never rises");
+    assert_eq!(venue.correct(1, 20, 90).len(), 3);
     assert_eq!(venue.bust(1).len(), 3);
     assert_eq!((venue.cash(SAVINGS).0, venue.cash(VAULT).0), (1_000_000, 0));
 }

@@ -49,18 +49,19 @@ impl InstructionClient {
         log.map(|(log, _)| self.monitor.configuration.add_listed(&log)).is_ok()
     }
 
-    /// Adds the operator to a command whose body names none, for the audit trail.
+    /// Adds the operator to a command whose body names none, for the audit trail. One for a second operator gets a receipt in any case, so
+    /// that it can carry the approval.
     pub(super) fn with_operator(
         &mut self,
         command: AdminCommand,
         identity: &Identity,
     ) -> anyhow::Result<AdminCommand> {
-        if command.any_command()?.act().is_some() {
+        if command.any_command()?.act().is_some() && identity.hand_over.is_none() {
             return Ok(command);
         }
         let until = self.monitor.now().saturating_add(RULES_TIMEOUT);
         while self.active_rules().is_none() && self.monitor.now() < until {
-            self.receive("an engine that is hot", &mut |_| {})?;
+            self.monitor.poll(&mut |_, _| {})?;
         }
         let receipt = Receipt { id: rand::random(), act: identity.act() };
         Ok(if self.active_rules().is_some_and(Rules::has_attachments) {

@@ -290,11 +290,18 @@ impl ToCommands for PhaseArgs {
 pub(crate) struct BustArgs {
     /// The number of the trade, as `lockstep log dump` shows it in the events.
     trade: u64,
+    /// Reject it if it would take a balance below zero, and say whose.
+    #[arg(long)]
+    unless_debt: bool,
+}
+
+fn unless_debt(command: AdminCommand, is_asked: bool) -> Vec<AdminCommand> {
+    vec![if is_asked { command.with_value(&wire::operators::UnlessDebt(1)) } else { command }]
 }
 
 impl ToCommands for BustArgs {
     fn commands(&self, _: &Configuration, act: OperatorAction) -> anyhow::Result<Vec<AdminCommand>> {
-        Ok(vec![AdminCommand::of(&BustTrade { trade: TradeId(self.trade), act })])
+        Ok(unless_debt(AdminCommand::of(&BustTrade { trade: TradeId(self.trade), act }), self.unless_debt))
     }
 }
 
@@ -308,9 +315,12 @@ pub(crate) struct CorrectArgs {
     /// The correct price.
     #[arg(long)]
     price: String,
-    /// The correct quantity.
+    /// The correct quantity, which cannot be higher.
     #[arg(long)]
     qty: String,
+    /// Reject it if it would take a balance below zero, and say whose.
+    #[arg(long)]
+    unless_debt: bool,
 }
 
 impl ToCommands for CorrectArgs {
@@ -325,7 +335,7 @@ impl ToCommands for CorrectArgs {
         let qty = Qty(u64::try_from(qty).context("qty: there is no such quantity")?);
         let price = Price(i64::try_from(price).context("price: there is no such price")?);
         let body = CorrectTrade { trade: TradeId(self.trade), price, qty, act };
-        Ok(vec![AdminCommand::of(&body)])
+        Ok(unless_debt(AdminCommand::of(&body), self.unless_debt))
     }
 }
 

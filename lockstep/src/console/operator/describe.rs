@@ -5,11 +5,12 @@ use anyhow::{Context, bail};
 use cluster::AdminCommand;
 use node::Configuration;
 use std::io::Write;
-use watch::actions::{Names, describe_command, describe_event};
+use watch::actions::{Names, describe_command, describe_debts, describe_event};
 use wire::batch::{MovementId, NamedAccount};
 use wire::event::RejectReason;
 use wire::keys::ApiKey;
 use wire::market::HouseFees;
+use wire::operators::{Approval, Debt};
 use wire::terms::{InstrumentTerms, Transfer};
 use wire::{AccountId, AnyCommand, Attachments, Command, CurrencyId, Event, EventData, Frame, Money};
 use wire::{CurrencyCode, InstrumentId, ParticipantId, SessionId, TradeId};
@@ -141,6 +142,19 @@ pub(super) fn result(
             {
                 bail!(
                     "the exchange rejects it, since another deposit or withdrawal has the id {id:?}: nothing was changed. Choose another --id"
+                )
+            }
+            (Ok(EventData::AdministrationRefused(_)), _) if !Debt::all_of(event.attachments()).is_empty() => {
+                let debts = describe_debts(event.attachments(), &Configured(configuration));
+                bail!(
+                    "after it, {debts}; nothing was changed. Leave out --unless-debt if it must be done anyway"
+                )
+            }
+            (Ok(EventData::AdministrationRefused(body)), _)
+                if body.reason == RejectReason::TooLate && attached.value::<Approval>().is_some() =>
+            {
+                bail!(
+                    "the exchange rejects it, since it was discarded or its order has ended; nothing was changed"
                 )
             }
             (Ok(EventData::AdministrationRefused(body)), _) => {

@@ -66,12 +66,18 @@ impl LimitsArgs {
     fn show(&self) -> anyhow::Result<()> {
         let usage = limits_of_cluster(&Configuration::load(&self.target.config)?, self.target.interface)?;
         if self.json {
-            let limits = usage
-                .iter()
-                .map(|limit| json!({ "name": limit.name, "used": limit.used, "limit": limit.value }));
-            writeln!(stdout(), "{:#}", json!({ "limits": limits.collect::<Vec<_>>() }))?;
+            let list = |all: &[LimitUsage]| {
+                all.iter()
+                    .map(|limit| json!({ "name": limit.name, "used": limit.used, "limit": limit.value }))
+                    .collect::<Vec<_>>()
+            };
+            writeln!(
+                stdout(),
+                "{:#}",
+                json!({ "limits": list(&usage.limits), "tables": list(&usage.tables) })
+            )?;
         } else {
-            write!(stdout(), "{}", table(&usage))?;
+            write!(stdout(), "{}", table(&[usage.limits, usage.tables].concat()))?;
         }
         Ok(())
     }
@@ -81,7 +87,7 @@ impl LimitsArgs {
 fn limits_of_cluster(
     configuration: &Configuration,
     interface: Option<Ipv4Addr>,
-) -> anyhow::Result<Vec<LimitUsage>> {
+) -> anyhow::Result<Supplement> {
     let mut monitor = ClusterMonitor::open(configuration.clone(), interface)?;
     let until = monitor.now().saturating_add(REPORT_TIMEOUT);
     while hot_engine(&monitor.board, configuration).is_none() && monitor.now() < until {
@@ -92,7 +98,7 @@ fn limits_of_cluster(
     });
     let found =
         found.context("no engine has reported its limits: does the cluster run (`lockstep status`)?")?;
-    Ok(found.limits.clone())
+    Ok(found.clone())
 }
 
 /// The engines that have reported, with their addresses.
@@ -123,7 +129,7 @@ fn table(usage: &[LimitUsage]) -> String {
     };
     let lines: String = usage.iter().map(line).collect();
     format!(
-        "{:<16} {:>10} {:>10} {:>7}\n{lines}Trades are kept up to their limit, so it is no sign of a shortage. To raise one: lockstep raise-limit NAME VALUE\n",
+        "{:<16} {:>10} {:>10} {:>7}\n{lines}Trades are kept up to their limit, so it is no sign of a shortage. ledger_accounts and holds grow with names.\nTo raise one: lockstep raise-limit NAME VALUE\n",
         "LIMIT", "USED", "OF", "FULL"
     )
 }

@@ -3,10 +3,11 @@
 use super::commands::{ToCommands, instrument};
 use cluster::AdminCommand;
 use node::Configuration;
+use node::quantity::parse_scaled;
 use wire::extra::{SetFeeTier, SetMarket};
-use wire::market::{Delisted, MAX_FEE_TIERS};
+use wire::market::{Delisted, MAX_FEE_TIERS, MinimumValue};
 use wire::terms::OperatorAction;
-use wire::{AttachmentBuffer, ParticipantId};
+use wire::{AttachmentBuffer, Money, ParticipantId};
 
 /// The arguments of `lockstep market`.
 #[derive(Clone, Debug, clap::Args)]
@@ -16,6 +17,9 @@ pub(crate) struct MarketArgs {
     /// Only cancel its orders and close it. Without this option a delisted instrument is listed again, and stays closed until its next phase.
     #[arg(long)]
     delist: bool,
+    /// Only set the lowest value of an order; 0 for none.
+    #[arg(long, value_name = "AMOUNT", conflicts_with = "delist")]
+    minimum_value: Option<String>,
 }
 
 impl ToCommands for MarketArgs {
@@ -28,6 +32,11 @@ impl ToCommands for MarketArgs {
         let mut attached = AttachmentBuffer::default();
         if self.delist {
             attached.add(&Delisted(1));
+        } else if let Some(text) = &self.minimum_value {
+            let currency = configuration.currencies.iter().find(|entry| entry.id == { terms.currency });
+            let value = parse_scaled(text, currency.map_or(terms.value_decimals(), |entry| entry.decimals));
+            attached
+                .add(&MinimumValue(Money(value.map_err(|why| anyhow::anyhow!("--minimum-value: {why}"))?)));
         } else {
             configuration.market_terms(terms).write(&mut attached);
             attached.replace(&Delisted(0));

@@ -20,6 +20,7 @@ export interface Instrument {
   base: string | null;
   ticks: { from: string; tick: string }[];
   feeTiers: { makerFee: string; takerFee: string }[];
+  minimumValue: string | null;
   delisted: boolean;
 }
 

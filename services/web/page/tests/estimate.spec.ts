@@ -20,6 +20,7 @@ const instrument: Instrument = {
   ticks: [{ from: '0', tick: '0.01' }],
   feeTiers: [{ makerFee: '0.001', takerFee: '0.002' }, { makerFee: '-0.0001', takerFee: '0.001' }],
   delisted: false,
+  minimumValue: null,
 };
 const level = (value: number, quantity: number) => ({ price: String(value), value, quantity, sum: 0 });
 const book: Sides = { bids: [level(99, 50), level(98, 50)], asks: [level(101, 50), level(102, 50)] };

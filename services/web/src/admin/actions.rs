@@ -14,7 +14,6 @@ use cluster::AdminCommand;
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
 use utoipa::ToSchema;
-use wire::event::RejectReason;
 use wire::keys::TokenHash;
 use wire::terms::{InstrumentTerms, OperatorAction};
 use wire::{
@@ -24,8 +23,6 @@ use wire::{
 /// The body of a request, without its `reason`. The doc comment of the type describes the endpoint.
 pub(super) trait Action: DeserializeOwned + ToSchema + Send + 'static {
     const PATH: &str;
-    /// Why the exchange may reject it, where the usual words would not do.
-    const REFUSALS: &[(RejectReason, &str)] = &[];
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem>;
 }
@@ -56,13 +53,13 @@ pub(super) async fn perform<A: Action>(
         let mut context = Context { admin: &admin, state: &state, act, secret: None };
         (action.command(&mut context)?, context.secret)
     };
-    let mut outcome = admin.execute(&operator, (command, act), A::REFUSALS).await?;
+    let mut outcome = admin.execute(&operator, (command, act)).await?;
     outcome.secret = secret;
     Ok(respond(&outcome))
 }
 
 pub(super) fn respond(outcome: &Outcome) -> Response {
-    let is_open = matches!(outcome.status, Stage::NeedsApproval | Stage::Accepted);
+    let is_open = matches!(outcome.status, Stage::NeedsApproval | Stage::NeedsSignature | Stage::Accepted);
     (if is_open { StatusCode::ACCEPTED } else { StatusCode::OK }, json(outcome)).into_response()
 }
 

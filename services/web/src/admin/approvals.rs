@@ -1,10 +1,11 @@
 //! Instructions that wait for a second operator, and instructions that were signed elsewhere.
 //!
-//! Those that wait are in this node's memory. Each can be fetched as a file for `lockstep approve`, or be sent to another node.
+//! From rules 7 on those that wait are in the log, and before in this node's memory. Each can be fetched as a file for `lockstep approve`.
 
 use super::Admin;
-use super::actions::respond;
+use super::actions::{respond, text};
 use super::operator::Operator;
+use super::submit::Stage;
 use crate::api::fields::Fields;
 use crate::api::{Code, Problem, json};
 use crate::json::millis;
@@ -14,17 +15,23 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use cluster::{Instruction, OperatorRequest, Priority, SignedInstruction, control};
+use cluster::{
+    AdminCommand, Instruction, OperatorRequest, OperatorSignature, Priority, SignedInstruction, control,
+};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use utoipa::ToSchema;
-use wire::Nanos;
+use wire::extra::WithdrawProposal;
+use wire::terms::OperatorAction;
+use wire::{Nanos, OperatorName, ReasonText};
 
 const MAX_WAITING: usize = 1_000;
 
 type Waiting = BTreeMap<u64, (Instruction, SignedInstruction)>;
 
+/// Those that the log cannot hold.
 #[derive(Debug, Default)]
 pub(super) struct Approvals(Mutex<Waiting>);
 
@@ -53,9 +60,25 @@ impl Approvals {
         Ok(())
     }
 
-    pub(super) fn count(&self, now: Nanos) -> usize {
-        self.at(now).len()
+    pub(super) fn remove(&self, now: Nanos, id: u64) -> bool {
+        self.at(now).remove(&id).is_some()
     }
+}
+
+impl Admin {
+    /// The waiting instructions with these ids.
+    pub(super) fn waiting(&self, ids: RangeInclusive<u64>) -> Vec<(Instruction, SignedInstruction)> {
+        let (now, state) = (self.app.clock.now(), self.app.state());
+        let proposed =
+            state.directory.rules_7.proposals.range(ids.clone()).filter(|(_, (until, _))| *until >= now);
+        let in_log = proposed.filter_map(|(_, (_, bytes))| decode(&bytes.0));
+        in_log.chain(self.approvals.at(now).range(ids).map(|(_, waiting)| waiting.clone())).collect()
+    }
+}
+
+fn decode(bytes: &[u8]) -> Option<(Instruction, SignedInstruction)> {
+    let signed: SignedInstruction = control::decode(bytes).ok()?;
+    Some((signed.instruction().ok()?, signed))
 }
 
 /// An instruction that waits for a second operator.
@@ -76,7 +99,7 @@ pub(super) struct Approval {
     instruction: String,
 }
 
-/// The instructions that wait at this node.
+/// The instructions that wait for a second operator.
 #[derive(Serialize, ToSchema)]
 pub(super) struct ApprovalList {
     /// Those that expire first come first.
@@ -97,23 +120,18 @@ impl Approval {
 }
 
 pub(super) async fn list(State(admin): State<Arc<Admin>>, _: Operator) -> Response {
-    let mut approvals: Vec<_> = admin
-        .approvals
-        .at(admin.app.clock.now())
-        .values()
-        .map(|waiting| Approval::of(&admin, waiting))
-        .collect();
+    let mut approvals: Vec<_> =
+        admin.waiting(0..=u64::MAX).iter().map(|waiting| Approval::of(&admin, waiting)).collect();
     approvals.sort_by_key(|approval| approval.expire_time);
     json(&ApprovalList { approvals })
 }
 
 /// The instruction, if this operator may give it.
 fn find(admin: &Admin, operator: &Operator, id: &str) -> Result<(Instruction, SignedInstruction), Problem> {
-    let found = u64::from_str_radix(id, 16)
-        .ok()
-        .and_then(|id| admin.approvals.at(admin.app.clock.now()).get(&id).cloned());
-    let found =
-        found.ok_or_else(|| Problem::not_found(Code::NotFound, "no such instruction waits at this node"))?;
+    let found = u64::from_str_radix(id, 16).ok().and_then(|id| admin.waiting(id..=id).pop());
+    let found = found.ok_or_else(|| {
+        Problem::not_found(Code::NotFound, "no such instruction waits for a second operator")
+    })?;
     operator.suffices_for(admin, &found.0.request).map(|_| found)
 }
 
@@ -122,7 +140,7 @@ pub(super) async fn approve(
     operator: Operator,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let (instruction, mut signed) = find(&admin, &operator, &id)?;
+    let (instruction, signed) = find(&admin, &operator, &id)?;
     if instruction.by == operator.name {
         return Err(Problem::new(
             StatusCode::FORBIDDEN,
@@ -130,14 +148,7 @@ pub(super) async fn approve(
             "you have given this instruction: another operator must approve it",
         ));
     }
-    operator.sign(&mut signed);
-    let outcome = admin.send(&instruction, signed, &[]).await;
-    // Supervisors follow it once, so one whose result is unknown can be approved again.
-    if !matches!(&outcome, Err(problem) if matches!(problem.code, Code::OutcomeUnknown | Code::ExchangeBusy))
-    {
-        admin.approvals.at(admin.app.clock.now()).remove(&instruction.id);
-    }
-    outcome.map(|outcome| respond(&outcome))
+    admin.sign_and_send(&operator, &instruction, signed).await.map(|outcome| respond(&outcome))
 }
 
 pub(super) async fn discard(
@@ -146,7 +157,17 @@ pub(super) async fn discard(
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
     let found = find(&admin, &operator, &id)?;
-    admin.approvals.at(admin.app.clock.now()).remove(&found.0.id);
+    if let (Instruction { id, request: OperatorRequest::Command(command), .. }, _) = &found
+        && !admin.approvals.remove(admin.app.clock.now(), *id)
+    {
+        let why = ReasonText::new(b"discarded").expect("it is short");
+        let act = OperatorAction { by: operator.name, why };
+        let withdrawal = AdminCommand::of_extra(&WithdrawProposal { id: *id, proposed: command.kind, act });
+        let outcome = admin.execute(&operator, (withdrawal, act)).await?;
+        if outcome.status != Stage::Done {
+            return Ok(respond(&outcome));
+        }
+    }
     Ok(json(&Approval::of(&admin, &found)))
 }
 
@@ -154,8 +175,20 @@ pub(super) async fn discard(
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Signed {
-    /// The file that the console writes with `--hand-over`, in Base64.
+    /// The file that the console writes with `--hand-over`, or the `instruction` of an answer, in Base64.
     instruction: String,
+    /// A further signature, for an answer with `needsSignature`.
+    signature: Option<Signature>,
+}
+
+/// An operator's signature.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Signature {
+    /// The operator's name.
+    operator: String,
+    /// The Ed25519 signature of `bytes`, in Base64.
+    value: String,
 }
 
 /// The signatures are all the authentication that it needs.
@@ -167,16 +200,21 @@ pub(super) async fn forward(State(admin): State<Arc<Admin>>, body: Bytes) -> Res
             "this cluster lists no operators whose signatures it could check",
         ));
     }
-    let Signed { instruction } = Fields::of_body(&body)?.into_struct()?;
+    let Signed { instruction, signature } = Fields::of_body(&body)?.into_struct()?;
     let bytes = BASE64_STANDARD.decode(instruction.split_whitespace().collect::<String>()).ok();
-    let signed: Option<SignedInstruction> = bytes.and_then(|bytes| control::decode(&bytes).ok());
-    let (instruction, signed) =
-        signed.and_then(|signed| Some((signed.instruction().ok()?, signed))).ok_or_else(|| {
-            Problem::field(
-                "instruction",
-                "instruction must be a file that was written by `--hand-over`, in Base64",
-            )
-        })?;
+    let (instruction, mut signed) = bytes.and_then(|bytes| decode(&bytes)).ok_or_else(|| {
+        Problem::field(
+            "instruction",
+            "instruction must be a file that was written by `--hand-over`, in Base64",
+        )
+    })?;
+    if let Some(Signature { operator, value }) = signature {
+        let signature =
+            BASE64_STANDARD.decode(value).map_err(|_| Problem::field("value", "value must be Base64"))?;
+        signed
+            .signatures
+            .push(OperatorSignature { by: text("operator", &operator, OperatorName::new)?, signature });
+    }
     // The console checks that all nodes know the rules before it activates them.
     let is_plain = matches!(&instruction.request, OperatorRequest::Command(command) if command.kind != wire::CommandKind::RulesVersion as u8);
     if !is_plain || !admin.app.state().has_rules_6() {
@@ -186,5 +224,5 @@ pub(super) async fn forward(State(admin): State<Arc<Admin>>, body: Bytes) -> Res
             "give this instruction to `lockstep approve`, which checks the nodes first",
         ));
     }
-    admin.send(&instruction, signed, &[]).await.map(|outcome| respond(&outcome))
+    admin.send(&instruction, signed).await.map(|outcome| respond(&outcome))
 }

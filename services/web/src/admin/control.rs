@@ -85,6 +85,11 @@ impl Control {
         *self.instance.clone().wait_for(Option::is_some).await.ok()?
     }
 
+    /// The same without waiting.
+    pub(super) fn known_instance(&self) -> Option<u64> {
+        *self.instance.borrow()
+    }
+
     pub(super) fn view(&self) -> ClusterView {
         self.view.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }

@@ -7,7 +7,6 @@ use cluster::AdminCommand;
 use serde_json::Value;
 use wire::command::{SetAccountStatus, SetLimits, SetPermission, SetTrading, SetVerification};
 use wire::customers::{FixVersion, SessionLogin};
-use wire::event::RejectReason;
 use wire::extra::{
     CreateCustomer, CreateKey, OpenAccountFor, RevokeKey, SetFeeTier, SetSession, TrustSession,
 };
@@ -98,19 +97,19 @@ requests! {
     /// opens trade only once they have limits too.
     pub(super) struct ChangeLimits {
         /// The account's name or number.
-        account: String,
+        pub(super) account: String,
         /// The instrument. Without it only `openOrders` can be set, for each instrument without limits of its own.
-        symbol: Option<String>,
+        pub(super) symbol: Option<String>,
         /// The largest quantity of an order.
-        order_quantity: Option<String>,
+        pub(super) order_quantity: Option<String>,
         /// The largest value of an order.
-        order_value: Option<String>,
+        pub(super) order_value: Option<String>,
         /// The largest position, with open orders.
-        position: Option<String>,
+        pub(super) position: Option<String>,
         /// The largest volume of a day, with open orders.
-        day_volume: Option<String>,
+        pub(super) day_volume: Option<String>,
         /// The most open orders.
-        open_orders: Option<u32>,
+        pub(super) open_orders: Option<u32>,
     }
 
     /// Sets what an account may do in an instrument.
@@ -157,14 +156,6 @@ requests! {
     pub(super) struct TrustNode {}
 }
 
-const NAME_REFUSALS: &[(RejectReason, &str)] = &[
-    (RejectReason::AlreadyDefined, "an account has this name already"),
-    (
-        RejectReason::NotPermitted,
-        "the name is reserved for another participant, or for the account of another cluster",
-    ),
-];
-
 /// The name of a new account, and the attachment that brings its string.
 fn new_name(name: &str) -> Result<(AccountName, AttachmentBuffer), Problem> {
     let key = AccountName::key_of(name.as_bytes())
@@ -191,7 +182,6 @@ fn expiry(context: &Context<'_>, given: Option<Value>) -> Result<Nanos, Problem>
 
 impl Action for NewCustomer {
     const PATH: &str = "/admin/v1/participants";
-    const REFUSALS: &[(RejectReason, &str)] = NAME_REFUSALS;
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let (account, attached) = new_name(&self.account)?;
@@ -253,7 +243,6 @@ impl Action for ChangeFeeTier {
 
 impl Action for NewAccount {
     const PATH: &str = "/admin/v1/accounts";
-    const REFUSALS: &[(RejectReason, &str)] = NAME_REFUSALS;
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let (participant, (account, attached)) =
@@ -265,8 +254,6 @@ impl Action for NewAccount {
 
 impl Action for ChangeStatus {
     const PATH: &str = "/admin/v1/accounts/status";
-    const REFUSALS: &[(RejectReason, &str)] =
-        &[(RejectReason::AccountStatus, "the account is closed for good")];
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let account = context.account(&self.account)?;
@@ -285,10 +272,9 @@ impl Action for ChangeStatus {
     }
 }
 
-impl Action for ChangeLimits {
-    const PATH: &str = "/admin/v1/accounts/limits";
-
-    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
+impl ChangeLimits {
+    /// The instrument, and the limits in its units.
+    pub(super) fn limits(&self, context: &Context<'_>) -> Result<(InstrumentId, RiskLimits), Problem> {
         let terms = self.symbol.as_deref().map(|symbol| context.instrument(symbol)).transpose()?;
         let needs_symbol =
             |field| invalid(field, format!("{field} needs a symbol, since instruments have different units"));
@@ -309,8 +295,15 @@ impl Action for ChangeLimits {
             open_orders: self.open_orders.unwrap_or(0),
             reserved: [0; 4],
         };
-        let (account, instrument) =
-            (context.account(&self.account)?, terms.map_or(InstrumentId::ALL, |terms| terms.instrument));
+        Ok((terms.map_or(InstrumentId::ALL, |terms| terms.instrument), limits))
+    }
+}
+
+impl Action for ChangeLimits {
+    const PATH: &str = "/admin/v1/accounts/limits";
+
+    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
+        let ((instrument, limits), account) = (self.limits(context)?, context.account(&self.account)?);
         Ok(AdminCommand::of(&SetLimits { account, instrument, limits, act: context.act }))
     }
 }
@@ -369,10 +362,6 @@ impl Action for RemoveKey {
 
 impl Action for ChangeSession {
     const PATH: &str = "/admin/v1/sessions";
-    const REFUSALS: &[(RejectReason, &str)] = &[(
-        RejectReason::AlreadyDefined,
-        "the CompID is that of a [[session]], or of a session with another owner or FIX version",
-    )];
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let comp_id = text("compId", &self.comp_id, CompId::new)?;

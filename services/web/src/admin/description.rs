@@ -2,7 +2,7 @@
 
 use super::actions::{Action, perform};
 use super::submit::Outcome;
-use super::{Admin, approvals, customers, market, money, reads};
+use super::{Admin, approvals, customer_terms, customers, debts, market, money, operator, reads};
 use crate::api::Problem;
 use axum::routing::{MethodRouter, delete, get, post};
 use serde_json::{Map, Value, json};
@@ -35,7 +35,11 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
     );
     forward.operation["requestBody"] = body(&reference::<approvals::Signed>(&mut forward.schemas));
     forward.operation["security"] = json!([]);
+    let mut sign_in =
+        endpoint::<operator::SignIn>(("get", super::SIGN_IN), get(operator::sign_in), "signIn", &[]);
+    sign_in.operation["security"] = json!([]);
     vec![
+        sign_in,
         endpoint::<reads::Overview>(("get", reads::OVERVIEW), get(reads::overview), "getOverview", &[]),
         endpoint::<reads::Assets>(("get", "/admin/v1/assets"), get(reads::assets), "listAssets", &[totals]),
         endpoint::<reads::Instruments>(
@@ -72,6 +76,15 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
         endpoint::<Outcome>(("post", APPROVAL), post(approvals::approve), "approve", &[]),
         endpoint::<approvals::Approval>(("delete", APPROVAL), delete(approvals::discard), "discard", &[]),
         forward,
+        endpoint::<debts::Debts>(("get", "/admin/v1/debts"), get(debts::list), "listDebts", &[]),
+        endpoint::<customer_terms::CustomerDefaults>(
+            ("get", "/admin/v1/customers/terms"),
+            get(customer_terms::defaults),
+            "getCustomerDefaults",
+            &[],
+        ),
+        action::<customer_terms::ChangeTerms>(),
+        action::<customer_terms::ChangeCustomerLimits>(),
         action::<market::AddAsset>(),
         action::<market::ListInstrument>(),
         action::<market::ChangeInstrument>(),
@@ -157,8 +170,7 @@ fn action<A: Action>() -> Endpoint {
 /// The OpenAPI 3.1 document of the administration API.
 #[must_use]
 pub fn admin_openapi() -> Value {
-    let about =
-        "The last line of an operator's key file; or the operator's name, if the cluster lists no operators.";
+    let about = "The last line of an operator's key file, or a challenge of `signIn` that it has signed; or the operator's name, if the cluster lists no operators.";
     let mut document = json!({
         "openapi": "3.1.0",
         "info": { "title": "Lockstep administration", "version": "1", "license": { "name": "Apache-2.0 OR MIT" } },

@@ -8,12 +8,13 @@ use wire::auction::{Corridor, PriceControls};
 use wire::command::{
     BustTrade, CorrectTrade, DefineCurrency, DefineInstrument, MassCancelFor, RaiseLimit, SetPhase,
 };
-use wire::event::RejectReason;
 use wire::extra::{SetMarket, SetReference};
-use wire::market::{self, BaseAsset, Delisted, Fees, Lot, MarketError, MarketTerms};
+use wire::market::{self, BaseAsset, Delisted, Fees, Lot, MarketError, MarketTerms, MinimumValue};
+use wire::operators::{FirstFree, UnlessDebt};
 use wire::terms::{self, Checks, EngineLimit, InstrumentTerms, MAX_QUANTITY_DECIMALS, MassScope};
 use wire::{
-    AttachmentBuffer, AttachmentKind, CurrencyCode, CurrencyId, InstrumentId, Price, Qty, Symbol, TradeId,
+    AttachmentBuffer, AttachmentKind, CurrencyCode, CurrencyId, InstrumentId, Money, Price, Qty, Symbol,
+    TradeId,
 };
 use zerocopy::IntoBytes;
 
@@ -56,6 +57,8 @@ requests! {
         quantity_decimals: Option<u8>,
         /// The fees, from tier 0 on; none if this is left out.
         fee_tiers: Option<Vec<FeeTier>>,
+        /// The lowest value of an order.
+        minimum_value: Option<String>,
         /// The reference price until the first trade.
         reference_price: Option<String>,
         /// Orders that are priced further from the reference price are rejected.
@@ -76,6 +79,8 @@ requests! {
         lot: Option<String>,
         /// The fees of new orders, from tier 0 on: up to 16 tiers.
         fee_tiers: Option<Vec<FeeTier>>,
+        /// The lowest value of a new or changed order; "0" for none.
+        minimum_value: Option<String>,
         /// True cancels its orders and closes it. False lists it again; it stays closed until its next phase.
         delisted: Option<bool>,
     }
@@ -100,6 +105,8 @@ requests! {
     pub(super) struct Bust {
         /// The trade's id.
         trade: String,
+        /// False rejects it if it would take a balance below zero, and says whose. It counts from rules 7 on.
+        allow_debt: Option<bool>,
     }
 
     /// Corrects the price and the quantity of a trade of this day.
@@ -108,8 +115,10 @@ requests! {
         trade: String,
         /// The correct price.
         price: String,
-        /// The correct quantity.
+        /// The correct quantity, which cannot be higher.
         quantity: String,
+        /// False rejects it if it would take a balance below zero, and says whose. It counts from rules 7 on.
+        allow_debt: Option<bool>,
     }
 
     /// Cancels the open orders of an instrument or of a participant.
@@ -132,8 +141,6 @@ requests! {
 
 impl Action for AddAsset {
     const PATH: &str = "/admin/v1/assets";
-    const REFUSALS: &[(RejectReason, &str)] =
-        &[(RejectReason::OutOfRange, "there is no capacity for it: raise the limit currencies")];
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         if self.decimals > MAX_DECIMALS.0 {
@@ -143,7 +150,8 @@ impl Action for AddAsset {
         let highest =
             context.state.ledger.currencies.keys().copied().chain(configured).max().unwrap_or_default();
         let (currency, code) = (CurrencyId(highest.0 + 1), text("code", &self.code, CurrencyCode::new)?);
-        Ok(AdminCommand::of(&DefineCurrency { currency, decimals: self.decimals, reserved: [0; 5], code }))
+        let command = DefineCurrency { currency, decimals: self.decimals, reserved: [0; 5], code };
+        Ok(AdminCommand::of(&command).with_value(&FirstFree(1)))
     }
 }
 
@@ -165,6 +173,27 @@ fn attach_fees(tiers: &[FeeTier], to: &mut AttachmentBuffer) -> Result<(), Probl
     }
     to.add_bytes(AttachmentKind::FeeSchedule, fees.as_bytes());
     Ok(())
+}
+
+fn attach_minimum(
+    given: Option<&str>,
+    terms: &InstrumentTerms,
+    context: &Context<'_>,
+    to: &mut AttachmentBuffer,
+) -> Result<(), Problem> {
+    let Some(given) = given else { return Ok(()) };
+    let value: i128 = units("minimumValue", given, context.state.ledger.money_decimals(terms))?;
+    if value < 0 {
+        return Err(invalid("minimumValue", "minimumValue must not be below zero"));
+    }
+    to.add(&MinimumValue(Money(value)));
+    Ok(())
+}
+
+/// Before rules 7 the exchange cannot tell.
+fn unless_debt(command: AdminCommand, allow_debt: Option<bool>, context: &Context<'_>) -> AdminCommand {
+    let is_checked = allow_debt == Some(false) && context.state.administered_rules().reports_debts();
+    if is_checked { command.with_value(&UnlessDebt(1)) } else { command }
 }
 
 fn check_terms(terms: &InstrumentTerms, attached: &AttachmentBuffer) -> Result<(), Problem> {
@@ -205,10 +234,6 @@ impl ListInstrument {
 
 impl Action for ListInstrument {
     const PATH: &str = "/admin/v1/instruments";
-    const REFUSALS: &[(RejectReason, &str)] = &[(
-        RejectReason::InstrumentRefused,
-        "another instrument was listed meanwhile, or the limit instruments is reached",
-    )];
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let (configuration, symbol) =
@@ -237,6 +262,8 @@ impl Action for ListInstrument {
         terms.phase = self.phase.map(Into::into).or(scheduled).unwrap_or(terms::Phase::Continuous);
 
         let mut attached = AttachmentBuffer::of(&Lot(terms.lot));
+        attached.add(&FirstFree(1));
+        attach_minimum(self.minimum_value.as_deref(), &terms, context, &mut attached)?;
         attached.add_bytes(AttachmentKind::TickTable, MarketTerms::of(&terms).ticks().as_bytes());
         if let Some(code) = &self.base {
             let (base, decimals) = context.asset("base", code)?;
@@ -287,11 +314,12 @@ impl Action for ChangeInstrument {
             attached.add(&Lot(quantity("lot", lot, &terms)?));
         }
         self.fee_tiers.iter().try_for_each(|tiers| attach_fees(tiers, &mut attached))?;
+        attach_minimum(self.minimum_value.as_deref(), &terms, context, &mut attached)?;
         self.delisted.into_iter().for_each(|is_delisted| attached.add(&Delisted(is_delisted.into())));
         if attached.get().is_empty() {
             return Err(invalid(
                 "symbol",
-                "there is nothing to change: give ticks, lot, feeTiers or delisted",
+                "there is nothing to change: give ticks, lot, feeTiers, minimumValue or delisted",
             ));
         }
         check_terms(&terms, &attached)?;
@@ -316,8 +344,6 @@ impl Action for ChangePhase {
 
 impl Action for SetReferencePrice {
     const PATH: &str = "/admin/v1/instruments/reference";
-    const REFUSALS: &[(RejectReason, &str)] =
-        &[(RejectReason::OutOfRange, "the price must be above zero and a multiple of the tick")];
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let terms = context.instrument(&self.symbol)?;
@@ -343,22 +369,23 @@ impl Action for Bust {
     const PATH: &str = "/admin/v1/trades/bust";
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
-        Ok(AdminCommand::of(&BustTrade { trade: trade(context, &self.trade)?.0, act: context.act }))
+        let command = BustTrade { trade: trade(context, &self.trade)?.0, act: context.act };
+        Ok(unless_debt(AdminCommand::of(&command), self.allow_debt, context))
     }
 }
 
 impl Action for Correct {
     const PATH: &str = "/admin/v1/trades/correct";
-    const REFUSALS: &[(RejectReason, &str)] = &[(
-        RejectReason::OutOfRange,
-        "price and quantity must be above zero, and multiples of the tick and the lot",
-    )];
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let (trade, terms) = trade(context, &self.trade)?;
         let (price, qty) =
             (price("price", &self.price, &terms)?, quantity("quantity", &self.quantity, &terms)?);
-        Ok(AdminCommand::of(&CorrectTrade { trade, price, qty, act: context.act }))
+        Ok(unless_debt(
+            AdminCommand::of(&CorrectTrade { trade, price, qty, act: context.act }),
+            self.allow_debt,
+            context,
+        ))
     }
 }
 

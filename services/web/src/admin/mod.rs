@@ -1,26 +1,29 @@
 //! The operators' API and page, on an address of their own (docs/guides/administration.md).
 //!
-//! This node has no authority of its own. It signs each instruction with the key that the operator has sent, and the supervisors check
-//! it as they check those of the console: permissions, and whether a second operator is needed.
+//! This node has no authority of its own. Each instruction is signed with the operator's key, here or by the operator, and the supervisors
+//! check it as they check those of the console: permissions, and whether a second operator is needed.
 //!
 //! | file | job |
 //! |---|---|
 //! | `operator` | who asks, and its signature |
-//! | `actions`, `market`, `customers`, `money` | requests as commands of the log |
-//! | `submit`, `approvals` | from a command to its result; those that wait for a second operator |
+//! | `actions`, `market`, `customers`, `customer_terms`, `money` | requests as commands of the log |
+//! | `submit`, `rejections`, `approvals` | from a command to its result; those that wait for a second operator |
 //! | `control` | the thread that talks to the supervisors |
-//! | `reads` | what the page shows |
+//! | `reads`, `debts` | what the page shows |
 //! | `description` | OpenAPI |
 
 mod actions;
 mod approvals;
 mod control;
+mod customer_terms;
 mod customers;
+mod debts;
 mod description;
 mod market;
 mod money;
 mod operator;
 mod reads;
+mod rejections;
 mod submit;
 
 pub(crate) use control::Control;
@@ -43,6 +46,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use wire::SessionId;
 use wire::keys::TokenHash;
+
+const SIGN_IN: &str = "/admin/v1/signIn";
 
 /// What the handlers share.
 #[derive(Debug)]
@@ -71,13 +76,17 @@ pub(crate) fn router(
         own_session,
     });
     let mut current = Router::new();
-    for endpoint in description::endpoints().into_iter().filter(|endpoint| endpoint.path != reads::OVERVIEW) {
+    for endpoint in description::endpoints()
+        .into_iter()
+        .filter(|endpoint| ![reads::OVERVIEW, SIGN_IN].contains(&endpoint.path))
+    {
         current = current.route(endpoint.path, endpoint.handler);
     }
     Ok(current
         .route_layer(from_fn_with_state(Arc::clone(app), guard::require_current))
         // The health of the cluster matters most while the exchange does not run.
         .route(reads::OVERVIEW, get(reads::overview))
+        .route(SIGN_IN, get(operator::sign_in))
         .route("/admin/v1/openapi.json", get(|| async { crate::api::json(&admin_openapi()) }))
         .route("/", get(index))
         .route("/assets/{name}", get(page::asset))

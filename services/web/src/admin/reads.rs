@@ -1,6 +1,7 @@
 //! What operators see: the cluster, the market, the participants and the audit trail.
 
 use super::Admin;
+use super::customer_terms::TermsOfCustomer;
 use super::customers::{AccountStatus, Permission, Trading, Verification};
 use super::operator::Operator;
 use super::submit::summarize;
@@ -8,7 +9,7 @@ use crate::api::account::{self, Account};
 use crate::api::fields::Fields;
 use crate::api::keys::Key;
 use crate::api::{Code, Problem, history_unavailable, instrument_if_given, json};
-use crate::directory::{AuditRecord, Rights};
+use crate::directory::{APPROVED_BY, AuditRecord, Rights};
 use crate::history::LogKey;
 use crate::json::{Decimals, TradeState, amount, millis, names};
 use crate::listing::Listing;
@@ -21,7 +22,7 @@ use serde_json::Value;
 use std::sync::Arc;
 use utoipa::ToSchema;
 use watch::actions::Names;
-use wire::customers::FixVersion;
+use wire::customers::{FIRST_CREATED, FixVersion};
 use wire::keys::TokenHash;
 use wire::terms::{Phase, RiskLimits};
 use wire::{AccountId, AccountName, InstrumentId, Money, Nanos, ParticipantId, Qty};
@@ -49,7 +50,7 @@ answers! {
         may: Vec<String>,
         /// What needs a second operator.
         needs_two: Vec<String>,
-        /// The instructions that wait for one at this node.
+        /// The instructions that wait for one.
         approvals: usize,
         /// Whether this web node serves the API keys of the log.
         trusted: bool,
@@ -134,6 +135,8 @@ answers! {
         sessions: Vec<Session>,
         /// Its API keys.
         keys: Vec<Key>,
+        /// What it may use, if it is a customer.
+        terms: Option<TermsOfCustomer>,
     }
 
     /// An account with what an operator has set for it.
@@ -218,6 +221,9 @@ answers! {
         time: u64,
         /// Who has given it; empty if that was the configuration, the exchange itself, or a customer.
         operator: String,
+        /// The second operator, if it had one.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        approver: Option<String>,
         /// Why.
         reason: String,
         /// What it has done.
@@ -233,6 +239,7 @@ fn page(fields: &mut Fields) -> Result<(usize, u64), Problem> {
 
 pub(super) async fn overview(State(admin): State<Arc<Admin>>, operator: Operator) -> Response {
     let (app, view, now) = (&admin.app, admin.control.view(), admin.app.clock.now());
+    let approvals = admin.waiting(0..=u64::MAX).len();
     let (state, (session, token)) = (app.state(), admin.own_session);
     let mut alerts = Vec::new();
     alerts.extend(
@@ -260,12 +267,15 @@ pub(super) async fn overview(State(admin): State<Arc<Admin>>, operator: Operator
         Some(summarize(halted.map(|found| format!("{} is halted", found.terms.symbol))))
             .filter(|text| !text.is_empty()),
     );
+    let debts = super::debts::unpaid(&state)
+        .map(|debt| format!("Account {} owes {} {}", debt.account, debt.amount, debt.asset));
+    alerts.extend(Some(summarize(debts)).filter(|text| !text.is_empty()));
     let words = |all: &[cluster::OperatorPermission]| all.iter().map(ToString::to_string).collect();
     json(&Overview {
         operator: operator.name.to_string(),
         may: words(&operator.may),
         needs_two: words(&admin.operators.current().two),
-        approvals: admin.approvals.count(now),
+        approvals,
         trusted: state.directory.trusted.get(&session) == Some(&token),
         alerts,
         limits: view
@@ -359,7 +369,7 @@ pub(super) async fn participants(
     Ok(json(&Participants { participants, total: all.len(), next }))
 }
 
-fn account_details(state: &ExchangeState, id: AccountId) -> AccountDetails {
+pub(super) fn limits_of(state: &ExchangeState, id: AccountId) -> Vec<AccountLimits> {
     let limits =
         |(&(_, instrument), &Rights { limits, permission }): (&(AccountId, InstrumentId), &Rights)| {
             let terms = state.orders.instrument(instrument).map(|found| found.terms);
@@ -378,16 +388,15 @@ fn account_details(state: &ExchangeState, id: AccountId) -> AccountDetails {
                 open_orders: Some(open_orders).filter(|most| *most != 0),
             }
         };
+    state.directory.rights.range((id, InstrumentId(0))..=(id, InstrumentId::ALL)).map(limits).collect()
+}
+
+fn account_details(state: &ExchangeState, id: AccountId) -> AccountDetails {
     AccountDetails {
         account: account::of_account(state, id),
         number: id.0,
         status: state.wallet.accounts.status(id).0.into(),
-        limits: state
-            .directory
-            .rights
-            .range((id, InstrumentId(0))..=(id, InstrumentId::ALL))
-            .map(limits)
-            .collect(),
+        limits: limits_of(state, id),
     }
 }
 
@@ -422,6 +431,8 @@ pub(super) async fn participant(
         accounts: accounts.map(|account| account_details(&state, account)).collect(),
         sessions: state.ledger.sessions_of(id).filter_map(session).collect(),
         keys: Key::all_of(&state, id),
+        terms: (id.0 >= FIRST_CREATED && state.administered_rules().isolates_customers())
+            .then(|| state.directory.rules_7.terms_of(id).into()),
     }))
 }
 
@@ -478,10 +489,16 @@ pub(super) async fn audit(
     let entry = |records: &[(u64, AuditRecord)]| {
         let act =
             records.iter().map(|(_, record)| record.act).find(|act| !act.by.is_empty()).unwrap_or_default();
-        let summary = summarize(records.iter().rev().map(|(_, record)| record.text()));
+        let (approved, texts): (Vec<_>, _) = records
+            .iter()
+            .rev()
+            .map(|(_, record)| record.text())
+            .partition(|text| text.starts_with(APPROVED_BY));
+        let (summary, approver) =
+            (summarize(texts.into_iter()), approved.first().map(|text| text[APPROVED_BY.len()..].to_owned()));
         let (AuditRecord { seq, at, .. }, operator, reason) =
             (records[0].1, act.by.to_string(), act.why.to_string());
-        AuditEntry { seq: seq.0, time: millis(at), operator, reason, summary }
+        AuditEntry { seq: seq.0, time: millis(at), operator, approver, reason, summary }
     };
     let entries =
         found.records.chunk_by(|(_, one), (_, other)| is_same_command(one, other)).map(entry).collect();

@@ -2,18 +2,21 @@
 
 use super::Admin;
 use super::operator::Operator;
+use super::rejections::rejected;
 use crate::api::{Code, Problem};
 use crate::state::ExchangeState;
 use axum::http::StatusCode;
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use cluster::instruction::MAX_VALIDITY;
-use cluster::{AdminCommand, Instruction, InstructionRefusal, OperatorRequest, SignedInstruction};
+use cluster::{AdminCommand, Instruction, InstructionRefusal, OperatorRequest, SignedInstruction, control};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::oneshot;
 use utoipa::ToSchema;
-use watch::actions::{describe_command, describe_event};
+use watch::actions::{describe_command, describe_debts, describe_event};
 use wire::batch::MovementId;
 use wire::customers::Receipt;
 use wire::event::RejectReason;
@@ -38,6 +41,8 @@ pub(super) enum Stage {
     Repeated,
     /// It waits for a second operator.
     NeedsApproval,
+    /// Nothing was sent yet: sign `unsigned`, and send it to `/instructions` within ten seconds.
+    NeedsSignature,
     /// The supervisors have accepted an instruction of the console. The audit trail shows its result.
     Accepted,
 }
@@ -65,9 +70,26 @@ pub(super) struct Outcome {
     /// The id under which a second operator approves it.
     #[serde(skip_serializing_if = "Option::is_none")]
     approval: Option<String>,
+    /// What an operator who has not sent its key must sign.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unsigned: Option<Unsigned>,
 }
 
-type Waiter = oneshot::Sender<Result<Outcome, RejectReason>>;
+/// An instruction that lacks the signature of the operator who asks.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+pub(super) struct Unsigned {
+    /// The instruction, in Base64.
+    instruction: String,
+    /// The bytes to sign, in Base64.
+    bytes: String,
+    /// The operator's name.
+    operator: String,
+}
+
+/// Why the exchange has rejected a command, and the debts that it would have left, in words.
+type Rejection = (RejectReason, String);
+
+type Waiter = oneshot::Sender<Result<Outcome, Rejection>>;
 
 /// The requests that wait for the events of their commands, by the id of the receipt.
 #[derive(Debug, Default)]
@@ -83,7 +105,7 @@ impl Results {
         let last = events.last()?;
         let waiter = self.waiters().remove(&{ last.attachments().value::<Receipt>()?.id })?;
         if let Ok(EventData::AdministrationRefused(body)) = last.data() {
-            return waiter.send(Err(body.reason)).ok();
+            return waiter.send(Err((body.reason, describe_debts(last.attachments(), state)))).ok();
         }
         let summary =
             summarize(events.iter().filter_map(|event| describe_event(event, state)).map(|(text, _)| text));
@@ -114,28 +136,51 @@ pub(super) fn summarize(texts: impl Iterator<Item = String>) -> String {
 }
 
 impl Admin {
-    /// Signs a command, and sends it unless it needs a second operator. `refusals` explains why the exchange may reject it.
+    /// Signs a command and sends it, or has it wait for a second operator.
     pub(super) async fn execute(
         &self,
         operator: &Operator,
         (command, act): (AdminCommand, OperatorAction),
-        refusals: &[(RejectReason, &str)],
     ) -> Result<Outcome, Problem> {
+        if let Some(needed) =
+            command.since().ok().filter(|needed| *needed > self.app.state().administered_rules())
+        {
+            let detail =
+                format!("this needs rules {needed}: upgrade all nodes, then run `lockstep rules {needed}`");
+            return Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, detail));
+        }
         let id = rand::random();
         let request = OperatorRequest::Command(command.with_value(&Receipt { id, act }));
         let needs_two = !operator.suffices_for(self, &request)?;
         let (cluster, now) = (self.cluster_to_sign_for().await?, self.app.clock.now());
         let until = now.saturating_add(if needs_two { MAX_VALIDITY.since(CLOCK_MARGIN) } else { VALID_FOR });
         let instruction = Instruction { cluster, id, until, by: act.by, why: act.why, request };
-        let mut signed = SignedInstruction::new(&instruction).map_err(|error| {
+        let signed = SignedInstruction::new(&instruction).map_err(|error| {
             Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, error.to_string())
         })?;
-        operator.sign(&mut signed);
-        if needs_two {
-            self.await_approval(&instruction, signed)
-        } else {
-            self.send(&instruction, signed, refusals).await
+        self.sign_and_send(operator, &instruction, signed).await
+    }
+
+    /// An operator that keeps its key to itself gets the bytes to sign instead.
+    pub(super) async fn sign_and_send(
+        &self,
+        operator: &Operator,
+        instruction: &Instruction,
+        mut signed: SignedInstruction,
+    ) -> Result<Outcome, Problem> {
+        if operator.sign(&mut signed) {
+            return self.send(instruction, signed).await;
         }
+        let unsigned = Unsigned {
+            instruction: BASE64_STANDARD.encode(control::encode(&signed).unwrap_or_default()),
+            bytes: BASE64_STANDARD.encode(signed.signed_bytes()),
+            operator: operator.name.to_string(),
+        };
+        Ok(Outcome { unsigned: Some(unsigned), ..self.outcome(Stage::NeedsSignature, instruction) })
+    }
+
+    fn outcome(&self, status: Stage, instruction: &Instruction) -> Outcome {
+        Outcome { status, summary: self.describe(instruction), ..Outcome::default() }
     }
 
     /// A signature is to be valid for this cluster alone, and not for a rehearsal with the same name and operators.
@@ -149,14 +194,26 @@ impl Admin {
         })
     }
 
-    fn await_approval(
+    /// Writes an instruction into the log as a proposal, or keeps it here if the log cannot hold it.
+    async fn await_approval(
         &self,
         instruction: &Instruction,
         signed: SignedInstruction,
     ) -> Result<Outcome, Problem> {
-        self.approvals.add(self.app.clock.now(), instruction, signed)?;
-        let (summary, approval) = (self.describe(instruction), Some(format!("{:016x}", instruction.id)));
-        Ok(Outcome { status: Stage::NeedsApproval, summary, approval, ..Outcome::default() })
+        let (id, has_proposals) = (instruction.id, self.app.state().administered_rules().has_proposals());
+        match signed.proposal().filter(|_| has_proposals) {
+            _ if !self.waiting(id..=id).is_empty() => {}
+            Some(proposal) => {
+                let unsigned =
+                    SignedInstruction::new(&proposal).map_err(|_| refused(&InstructionRefusal::TooLong))?;
+                self.deliver(&proposal, unsigned).await?;
+            }
+            None => self.approvals.add(self.app.clock.now(), instruction, signed)?,
+        }
+        Ok(Outcome {
+            approval: Some(format!("{id:016x}")),
+            ..self.outcome(Stage::NeedsApproval, instruction)
+        })
     }
 
     /// What an instruction would do. It follows from the signed bytes, so that an operator approves what it reads.
@@ -172,13 +229,29 @@ impl Admin {
             .unwrap_or_else(|| format!("{command:?}, {attached:?}"))
     }
 
-    /// Sends a signed instruction, and waits for its result.
+    /// Sends a signed instruction and waits for its result, or has it wait for a second operator.
     pub(super) async fn send(
         &self,
         instruction: &Instruction,
         signed: SignedInstruction,
-        refusals: &[(RejectReason, &str)],
     ) -> Result<Outcome, Problem> {
+        let delivered = self.deliver(instruction, signed.clone()).await;
+        // Supervisors follow it once, so one whose result is unknown can be approved again.
+        if matches!(&delivered, Ok(Some(_)) | Err(Problem { code: Code::Rejected, .. })) {
+            self.approvals.remove(self.app.clock.now(), instruction.id);
+        }
+        match delivered? {
+            Some(outcome) => Ok(outcome),
+            None => self.await_approval(instruction, signed).await,
+        }
+    }
+
+    /// The result; `None` if the supervisors find its signature valid, and want a second one.
+    async fn deliver(
+        &self,
+        instruction: &Instruction,
+        signed: SignedInstruction,
+    ) -> Result<Option<Outcome>, Problem> {
         let command =
             if let OperatorRequest::Command(command) = &instruction.request { Some(command) } else { None };
         let attached = command.map(|command| command.parts().1).unwrap_or_default();
@@ -197,26 +270,24 @@ impl Admin {
             );
             match self
                 .control
-                .submit(instruction.id, signed.clone(), instruction.request.priority())
+                .submit(instruction.id, signed, instruction.request.priority())
                 .await
                 .ok_or(busy.later(Nanos::SECOND))?
             {
-                // They have found the signature valid.
-                Err(InstructionRefusal::NeedsSecondOperator(_)) => {
-                    return self.await_approval(instruction, signed);
-                }
+                Err(InstructionRefusal::NeedsSecondOperator(_)) => return Ok(None),
                 verdict => verdict.map_err(|why| refused(&why))?,
             }
-            let plain =
-                |status| Outcome { status, summary: self.describe(instruction), ..Outcome::default() };
             if receipt.is_none() {
-                return Ok(plain(Stage::Accepted));
+                return Ok(Some(self.outcome(Stage::Accepted, instruction)));
             }
             match result.await.map_err(|_| unknown())? {
-                Err(RejectReason::DuplicateClOrdId) if attached.value::<MovementId>().is_some() => {
-                    Ok(plain(Stage::Repeated))
+                Err((RejectReason::DuplicateClOrdId, _)) if attached.value::<MovementId>().is_some() => {
+                    Ok(Some(self.outcome(Stage::Repeated, instruction)))
                 }
-                result => result.map_err(|reason| rejected(reason, refusals)),
+                Err((reason, debts)) => {
+                    Err(rejected(command.map_or(0, |command| command.kind), reason, &debts))
+                }
+                Ok(outcome) => Ok(Some(outcome)),
             }
         };
         tokio::time::timeout(TIMEOUT, decided).await.map_err(|_| unknown())?
@@ -231,30 +302,4 @@ fn unknown() -> Problem {
 
 pub(super) fn refused(why: &InstructionRefusal) -> Problem {
     Problem::new(StatusCode::FORBIDDEN, Code::NotPermitted, format!("{why}; nothing was changed"))
-}
-
-fn rejected(reason: RejectReason, refusals: &[(RejectReason, &str)]) -> Problem {
-    let own = refusals.iter().find(|(known, _)| *known == reason).map(|(_, text)| *text);
-    let text = own.or(match reason {
-        RejectReason::AlreadyDefined => Some("the name is taken"),
-        RejectReason::InsufficientFunds => Some("there is not so much money available"),
-        RejectReason::InsufficientShares => Some("there are not so many shares available"),
-        RejectReason::IdReused => Some("another deposit or withdrawal has this id"),
-        RejectReason::BookFull => Some("a limit of the exchange is reached: raise it"),
-        RejectReason::OutOfRange => Some("a value is out of range"),
-        RejectReason::UnknownTrade => Some("the trade is busted already, or too old"),
-        RejectReason::PhaseNotReachable => Some("no instrument can go from its phase into this one"),
-        RejectReason::AccountInUse => Some("the account has money, shares, orders or holds"),
-        _ => None,
-    });
-    let detail = format!(
-        "the exchange rejects it: {}; nothing was changed",
-        text.map_or_else(|| format!("{reason:?}"), str::to_owned)
-    );
-    let status = if reason == RejectReason::AlreadyDefined {
-        StatusCode::CONFLICT
-    } else {
-        StatusCode::UNPROCESSABLE_ENTITY
-    };
-    Problem::new(status, Code::Rejected, detail)
 }

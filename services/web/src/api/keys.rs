@@ -204,7 +204,7 @@ async fn execute(
         (LedgerResult::Rejected { reason: RejectReason::OpenOrdersLimit, .. }, _) => Err(Problem::rule(
             "scopes",
             Code::Rejected,
-            "this participant has had 1,000 keys: ask the exchange for further ones",
+            "this participant has as many keys as it may have, or has created 10,000 in a day: revoke some, or ask the exchange",
         )),
         _ => {
             submit::check(app, trader, operation, report).await?;

@@ -52,7 +52,7 @@ pub(super) fn of(reason: RejectReason, instrument: Option<&Instrument>) -> Probl
             rule("price", Code::OutsideCollar, detail)
         }
         R::OrderValueLimit => {
-            rule("price", Code::OrderValueLimit, "the order's value is above the account's limit")
+            rule("price", Code::OrderValueLimit, "the order's value is above the account's limit, or below the instrument's minimumValue")
         }
         R::WouldTake => rule("postOnly", Code::WouldMatch, "the order is post-only and would match on entry"),
         R::StopPriceRefused => {
@@ -101,7 +101,7 @@ pub(super) fn of(reason: RejectReason, instrument: Option<&Instrument>) -> Probl
             conflict(Code::OrderChanged, "the order differs from the one in the request: query it again")
         }
         R::BookFull => {
-            let detail = "the order book is full at the moment";
+            let detail = "the exchange has no room for it at the moment, or this participant trades in as many pairs of account and instrument as it may";
             Problem::new(StatusCode::TOO_MANY_REQUESTS, Code::ExchangeBusy, detail).later(Nanos::SECOND)
         }
         R::NotLoggedOn => {

@@ -152,6 +152,9 @@ impl Supervisor {
             _ if instruction.until < self.instructions.clock_offset.add_to(now) => {
                 Some(InstructionRefusal::Expired)
             }
+            OperatorRequest::Command(command) if !self.control.operators().has_room(command, u64::MAX) => {
+                Some(InstructionRefusal::TooLong)
+            }
             OperatorRequest::Command(command) => {
                 (!self.control.operators().has_room(command, self.instructions.committed))
                     .then_some(InstructionRefusal::TooManyPending)

@@ -117,7 +117,7 @@ fn key(source: &SourceFile<'_>, file: &File) -> Result<Option<Key>, Configuratio
     let text = fs::read_to_string(&path).map_err(|error| refused(format!("cannot read {shown}: {error}")))?;
     let key = Key::parse(text.trim()).ok_or_else(|| {
         refused(format!(
-            "{shown} must hold 64 hexadecimal digits and nothing else, as `openssl rand -hex 32` prints them"
+            "{shown} must hold 64 hexadecimal digits, as `openssl rand -hex 32` prints them, and while the key is replaced a second such line"
         ))
     })?;
     Ok(Some(key))

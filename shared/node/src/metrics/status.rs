@@ -148,6 +148,11 @@ impl StatusCollector {
             limits.iter().map(|limit| (&*limit.name, limit.value)),
         )?;
         metrics.gauge(
+            "lockstep_engine_unpaid_debts",
+            "Balances that a bust or correction has left below zero, and that still are.",
+            self.probe.health.unpaid_debts.load(std::sync::atomic::Ordering::Relaxed),
+        )?;
+        metrics.gauge(
             "lockstep_engine_client_order_ids",
             "Client order ids that need capacity: under rules 3 those of open orders, before all of the trading day.",
             self.probe.health.client_order_ids(),

@@ -215,7 +215,7 @@ pub enum RefusalDetail {
     SetByOperator = 5,
     /// Only its owner pays into a transit account; `AccountNotPermitted`.
     TransitAccount = 6,
-    /// The name is kept for a transit account; `AlreadyDefined`.
+    /// The name is kept for a transit account, another participant or the operators; `AlreadyDefined`.
     ReservedName = 7,
     /// The link to the other cluster is in another state than the operation names; `IdUnchecked`.
     LinkChanged = 8,

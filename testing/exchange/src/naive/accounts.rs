@@ -140,9 +140,13 @@ impl Model {
     fn may_trade(&self, account: u32, instrument: InstrumentId) -> bool {
         let has_own_rights = self.risk.keys().chain(self.permissions.keys()).any(|(of, _)| *of == account);
         let is_limited = self.account_owner(account).is_some_and(|owner| self.limited.contains(&owner));
+        let is_first = self.rules_7.customers.values().any(|first| first.0 == account);
+        let has_sums = self.default_limits(account, instrument).is_some_and(
+            |limits| { limits.position }.0 + { limits.day_volume }.0 + u64::from(limits.open_orders) > 0,
+        );
         self.status_of(AccountId(account)) == (AccountStatus::Open, Overdraft::Refused)
             && !self.currencies_of(instrument).iter().any(|currency| self.has_bounds(account, *currency))
-            && (has_own_rights || !is_limited)
+            && (has_own_rights || !is_limited && (is_first || !has_sums))
     }
 
     /// Under rules 6, a participant with a restricted account stays limited for good.
@@ -160,7 +164,9 @@ impl Model {
 
     fn limits_of(&self, account: u32, instrument: InstrumentId) -> RiskLimits {
         let own = self.risk.get(&(account, instrument.0));
-        own.or_else(|| self.risk.get(&(account, InstrumentId::ALL.0))).copied().unwrap_or_default()
+        let general =
+            self.risk.get(&(account, InstrumentId::ALL.0)).filter(|limits| **limits != RiskLimits::default());
+        own.or(general).copied().or(self.default_limits(account, instrument)).unwrap_or_default()
     }
 
     /// Check 16, the part about the account: its permission (§8). `old` is the present order if this is a replace.
@@ -306,9 +312,9 @@ impl Model {
         let Some(at) = self.trades.iter().position(|t| t.id == { c.trade }.0 && !t.undone) else {
             return self.refuse(0x4C, RejectReason::UnknownTrade);
         };
-        self.trades[at].undone = true;
         let trade = self.trades[at];
-        self.settle(&trade, -1);
+        let Some(leaves_debt) = self.settle_again(0x4C, &trade, None) else { return };
+        self.trades[at].undone = true;
         let act: OperatorAction = c.act;
         for (party, side) in [(trade.buyer, Side::Buy), (trade.seller, Side::Sell)] {
             let mut trade_side = Self::trade_side(&trade, &party, side);
@@ -316,6 +322,24 @@ impl Model {
             self.report_extended(party.session, TradeBusted { trade: trade_side, act }, more);
         }
         self.restore_prices(trade.instrument, trade.price, act);
+        if leaves_debt {
+            self.announce_nothing(act);
+        }
+    }
+
+    /// Reverses a trade and settles the corrected one. Returns whether that leaves a debt; `None` if it is refused for that.
+    fn settle_again(&mut self, kind: u8, was: &Trade, is: Option<&Trade>) -> Option<bool> {
+        let before = self.available_around(was);
+        let kept = (self.money.clone(), self.positions.clone(), self.collected.clone());
+        self.settle(was, -1);
+        is.into_iter().for_each(|is| self.settle(is, 1));
+        let leaves_debt = self.leaves_debt(was, &before);
+        if leaves_debt && self.attached.get().value::<wire::operators::UnlessDebt>().is_some() {
+            (self.money, self.positions, self.collected) = kept;
+            self.refuse(kind, RejectReason::InsufficientFunds);
+            return None;
+        }
+        Some(leaves_debt)
     }
 
     /// Rules 2: changes the filled quantity of an order, keeps its open one, and reports its new state.
@@ -396,15 +420,15 @@ impl Model {
         let terms = &self.instruments[&trade.instrument.0].terms;
         let prices = (1..=1 << 40).contains(&price) && price % { terms.tick }.0 == 0;
         let qtys = (1..=1 << 40).contains(&qty) && qty % { terms.lot }.0 == 0;
-        if !prices || !qtys {
+        if !prices || !qtys || self.rules >= 7 && qty > trade.qty {
             return self.refuse(0x4D, RejectReason::OutOfRange);
         }
         let was = (trade.price, trade.qty);
-        self.settle(&trade, -1);
+        let before = trade;
         (trade.price, trade.qty) = (price, qty);
         trade.buyer.fee = self.fee(trade.instrument, trade.buyer.rate, price, qty);
         trade.seller.fee = self.fee(trade.instrument, trade.seller.rate, price, qty);
-        self.settle(&trade, 1);
+        let Some(leaves_debt) = self.settle_again(0x4D, &before, Some(&trade)) else { return };
         let act: OperatorAction = c.act;
         for (party, side) in [(trade.buyer, Side::Buy), (trade.seller, Side::Sell)] {
             let mut trade_side = Self::trade_side(&trade, &party, side);
@@ -416,5 +440,8 @@ impl Model {
         }
         self.trades[at] = trade;
         self.restore_prices(trade.instrument, was.0, act);
+        if leaves_debt {
+            self.announce_nothing(act);
+        }
     }
 }

@@ -94,7 +94,10 @@ impl Model {
     }
 
     fn define_instrument(&mut self, c: &DefineInstrument) -> Result<(), RejectReason> {
-        let t: InstrumentTerms = c.terms;
+        let mut t: InstrumentTerms = c.terms;
+        while self.chooses_number() && self.instruments.contains_key(&{ t.instrument }.0) {
+            t.instrument.0 += 1;
+        }
         let taken = self.instruments.contains_key(&{ t.instrument }.0)
             || self.instruments.values().any(|i| i.terms.symbol == t.symbol);
         let currency = match self.currencies.get(&{ t.currency }.0) {
@@ -132,8 +135,15 @@ impl Model {
         if self.rules >= 3 { terms.reserved } else { 0 }
     }
 
+    fn chooses_number(&self) -> bool {
+        self.rules >= 7 && self.attached.get().value::<wire::operators::FirstFree>().is_some()
+    }
+
     fn define_currency(&mut self, c: &DefineCurrency) -> Result<(), RejectReason> {
-        let number = { c.currency }.0;
+        let mut number = { c.currency }.0;
+        while self.chooses_number() && self.currencies.contains_key(&number) {
+            number += 1;
+        }
         if number == 0
             || u32::from(number) >= self.limits.currencies
             || c.decimals > if self.rules >= 6 { 18 } else { 12 }
@@ -146,7 +156,7 @@ impl Model {
             return Err(RejectReason::AlreadyDefined);
         }
         self.currencies.insert(number, (c.decimals, c.code));
-        let (currency, decimals, code) = (c.currency, c.decimals, c.code);
+        let (currency, decimals, code) = (wire::CurrencyId(number), c.decimals, c.code);
         self.announce(CurrencyDefined { currency, decimals, reserved: [0; 5], code });
         Ok(())
     }
@@ -462,6 +472,16 @@ impl Model {
         self.instruments.values_mut().for_each(|known| known.settle_prices(self.last_trade));
         self.volumes.clear();
         self.trades.clear();
+        for key @ (account, instrument) in self.holdings.clone() {
+            let is_set = self.risk.contains_key(&key) || self.permissions.contains_key(&key);
+            if self.rules >= 7
+                && !is_set
+                && self.holding(wire::AccountId(account), InstrumentId(instrument))
+                    == super::Position::default()
+            {
+                self.holdings.remove(&key);
+            }
+        }
         if self.fault != Some(super::Fault::ClOrdIdsNeverFreed) {
             let open: Vec<u64> = self.orders.iter().map(|o| o.id).collect();
             self.cl_ord_ids.retain(|_, used| match used {

@@ -23,6 +23,13 @@ impl Model {
     }
 
     fn check_account_for(&self, participant: u32, name: &AccountName) -> Result<(), RejectReason> {
+        let taken = self.opened_accounts().into_iter().find(|(_, other, _)| other == name && self.rules >= 7);
+        if let Some((account, _, owner)) = taken {
+            let is_new = !self.participants.contains_key(&participant);
+            if owner.0 != participant && !(is_new && self.rules_7.customers.get(&owner.0) == Some(&account)) {
+                return Err(RejectReason::AccountNotPermitted);
+            }
+        }
         self.check_unused_name(name)?;
         if self.is_reserved_name(name, participant) {
             return Err(RejectReason::NotPermitted);
@@ -30,8 +37,12 @@ impl Model {
         if self.has_place(participant) { Ok(()) } else { Err(RejectReason::BookFull) }
     }
 
-    fn open_for(&mut self, participant: ParticipantId, name: AccountName) {
+    fn open_for(&mut self, participant: ParticipantId, name: AccountName, is_first: bool) {
         let account = self.add_account(name, participant.0);
+        if self.rules >= 7 {
+            self.rules_7.given_names.push((name, if is_first { 0 } else { participant.0 }));
+            self.rules_7.customers.extend(is_first.then_some((participant.0, account)));
+        }
         self.announce(AccountOpened { account, participant, name, request: ClOrdId::default() });
     }
 
@@ -45,13 +56,16 @@ impl Model {
         key.iter().try_for_each(|key| self.check_key(key))?;
         let participant = ParticipantId(number);
         self.make_room(EngineLimit::Participants, number, c.act);
+        if self.rules >= 7 {
+            self.make_room(EngineLimit::Holdings, 4 * (number - 99_999), c.act);
+        }
         self.participants.insert(number, false);
         self.announce(ParticipantDefined { participant, reserved: [0; 4], name });
         if c.verification != Verification::Verified {
             self.unverified.insert(number, c.verification);
             self.announce_participant(participant, c.act)?;
         }
-        self.open_for(participant, c.account);
+        self.open_for(participant, c.account, true);
         key.into_iter().for_each(|key| self.add_key(key));
         Ok(())
     }
@@ -61,7 +75,7 @@ impl Model {
             return Err(RejectReason::UnknownParticipant);
         }
         self.check_account_for({ c.participant }.0, &c.account)?;
-        self.open_for(c.participant, c.account);
+        self.open_for(c.participant, c.account, false);
         Ok(())
     }
 

@@ -33,7 +33,7 @@ impl Model {
 
     /// §3, 1: what the order could be filled with at once, up to a quantity and an amount.
     pub(super) fn offer(&self, order: &Order, most: u64, amount: Option<i128>) -> Offer {
-        let (instrument, mode) = (order.ask.instrument, order.ask.self_trade);
+        let (instrument, mode) = (order.ask.instrument, self.self_trade_of(order));
         let by_time = self.instruments[&instrument.0].terms.algorithm == Algorithm::PriceTime;
         let is_own = |o: &Order| {
             mode != SelfTrade::Allow && order.participant != 0 && o.participant == order.participant

@@ -20,6 +20,8 @@ pub struct Market {
     /// 0 for none.
     pub base: u16,
     pub is_delisted: bool,
+    /// 0 for none.
+    pub minimum_value: i128,
 }
 
 fn common_divisor(one: i64, other: i64) -> i64 {
@@ -62,6 +64,9 @@ impl Model {
         if let Some(Delisted(is_delisted)) = attached.value() {
             market.is_delisted = is_delisted != 0;
         }
+        if let Some(wire::market::MinimumValue(value)) = attached.value().filter(|_| self.rules >= 7) {
+            market.minimum_value = value.0.max(0);
+        }
         Some((terms, market))
     }
 
@@ -78,7 +83,7 @@ impl Model {
         }
         let ticks = vec![TickBand { from: Price(0), tick: terms.tick }];
         let fees = vec![Fees { maker: terms.maker_fee as i32, taker: terms.taker_fee as i32 }];
-        let changed = self.changed(terms, Market { ticks, fees, base, is_delisted: false });
+        let changed = self.changed(terms, Market { ticks, fees, base, is_delisted: false, minimum_value: 0 });
         changed.filter(|(_, market)| !market.is_delisted)
     }
 
@@ -131,6 +136,19 @@ impl Model {
         }
         if !fits(ask.stop, before.map(|before| before.stop)) {
             return Err(RejectReason::StopPriceRefused);
+        }
+        let value = |ask: &Ask| {
+            let price = [ask.price, ask.stop, self.instruments[&ask.instrument.0].reference]
+                .into_iter()
+                .find(|price| *price != 0)?;
+            Some(self.value(ask.instrument, price, ask.qty))
+        };
+        let is_too_low = |own| {
+            own < self.markets[&ask.instrument.0].minimum_value
+                && before.and_then(value).is_none_or(|before| own < before)
+        };
+        if value(&ask).is_some_and(is_too_low) {
+            return Err(RejectReason::OrderValueLimit);
         }
         Ok(())
     }

@@ -17,6 +17,7 @@ mod limits;
 mod market_orders;
 mod markets;
 mod new_order;
+mod operators;
 mod order;
 mod prices;
 mod quotes;
@@ -185,6 +186,7 @@ pub struct Model {
     acting: Option<(SessionId, SessionId)>,
     /// The chain of the last `EpochStart` or `RulesVersion`, under rules 6.
     history: u64,
+    rules_7: operators::Rules7,
 }
 
 impl Model {
@@ -256,6 +258,7 @@ impl Model {
             created_sessions: BTreeMap::new(),
             acting: None,
             history: 0,
+            rules_7: operators::Rules7::default(),
         }
     }
 
@@ -278,6 +281,12 @@ impl Model {
         let agent = self.attached.get().value::<Agent>();
         match command {
             AnyCommand::Base(command) if agent.is_some_and(|Agent(by)| !self.begin_acting(by, &command)) => {}
+            AnyCommand::Base(command) if self.is_withdrawn() => {
+                self.refuse(command.kind() as u8, RejectReason::TooLate);
+            }
+            AnyCommand::Extra(command) if self.is_withdrawn() => {
+                self.refuse(command.kind() as u8, RejectReason::TooLate);
+            }
             AnyCommand::Base(command) => self.execute(&command, frame.extension()),
             AnyCommand::Extra(command) => self.execute_extra(command),
         }
@@ -304,7 +313,7 @@ impl Model {
             ExtraCommand::SetSession(c) => self.set_session(c),
             ExtraCommand::SetMarket(c) => self.set_market(c),
             ExtraCommand::SetFeeTier(c) => self.set_fee_tier(c),
-            other => panic!("the model lacks the command {other:?}"),
+            other => self.execute_rules_7(other),
         };
         if let Err(reason) = done {
             self.refuse(command.kind() as u8, reason);
@@ -388,6 +397,9 @@ impl Model {
                 if self.rules < 6 && c.rules.0 >= 6 {
                     self.begin_rules_6();
                     self.find_limited();
+                }
+                if self.rules < 7 && c.rules.0 >= 7 {
+                    self.find_customers();
                 }
                 self.rules = c.rules.0;
                 self.begin_history();

@@ -164,7 +164,11 @@ impl Model {
         if self.rules < 3 && self.cl_ord_ids_left() < self.orders.len() + 1 + could_rest {
             return Err(RejectReason::BookFull);
         }
-        if self.checks(ask.instrument) != Checks::None && !self.has_holding(account, ask.instrument) {
+        let is_within_share =
+            self.holdings.contains(&(account, ask.instrument.0)) || self.may_add_holding(order.participant);
+        if self.checks(ask.instrument) != Checks::None
+            && !(self.has_holding(account, ask.instrument) && is_within_share)
+        {
             return Err(RejectReason::BookFull);
         }
         Ok(())
@@ -179,7 +183,9 @@ impl Model {
         });
         if free == 0 {
             Err(RejectReason::BookFull)
-        } else if own.count() >= free && self.fault != Some(Fault::OneTakesAllRoom) {
+        } else if own.clone().count() >= free && self.fault != Some(Fault::OneTakesAllRoom)
+            || !self.is_within_share(order.participant, own.count(), |terms| terms.open_orders)
+        {
             Err(RejectReason::OpenOrdersLimit)
         } else {
             Ok(())

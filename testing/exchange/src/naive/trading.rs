@@ -177,8 +177,8 @@ impl Model {
 
     /// Price-time: matches the first order. False if the incoming order is cancelled.
     fn match_first(&mut self, order: &mut Order, (front, wanted): (u64, u64), span: &mut Span) -> bool {
-        if order.ask.self_trade != SelfTrade::Allow && self.is_same_participant(order, front) {
-            let decrement = order.ask.self_trade == SelfTrade::Decrement;
+        if self.self_trade_of(order) != SelfTrade::Allow && self.is_same_participant(order, front) {
+            let decrement = self.self_trade_of(order) == SelfTrade::Decrement;
             if !(decrement && self.fault == Some(Fault::DecrementIgnored)) {
                 return self.prevent_self_trade(order, front);
             }
@@ -197,7 +197,7 @@ impl Model {
         algorithm: Algorithm,
         span: &mut Span,
     ) -> bool {
-        if order.ask.self_trade != SelfTrade::Allow {
+        if self.self_trade_of(order) != SelfTrade::Allow {
             for id in level {
                 if self.is_same_participant(order, *id) && !self.prevent_self_trade(order, *id) {
                     return false;
@@ -270,7 +270,7 @@ impl Model {
     fn prevent_self_trade(&mut self, incoming: &mut Order, id: u64) -> bool {
         let why = CancelReason::SelfTrade;
         let no_request = ClOrdId::default();
-        match incoming.ask.self_trade {
+        match self.self_trade_of(incoming) {
             SelfTrade::Allow => true,
             SelfTrade::CancelNewest => {
                 self.report_cancelled(incoming, why, no_request);

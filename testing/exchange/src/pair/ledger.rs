@@ -91,6 +91,8 @@ impl Generator {
             1 => "123".to_owned(),
             2 => String::new(),
             3..8 if self.latest >= Rules(6) => format!("to-c{}", number % 8),
+            8..18 if self.latest >= Rules(7) => format!("w{}:{}", number % 4, number % 7),
+            18..22 if self.latest >= Rules(7) => format!("w{}:{}:{}", number % 4, number % 7, number % 3),
             _ => format!("w{number}"),
         };
         AccountName::new(text.as_bytes()).unwrap_or_default()

@@ -11,6 +11,7 @@ mod ledger;
 mod markets;
 mod operators;
 mod owned_command;
+mod rules_7;
 mod shrink;
 mod traders;
 
@@ -148,6 +149,7 @@ impl Pair {
             fees: terms.fee_tiers().to_vec(),
             base: terms.base.0,
             is_delisted: terms.is_delisted,
+            minimum_value: terms.minimum_value.0,
         });
         same("market", id, &market.as_ref(), &self.model.market(id))?;
         for side in [Side::Buy, Side::Sell] {

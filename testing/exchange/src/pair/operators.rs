@@ -46,6 +46,14 @@ impl Generator {
     }
 
     pub(super) fn operator(&mut self, model: &Model, d: &mut Draw) -> OwnedCommand {
+        match self.latest {
+            Rules(..7) => self.operator_of_all_rules(model, d),
+            _ if d.one_in(10) => self.of_rules_7(d),
+            _ => super::rules_7::with_conditions(self.operator_of_all_rules(model, d), d),
+        }
+    }
+
+    fn operator_of_all_rules(&mut self, model: &Model, d: &mut Draw) -> OwnedCommand {
         let act = act();
         match d.weighed(&[
             (20, 0),

@@ -3,7 +3,8 @@
 use crate::administration::{Venue, instruct, order, post};
 use crate::operators::Operator;
 use crate::support::web::{HttpClient, WebSocketClient};
-use serde_json::json;
+use crate::web_bots::list;
+use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 use testing::wait;
 
@@ -133,5 +134,29 @@ fn a_long_table_counts_as_many_reads() {
     wait::until("an export has cost more than the next second", || {
         let answer = customer.get("/v1/order?format=csv");
         answer.status == 429 && answer.text("detail").contains("has read too much")
+    });
+}
+
+#[test]
+fn an_approval_waits_at_every_web_node_and_the_audit_trail_names_both_operators() {
+    let directory = tempfile::tempdir().unwrap();
+    let all = ["anna", "ben"].map(|name| Operator::new(name, ALL, directory.path()));
+    let venue = Venue::start(&with_two_for_money(&all.each_ref()));
+    let (anna, ben) = (venue.operator(1, &all[0].token()), venue.operator(2, &all[1].token()));
+    let codes = ["AAA", "BBB", "CCC", "DDD"];
+    let ids = codes.map(|code| {
+        instruct(&anna, "assets", json!({ "code": code, "decimals": 2 })).text("approval").to_owned()
+    });
+    wait::until("the other web node lists them", || {
+        list(&ben.get("/admin/v1/approvals").body, "approvals").len() == 4
+    });
+    assert_eq!(anna.request("DELETE", &format!("/admin/v1/approvals/{}", ids[3]), None, "").status, 200);
+
+    let statuses = ids.map(|id| post(&ben, &format!("/admin/v1/approvals/{id}"), &json!({})).status);
+    assert!(statuses[..3] == [200; 3] && statuses[3] >= 400, "{statuses:?}");
+    wait::until("the audit trail has both names", || {
+        let trail = anna.get("/admin/v1/audit").body;
+        let by_both = |entry: &&Value| entry["operator"] == "anna" && entry["approver"] == "ben";
+        list(&trail, "entries").iter().filter(by_both).count() == 3
     });
 }

@@ -38,9 +38,13 @@ impl Books {
     pub(super) fn with_web_node() -> Self {
         let mut books = Self::new();
         books.0.money(SAVINGS, Transfer::Deposit, 1_000_000_000);
-        books.trust(WEB, token("web"));
-        books.log_on(WEB, "web");
+        books.admit_web_node();
         books
+    }
+
+    pub(super) fn admit_web_node(&mut self) {
+        self.trust(WEB, token("web"));
+        self.log_on(WEB, "web");
     }
 
     fn operate<B: ExtraCommandBody>(&mut self, body: &B) -> Vec<SentEvent> {

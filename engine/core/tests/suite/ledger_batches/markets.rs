@@ -87,14 +87,18 @@ impl Books {
         books
     }
 
-    fn instruct<B: ExtraCommandBody>(&mut self, body: &B, attached: Attachments<'_>) -> Vec<SentEvent> {
+    pub(super) fn instruct<B: ExtraCommandBody>(
+        &mut self,
+        body: &B,
+        attached: Attachments<'_>,
+    ) -> Vec<SentEvent> {
         let frame = self.stamp(body, attached);
         let events = self.0.apply(&frame);
         self.0.audit();
         events
     }
 
-    fn change(&mut self, instrument: InstrumentId, attached: &AttachmentBuffer) -> Vec<String> {
+    pub(super) fn change(&mut self, instrument: InstrumentId, attached: &AttachmentBuffer) -> Vec<String> {
         lines(&self.instruct(&SetMarket { instrument, act: act() }, attached.get()))
     }
 
@@ -123,10 +127,10 @@ impl Books {
         (cash.available.0, cash.withheld.0)
     }
 
-    fn assert_survives_a_snapshot(&self) {
+    pub(super) fn assert_survives_a_snapshot(&self) {
         let mut bytes = Vec::new();
         self.exchange().snapshot(&mut bytes).unwrap();
-        let restored = Exchange::new(ROOMY).unwrap().restore(&mut &bytes[..]).unwrap();
+        let restored = Exchange::new(LIMITS).unwrap().restore(&mut &bytes[..]).unwrap();
         restored.audit().unwrap();
         assert_eq!(restored.digest(), self.exchange().digest());
     }

@@ -4,8 +4,13 @@ import { request, sentence } from '../api';
 import { find, make, type Child } from '../dom';
 import { ask, secret, type Field, type Form, type Values } from '../form';
 import { button } from '../parts';
+import { send as sendSigned, type Unsigned } from './signing';
 
-export const admin = <T>(method: string, path: string, body?: object) => request<T>(method, `/admin/v1/${path}`, body);
+/** A request that changes something comes back to be signed. Only that first answer has its secret. */
+export async function admin<T>(method: string, path: string, body?: object): Promise<T> {
+  const answer = await request<T & { unsigned?: Unsigned; secret?: string }>(method, `/admin/v1/${path}`, body);
+  return answer.unsigned ? { secret: answer.secret, ...(await sendSigned<T>(answer.unsigned)) } : answer;
+}
 
 export interface Outcome {
   status: 'done' | 'repeated' | 'needsApproval' | 'accepted';

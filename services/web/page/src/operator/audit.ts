@@ -8,13 +8,14 @@ import { admin, announce, outcomeText, pages, type Outcome } from './admin';
 
 interface Entry {
   operator: string;
+  approver?: string;
   reason: string;
   summary: string;
 }
 
 export async function audit(query: URLSearchParams) {
   const { entries, next } = await admin<{ entries: (Entry & { time: number })[]; next: string | null }>('GET', `audit?limit=50&${query}`);
-  const rows = entries.map(({ time, operator, reason, summary }) => [dateTime(time), operator || '–', reason || '–', summary]);
+  const rows = entries.map(({ time, operator, approver, reason, summary }) => [dateTime(time), approver ? `${operator}, approved by ${approver}` : operator || '–', reason || '–', summary]);
   const about = note('Entries without an operator come from the configuration, the exchange itself, or a customer.');
   return [panel('Audit trail', [], table(['Time', 'Operator', 'Reason', 'What'], rows, 'Nothing has happened yet.'), about, pages('audit', query, next))];
 }
@@ -33,5 +34,5 @@ export async function approvals(own: string, needsTwo: string[]) {
     return [summary, operator, reason, dateTime(expireTime), buttons];
   });
   const about = needsTwo.length > 0 ? `A second operator is needed for: ${needsTwo.join(', ')}.` : 'This cluster needs no second operator for anything.';
-  return [panel('Approvals', [], table(['What', 'Operator', 'Reason', 'Expires', ''], rows, 'Nothing waits at this web node.'), note(about))];
+  return [panel('Approvals', [], table(['What', 'Operator', 'Reason', 'Expires', ''], rows, 'Nothing waits.'), note(about))];
 }

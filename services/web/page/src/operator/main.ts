@@ -9,6 +9,7 @@ import { approvals, audit } from './audit';
 import { loadInstruments, market } from './market';
 import { alerts, overview, type Overview } from './overview';
 import { participant, participants } from './participants';
+import { signInWith } from './signing';
 import { trades } from './trades';
 
 const KEY = 'lockstep-operator';
@@ -57,7 +58,7 @@ const draw = keepDrawn(find('#view'), async () => {
 function enter(key: string | undefined) {
   if (key) sessionStorage.setItem(KEY, key);
   else sessionStorage.removeItem(KEY);
-  signIn(key);
+  if (!key) signIn(undefined);
   login.hidden = Boolean(key);
   for (const part of document.querySelectorAll<HTMLElement>('.signed-in')) part.hidden = !key;
   find('#outcome').textContent = '';
@@ -81,7 +82,7 @@ login.addEventListener('submit', (event) => {
   event.preventDefault();
   const key = String(new FormData(login).get('key')).trim();
   void showOutcome(find('#login .answer'), async () => {
-    signIn(key);
+    await signInWith(key);
     await admin('GET', 'overview');
     login.reset();
     enter(key);
@@ -97,4 +98,6 @@ find('#sign-out').addEventListener('click', () => enter(undefined));
 find('.tabs').addEventListener('click', () => (find('#outcome').textContent = ''));
 addEventListener('hashchange', navigate);
 addEventListener('instructed', draw);
-enter(sessionStorage.getItem(KEY) ?? undefined);
+const kept = sessionStorage.getItem(KEY);
+if (kept) void signInWith(kept).then(() => enter(kept), () => enter(undefined));
+else enter(undefined);

@@ -34,6 +34,7 @@ function listing(codes: string[]): Field[] {
     { name: 'tick', label: 'Tick', kind: 'decimal', hint: 'The step of prices, such as 0.01.' },
     LOT,
     FEES,
+    optional('minimumValue', 'Minimum value', 'Orders that are worth less are rejected.'),
     optional('referencePrice', 'Reference price', 'Applies until the first trade.'),
     optional('collar', 'Collar', 'Orders priced further from the reference price are rejected.'),
     optional('corridor', 'Corridor, %', 'A larger move starts an auction of two minutes.'),
@@ -56,17 +57,18 @@ function phaseButtons(symbol?: string, phase?: string) {
   ];
 }
 
-function buttons({ symbol, phase, ticks, lot, feeTiers, delisted }: Instrument) {
+function buttons({ symbol, phase, ticks, lot, feeTiers, minimumValue, delisted }: Instrument) {
   const path = 'instruments/change';
   if (delisted) return [action('Relist', symbol, { path, body: { symbol, delisted: false }, about: 'It stays closed until you set its phase.' })];
   const terms: Field[] = [
     { name: 'ticks', label: 'Tick table', value: ticks, columns: [{ name: 'from', label: 'From price', kind: 'decimal' }, { name: 'tick', label: 'Tick', kind: 'decimal' }], hint: 'The first row is from 0. Empty a row to remove it.' },
     { ...LOT, value: lot },
     { ...FEES, value: feeTiers.map(({ makerFee, takerFee }) => ({ makerFee: percent(makerFee), takerFee: percent(takerFee) })) },
+    { name: 'minimumValue', label: 'Minimum value', kind: 'decimal', value: minimumValue ?? '0', hint: 'Orders that are worth less are rejected.' },
   ];
   // Only what was edited is sent, so that the audit trail names it and a change by another operator is not undone.
   const shares = feeTiers.map(({ makerFee, takerFee }) => ({ makerFee: movePoint(makerFee, 0), takerFee: movePoint(takerFee, 0) }));
-  const present: Values = { ticks, lot, feeTiers: shares };
+  const present: Values = { ticks, lot, feeTiers: shares, minimumValue: minimumValue ?? '0' };
   const edited = (values: Values) => ({ symbol, ...Object.fromEntries(Object.entries(values).filter(([name, value]) => JSON.stringify(value) !== JSON.stringify(present[name]))) });
   return [
     ...phaseButtons(symbol, phase),

@@ -9,6 +9,7 @@ import { actions, badge, lines, note, panel, table } from '../parts';
 import { action, admin, instruct, pages } from './admin';
 import { loadAssets, movement } from './assets';
 import { loadInstruments } from './market';
+import { termsPanel, type Terms } from './terms';
 
 interface Participant {
   id: number;
@@ -28,6 +29,7 @@ interface Account extends Holdings {
 }
 
 interface Details extends Participant {
+  terms: Terms | null;
   openOrders: number;
   accounts: Account[];
   sessions: { compId: string; fixVersion: string | null; disabled: boolean }[];
@@ -53,7 +55,8 @@ export async function participants(query: URLSearchParams) {
   });
   const rows = found.participants.map((one) => [make('a', { href: `#participants/${one.id}` }, nameOf(one)), String(one.id), ...state(one)]);
   const list = table(['Name', 'Number', ...STATE_TITLES], rows, 'No participant was found.');
-  return [panel('Participants', [create], list, note(`${quantity(found.total)} in all.`), pages('participants', query, found.next))];
+  const { terms } = await admin<{ terms: Terms }>('GET', 'customers/terms');
+  return [panel('Participants', [create], list, note(`${quantity(found.total)} in all.`), pages('participants', query, found.next)), termsPanel('Default shares', terms)];
 }
 
 function summary(details: Details) {
@@ -148,6 +151,7 @@ export async function participant(id: string) {
     summary(details),
     panel('Accounts', [action('New account', undefined, { submit: 'Open', path: 'accounts', body, fields: [ACCOUNT] })], table(['Account', 'Number', 'Status', 'Holdings', ''], accounts, 'There are no accounts.')),
     panel('Limits', [], table(limitTitles, limits, 'No limits are set.')),
+    ...(details.terms ? [termsPanel('Its shares', details.terms, details.id)] : []),
     sessions(details),
     panel('API keys', [action('New key', undefined, { submit: 'Create', path: 'keys', body, fields: keyFields(SCOPES, ['read']) })], keyTable(details.keys, revoke)),
   ];

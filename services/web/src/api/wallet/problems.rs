@@ -99,7 +99,7 @@ pub(super) fn with_detail(reason: RejectReason, detail: Option<RefusalDetail>) -
         Some(D::ReservedName) => (
             S::CONFLICT,
             Code::ReservedName,
-            "names that begin with to- are reserved for the accounts of other clusters: choose another one",
+            "this name is reserved, for another cluster (to-), another participant or the exchange: begin it with the name of your first account and a colon",
         ),
         Some(D::LinkChanged) => (
             S::CONFLICT,

@@ -67,7 +67,7 @@ impl Model {
         }
         self.payable(request, (debit, currency), amount, AmountRule::Exact).map_err(of_leg(1))?;
         self.check_room_of_legs(&[debit, via], currency)?;
-        if !self.has_room_for_hold(request.participant) {
+        if !self.may_add_hold(request.participant) {
             return Err(RejectReason::BookFull.into());
         }
         self.use_currency(debit, currency);

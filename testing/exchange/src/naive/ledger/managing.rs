@@ -12,10 +12,15 @@ use wire::{AccountId, AccountName, ParticipantId, SessionId};
 impl Model {
     pub(super) fn open_account(&mut self, request: &Request<'_>, name: AccountName) -> Result<(), Refusal> {
         self.check_unused_name(&name)?;
-        if self.is_reserved_name(&name, request.participant) && request.rebook().is_none() {
+        let is_closed = self.is_closed_name(&name, request.participant);
+        if (is_closed || self.is_reserved_name(&name, request.participant)) && request.rebook().is_none() {
             return Err(RefusalDetail::ReservedName.into());
         }
-        if !self.has_place(request.participant) {
+        let own = self.opened_accounts().into_iter().filter(|(.., owner)| owner.0 == request.participant);
+        let taken = own.map(|(account, ..)| self.places_of(account.0) as usize).sum();
+        if !self.has_place(request.participant)
+            || !self.is_within_share(request.participant, taken, |terms| terms.accounts)
+        {
             return Err(RejectReason::BookFull.into());
         }
         let account = self.add_account(name, request.participant);
@@ -102,7 +107,15 @@ impl Model {
         if end(&key) > end(&own) || !own.scopes.includes(key.scopes) {
             return Err(RefusalDetail::KeyNotPermitted.into());
         }
-        if self.keys.iter().filter(|other| other.participant == key.participant).count() >= 1_000 {
+        let count = self
+            .keys
+            .iter()
+            .zip(self.keys())
+            .filter(|(other, (_, is_valid))| {
+                other.participant == key.participant && (*is_valid || self.rules < 7)
+            })
+            .count();
+        if count >= 1_000 || !self.is_within_share(key.participant, count, |terms| terms.keys) {
             return Err(RejectReason::OpenOrdersLimit.into());
         }
         self.check_key(&key)?;

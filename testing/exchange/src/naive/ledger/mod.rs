@@ -285,6 +285,11 @@ impl Model {
         }
     }
 
+    fn may_add_hold(&self, participant: u32) -> bool {
+        let taken = self.ledger.holds.iter().filter(|hold| hold.used.participant == participant).count();
+        self.has_room_for_hold(participant) && self.is_within_share(participant, taken, |terms| terms.holds)
+    }
+
     fn has_room_for_hold(&self, participant: u32) -> bool {
         let all = u32::try_from(self.ledger.holds.len()).expect("few");
         let own = self.ledger.holds.iter().filter(|hold| hold.used.participant == participant).count();

@@ -126,7 +126,7 @@ impl Model {
         self.check_upper_bound(request, (credit, currency), amount).map_err(of_leg(2))?;
         self.check_room_of_legs(&[debit, credit], currency)?;
         let is_hold = c.mode == TransferMode::Hold;
-        if is_hold && !self.has_room_for_hold(request.participant) {
+        if is_hold && !self.may_add_hold(request.participant) {
             return Err(RejectReason::BookFull.into());
         }
         self.use_currency(debit, currency);

@@ -1,0 +1,143 @@
+//! What customers may use of the tables that all share, and the limits that they have by default. Rules 7.
+//!
+//! A customer is a participant that an operator has created while the exchange ran. Beside its share, the dynamic threshold of each
+//! table holds: it gets no more than is still free.
+
+use crate::exchange::{CommandContext, Exchange};
+use std::collections::{BTreeMap, BTreeSet};
+use wire::command::{OperatorAction, RiskLimits, SelfTrade};
+use wire::customers::{CustomerTerms, FIRST_CREATED};
+use wire::event::RejectReason;
+use wire::extra::{SetCustomerLimits, SetCustomerTerms};
+use wire::{AccountId, InstrumentId, Money, ParticipantId, Qty};
+
+/// What operators have set for customers.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct CustomerSettings {
+    /// The defaults are those of participant 0.
+    pub(crate) terms: BTreeMap<ParticipantId, CustomerTerms>,
+    pub(crate) limits: BTreeMap<InstrumentId, RiskLimits>,
+}
+
+impl Exchange {
+    pub(crate) fn set_customer_terms(&mut self, command: &SetCustomerTerms) -> Result<(), RejectReason> {
+        let SetCustomerTerms { participant, terms, .. } = *command;
+        if participant != ParticipantId(0) && self.first_account(participant).is_none() {
+            return Err(RejectReason::UnknownParticipant);
+        }
+        self.customers.terms.insert(participant, terms);
+        Ok(())
+    }
+
+    pub(crate) fn set_customer_limits(&mut self, command: &SetCustomerLimits) -> Result<(), RejectReason> {
+        let SetCustomerLimits { instrument, limits, .. } = *command;
+        if instrument != InstrumentId::ALL && self.instruments.get(instrument).is_none() {
+            return Err(RejectReason::UnknownInstrument);
+        }
+        if { limits.order_value } < Money(0) {
+            return Err(RejectReason::OutOfRange);
+        }
+        self.customers.limits.insert(instrument, RiskLimits { reserved: [0; 4], ..limits });
+        Ok(())
+    }
+
+    /// The account with which a customer was created; `None` for other participants, and before rules 7.
+    #[inline(always)]
+    pub(crate) fn first_account(&self, participant: ParticipantId) -> Option<AccountId> {
+        let found = (participant.0 >= FIRST_CREATED).then(|| self.accounts.participant(participant))??;
+        (found.first_account != AccountId(0)).then_some(found.first_account)
+    }
+
+    /// The terms of a participant, if it is a customer.
+    #[inline(always)]
+    pub(crate) fn customer_terms(&self, participant: ParticipantId) -> Option<CustomerTerms> {
+        self.first_account(participant).map(|_| self.terms_of(participant))
+    }
+
+    #[inline(never)]
+    fn terms_of(&self, customer: ParticipantId) -> CustomerTerms {
+        let set = |of| self.customers.terms.get(&of).copied().unwrap_or(CustomerTerms::UNSET);
+        set(customer).or(set(ParticipantId(0))).or(CustomerTerms::INITIAL)
+    }
+
+    /// The self-trade prevention of an order that asks for this one. It needs a participant.
+    #[inline(always)]
+    pub(crate) fn self_trade_of(&self, participant: ParticipantId, asked: SelfTrade) -> SelfTrade {
+        match asked {
+            _ if participant == ParticipantId(0) => SelfTrade::Allow,
+            SelfTrade::Allow => self.customer_terms(participant).map_or(asked, |terms| terms.self_trade),
+            _ => asked,
+        }
+    }
+
+    /// Whether the participant's orders may make another holding.
+    pub(crate) fn has_share_of_holdings(&self, participant: ParticipantId) -> bool {
+        self.customer_terms(participant).is_none_or(|terms| {
+            let taken = self.accounts.holdings_of(participant);
+            taken < terms.holdings && (taken as usize) < self.accounts.free_holdings()
+        })
+    }
+
+    /// Whether the participant may open another account.
+    pub(crate) fn has_share_of_accounts(&self, participant: ParticipantId) -> bool {
+        let places = self.accounts.opened.places();
+        places.has_room(participant)
+            && self.customer_terms(participant).is_none_or(|terms| places.taken(participant) < terms.accounts)
+    }
+
+    /// Whether the participant may place another hold.
+    pub(crate) fn has_share_of_holds(&self, participant: ParticipantId) -> bool {
+        let holds = self.ledger.holds.shares();
+        holds.has_room(participant)
+            && self.customer_terms(participant).is_none_or(|terms| holds.taken(participant) < terms.holds)
+    }
+
+    /// The limits of an account that has none of its own, and whether they let it trade: sums are limited for each account, so a customer
+    /// could escape such a limit by opening another one.
+    pub(crate) fn default_limits(
+        &self,
+        (account, owner): (AccountId, ParticipantId),
+        instrument: InstrumentId,
+    ) -> (RiskLimits, bool) {
+        let all = &self.customers.limits;
+        let found =
+            self.first_account(owner).zip(all.get(&instrument).or_else(|| all.get(&InstrumentId::ALL)));
+        let Some((first, &limits)) = found else { return (RiskLimits::default(), true) };
+        let has_sums = (limits.position, limits.day_volume, limits.open_orders) != (Qty(0), Qty(0), 0);
+        (limits, account == first || !has_sums)
+    }
+
+    /// Rules 7 begin. Earlier states do not say who is a customer: it has a number of those, and no account of the configuration.
+    pub(crate) fn find_customers(&mut self, context: &mut CommandContext<'_>) {
+        let configured: BTreeSet<_> =
+            self.accounts.accounts.iter().flatten().map(|found| found.participant).collect();
+        let mut first = BTreeMap::new();
+        for (account, name, terms) in self.accounts.opened.iter() {
+            if terms.participant.0 >= FIRST_CREATED && !configured.contains(&terms.participant) {
+                first.entry(terms.participant).or_insert((account, name));
+            }
+        }
+        self.accounts.count_holdings();
+        for (participant, (account, name)) in first {
+            self.make_customer(participant, account, name);
+            // One that needs more than the defaults today must be able to grow until an operator looks.
+            let (initial, twice) =
+                (CustomerTerms::INITIAL, |taken: u32, share| if 2 * taken > share { 2 * taken } else { 0 });
+            let terms = CustomerTerms {
+                accounts: twice(self.accounts.opened.places().taken(participant), initial.accounts),
+                holdings: twice(self.accounts.holdings_of(participant), initial.holdings),
+                open_orders: twice(
+                    self.session_orders.count_of_participant(participant),
+                    initial.open_orders,
+                ),
+                holds: twice(self.ledger.holds.shares().taken(participant), initial.holds),
+                ..CustomerTerms::UNSET
+            };
+            if terms != CustomerTerms::UNSET {
+                self.customers.terms.insert(participant, terms);
+                let command = SetCustomerTerms { participant, terms, act: OperatorAction::default() };
+                self.announce_executed(&command, command.act, context);
+            }
+        }
+    }
+}

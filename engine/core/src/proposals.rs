@@ -1,0 +1,67 @@
+//! Commands that wait for a second operator. Rules 7.
+//!
+//! Supervisors verify the signatures, and the events carry the instruction to whoever shows it. The engine only decides which of an
+//! approval and a withdrawal came first.
+
+use crate::exchange::{CommandContext, Exchange};
+use std::collections::BTreeMap;
+use wire::event::RejectReason;
+use wire::extra::{Propose, WithdrawProposal};
+use wire::operators::Approval;
+use wire::{Nanos, OperatorName};
+
+/// The proposals of one kind that an operator can have open. So its deposits never keep out a halt.
+const MAX_OPEN: usize = 1_000;
+/// Instructions expire by the supervisors' clocks, which may be behind the log's.
+const KEPT_AFTER_EXPIRY: Nanos = Nanos(3_600 * Nanos::SECOND.0);
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Proposal {
+    pub(crate) until: Nanos,
+    pub(crate) by: OperatorName,
+    pub(crate) kind: u8,
+    pub(crate) is_withdrawn: bool,
+}
+
+/// Those that were not approved, by the ids of their instructions.
+pub(crate) type Proposals = BTreeMap<u64, Proposal>;
+
+impl Exchange {
+    pub(crate) fn propose(&mut self, command: &Propose, now: Nanos) -> Result<(), RejectReason> {
+        let Propose { id, until, proposed: kind, act } = *command;
+        self.proposals.retain(|_, known| known.until.saturating_add(KEPT_AFTER_EXPIRY) >= now);
+        let counts = |known: &&Proposal| {
+            (known.by, known.kind) == (act.by, kind) && !known.is_withdrawn && known.until >= now
+        };
+        if self.proposals.contains_key(&id) {
+            return Err(RejectReason::AlreadyDefined);
+        }
+        if self.proposals.values().filter(counts).count() >= MAX_OPEN {
+            return Err(RejectReason::BookFull);
+        }
+        self.proposals.insert(id, Proposal { until, by: act.by, kind, is_withdrawn: false });
+        Ok(())
+    }
+
+    pub(crate) fn withdraw_proposal(&mut self, command: &WithdrawProposal) -> Result<(), RejectReason> {
+        let found = self.proposals.get_mut(&{ command.id });
+        let open = found.filter(|found| found.kind == command.proposed && !found.is_withdrawn);
+        open.ok_or(RejectReason::TooLate)?.is_withdrawn = true;
+        Ok(())
+    }
+
+    /// Ends the proposal that the command is the approval of, if there is one. False if that was withdrawn.
+    pub(crate) fn take_approval(&mut self, context: &CommandContext<'_>) -> bool {
+        let Some(Approval { id, .. }) = self.approval(context) else { return true };
+        let is_withdrawn = self.proposals.get(&id).is_some_and(|found| found.is_withdrawn);
+        if !is_withdrawn {
+            self.proposals.remove(&id);
+        }
+        !is_withdrawn
+    }
+
+    pub(crate) fn approval(&self, context: &CommandContext<'_>) -> Option<Approval> {
+        let counts = context.sender.gateway == wire::OPERATORS && self.rules.has_proposals();
+        counts.then(|| context.attachments.value()).flatten()
+    }
+}

@@ -1,0 +1,81 @@
+//! The sections of version 12.
+
+use super::{Flag, SnapshotError, read_section, write_section};
+use crate::exchange::Exchange;
+use crate::proposals::Proposal;
+use std::io::{self, Read, Write};
+use wire::command::RiskLimits;
+use wire::customers::CustomerTerms;
+use wire::{AccountId, AccountName, InstrumentId, Nanos, OperatorName, ParticipantId};
+use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
+
+records! {
+    ProposalRecord { id: u64, until: Nanos, by: OperatorName, kind: u8, is_withdrawn: Flag, }
+    CustomerRecord { participant: ParticipantId, first_account: AccountId, }
+    TermsRecord { participant: ParticipantId, terms: CustomerTerms, }
+    LimitsRecord { instrument: InstrumentId, limits: RiskLimits, }
+    PrefixRecord { prefix: AccountName, owner: ParticipantId, }
+    CreatedKeysRecord { participant: ParticipantId, since: Nanos, count: u32, }
+}
+
+/// `None` if a record has replaced another one.
+fn once<T>(before: Option<T>) -> Option<()> {
+    before.map_or(Some(()), |_| None)
+}
+
+impl Exchange {
+    pub(super) fn write_rules_7(&self, to: &mut impl Write) -> io::Result<()> {
+        write_section(
+            to,
+            self.proposals.iter().map(|(&id, &Proposal { until, by, kind, is_withdrawn })| ProposalRecord {
+                id,
+                until,
+                by,
+                kind,
+                is_withdrawn: is_withdrawn.into(),
+            }),
+        )?;
+        let participants = (0..).map(ParticipantId).take(self.accounts.participants.used());
+        let customer = |participant| {
+            Some(CustomerRecord { participant, first_account: self.first_account(participant)? })
+        };
+        write_section(to, participants.filter_map(customer))?;
+        let (terms, limits) = (self.customers.terms.iter(), self.customers.limits.iter());
+        write_section(to, terms.map(|(&participant, &terms)| TermsRecord { participant, terms }))?;
+        write_section(to, limits.map(|(&instrument, &limits)| LimitsRecord { instrument, limits }))?;
+        write_section(to, self.name_prefixes.iter().map(|(&prefix, &owner)| PrefixRecord { prefix, owner }))?;
+        let created = self.sessions.keys.created.iter();
+        write_section(
+            to,
+            created.map(|(&participant, &(since, count))| CreatedKeysRecord { participant, since, count }),
+        )?;
+        write_section(to, self.debts.iter().copied())
+    }
+
+    pub(super) fn read_rules_7(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
+        read_section(from, "proposals", |ProposalRecord { id, until, by, kind, is_withdrawn }| {
+            once(
+                self.proposals
+                    .insert(id, Proposal { until, by, kind, is_withdrawn: is_withdrawn == Flag::Yes }),
+            )
+        })?;
+        read_section(from, "first accounts", |CustomerRecord { participant, first_account }| {
+            self.accounts.opened.terms(first_account).filter(|terms| terms.participant == participant)?;
+            self.accounts.participant_mut(participant).ok()?.first_account = first_account;
+            Some(())
+        })?;
+        read_section(from, "terms of customers", |TermsRecord { participant, terms }| {
+            once(self.customers.terms.insert(participant, terms))
+        })?;
+        read_section(from, "limits of customers", |LimitsRecord { instrument, limits }| {
+            once(self.customers.limits.insert(instrument, limits))
+        })?;
+        read_section(from, "prefixes", |PrefixRecord { prefix, owner }| {
+            once(self.name_prefixes.insert(prefix, owner))
+        })?;
+        read_section(from, "created keys", |CreatedKeysRecord { participant, since, count }| {
+            once(self.sessions.keys.created.insert(participant, (since, count)))
+        })?;
+        read_section(from, "debts", |balance| self.debts.insert(balance).then_some(()))
+    }
+}

@@ -1,0 +1,69 @@
+//! Why the exchange has rejected an operator's command, in words.
+
+use crate::api::{Code, Problem};
+use axum::http::StatusCode;
+use wire::event::RejectReason;
+use wire::{CommandKind, ExtraCommandKind};
+
+/// What a reason means for a command of this kind.
+fn in_words(kind: u8, reason: RejectReason) -> Option<&'static str> {
+    use CommandKind::{CorrectTrade, DefineCurrency, SetAccountStatus};
+    use ExtraCommandKind::{
+        CreateCustomer, OpenAccountFor, Propose, SetCustomerTerms, SetReference, SetSession,
+    };
+    use RejectReason as R;
+    Some(match (reason, CommandKind::of(kind), ExtraCommandKind::of(kind)) {
+        (R::AlreadyDefined, _, Some(CreateCustomer | OpenAccountFor)) => "an account has this name already",
+        (R::AlreadyDefined, _, Some(SetSession)) => {
+            "the CompID is that of a [[session]], or of a session with another owner or FIX version"
+        }
+        (R::AlreadyDefined, ..) => "the name is taken",
+        (R::AccountNotPermitted, _, Some(CreateCustomer | OpenAccountFor)) => {
+            "another participant has an account of this name: send no money there, and choose another name"
+        }
+        (R::NotPermitted, _, Some(CreateCustomer | OpenAccountFor)) => {
+            "the name is reserved for another participant, or for the account of another cluster"
+        }
+        (R::AccountStatus, Some(SetAccountStatus), _) => "the account is closed for good",
+        (R::OutOfRange, Some(DefineCurrency), _) => "there is no capacity for it: raise the limit currencies",
+        (R::OutOfRange, Some(CorrectTrade), _) => {
+            "price and quantity must be above zero and multiples of the tick and the lot, and the quantity cannot rise"
+        }
+        (R::OutOfRange, _, Some(SetReference)) => "the price must be above zero and a multiple of the tick",
+        (R::OutOfRange, ..) => "a value is out of range",
+        (R::BookFull, _, Some(Propose)) => {
+            "1,000 such instructions of yours wait for a second operator: have some approved or discarded"
+        }
+        (R::BookFull, ..) => "a limit of the exchange is reached: raise it",
+        (R::UnknownParticipant, _, Some(SetCustomerTerms)) => {
+            "the participant is one of the configuration, which has no such terms"
+        }
+        (R::InstrumentRefused, ..) => {
+            "another instrument was listed meanwhile, or the limit instruments is reached"
+        }
+        (R::InsufficientFunds, ..) => "there is not so much money available",
+        (R::InsufficientShares, ..) => "there are not so many shares available",
+        (R::IdReused, ..) => "another deposit or withdrawal has this id",
+        (R::UnknownTrade, ..) => "the trade is busted already, or too old",
+        (R::PhaseNotReachable, ..) => "no instrument can go from its phase into this one",
+        (R::AccountInUse, ..) => "the account has money, shares, orders or holds",
+        (R::TooLate, ..) => "the instruction was approved or discarded meanwhile",
+        _ => return None,
+    })
+}
+
+/// `debts` are those that a bust or correction would have left; empty for other reasons.
+pub(super) fn rejected(kind: u8, reason: RejectReason, debts: &str) -> Problem {
+    if !debts.is_empty() {
+        let detail =
+            format!("after it, {debts}; nothing was changed. Allow the debt if it must be done anyway");
+        return Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, detail).of("allowDebt");
+    }
+    let text = in_words(kind, reason).map_or_else(|| format!("{reason:?}"), str::to_owned);
+    let status = if reason == RejectReason::AlreadyDefined {
+        StatusCode::CONFLICT
+    } else {
+        StatusCode::UNPROCESSABLE_ENTITY
+    };
+    Problem::new(status, Code::Rejected, format!("the exchange rejects it: {text}; nothing was changed"))
+}

@@ -12,7 +12,10 @@ x-host: &host
   ulimits:
     nofile: 262144
 
+# ./init writes these.
 x-configuration: &configuration ./cluster.toml:/etc/lockstep/cluster.toml:ro
+x-key: &key ./cluster.key:/etc/lockstep/cluster.key:ro
+x-credentials: &credentials ./cluster.credentials:/etc/lockstep/cluster.credentials:ro
 
 services:
   host-1:
@@ -23,7 +26,7 @@ services:
       default:
         aliases: [host-1.lockstep]
     ports: ["127.0.0.1:9878:9878"]
-    volumes: [*configuration, "host-1:/var/lib/lockstep"]
+    volumes: [*configuration, *key, *credentials, "host-1:/var/lib/lockstep"]
 
   host-2:
     <<: *host
@@ -33,7 +36,7 @@ services:
       default:
         aliases: [host-2.lockstep]
     ports: ["127.0.0.1:9879:9878"]
-    volumes: [*configuration, "host-2:/var/lib/lockstep"]
+    volumes: [*configuration, *key, *credentials, "host-2:/var/lib/lockstep"]
 
   host-3:
     <<: *host
@@ -43,7 +46,15 @@ services:
       default:
         aliases: [host-3.lockstep]
     ports: ["127.0.0.1:9880:9878"]
-    volumes: [*configuration, "host-3:/var/lib/lockstep"]
+    volumes: [*configuration, *key, *credentials, "host-3:/var/lib/lockstep"]
+
+  # Commands that need this directory, with the operator's key and the passwords.
+  console:
+    <<: *host
+    profiles: [console]
+    restart: "no"
+    working_dir: /etc/lockstep
+    volumes: [".:/etc/lockstep"]
 
   prometheus:
     image: prom/prometheus:v3.5.0

@@ -20,7 +20,7 @@ run_block() {
     [[ $where == "# on host-"* ]] || fail "this block does not say where it runs: $1"
     while read -r host; do
         printf -- '-- %s\n%s\n' "$host" "${1#*$'\n'}"
-        on "$host" env PATH="/usr/local/sbin:/usr/sbin:/usr/bin:/sbin:/bin" bash -ec "${1//host-N/$host}" < /dev/null &
+        on "$host" env HOME="$home" PATH="/usr/local/sbin:/usr/sbin:/usr/bin:/sbin:/bin" bash -ec "${1//host-N/$host}" < /dev/null &
         jobs+=($!)
         [[ $where == *"at the same time"* ]] || wait $!
     done < <(grep -o 'host-[0-9]' <<< "$where")

@@ -27,7 +27,9 @@ if [[ -z ${work:-} ]]; then
     exit
 fi
 
-mkdir "$work"/{layers,disks,backup,logs,pids}
+mkdir "$work"/{layers,disks,backup,logs,pids,home}
+# What people carry from host to host: the operator's key, and the clients' passwords.
+home=$work/home
 mount -t tmpfs layers "$work/layers"
 echo "127.0.0.1 localhost" > "$work/names"
 ip link add switch type bridge
@@ -103,6 +105,7 @@ kill_host() {
 # start_trading HOST ARGUMENT...: a client enters one order after the other, and repeats each until it is acknowledged.
 start_trading() {
     client=(on "$1" "$LOCKSTEP_BINARIES/lockstep" order --session CLIENT1 "${@:2}")
+    [[ ! -d $home/cluster.passwords ]] || client+=(--password-file "$home/cluster.passwords/CLIENT1")
     rm -f "$work/stop"
     touch "$work/acknowledged"
     (

@@ -41,7 +41,9 @@ pub(crate) struct App {
     pub(crate) requests: RateLimiter,
     /// What reads and subscriptions cost. It is counted apart, so that they never keep a client from cancelling.
     pub(crate) reads: RateLimiter,
-    /// The runtime that answers reads.
+    /// What the updates of private channels cost.
+    pub(crate) updates: RateLimiter,
+    /// The runtime that answers reads, and sends updates.
     pub(crate) reader: tokio::runtime::Handle,
     /// For requests without an Idempotency-Key.
     pub(crate) cl_ord_ids: ClOrdIdGenerator,

@@ -1,11 +1,11 @@
-//! Limits what each address and each key may ask in a second.
+//! Limits what each address, each key and each customer may ask in a second.
 
 use node::configuration::Web;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use wire::{Nanos, SessionId};
+use wire::{Nanos, ParticipantId, SessionId};
 
 /// The number of clients that are remembered. Beyond it idle ones are dropped first, then all addresses.
 const MAX_CLIENTS: usize = 1 << 16;
@@ -14,12 +14,27 @@ const MAX_CLIENTS: usize = 1 << 16;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Client {
     Address(IpAddr),
-    Key(SessionId),
+    /// With the customer that owns it, if it is a customer's.
+    Key(SessionId, Option<ParticipantId>),
+    /// All keys of a customer, which could otherwise multiply its rate by creating keys.
+    Customer(ParticipantId),
+}
+
+impl Client {
+    /// All whose rates a request of this client counts against.
+    fn payers(self) -> impl Iterator<Item = Self> {
+        let owner = if let Self::Key(_, owner) = self { owner } else { None };
+        std::iter::once(self).chain(owner.map(Self::Customer))
+    }
 }
 
 impl fmt::Display for Client {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(if matches!(self, Self::Key(_)) { "a key" } else { "an address" })
+        f.write_str(match self {
+            Self::Address(_) => "an address",
+            Self::Key(..) => "a key",
+            Self::Customer(_) => "a customer, with all its keys,",
+        })
     }
 }
 
@@ -28,8 +43,16 @@ impl fmt::Display for Client {
 pub(crate) struct RateLimiter {
     address_rate: u32,
     key_rate: u32,
+    customer_rate: u32,
     /// When each client will have paid for what it has used.
     paid_at: Mutex<BTreeMap<Client, Nanos>>,
+}
+
+/// Whose rate is used up, and the time until it allows the requests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Exceeded {
+    pub(crate) client: Client,
+    pub(crate) wait: Nanos,
 }
 
 /// The requests of a client.
@@ -44,17 +67,24 @@ pub(crate) struct Quota {
 }
 
 impl RateLimiter {
-    pub(crate) fn of(web: &Web) -> Self {
-        Self::new(web.max_rate, web.max_key_rate)
+    /// With a multiple of the configured rates.
+    pub(crate) fn of(web: &Web, times: u32) -> Self {
+        Self::new(
+            [web.max_rate, web.max_key_rate, web.max_customer_rate].map(|rate| rate.saturating_mul(times)),
+        )
     }
 
-    /// Both rates are at least 1.
-    fn new(address_rate: u32, key_rate: u32) -> Self {
-        Self { address_rate, key_rate, paid_at: Mutex::default() }
+    /// All rates are at least 1.
+    fn new([address_rate, key_rate, customer_rate]: [u32; 3]) -> Self {
+        Self { address_rate, key_rate, customer_rate, paid_at: Mutex::default() }
     }
 
     pub(crate) fn rate_of(&self, client: Client) -> u32 {
-        if matches!(client, Client::Key(_)) { self.key_rate } else { self.address_rate }
+        match client {
+            Client::Address(_) => self.address_rate,
+            Client::Key(..) => self.key_rate,
+            Client::Customer(_) => self.customer_rate,
+        }
     }
 
     fn price(&self, client: Client, requests: u32) -> Nanos {
@@ -72,14 +102,18 @@ impl RateLimiter {
     /// Counts requests if they are allowed. More than those of one second never are.
     ///
     /// # Errors
-    /// The limit is exceeded. The error is the time to wait.
-    pub(crate) fn acquire(&self, now: Nanos, client: Client, requests: u32) -> Result<(), Nanos> {
-        match self.debt(now, client).saturating_add(self.price(client, requests)).since(Nanos::SECOND) {
-            Nanos(0) => {
+    /// A limit is exceeded.
+    pub(crate) fn acquire(&self, now: Nanos, client: Client, requests: u32) -> Result<(), Exceeded> {
+        let excess = |client| {
+            let debt = self.debt(now, client).saturating_add(self.price(client, requests));
+            Exceeded { client, wait: debt.since(Nanos::SECOND) }
+        };
+        match client.payers().map(excess).max_by_key(|excess| excess.wait) {
+            Some(exceeded) if exceeded.wait > Nanos(0) => Err(exceeded),
+            _ => {
                 self.charge(now, client, requests);
                 Ok(())
             }
-            wait => Err(wait),
         }
     }
 
@@ -89,18 +123,23 @@ impl RateLimiter {
         if clients.len() >= MAX_CLIENTS && !clients.contains_key(&client) {
             clients.retain(|_, paid_at| *paid_at > now);
             if clients.len() >= MAX_CLIENTS / 2 {
-                clients.retain(|client, _| matches!(client, Client::Key(_)));
+                clients.retain(|client, _| !matches!(client, Client::Address(_)));
             }
         }
-        let paid_at = clients.entry(client).or_default();
-        *paid_at = now.max(*paid_at).saturating_add(self.price(client, requests));
+        for payer in client.payers() {
+            let paid_at = clients.entry(payer).or_default();
+            *paid_at = now.max(*paid_at).saturating_add(self.price(payer, requests));
+        }
     }
 
     /// How many requests a client may send at once, and when that is the whole limit again.
     pub(crate) fn quota(&self, now: Nanos, client: Client) -> Quota {
+        let left = |payer| {
+            let used = self.debt(now, payer).0.div_ceil(self.price(payer, 1).0.max(1));
+            self.rate_of(payer).saturating_sub(u32::try_from(used).unwrap_or(u32::MAX))
+        };
         let limit = self.rate_of(client);
-        let used = self.debt(now, client).0.div_ceil(self.price(client, 1).0.max(1));
-        let remaining = limit.saturating_sub(u32::try_from(used).unwrap_or(u32::MAX));
+        let remaining = client.payers().map(left).fold(limit, u32::min);
         Quota { limit, remaining, reset: u32::from(remaining < limit) }
     }
 }
@@ -113,14 +152,15 @@ mod tests {
     const NOW: Nanos = Nanos(9 * Nanos::SECOND.0);
 
     fn key(number: u32) -> Client {
-        Client::Key(SessionId(number))
+        Client::Key(SessionId(number), None)
     }
 
     #[test]
     fn only_the_client_beyond_its_rate_must_wait() {
-        let limiter = RateLimiter::new(1, 2);
+        let limiter = RateLimiter::new([1, 2, 2]);
         assert!(limiter.acquire(NOW, key(1), 1).is_ok() && limiter.acquire(NOW, key(1), 1).is_ok());
-        assert_eq!(limiter.acquire(NOW, key(1), 1), Err(Nanos(Nanos::SECOND.0 / 2)));
+        let wait = Nanos(Nanos::SECOND.0 / 2);
+        assert_eq!(limiter.acquire(NOW, key(1), 1), Err(Exceeded { client: key(1), wait }));
         assert_eq!(limiter.acquire(NOW, key(2), 1), Ok(()));
         assert_eq!(limiter.quota(NOW, key(1)), Quota { limit: 2, remaining: 0, reset: 1 });
         assert_eq!(limiter.quota(NOW, key(2)), Quota { limit: 2, remaining: 1, reset: 1 });
@@ -130,14 +170,25 @@ mod tests {
 
     #[test]
     fn work_beyond_the_limit_is_paid_for_before_the_next_request() {
-        let limiter = RateLimiter::new(1, 10);
+        let limiter = RateLimiter::new([1, 10, 10]);
         limiter.charge(NOW, key(1), 29);
-        assert_eq!(limiter.acquire(NOW, key(1), 1), Err(Nanos(2 * Nanos::SECOND.0)));
+        assert_eq!(limiter.acquire(NOW, key(1), 1).unwrap_err().wait, Nanos(2 * Nanos::SECOND.0));
+    }
+
+    #[test]
+    fn more_keys_give_a_customer_no_more_than_its_own_rate() {
+        let limiter = RateLimiter::new([1, 10, 20]);
+        let of = |owner, number| Client::Key(SessionId(number), Some(ParticipantId(owner)));
+        assert!(limiter.acquire(NOW, of(7, 1), 10).is_ok() && limiter.acquire(NOW, of(7, 2), 6).is_ok());
+        assert_eq!(limiter.acquire(NOW, of(7, 1), 1).unwrap_err().client, of(7, 1));
+        assert_eq!(limiter.quota(NOW, of(7, 3)), Quota { limit: 10, remaining: 4, reset: 1 });
+        assert_eq!(limiter.acquire(NOW, of(7, 3), 5).unwrap_err().client, Client::Customer(ParticipantId(7)));
+        assert_eq!(limiter.acquire(NOW, of(8, 4), 10), Ok(()));
     }
 
     #[test]
     fn a_flood_of_addresses_takes_bounded_memory_and_resets_no_key() {
-        let limiter = RateLimiter::new(1, 1);
+        let limiter = RateLimiter::new([1, 1, 1]);
         assert_eq!(limiter.acquire(NOW, key(1), 1), Ok(()));
         for bits in 0..=MAX_CLIENTS as u32 {
             assert_eq!(limiter.acquire(NOW, Client::Address(Ipv4Addr::from_bits(bits).into()), 1), Ok(()));

@@ -425,6 +425,12 @@ impl ExchangeState {
         self.market.books().market_orders_name_no_price()
     }
 
+    /// The owner of a key, if it was created while the exchange ran, and the rules give such customers shares.
+    pub(crate) fn customer_of(&self, key: SessionId) -> Option<wire::ParticipantId> {
+        let owner = self.ledger.participant_of(key).filter(|owner| owner.0 >= wire::customers::FIRST_CREATED);
+        owner.filter(|_| self.administered_rules().isolates_customers())
+    }
+
     /// The active rules, as far as the administration API needs to know them: it does not work before rules 6.
     pub(crate) fn administered_rules(&self) -> wire::Rules {
         wire::Rules(self.directory.rules_7.rules.max(6))

@@ -1,12 +1,16 @@
 //! What each instruction needs of the operators who sign it. That goes by its effect: where money needs two operators, so does whatever
 //! moves money under another name, or hands out the means to.
 
+use crate::AdminCommand;
 use crate::instruction::{InstructionRefusal, OperatorRequest};
 use OperatorPermission::{Market, Members, Money, Nodes, Recovery, Signup};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use wire::keys::{Scopes, TokenHash};
-use wire::{AnyCommand, Command, CommandKind, ExtraCommand, ExtraCommandKind, OperatorName, ParticipantId};
+use wire::{
+    AnyCommand, AttachmentKind, Command, CommandKind, ExtraCommand, ExtraCommandKind, OperatorName,
+    ParticipantId,
+};
 
 /// A permission of an operator. The `may` lists of the configuration use the lowercase names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -60,8 +64,8 @@ const COMMANDS: [Row; 39] = [
     (CommandKind::SetLead as u8, Market, false),
     // `reference`: sets the reference price and the corridors.
     (ExtraCommandKind::SetReference as u8, Market, false),
-    // `market`: changes ticks, lots and the fees of later trades, or delists.
-    (ExtraCommandKind::SetMarket as u8, Market, false),
+    // `market`: changes ticks, lots and fees, or delists. Only fees reach money: a rebate gives the taker's fee to the maker.
+    (ExtraCommandKind::SetMarket as u8, Market, true),
     // `participant`: stops a participant's trading, or allows it.
     (CommandKind::SetTrading as u8, Market, false),
     // `cancel`: cancels an order.
@@ -131,9 +135,13 @@ const COMMANDS: [Row; 39] = [
 ];
 
 /// Whether a command of a kind that can reach money gives nothing that could.
-fn is_harmless(command: &AnyCommand<'_>) -> bool {
+fn is_harmless(encoded: &AdminCommand) -> bool {
     let only_reads = |scopes| Scopes::READ.includes(scopes);
+    let Ok(command) = encoded.any_command() else { return false };
     match command {
+        AnyCommand::Extra(ExtraCommand::SetMarket(_)) => {
+            encoded.parts().1.get(AttachmentKind::FeeSchedule).is_none()
+        }
         AnyCommand::Base(Command::AssignSession(body)) => ParticipantId(0) == { body.participant },
         AnyCommand::Extra(ExtraCommand::CreateKey(body)) => only_reads(body.scopes),
         AnyCommand::Extra(ExtraCommand::CreateCustomer(body)) => {
@@ -189,7 +197,7 @@ impl OperatorRequest {
             row.ok_or(InstructionRefusal::NotAnOperatorCommand(command.kind))?;
         Ok(Requirement {
             permission,
-            reaches_money: can_reach && !command.any_command().is_ok_and(|command| is_harmless(&command)),
+            reaches_money: can_reach && !is_harmless(command),
             is_signup: kind == ExtraCommandKind::CreateCustomer as u8,
             is_withdrawal: withdrawn.is_some(),
         })
@@ -227,10 +235,11 @@ impl Requirement {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::AdminCommand;
-    use wire::extra::{CreateCustomer, CreateKey};
+    use wire::extra::{CreateCustomer, CreateKey, SetMarket};
+    use wire::market::{Delisted, Fees};
     use wire::terms::{OperatorAction, Verification};
-    use wire::{AccountName, Nanos};
+    use wire::{AccountName, AttachmentBuffer, InstrumentId, Nanos};
+    use zerocopy::IntoBytes;
 
     fn of_kind(kind: u8) -> OperatorRequest {
         OperatorRequest::Command(AdminCommand { kind, body: Vec::new() })
@@ -275,6 +284,19 @@ mod tests {
         assert_eq!(check(&bust, &[Money], &[("a", both)]), second);
         assert_eq!(check(&bust, &[Money], &[("a", both), ("a", both)]), second, "one key");
         assert_eq!(check(&bust, &[Money], &[("a", both), ("b", both)]), Ok(()));
+    }
+
+    #[test]
+    fn of_the_changes_of_a_market_only_fees_need_what_money_needs() {
+        let market = SetMarket { instrument: InstrumentId(1), act: OperatorAction::default() };
+        let change = |attached: &AttachmentBuffer| {
+            let request = OperatorRequest::Command(AdminCommand::of_extra(&market).with(attached.get()));
+            check(&request, &[Money], &[("a", &[Market])])
+        };
+        let mut attached = AttachmentBuffer::of(&Delisted(1));
+        assert_eq!(change(&attached), Ok(()));
+        attached.add_bytes(AttachmentKind::FeeSchedule, Fees { maker: -500_000, taker: 500_000 }.as_bytes());
+        assert_eq!(change(&attached), lacks(Money));
     }
 
     #[test]

@@ -66,6 +66,8 @@ test('a trade is corrected and busted, and a second operator approves a higher l
   for (const [token, side] of [[seller!, 'sell'], [buyer!, 'buy']] as const) {
     await call(`${api}/v1/order`, token, { symbol: 'BTC-USD', side, price: '50000', quantity: '0.5', orderType: 'limit' });
   }
+  const sent: Promise<string>[] = [];
+  page.on('request', (request) => sent.push(request.allHeaders().then((headers) => `${request.url()} ${JSON.stringify(headers)} ${request.postData()}`, () => '')));
   await signIn(page, admin, exchange.keys[0]);
   await go(page, 'Trades');
   const trade = row(page, 'Trades of the day');
@@ -94,6 +96,11 @@ test('a trade is corrected and busted, and a second operator approves a higher l
   await complete(page, `Approve ${await waiting.locator('td').first().textContent()}`);
   await go(page, 'Overview');
   await expect(row(page, 'Limits of the exchange', /^instruments/)).toContainText((limit + 1).toLocaleString('en-US'));
+
+  // The browser has signed all of this by itself. The private part of a key follows a header of 16 bytes.
+  const requests = await Promise.all(sent);
+  expect(requests.filter((request) => request.includes('"signature"')).length).toBeGreaterThanOrEqual(4);
+  expect(requests.filter((request) => exchange.keys.some((key) => request.includes(key.slice(32, 96))))).toEqual([]);
 });
 
 test('participants, their limits, sessions and keys are managed, and a name with markup stays text', async ({ page, context, exchange }) => {

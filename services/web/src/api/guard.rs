@@ -5,7 +5,7 @@
 use super::problem::{Code, Problem};
 use crate::answered::AnsweredOrders;
 use crate::app::App;
-use crate::rate_limit::{Client, Quota};
+use crate::rate_limit::{Client, Exceeded, Quota};
 use axum::extract::{FromRequestParts, Request, State};
 use axum::http::header::{self, HeaderName, HeaderValue};
 use axum::http::request::Parts;
@@ -16,7 +16,7 @@ use http_common::server::Peer;
 pub(crate) use http_common::server::bearer_token as token;
 use std::sync::Arc;
 use wire::keys::{Scopes, TokenHash};
-use wire::{Nanos, SessionId};
+use wire::{Nanos, ParticipantId, SessionId};
 
 /// Security headers of every response.
 pub(crate) const SECURITY_HEADERS: [(HeaderName, &str); 3] = [
@@ -35,8 +35,7 @@ const QUOTA_HEADERS: [HeaderName; 3] = [
 pub(super) async fn pass(State(app): State<Arc<App>>, mut request: Request, next: Next) -> Response {
     let peer = request.extensions().get::<Peer>();
     let trader = token(request.headers()).and_then(|token| Trader::authenticate(&app, token).ok());
-    let client =
-        trader.map(|trader| Client::Key(trader.session)).or(peer.map(|peer| Client::Address(peer.network)));
+    let client = trader.map(Trader::client).or(peer.map(|peer| Client::Address(peer.network)));
     // The server has closed the connections of blocked addresses, but not those of a proxy.
     let allowed = match client {
         _ if peer.is_some_and(|peer| app.settings().blocked.contains(&peer.address)) => {
@@ -89,7 +88,7 @@ pub(crate) async fn require_current(State(app): State<Arc<App>>, request: Reques
 
 fn count(app: &App, client: Client, requests: u32) -> Result<(), Problem> {
     let counted = app.requests.acquire(app.clock.now(), client, requests);
-    counted.map_err(|wait| {
+    counted.map_err(|Exceeded { client, wait }| {
         too_many(format!("{client} may ask {} times a second", app.requests.rate_of(client)), wait)
     })
 }
@@ -123,6 +122,7 @@ pub(crate) struct Trader {
     pub(crate) session: SessionId,
     pub(crate) token: TokenHash,
     pub(crate) scopes: Scopes,
+    customer: Option<ParticipantId>,
 }
 
 fn unauthorized(detail: &str) -> Problem {
@@ -141,11 +141,17 @@ impl Trader {
     pub(crate) fn authenticate(app: &App, token: &str) -> Result<Self, Problem> {
         let token = TokenHash::of_token(token.as_bytes());
         if let Some(key) = app.keys.find(token) {
-            return Ok(Self { session: key.session.id, token, scopes: key.scopes });
+            return Ok(Self { session: key.session.id, token, scopes: key.scopes, customer: None });
         }
         let found = app.keys.trusted.as_ref().and_then(|_| app.state().keyring.find(token));
         let session = found.ok_or_else(|| unauthorized("no key has this token"))?;
-        Self { session, token, scopes: Scopes(0) }.renewed(app)
+        let customer = app.state().customer_of(session);
+        Self { session, token, scopes: Scopes(0), customer }.renewed(app)
+    }
+
+    /// Whose rates its requests count against.
+    pub(crate) const fn client(self) -> Client {
+        Client::Key(self.session, self.customer)
     }
 
     /// Checks that the key is still valid, for a connection that has shown its token earlier.
@@ -180,7 +186,7 @@ impl Trader {
     /// # Errors
     /// They exceed the limit.
     pub(crate) fn count(self, app: &App, requests: u32) -> Result<(), Problem> {
-        count(app, Client::Key(self.session), requests)
+        count(app, self.client(), requests)
     }
 }
 

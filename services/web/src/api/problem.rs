@@ -106,7 +106,7 @@ pub(crate) enum Code {
     InsufficientShares,
     /// The quantity is above the account's limit.
     OrderQuantityLimit,
-    /// The order's value is above the account's limit.
+    /// The order's value is above the account's limit, or below the instrument's minimum.
     OrderValueLimit,
     /// The position could go above the account's limit.
     PositionLimit,

@@ -2,7 +2,7 @@
 
 use super::guard::too_many;
 use crate::app::App;
-use crate::rate_limit::Client;
+use crate::rate_limit::{Client, Exceeded};
 use axum::body::HttpBody as _;
 use axum::extract::{Request, State};
 use axum::http::header::CONTENT_TYPE;
@@ -38,7 +38,7 @@ pub(super) async fn count(State(app): State<Arc<App>>, request: Request, next: N
     let Some(&client) = request.extensions().get::<Client>().filter(|_| is_read(&request)) else {
         return next.run(request).await;
     };
-    if let Err(wait) = app.reads.acquire(app.clock.now(), client, 0) {
+    if let Err(Exceeded { client, wait }) = app.reads.acquire(app.clock.now(), client, 0) {
         let detail = format!(
             "{client} has read too much: long lists count as many requests, so ask for less at a time"
         );

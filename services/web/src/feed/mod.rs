@@ -1,7 +1,7 @@
 //! Push channels and the WebSocket connections that subscribe to them.
 //!
 //! ```text
-//!   events ─▶ FeedConflator ─▶ Channel (a ring of updates) ─▶ Channels::notify_subscribers ─▶ websocket: one task for each
+//!   events ─▶ FeedConflator ─▶ Channel (a ring of updates) ─▶ Channels::notify_subscribers ─▶ Subscriber: one task for each
 //!   status ─▶ watch ─────────▶ Channel                         in random order                  client reads at its own pace
 //! ```
 //!
@@ -12,13 +12,16 @@ mod cluster;
 mod conflator;
 mod disconnect;
 mod orders;
+mod outlet;
 mod phases;
 mod postings;
+mod subscriber;
 mod update_budget;
 mod websocket;
 
 pub(crate) use cluster::{LatencySamples, publish_cluster_state};
 pub(crate) use conflator::FeedConflator;
+pub(crate) use subscriber::UPDATES_PER_REQUEST;
 pub(crate) use websocket::serve_client;
 
 use crate::intervals::Interval;

@@ -396,6 +396,8 @@ section! {
         max_rate: u32 = 200,
         /// The same with one key.
         max_key_rate: u32 = 1_000,
+        /// The same with all keys of a customer together, from rules 7. By default twice `max_key_rate`.
+        max_customer_rate: Option<u32>,
         /// Blocked addresses, as in `["10.1.2.3", "2001:db8::7"]`.
         block: Vec<IpAddr>,
         /// Load balancers, as in `["10.0.3.0/24"]`. For their requests, the last other address in `X-Forwarded-For` counts as the

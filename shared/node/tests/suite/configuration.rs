@@ -233,15 +233,8 @@ fn mistakes_in_a_network_without_multicast_are_named() {
 }
 
 #[test]
-fn the_examples_for_deployments_are_valid() {
-    for (file, nodes) in [("examples/ten-hosts.toml", 13), ("containers/cluster.toml", 15)] {
-        let text =
-            std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy").join(file));
-        // No name server is asked.
-        let text = text.unwrap().replace(".lockstep:", ":").replace("\"host-1:", "\"10.0.0.1:");
-        let text = text.replace("\"host-2:", "\"10.0.0.2:").replace("\"host-3:", "\"10.0.0.3:");
-        assert_eq!(parse(&text).unwrap().nodes.len(), nodes, "{file}");
-    }
+fn the_example_of_ten_hosts_is_valid() {
+    assert_eq!(parse(include_str!("../../../../deploy/examples/ten-hosts.toml")).unwrap().nodes.len(), 13);
 }
 
 /// The default cluster without its nodes of this role, and with more text at its end.

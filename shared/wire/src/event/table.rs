@@ -96,7 +96,7 @@ pub enum RejectReason {
     ParticipantStopped = 27,
     /// The quantity is above the account's limit.
     OrderQtyLimit = 28,
-    /// The value is above the account's limit.
+    /// The value is above the account's limit, or below the instrument's minimum.
     OrderValueLimit = 29,
     /// The position could go above the account's limit.
     PositionLimit = 30,

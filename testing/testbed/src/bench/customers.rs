@@ -1,17 +1,16 @@
 //! `lockstep bench customers`: creates customers through the administration API, and connects many of them at once.
 
 use super::machine::resident_bytes;
-use super::{median, micros, temporary_directory};
+use super::venue::{Venue, instruct};
+use super::{median, micros};
 use crate::clients::web::{HttpConnection, WebSocketListeners};
 use crate::wallet::NO_RATE_LIMITS;
 use anyhow::{Context, anyhow, ensure};
-use launcher::{LocalCluster, LocalPlan, Shape, binaries_beside_this_one};
-use node::{Clock, Configuration, Shutdown, process};
-use serde_json::{Value, json};
+use node::{Clock, Shutdown, process};
+use serde_json::json;
 use std::io::Write;
 use std::net::SocketAddrV4;
 use std::ops::Range;
-use tempfile::TempDir;
 use wire::Nanos;
 
 /// The options of the benchmark.
@@ -34,7 +33,6 @@ const TURNS: usize = 7;
 const MOST_IN_TURN: usize = 400;
 /// Descriptors that a process needs beside those of the WebSockets.
 const OWN_DESCRIPTORS: usize = 256;
-const PATIENCE: Nanos = Nanos(30 * Nanos::SECOND.0);
 
 pub(super) fn run(args: CustomersArgs, out: &mut dyn Write, shutdown: &Shutdown) -> anyhow::Result<()> {
     let CustomersArgs { customers, connected } = args;
@@ -44,7 +42,7 @@ pub(super) fn run(args: CustomersArgs, out: &mut dyn Write, shutdown: &Shutdown)
     );
     let limit = usize::try_from(process::raise_file_limit((connected + OWN_DESCRIPTORS) as u64))?;
     let room = connected.min(limit.saturating_sub(OWN_DESCRIPTORS)).max(1);
-    let (full, mut tokens) = (Venue::start(room, shutdown)?, Vec::new());
+    let (full, mut tokens) = (start(room, shutdown)?, Vec::new());
     let (cluster, clock) = (&full.cluster, full.cluster.clock());
 
     let memory = || {
@@ -58,7 +56,7 @@ pub(super) fn run(args: CustomersArgs, out: &mut dyn Write, shutdown: &Shutdown)
     writeln!(out, "{:>12}{:>12}{:>12}   over {CONNECTIONS} connections", "customers", "a second", "p50, us")?;
     for part in 1..=PARTS {
         ensure!(!shutdown.requested(), "stopped");
-        let (created, rate) = full.create(tokens.len()..customers * part / PARTS)?;
+        let (created, rate) = create(&full, tokens.len()..customers * part / PARTS)?;
         let p50 = median(created.iter().map(|(_, took)| micros(took.0)));
         tokens.extend(created.into_iter().map(|(token, _)| token));
         writeln!(out, "{:>12}{rate:>12.0}{p50:>12.0}", tokens.len())?;
@@ -67,7 +65,8 @@ pub(super) fn run(args: CustomersArgs, out: &mut dyn Write, shutdown: &Shutdown)
     for ((name, before), (_, after)) in before.iter().zip(&after) {
         writeln!(
             out,
-            "{name}: {} bytes of memory for each customer",
+            "{name}: {} MiB of memory, {} bytes for each customer",
+            after >> 20,
             after.saturating_sub(*before) / customers as u64
         )?;
     }
@@ -99,44 +98,19 @@ pub(super) fn run(args: CustomersArgs, out: &mut dyn Write, shutdown: &Shutdown)
     full.stop()
 }
 
-/// A cluster with a web node that serves the keys of the log.
-struct Venue {
-    cluster: LocalCluster,
-    admin: SocketAddrV4,
-    api: SocketAddrV4,
-    _directory: TempDir,
+/// With room for so many WebSockets.
+fn start(room: usize, shutdown: &Shutdown) -> anyhow::Result<Venue> {
+    let more = format!("{NO_RATE_LIMITS}max_connections = {0}\nmax_per_address = {0}\n", room + CONNECTIONS);
+    Venue::trusted(more, shutdown)
 }
 
-impl Venue {
-    /// With room for so many WebSockets.
-    fn start(room: usize, shutdown: &Shutdown) -> anyhow::Result<Self> {
-        let directory = temporary_directory()?;
-        let more =
-            format!("{NO_RATE_LIMITS}max_connections = {0}\nmax_per_address = {0}\n", room + CONNECTIONS);
-        let plan = LocalPlan { webs: 1, admin: true, more, ..LocalPlan::of(Shape::ThreeHosts) };
-        let configuration = Configuration::load(&plan.write(directory.path())?)?;
-        let web = configuration.node("web-1").context("a web node is planned")?;
-        let admin = configuration.extensions.admin[&web.id].to_string().parse()?;
-        let api = web.api.context("it has that address")?;
-        let mut cluster = LocalCluster::start(configuration, &binaries_beside_this_one()?)?;
-        cluster.wait_until_ready(shutdown)?;
-        cluster.wait_until_settled(PATIENCE, shutdown)?;
-        instruct(&mut HttpConnection::open(admin, Some("bench"))?, "trust", json!({}))?;
-        Ok(Self { cluster, admin, api, _directory: directory })
-    }
-
-    /// Creates the customers with these numbers. Returns them, and how many it has created a second.
-    fn create(&self, numbers: Range<usize>) -> anyhow::Result<(Vec<(String, Nanos)>, f64)> {
-        let clock = self.cluster.clock();
-        let began = clock.now();
-        let created = create_at_once(self.admin, clock, numbers)?;
-        let rate = created.len() as f64 * 1e9 / clock.now().since(began).0 as f64;
-        Ok((created, rate))
-    }
-
-    fn stop(self) -> anyhow::Result<()> {
-        self.cluster.stop().context("the cluster did not stop well")
-    }
+/// Creates the customers with these numbers. Returns them, and how many it has created a second.
+fn create(venue: &Venue, numbers: Range<usize>) -> anyhow::Result<(Vec<(String, Nanos)>, f64)> {
+    let clock = venue.cluster.clock();
+    let began = clock.now();
+    let created = create_at_once(venue.admin, clock, numbers)?;
+    let rate = created.len() as f64 * 1e9 / clock.now().since(began).0 as f64;
+    Ok((created, rate))
 }
 
 /// Creates the last customers in turns with the first ones of a new cluster. The parts lie minutes apart, and the speed of a shared
@@ -147,10 +121,10 @@ fn compare_with_empty(
     out: &mut dyn Write,
     shutdown: &Shutdown,
 ) -> anyhow::Result<()> {
-    let (empty, each) = (Venue::start(1, shutdown)?, (customers / PARTS).min(MOST_IN_TURN));
+    let (empty, each) = (start(1, shutdown)?, (customers / PARTS).min(MOST_IN_TURN));
     let turn = |turn: usize| {
         let numbers = customers + turn * each..customers + (turn + 1) * each;
-        Ok((full.create(numbers.clone())?.1, empty.create(numbers)?.1))
+        Ok((create(full, numbers.clone())?.1, create(&empty, numbers)?.1))
     };
     let turns = (0..TURNS).map(turn).collect::<anyhow::Result<Vec<_>>>()?;
     writeln!(
@@ -161,13 +135,6 @@ fn compare_with_empty(
         median(turns.iter().map(|(last, first)| last / first)),
     )?;
     empty.stop()
-}
-
-fn instruct(connection: &mut HttpConnection, path: &str, mut body: Value) -> anyhow::Result<Value> {
-    body["reason"] = json!("a benchmark");
-    let answer = connection.request("POST", &format!("/admin/v1/{path}"), &body.to_string())?;
-    ensure!(answer.status == 200, "answered with {}: {}", answer.status, answer.body);
-    Ok(serde_json::from_str(&answer.body)?)
 }
 
 /// The token of each new customer, and how long its request took.

@@ -1,6 +1,7 @@
 //! `lockstep bench`: measurements in pairs, each beside a baseline of this machine in the same run.
 
 mod abuse;
+mod approvals;
 pub mod baseline;
 mod burst;
 mod commit;
@@ -11,6 +12,7 @@ mod gateway;
 mod hour;
 mod latency;
 mod machine;
+mod neighbours;
 mod order_path;
 mod outages;
 mod payers;
@@ -23,6 +25,7 @@ mod snapshot;
 mod stream;
 mod throughput;
 mod transfers;
+mod venue;
 mod wallet;
 mod web;
 
@@ -63,6 +66,10 @@ pub enum Bench {
     Web(web::WebArgs),
     /// Customers that are created through the administration API, the memory of each, and many of them connected at once.
     Customers(customers::CustomersArgs),
+    /// What a customer at its limits costs another one that trades, at each endpoint and channel.
+    Neighbours(neighbours::NeighboursArgs),
+    /// Deposits that a second operator approves, and how long a halt takes meanwhile.
+    Approvals(approvals::ApprovalsArgs),
     /// New payments over HTTP, beside requests that the same server rejects at once; and again with ten times as many payments stored.
     Payments(payments::PaymentsArgs),
     /// Transfers between accounts of the ledger: many at once and one at a time over FIX, and over HTTP.
@@ -162,6 +169,8 @@ pub fn run(bench: &Bench) -> anyhow::Result<()> {
         Bench::Hour(ref args) => hour::run(args, &mut out, &shutdown),
         Bench::Web(args) => web::run(args, &mut out, &shutdown),
         Bench::Customers(args) => customers::run(args, &mut out, &shutdown),
+        Bench::Neighbours(ref args) => neighbours::run(args, &mut out, &shutdown),
+        Bench::Approvals(args) => approvals::run(args, &mut out, &shutdown),
         Bench::Payments(args) => payments::run(args, &mut out, &shutdown),
         Bench::Transfers(ref args) => transfers::run(args, &mut out, &shutdown),
         Bench::Gateway(args) => gateway::run(args, &mut out, &shutdown),

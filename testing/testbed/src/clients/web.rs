@@ -95,6 +95,15 @@ const RECEIVE_TIMEOUT: Nanos = Nanos(20 * Nanos::SECOND.0);
 /// A constant key is enough here: it only proves that the server speaks RFC 6455.
 const KEY: &str = "dGhlIHNhbXBsZSBub25jZQ==";
 
+/// One unfragmented frame with a mask of zeros.
+fn text_frame(text: &str) -> anyhow::Result<Vec<u8>> {
+    let length = match u16::try_from(text.len())?.to_be_bytes() {
+        [0, short @ ..126] => vec![0x80 | short],
+        [high, low] => vec![0x80 | 126, high, low],
+    };
+    Ok([&[0x81], &length[..], &[0; 4], text.as_bytes()].concat())
+}
+
 /// WebSocket clients that subscribe to one channel.
 #[derive(Debug)]
 pub struct WebSocketListeners {
@@ -139,19 +148,30 @@ impl WebSocketListeners {
             )?;
             let read = stream.read(&mut buffer)?;
             ensure!(buffer[..read].starts_with(b"HTTP/1.1 101"), "listener {index} was refused");
-            let length = u8::try_from(subscription.len())
-                .ok()
-                .filter(|length| *length < 126)
-                .context("the subscription fits in a short frame")?;
-            // One unfragmented text frame with a mask of zeros.
-            let mut frame = vec![0x81, 0x80 | length, 0, 0, 0, 0];
-            frame.extend_from_slice(subscription.as_bytes());
-            stream.write_all(&frame)?;
+            stream.write_all(&text_frame(&subscription)?)?;
             stream.set_nonblocking(true)?;
             poll.registry().register(&mut SourceFd(&stream.as_raw_fd()), Token(index), Interest::READABLE)?;
             streams.push(stream);
         }
         Ok(Self { poll, streams, buffer, has_error: false })
+    }
+
+    /// Sends a message of the client with this number.
+    ///
+    /// # Errors
+    /// Its connection is lost, or the server does not read.
+    pub fn send(&mut self, index: usize, text: &str) -> anyhow::Result<()> {
+        self.streams[index]
+            .write_all(&text_frame(text)?)
+            .with_context(|| format!("listener {index} cannot send"))
+    }
+
+    /// Reads what the clients have received, without waiting.
+    ///
+    /// # Errors
+    /// A client has lost its connection.
+    pub fn discard_received(&mut self) -> anyhow::Result<()> {
+        self.receive(Duration::ZERO, &mut |_| {})
     }
 
     /// Whether a client has received an error.
@@ -167,29 +187,39 @@ impl WebSocketListeners {
     pub fn wait_for_all(&mut self, clock: Clock, on_receive: &mut dyn FnMut(Nanos)) -> anyhow::Result<()> {
         let mut received = vec![false; self.streams.len()];
         let (mut missing, until) = (received.len(), clock.now().saturating_add(RECEIVE_TIMEOUT));
-        let mut events = Events::with_capacity(1_024);
         while missing > 0 {
             ensure!(clock.now() < until, "{missing} listeners have received nothing");
-            self.poll.poll(&mut events, Some(Duration::from_millis(100)))?;
-            for event in &events {
-                let Token(index) = event.token();
-                let mut has_data = false;
-                loop {
-                    match self.streams[index].read(&mut self.buffer) {
-                        Ok(0) => anyhow::bail!("listener {index} has lost its connection"),
-                        Ok(read) => {
-                            has_data = true;
-                            self.has_error |=
-                                self.buffer[..read.min(64)].windows(7).any(|part| part == b"\"error\"");
-                        }
-                        Err(error) if error.kind() == ErrorKind::WouldBlock => break,
-                        Err(error) => return Err(error.into()),
-                    }
-                }
-                if has_data && !std::mem::replace(&mut received[index], true) {
+            self.receive(Duration::from_millis(100), &mut |index| {
+                if !std::mem::replace(&mut received[index], true) {
                     missing -= 1;
                     on_receive(clock.now());
                 }
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Waits at most so long, and calls `on_receive` with the number of each client that has received something.
+    fn receive(&mut self, timeout: Duration, on_receive: &mut dyn FnMut(usize)) -> anyhow::Result<()> {
+        let mut events = Events::with_capacity(1_024);
+        self.poll.poll(&mut events, Some(timeout))?;
+        for event in &events {
+            let Token(index) = event.token();
+            let mut has_data = false;
+            loop {
+                match self.streams[index].read(&mut self.buffer) {
+                    Ok(0) => anyhow::bail!("listener {index} has lost its connection"),
+                    Ok(read) => {
+                        has_data = true;
+                        self.has_error |=
+                            self.buffer[..read.min(64)].windows(7).any(|part| part == b"\"error\"");
+                    }
+                    Err(error) if error.kind() == ErrorKind::WouldBlock => break,
+                    Err(error) => return Err(error.into()),
+                }
+            }
+            if has_data {
+                on_receive(index);
             }
         }
         Ok(())

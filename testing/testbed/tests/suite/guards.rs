@@ -106,6 +106,85 @@ fn visitors_do_not_use_up_the_rate_of_a_key_at_their_address() {
 }
 
 #[test]
+fn the_keys_that_a_customer_creates_share_its_rate() {
+    let venue = Venue::start("[web]\nmax_key_rate = 4\nmax_customer_rate = 5\n");
+    venue.operator(1, "anna");
+    venue.done("trust", json!({}));
+    let [first, other] = ["users:1", "users:2"].map(|name| venue.customer(1, &venue.create(name, &[]).1));
+    let create = |_| {
+        let mut token = None;
+        wait::until("a key is created", || {
+            token = post(&first, "/v1/keys", &json!({ "scopes": ["read"] })).body["token"]
+                .as_str()
+                .map(str::to_owned);
+            token.is_some()
+        });
+        HttpClient { token, ..first.clone() }
+    };
+    let keys: Vec<_> = (0..4).map(create).collect();
+    let is_over = |key: &HttpClient| {
+        let answer = key.get("/v1/time");
+        answer.status == 429 && answer.text("detail").contains("all its keys, may ask 5 times")
+    };
+    wait::until("the keys have used the customer's rate", || keys.iter().any(is_over));
+    assert!(!is_over(&other));
+}
+
+#[test]
+fn listeners_beyond_the_rate_of_their_key_wait_and_miss_no_order() {
+    let venue = Venue::start("[web]\nmax_key_rate = 5\n");
+    venue.operator(1, "anna");
+    venue.done("trust", json!({}));
+    let customer = venue.customer(1, &venue.create("users:1", &[("USD", "100000")]).1);
+    let listen = |_| {
+        let mut listener = WebSocketClient::open(customer.address);
+        wait::until("the subscription is accepted", || {
+            listener.send(&json!({ "subscribe": "orders", "token": customer.token }));
+            listener.receive()["error"].is_null()
+        });
+        listener
+    };
+    // Together they are due four times the 40 updates that the key gets in a second.
+    let mut listeners: Vec<_> = (0..16).map(listen).collect();
+    let place = |_| {
+        let mut id = None;
+        wait::until("an order is placed", || {
+            id = post(&customer, "/v1/order", &order("AMZN", "buy", "1", "200.00")).body.get("id").cloned();
+            id.is_some()
+        });
+        id.unwrap()
+    };
+    let placed: Vec<_> = (0..10).map(place).collect();
+    for listener in &mut listeners {
+        let mut missing = placed.clone();
+        while !missing.is_empty() {
+            let update = listener.receive();
+            missing.retain(|id| {
+                !update["orders"].as_array().is_some_and(|all| all.iter().any(|order| order["id"] == *id))
+            });
+        }
+    }
+}
+
+#[test]
+fn the_benchmarks_of_neighbours_and_approvals_reach_every_endpoint_and_book_every_deposit() {
+    for (options, expected) in [
+        (
+            "neighbours --pairs 1 --millis 20 --history 200 --sockets 3 --no-control",
+            "GOAL neighbour_p99_ratio",
+        ),
+        ("approvals --deposits 100", "GOAL deposits_booked 100 100 met"),
+    ] {
+        let mut command = std::process::Command::new(crate::support::lockstep());
+        let output = command.arg("bench").args(options.split(' ')).output().unwrap();
+        assert!(
+            output.status.success() && String::from_utf8_lossy(&output.stdout).contains(expected),
+            "{output:?}"
+        );
+    }
+}
+
+#[test]
 #[expect(clippy::disallowed_methods, reason = "a client follows Retry-After by its own clock")]
 fn a_long_table_counts_as_many_reads() {
     let (venue, buy) = (Venue::start("[web]\nmax_key_rate = 4\n"), order("AMZN", "buy", "1", "200.00"));

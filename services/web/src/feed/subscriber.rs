@@ -1,0 +1,352 @@
+//! The subscriptions of a WebSocket client, and the updates that it is sent at its own pace. They have a task on the thread for reads, so
+//! that no number of listeners delays an order.
+
+use super::channel::Channel;
+use super::orders::OrderCursor;
+use super::outlet::{Disconnected, Outlet};
+use super::postings::{self, PostingUpdate};
+use super::{Channels, Topic};
+use crate::answered::{AnsweredOrders, wait_for};
+use crate::api::fields::Fields;
+use crate::api::{Code, Problem, Trader, history_unavailable, instrument};
+use crate::app::App;
+use crate::intervals::Interval;
+use crate::rate_limit::Client;
+use axum::extract::ws::{Message, Utf8Bytes};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::mpsc::Receiver;
+use tokio::sync::{Notify, oneshot};
+use tokio::time::sleep;
+use wire::ParticipantId;
+use wire::keys::Scopes;
+
+/// The most subscriptions of a connection.
+const MAX_SUBSCRIPTIONS: usize = 64;
+/// The pause of a connection that subscribes, or is sent private updates, faster than its rate.
+const PAUSE: Duration = Duration::from_millis(100);
+/// A key is sent so many updates for each request that it may make. They add up over its connections, which could otherwise multiply them.
+pub(crate) const UPDATES_PER_REQUEST: u32 = 8;
+/// So many bytes count as one more update.
+const BYTES_PER_UPDATE: usize = 4 << 10;
+
+/// A message about subscriptions.
+pub(super) struct SubscriptionRequest {
+    pub(super) text: Utf8Bytes,
+    /// Whose rate it counts against.
+    pub(super) client: Client,
+    /// The connection's later messages wait for it.
+    pub(super) done: oneshot::Sender<()>,
+}
+
+/// A subscription, with the last event that the client has seen.
+struct Subscription {
+    topic: Topic,
+    channel: Arc<Channel>,
+    seen: Option<u64>,
+    /// Takes the place of `seen` in the channel `orders`.
+    orders: Option<OrderCursor>,
+    /// The key of a private channel.
+    trader: Option<Trader>,
+}
+
+/// A request of a client.
+#[derive(Clone, Copy)]
+enum ClientRequest {
+    Subscribe(Topic, Option<u64>, Option<Trader>),
+    Unsubscribe(Topic),
+    /// A request about the exchange while its present state is unknown here, so that even its symbols cannot
+    /// be checked.
+    NotCurrent,
+}
+
+/// What a connection listens to.
+pub(super) struct Subscriber {
+    outlet: Outlet,
+    wakeup: Arc<Notify>,
+    subscriptions: Vec<Subscription>,
+    /// Requests that are carried out when the exchange's state is current again.
+    postponed: Vec<(Utf8Bytes, Client)>,
+    /// Updates wait for the rate of their key.
+    is_paused: bool,
+}
+
+impl Drop for Subscriber {
+    fn drop(&mut self) {
+        self.subscriptions.iter().for_each(|subscription| subscription.channel.unsubscribe(&self.wakeup));
+    }
+}
+
+impl Subscriber {
+    pub(super) fn new(outlet: Outlet) -> Self {
+        Self {
+            outlet,
+            wakeup: Arc::default(),
+            subscriptions: Vec::new(),
+            postponed: Vec::new(),
+            is_paused: false,
+        }
+    }
+
+    /// Serves the client until it is gone.
+    pub(super) async fn run(
+        mut self,
+        app: Arc<App>,
+        mut requests: Receiver<Box<SubscriptionRequest>>,
+    ) -> Result<(), Disconnected> {
+        let mut current = app.channels.watch_current();
+        loop {
+            tokio::select! {
+                request = requests.recv() => {
+                    let SubscriptionRequest { text, client, done } = *request.ok_or(Disconnected)?;
+                    self.handle_request(&app, &text, client).await?;
+                    done.send(()).map_err(|()| Disconnected)?;
+                }
+                () = self.wakeup.notified(), if !self.is_paused => self.send_updates(&app).await?,
+                () = sleep(PAUSE), if self.is_paused => self.send_updates(&app).await?,
+                // The sender outlives all connections.
+                Ok(()) = current.changed() => self.handle_current_changed(&app).await?,
+            }
+        }
+    }
+
+    /// The exchange's state has become current or outdated.
+    async fn handle_current_changed(&mut self, app: &App) -> Result<(), Disconnected> {
+        if !app.channels.is_current() {
+            let listens = self.subscriptions.iter().any(|subscription| subscription.topic.is_of_exchange());
+            return if listens { self.outlet.send_error(&not_current(app)).await } else { Ok(()) };
+        }
+        // Clients that saw the old state get a snapshot, so that they know the valid state. Logs lose nothing by that.
+        for subscription in &mut self.subscriptions {
+            if let Some(orders) = &mut subscription.orders {
+                orders.request_snapshot();
+            } else if subscription.topic.is_of_exchange() && !matches!(subscription.topic, Topic::Postings(_))
+            {
+                subscription.seen = None;
+            }
+        }
+        for (text, client) in std::mem::take(&mut self.postponed) {
+            self.handle_request(app, &text, client).await?;
+        }
+        self.send_updates(app).await
+    }
+
+    /// Sends all updates. A slow client gets the newest state, not everything in between. Nothing is sent
+    /// about the exchange while its present state is unknown here.
+    async fn send_updates(&mut self, app: &App) -> Result<(), Disconnected> {
+        let current = app.channels.is_current();
+        self.end_invalid_subscriptions(app).await?;
+        self.is_paused = false;
+        for at in 0..self.subscriptions.len() {
+            let subscription = &mut self.subscriptions[at];
+            if subscription.topic.is_of_exchange() && !current {
+                continue;
+            }
+            let must_wait =
+                |trader: Trader| app.updates.acquire(app.clock.now(), trader.client(), 0).is_err();
+            if subscription.trader.is_some_and(must_wait) {
+                self.is_paused = true;
+                continue;
+            }
+            if let Some(orders) = &mut subscription.orders {
+                let messages = orders.next_messages(app);
+                self.send_orders(app, at, messages).await?;
+                continue;
+            }
+            if let Topic::Postings(owner) = subscription.topic {
+                self.send_postings(app, at, owner).await?;
+                continue;
+            }
+            let new = subscription.channel.updates_since(subscription.seen);
+            subscription.seen = new.seen;
+            for text in new.texts {
+                self.outlet.send(Message::Text(text)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Ends the subscriptions whose key was revoked or has expired.
+    async fn end_invalid_subscriptions(&mut self, app: &App) -> Result<(), Disconnected> {
+        let invalid =
+            |(at, subscription): (_, &Subscription)| Some((at, subscription.trader?.renewed(app).err()?));
+        while let Some((at, problem)) = self.subscriptions.iter().enumerate().find_map(invalid) {
+            self.subscriptions.remove(at).channel.unsubscribe(&self.wakeup);
+            self.outlet.send_error(&problem).await?;
+        }
+        Ok(())
+    }
+
+    /// Sends messages of the channel `orders`. Further ones follow after the client's requests were handled.
+    async fn send_orders(
+        &self,
+        app: &App,
+        at: usize,
+        messages: std::io::Result<Vec<String>>,
+    ) -> Result<(), Disconnected> {
+        match messages {
+            Ok(messages) => {
+                for text in messages {
+                    self.wakeup.notify_one();
+                    self.send_private(app, at, text).await?;
+                }
+                Ok(())
+            }
+            Err(error) => self.outlet.send_error(&history_unavailable(&error)).await,
+        }
+    }
+
+    /// Sends the next postings. A client that has missed many gets them one message after another, and its requests are
+    /// handled in between.
+    async fn send_postings(
+        &mut self,
+        app: &App,
+        at: usize,
+        owner: ParticipantId,
+    ) -> Result<(), Disconnected> {
+        let subscription = &mut self.subscriptions[at];
+        match postings::next_update(app, owner, subscription.seen) {
+            Ok(PostingUpdate { text, seen, has_more }) => {
+                subscription.seen = Some(seen);
+                if has_more {
+                    self.wakeup.notify_one();
+                }
+                match text {
+                    Some(text) => self.send_private(app, at, text).await,
+                    None => Ok(()),
+                }
+            }
+            Err(error) => self.outlet.send_error(&history_unavailable(&error)).await,
+        }
+    }
+
+    /// Sends an update of the private channel at this place, and counts it.
+    async fn send_private(&self, app: &App, at: usize, text: String) -> Result<(), Disconnected> {
+        if let Some(trader) = self.subscriptions[at].trader {
+            let cost = u32::try_from(1 + text.len() / BYTES_PER_UPDATE).unwrap_or(u32::MAX);
+            app.updates.charge(app.clock.now(), trader.client(), cost);
+        }
+        self.outlet.send(Message::Text(text.into())).await
+    }
+
+    async fn handle_request(
+        &mut self,
+        app: &App,
+        text: &Utf8Bytes,
+        client: Client,
+    ) -> Result<(), Disconnected> {
+        // Each subscription costs a snapshot. A client that subscribes to many channels at once is slowed down, and loses none.
+        while app.reads.acquire(app.clock.now(), client, 1).is_err() {
+            sleep(PAUSE).await;
+        }
+        // A subscription includes what was answered before. If that does not arrive, the state is outdated.
+        AnsweredOrders::arrived(app).await;
+        let request = parse_request(app, text);
+        if let Ok(ClientRequest::Subscribe(Topic::Orders(_), Some(seen), _)) = request {
+            // The client may come from a node that is some milliseconds ahead.
+            wait_for(app, |state| (state.place.outbound.0 >= seen).then_some(())).await;
+        }
+        let done = request.and_then(|request| match request {
+            ClientRequest::NotCurrent if self.postponed.len() < MAX_SUBSCRIPTIONS => {
+                self.postponed.push((text.clone(), client));
+                Err(not_current(app))
+            }
+            ClientRequest::NotCurrent => Err(too_many()),
+            request => self.change_subscriptions(request, &app.channels),
+        });
+        match done {
+            Ok(()) => self.send_updates(app).await,
+            Err(problem) => self.outlet.reject(text, &problem).await,
+        }
+    }
+
+    fn change_subscriptions(&mut self, request: ClientRequest, channels: &Channels) -> Result<(), Problem> {
+        let (topic, seen, trader) = match request {
+            ClientRequest::Unsubscribe(topic) => {
+                let left = self.subscriptions.extract_if(.., |subscription| subscription.topic == topic);
+                left.for_each(|subscription| subscription.channel.unsubscribe(&self.wakeup));
+                return Ok(());
+            }
+            ClientRequest::Subscribe(topic, seen, trader) => (topic, seen, trader),
+            ClientRequest::NotCurrent => return Ok(()),
+        };
+        let orders =
+            if let Topic::Orders(session) = topic { Some(OrderCursor::new(session, seen)) } else { None };
+        if let Some(known) = self.subscriptions.iter_mut().find(|subscription| subscription.topic == topic) {
+            (known.seen, known.orders, known.trader) = (seen, orders, trader);
+            return Ok(());
+        }
+        if self.subscriptions.len() == MAX_SUBSCRIPTIONS {
+            return Err(too_many());
+        }
+        let channel = channels.channel(topic);
+        channel.subscribe(&self.wakeup);
+        self.subscriptions.push(Subscription { topic, channel, seen, orders, trader });
+        Ok(())
+    }
+}
+
+fn not_current(app: &App) -> Problem {
+    let then = "the channels about it continue by themselves as soon as it has, each with the whole";
+    Problem::not_current(&app.progress, app.clock.now(), then)
+}
+
+fn too_many() -> Problem {
+    let detail = format!("one connection listens to {MAX_SUBSCRIPTIONS} channels at the most");
+    Problem::rule("subscribe", Code::TooManyRequests, detail)
+}
+
+/// Parses `{"subscribe": CHANNEL, ...}` or `{"unsubscribe": CHANNEL, ...}`.
+fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
+    const CHANNELS: [(&str, &str); 9] = [
+        ("book", "book"),
+        ("ticker", "ticker"),
+        ("trades", "trades"),
+        ("candles", "candles"),
+        ("phases", "phases"),
+        ("orders", "orders"),
+        ("postings", "postings"),
+        ("cluster", "cluster"),
+        ("happenings", "happenings"),
+    ];
+    let mut fields = Fields::of_body(text.as_bytes())?;
+    let (listens, leaves) = (fields.word("subscribe", &CHANNELS)?, fields.word("unsubscribe", &CHANNELS)?);
+    let channel = Fields::required("subscribe", listens.or(leaves))?;
+    // Only a rejection repeats it.
+    fields.text("request")?;
+    let seen = fields.number("after", 0..=u64::MAX)?;
+    let mut trader = None;
+    let topic = match channel {
+        "cluster" => Topic::Cluster,
+        "happenings" => Topic::ClusterEvents,
+        _ if !app.channels.is_current() => return Ok(ClientRequest::NotCurrent),
+        "phases" => Topic::Phases,
+        "orders" | "postings" => {
+            let token = Fields::required("token", fields.text("token")?)?;
+            let session = trader.insert(Trader::of(app, &token, Scopes::READ)?).session;
+            match channel {
+                "orders" => Topic::Orders(session),
+                _ => Topic::Postings(app.state().ledger.participant_of(session).unwrap_or_default()),
+            }
+        }
+        _ => {
+            let symbol = Fields::required("symbol", fields.text("symbol")?)?;
+            let id = instrument(&app.state(), &symbol)?.terms.instrument;
+            match channel {
+                "book" => Topic::Book(id),
+                "ticker" => Topic::Ticker(id),
+                "trades" => Topic::Trades(id),
+                _ => Topic::Candles(
+                    id,
+                    Fields::required("resolution", fields.word("resolution", &Interval::names())?)?,
+                ),
+            }
+        }
+    };
+    fields.finish()?;
+    Ok(if listens.is_some() {
+        ClientRequest::Subscribe(topic, seen, trader)
+    } else {
+        ClientRequest::Unsubscribe(topic)
+    })
+}

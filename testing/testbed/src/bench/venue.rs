@@ -1,0 +1,91 @@
+//! A cluster of three hosts with a web node that serves the keys of the log, for benchmarks that create customers.
+
+use super::temporary_directory;
+use crate::clients::web::HttpConnection;
+use anyhow::{Context, ensure};
+use launcher::{LocalCluster, LocalPlan, Shape, binaries_beside_this_one};
+use node::{Clock, Configuration, Shutdown};
+use serde_json::{Value, json};
+use std::net::SocketAddrV4;
+use std::time::Duration;
+use tempfile::TempDir;
+use wire::Nanos;
+
+pub(super) const PATIENCE: Nanos = Nanos(60 * Nanos::SECOND.0);
+/// The pause before a request is repeated.
+const PAUSE: Duration = Duration::from_millis(100);
+
+pub(super) struct Venue {
+    pub(super) cluster: LocalCluster,
+    pub(super) admin: SocketAddrV4,
+    pub(super) api: SocketAddrV4,
+    _directory: TempDir,
+}
+
+impl Venue {
+    /// `more` ends the configuration. The web node is not trusted yet.
+    pub(super) fn start(more: String, shutdown: &Shutdown) -> anyhow::Result<Self> {
+        let directory = temporary_directory()?;
+        let plan = LocalPlan { webs: 1, admin: true, more, ..LocalPlan::of(Shape::ThreeHosts) };
+        let configuration = Configuration::load(&plan.write(directory.path())?)?;
+        let web = configuration.node("web-1").context("a web node is planned")?;
+        let admin = configuration.extensions.admin[&web.id].to_string().parse()?;
+        let api = web.api.context("it has that address")?;
+        let mut cluster = LocalCluster::start(configuration, &binaries_beside_this_one()?)?;
+        cluster.wait_until_ready(shutdown)?;
+        cluster.wait_until_settled(PATIENCE, shutdown)?;
+        Ok(Self { cluster, admin, api, _directory: directory })
+    }
+
+    /// One without operators, which serves customers.
+    pub(super) fn trusted(more: String, shutdown: &Shutdown) -> anyhow::Result<Self> {
+        let venue = Self::start(more, shutdown)?;
+        instruct(&mut venue.operator()?, "trust", json!({}))?;
+        Ok(venue)
+    }
+
+    /// A connection to the administration API of a cluster without operators.
+    pub(super) fn operator(&self) -> anyhow::Result<HttpConnection> {
+        HttpConnection::open(self.admin, Some("bench"))
+    }
+
+    pub(super) fn stop(self) -> anyhow::Result<()> {
+        self.cluster.stop().context("the cluster did not stop well")
+    }
+}
+
+/// Sends a request that must succeed, and repeats it while the answer says that nothing was done.
+pub(super) fn insist(
+    connection: &mut HttpConnection,
+    method: &str,
+    path: &str,
+    body: &str,
+) -> anyhow::Result<Value> {
+    let mut answer = connection.request(method, path, body)?;
+    for _ in 0..u128::from(PATIENCE.0) / PAUSE.as_nanos() {
+        if ![429, 503].contains(&answer.status) {
+            break;
+        }
+        std::thread::park_timeout(PAUSE);
+        answer = connection.request(method, path, body)?;
+    }
+    ensure!(answer.status < 300, "{method} {path} is answered with {}: {}", answer.status, answer.body);
+    Ok(serde_json::from_str(&answer.body)?)
+}
+
+/// Sends an instruction of an operator.
+pub(super) fn instruct(
+    connection: &mut HttpConnection,
+    path: &str,
+    mut body: Value,
+) -> anyhow::Result<Value> {
+    body["reason"] = json!("a benchmark");
+    insist(connection, "POST", &format!("/admin/v1/{path}"), &body.to_string())
+}
+
+/// Returns at `due`, or earlier if `is_over` says so.
+pub(super) fn wait_until(clock: Clock, due: Nanos, is_over: impl Fn() -> bool) {
+    while clock.now() < due && !is_over() {
+        std::thread::park_timeout(Duration::from_nanos(due.since(clock.now()).0).min(PAUSE));
+    }
+}

@@ -25,6 +25,11 @@ TIMES_IN_FORCE = {
 SELF_TRADE = {"NONE": "allow", "EXPIRE_TAKER": "cancelNewest", "EXPIRE_MAKER": "cancelOldest", "EXPIRE_BOTH": "cancelBoth"}
 
 
+def stands(trade):
+    """Programs add up trades, and ccxt has no way to mark one that the exchange has undone."""
+    return trade["state"] != "busted"
+
+
 class lockstep(Exchange):
     def describe(self):
         calls = [
@@ -156,7 +161,7 @@ class lockstep(Exchange):
 
     def fetch_trades(self, symbol, since=None, limit=None, params={}):
         self.load_markets()
-        trades = self.history("marketdata/trades", "trades", since, limit, {"symbol": self.market_id(symbol), **params})
+        trades = self.history("marketdata/trades", "trades", since, limit, {"symbol": self.market_id(symbol), **params}, stands)
         return [self.parse_trade(trade, self.market(symbol)) for trade in trades]
 
     def fetch_ohlcv(self, symbol, timeframe="1m", since=None, limit=None, params={}):
@@ -323,7 +328,7 @@ class lockstep(Exchange):
     def fetch_my_trades(self, symbol=None, since=None, limit=None, params={}):
         self.load_markets()
         request = {**({"symbol": self.market_id(symbol)} if symbol else {}), **params}
-        return [self.parse_trade(trade) for trade in self.history("execution", "executions", since, limit, request)]
+        return [self.parse_trade(trade) for trade in self.history("execution", "executions", since, limit, request, stands)]
 
     def parse_trade(self, trade, market=None):
         market = self.safe_market(trade.get("symbol"), market)

@@ -22,7 +22,7 @@ use wire::{AccountId, AccountName, CurrencyId, Nanos, Seq};
 pub struct StatementArgs {
     /// The account: its name, or the number of a trading account.
     #[arg(value_name = "ACCOUNT", value_parser = account_name)]
-    account: AccountName,
+    account: String,
     /// The currency, such as USD.
     #[arg(value_name = "CURRENCY")]
     currency: String,
@@ -46,8 +46,8 @@ pub struct StatementArgs {
     json: bool,
 }
 
-fn account_name(text: &str) -> Result<AccountName, String> {
-    AccountName::key_of(text.as_bytes()).map_err(|error| error.to_string())
+fn account_name(text: &str) -> Result<String, String> {
+    AccountName::key_of(text.as_bytes()).map(|_| text.to_owned()).map_err(|error| error.to_string())
 }
 
 impl StatementArgs {
@@ -129,7 +129,7 @@ impl StatementArgs {
 
     /// The account and the currency, once both exist.
     fn find(&self, exchange: &Exchange) -> Option<(AccountId, CurrencyId)> {
-        let account = exchange.account(&self.account)?;
+        let account = exchange.account(&AccountName::key_of(self.account.as_bytes()).ok()?)?;
         let has_code = |id: &CurrencyId| {
             exchange
                 .currency(*id)

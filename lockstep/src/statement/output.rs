@@ -43,8 +43,7 @@ impl<'a> StatementWriter<'a> {
         self.decimals = decimals;
         let StatementArgs { account, currency, .. } = self.args;
         if self.args.json {
-            let (account, currency, opening) =
-                (json!(account.to_string()), json!(currency), self.balance_json(opening));
+            let (account, currency, opening) = (json!(account), json!(currency), self.balance_json(opening));
             return write!(
                 self.out,
                 "{{\n  \"account\": {account},\n  \"currency\": {currency},\n  \"opening\": {opening},\n  \"postings\": ["
@@ -70,7 +69,7 @@ impl<'a> StatementWriter<'a> {
             return self.row([&time, &frame(at), &chain(at), &amount, &total, &cause]);
         }
         let mut fields = json!({ "time": time, "frame": position(at), "amount": amount, "balance": total, "causes": posting.causes });
-        let id = posting.transaction_id.map(|id| ("transaction_id", id.to_string().into()));
+        let id = posting.transaction_id.as_deref().map(|id| ("transaction_id", id.into()));
         id.into_iter().chain(details(posting)).for_each(|(name, value)| fields[name] = value);
         let comma = if std::mem::replace(&mut self.has_postings, true) { "," } else { "" };
         write!(self.out, "{comma}\n    {fields}")

@@ -4,6 +4,7 @@ use crate::at::document::decimal;
 use anyhow::Context;
 use engine::{Exchange, Replica};
 use orders::{TransferDetails, TransferTracker};
+use std::collections::BTreeMap;
 use wire::event::TradeSide;
 use wire::terms::{OperatorAction, Side, Transfer, TransferMode};
 use wire::{AccountId, ClOrdId, CurrencyId, Event, EventData};
@@ -14,7 +15,7 @@ pub(super) struct Posting {
     pub(super) amount: i128,
     pub(super) causes: Vec<String>,
     /// The client's id of the transfer.
-    pub(super) transaction_id: Option<ClOrdId>,
+    pub(super) transaction_id: Option<String>,
     pub(super) details: TransferDetails,
 }
 
@@ -22,9 +23,25 @@ pub(super) struct Posting {
 #[derive(Debug, Default)]
 pub(super) struct PostingFinder {
     transfers: TransferTracker,
+    /// The long ids of open holds, and of the transfer whose legs are being read.
+    long_ids: BTreeMap<ClOrdId, String>,
 }
 
 impl PostingFinder {
+    /// The id of an event's transfer or hold, as the client has written it.
+    fn id_of(&mut self, event: &Event<'_>, data: &EventData<'_>) -> Option<String> {
+        let (key, is_last) = match data {
+            EventData::MoneyTransferred(body) => (body.id, body.mode != TransferMode::Hold),
+            EventData::MoneySent(body) => (body.id, false),
+            EventData::HoldResolved(body) => (body.hold, true),
+            EventData::LegPosted(body) => (body.id, body.nth == body.total),
+            _ => return None,
+        };
+        self.long_ids.extend(event.attachments().attached_string(key).map(|id| (key, id.to_owned())));
+        let long = if is_last { self.long_ids.remove(&key) } else { self.long_ids.get(&key).cloned() };
+        Some(long.unwrap_or_else(|| key.to_string()))
+    }
+
     /// The postings of the last frame, which has changed the balance by `change`. Each transfer has its own, since those of a batch can
     /// cancel out. The trades of a frame share one.
     pub(super) fn postings(
@@ -41,8 +58,9 @@ impl PostingFinder {
                 trades.causes.extend(trade(exchange, &data, account));
                 return Ok(());
             }
-            let details = self.transfers.apply(event);
-            if let Some((amount, cause, transaction_id)) = movement(exchange, &data, account) {
+            let (details, transaction_id) = (self.transfers.apply(event), self.id_of(event, &data));
+            let id = transaction_id.as_deref().unwrap_or_default();
+            if let Some((amount, cause)) = movement(exchange, &data, account, id) {
                 trades.amount -= amount;
                 postings.push(Posting { amount, causes: vec![cause], transaction_id, details });
             }
@@ -73,35 +91,35 @@ fn concerns(data: &EventData<'_>, account: AccountId, currency: CurrencyId) -> b
     of == currency && accounts.contains(&account)
 }
 
-/// Amount, cause and id of a ledger event that changes the sum of the account's balance.
+/// Amount and cause of a ledger event that changes the sum of the account's balance.
 fn movement(
     exchange: &Exchange,
     data: &EventData<'_>,
     account: AccountId,
-) -> Option<(i128, String, Option<ClOrdId>)> {
-    let transferred = |what: &str, id: ClOrdId, [debit, credit]: [AccountId; 2], amount: i128| {
+    id: &str,
+) -> Option<(i128, String)> {
+    let transferred = |what: &str, [debit, credit]: [AccountId; 2], amount: i128| {
         let (amount, way, other) =
             if debit == account { (-amount, "to", credit) } else { (amount, "from", debit) };
         let other = exchange
             .account_name(other)
             .map_or_else(|| other.to_string(), |name| exchange.account_string(name).to_string());
-        Some((amount, format!("{what} {id} {way} {other}"), Some(id)))
+        Some((amount, format!("{what} {id} {way} {other}")))
     };
     match data {
         EventData::MoneyMoved(body) => {
             let (sign, what) =
                 if body.direction == Transfer::Deposit { (1, "deposit") } else { (-1, "withdrawal") };
-            Some((sign * { body.amount }.0, format!("{what}{}", operator(body.act)), None))
+            Some((sign * { body.amount }.0, format!("{what}{}", operator(body.act))))
         }
         EventData::MoneyTransferred(body) if body.mode != TransferMode::Hold => {
-            transferred("transfer", body.id, [body.debit, body.credit], { body.amount }.0)
+            transferred("transfer", [body.debit, body.credit], { body.amount }.0)
         }
         EventData::HoldResolved(body) if { body.posted }.0 != 0 => {
-            transferred("held transfer", body.hold, [body.debit, body.credit], { body.posted }.0)
+            transferred("held transfer", [body.debit, body.credit], { body.posted }.0)
         }
         EventData::LegPosted(body) if { body.account } == account => {
-            let cause = format!("leg {} of {} of transfer {}", body.nth, body.total, body.id);
-            Some(({ body.amount }.0, cause, Some(body.id)))
+            Some(({ body.amount }.0, format!("leg {} of {} of transfer {id}", body.nth, body.total)))
         }
         _ => None,
     }

@@ -1,13 +1,13 @@
 //! The state of a web node as bytes. The files of the history stay where they are: the state says how far they are written.
 
-use crate::history::{LogKey, RecordLog};
+use crate::history::{Checksums, LogKey, RecordLog};
 use crate::idempotency::ExecutedRequests;
 use crate::ledger::{Currency, Ledger};
 use crate::state::{Correction, ExchangeState, ExecutedRequest};
 use crate::wallet::{Accounts, Wallet};
 use anyhow::{Context, ensure};
 use persist::{Bytes, Malformed, Persist, Reader, persist};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use wire::{ParticipantId, SessionId};
 
 /// The version of the state. Additions at its end keep it, so that released checkpoints can be read.
@@ -85,7 +85,7 @@ impl Persist for RecordLog {
 
     fn load(from: &mut Reader<'_>) -> Result<Self, Malformed> {
         let (written, first) = from.read()?;
-        Ok(Self { written, first, recent: from.read::<Bytes>()?.0 })
+        Ok(Self { written, first, recent: from.read::<Bytes>()?.0, checksums: Checksums::default() })
     }
 }
 
@@ -174,6 +174,7 @@ impl ExchangeState {
         self.has_any_ids.save(to);
         self.own_tokens.iter().map(|(token, (session, _))| (token.0, *session)).collect::<Vec<_>>().save(to);
         self.directory.rules_7.save(to);
+        (self.history.checksums(), self.wallet.transfers.checksums()).save(to);
     }
 
     /// The part that checkpoints with short postings have too.
@@ -238,6 +239,7 @@ impl ExchangeState {
             (self.updates_after, self.calls.0, self.market_buys.0) = from.read()?;
         }
         let has_short_postings = from.is_empty();
+        let (mut of_logs, mut of_index) = (BTreeMap::new(), Vec::new());
         let needs_customers = std::mem::take(&mut self.serves_customers);
         if has_short_postings {
             self.wallet.transfers.check_files(&[]);
@@ -254,10 +256,13 @@ impl ExchangeState {
             ensure!(has_all, "it does not have what a new API key did at other web nodes");
             if !from.is_empty() {
                 self.directory.rules_7 = from.read()?;
+                (of_logs, of_index) = from.read()?;
             }
         }
         ensure!(self.serves_customers || !needs_customers, "it does not have the past of all API keys");
         from.finish()?;
+        self.history.set_checksums(&of_logs);
+        self.wallet.transfers.set_checksums(&of_index);
         self.history.leave_out_missing(self.place.outbound);
         if has_short_postings {
             self.wallet.upgrade(&mut self.history).context("its postings cannot be converted")?;

@@ -74,6 +74,7 @@ mod pending;
 mod rate_limit;
 mod rebuild;
 mod router;
+mod scrubber;
 mod state;
 mod ticker;
 mod wallet;

@@ -15,7 +15,7 @@ use crate::idempotency::{ClOrdIdGenerator, HashedKeys};
 use crate::keys::ApiKeys;
 use crate::pending::{OutcomeTracker, PendingRequests};
 use crate::rate_limit::RateLimiter;
-use crate::rebuild::Rebuild;
+use crate::rebuild::Rebuilder;
 use crate::router::{OrderRouter, Protocol, SessionConfig, TlsTrust};
 use crate::state::ExchangeState;
 use anyhow::Context;
@@ -176,7 +176,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
         conflator,
         outcomes: OutcomeTracker::default(),
         commands: CommandBuffer::default(),
-        rebuild: None,
+        rebuilder: Rebuilder::new(started, limits(configuration)),
         has_history_due: false,
         checkpoints: Checkpoints::of(started, VERSION),
         files: started.description.data_of(node).join("history"),
@@ -331,7 +331,7 @@ pub(crate) struct EventHandler {
     pub(crate) conflator: FeedConflator,
     pub(crate) outcomes: OutcomeTracker,
     commands: CommandBuffer,
-    rebuild: Option<Rebuild>,
+    rebuilder: Rebuilder,
     pub(crate) has_history_due: bool,
     pub(crate) checkpoints: Checkpoints,
     /// The directory of the history.
@@ -348,7 +348,9 @@ impl EventHandler {
             *state.write().unwrap_or_else(PoisonError::into_inner) = restored;
             Ok(())
         });
-        self.rebuild = Rebuild::start(started, &state.read().unwrap_or_else(PoisonError::into_inner), limits);
+        if let Err(error) = crate::scrubber::start(started, Arc::clone(state)) {
+            tracing::warn!(%error, "no thread can be started that checks the history");
+        }
         position
     }
 
@@ -422,7 +424,7 @@ impl EventHandler {
 /// Writes what is due of the history. The state is not locked meanwhile.
 pub(crate) fn write_due(state: &RwLock<ExchangeState>) {
     let pending = state.read().unwrap_or_else(PoisonError::into_inner).history.pending_writes();
-    for write in pending {
+    for mut write in pending {
         let written = write.write();
         let mut state = state.write().unwrap_or_else(PoisonError::into_inner);
         match written {
@@ -435,7 +437,7 @@ pub(crate) fn write_due(state: &RwLock<ExchangeState>) {
         }
     }
     let run = state.read().unwrap_or_else(PoisonError::into_inner).wallet.transfers.pending_run();
-    let Some(run) = run else { return };
+    let Some(mut run) = run else { return };
     let written = run.write();
     let transfers = &mut state.write().unwrap_or_else(PoisonError::into_inner).wallet.transfers;
     match written {
@@ -464,7 +466,9 @@ impl View for EventHandler {
 
 impl FollowerNode for EventHandler {
     fn rest(&mut self, now: Nanos, received: Received) -> anyhow::Result<()> {
-        if self.rebuild.take_if(|rebuild| rebuild.poll(&self.state)).is_some() {
+        if self.rebuilder.poll(now, &self.state) {
+            // The last checkpoint describes the former files, so another one is written even if no event follows.
+            self.checkpoints = Checkpoints::of(&self.rebuilder.started, VERSION);
             // Subscribers may be waiting for postings that the node lacked.
             let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
             state.participants.iter().for_each(|owner| self.conflator.record_log(Topic::Postings(*owner)));

@@ -1,4 +1,5 @@
-//! Fetches the history that a node lacks, for example after it has begun with the loggers' checkpoint.
+//! Fetches the history that a node lacks, for example after it has begun with the loggers' checkpoint. Files that are damaged, or
+//! that an earlier release has written without checksums, are replaced in the same way.
 //!
 //! A thread builds a second state from the first event on, with its files in a directory of their own. It never passes the node's state.
 //! When both have applied the same events, the node takes over the ledger and the lacking logs. Meanwhile the node answers as usual, and
@@ -26,6 +27,47 @@ const PAUSE_INTERVAL: Nanos = Nanos(500 * Nanos::MILLI.0);
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// After no logger had the early events they are requested again at this interval, since an archive may be brought back.
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);
+/// How often the node looks whether a reader has found damage.
+const CHECK_INTERVAL: Nanos = Nanos::SECOND;
+
+/// Starts a rebuild whenever the history needs one.
+pub(crate) struct Rebuilder {
+    pub(crate) started: Started,
+    limits: market::Limits,
+    running: Option<Rebuild>,
+    /// When it may start the next one.
+    due: Nanos,
+    /// Gaps and files without checksums come only with a checkpoint, and take long to look for.
+    may_be_incomplete: bool,
+}
+
+impl Rebuilder {
+    pub(crate) fn new(started: &Started, limits: market::Limits) -> Self {
+        Self { started: started.clone(), limits, running: None, due: Nanos(0), may_be_incomplete: true }
+    }
+
+    /// Called by the thread that applies the events to the node's state, between them. Returns whether a rebuild has just ended.
+    pub(crate) fn poll(&mut self, now: Nanos, state: &RwLock<ExchangeState>) -> bool {
+        let read = || state.read().unwrap_or_else(PoisonError::into_inner);
+        let after_failure = now.saturating_add(Nanos(RETRY_INTERVAL.as_secs() * Nanos::SECOND.0));
+        if self.running.take_if(|rebuild| rebuild.poll(state)).is_some() {
+            self.due = if read().needs_rebuild() { after_failure } else { now };
+            return true;
+        }
+        if self.running.is_none() && now >= self.due {
+            self.due = now.saturating_add(CHECK_INTERVAL);
+            let state = read();
+            if self.may_be_incomplete || state.is_damaged() {
+                self.running = Rebuild::start(&self.started, &state, &self.limits);
+                self.may_be_incomplete = state.needs_rebuild();
+                if self.may_be_incomplete {
+                    self.due = after_failure;
+                }
+            }
+        }
+        false
+    }
+}
 
 /// What the two threads share.
 #[derive(Debug)]
@@ -50,7 +92,7 @@ impl Shared {
 
 /// A rebuild in progress.
 #[derive(Debug)]
-pub(crate) struct Rebuild {
+struct Rebuild {
     shared: Arc<Shared>,
     directory: PathBuf,
     clock: node::Clock,
@@ -58,15 +100,20 @@ pub(crate) struct Rebuild {
 }
 
 impl Rebuild {
-    /// Starts a rebuild if the state lacks history, and has a directory for it.
-    pub(crate) fn start(started: &Started, state: &ExchangeState, limits: &market::Limits) -> Option<Self> {
+    /// Starts a rebuild if the state needs one, and has a directory for it.
+    fn start(started: &Started, state: &ExchangeState, limits: &market::Limits) -> Option<Self> {
         let directory = state.history.directory()?.join(DIRECTORY);
         // An earlier process may have left it. If it cannot be removed, it cannot be created either, which is reported.
         let _ = std::fs::remove_dir_all(&directory);
-        if !state.lacks_history() {
+        if !state.needs_rebuild() {
             return None;
         }
-        tracing::info!(until = %state.place.outbound, "this node lacks earlier history, and fetches it from the loggers");
+        let why = match (state.lacks_history(), state.is_damaged()) {
+            (true, _) => "lacks earlier history",
+            (false, true) => "has damaged history",
+            (false, false) => "has history without checksums",
+        };
+        tracing::info!(until = %state.place.outbound, "this node {why}, and fetches it from the loggers");
         let shared = Arc::new(Shared {
             state: Mutex::new(Some(RwLock::new(state.for_rebuild(limits, directory.clone())))),
             reached: AtomicU64::new(0),
@@ -77,14 +124,14 @@ impl Rebuild {
         let work = node::health::inherit(move || replay.run(&node));
         let spawn = |()| std::thread::Builder::new().name("rebuild".to_owned()).spawn(work);
         if let Err(error) = std::fs::create_dir(&directory).and_then(spawn) {
-            tracing::error!(%error, directory = %directory.display(), "the earlier history cannot be fetched until this node is started again");
+            tracing::error!(%error, directory = %directory.display(), "the earlier history cannot be fetched; this is tried again in a minute");
             return None;
         }
         Some(Self { shared, directory, clock: started.clock, paused_at: Nanos(0) })
     }
 
-    /// Called by the thread that applies the events to the node's state, between them. Returns whether the rebuild is over.
-    pub(crate) fn poll(&mut self, state: &RwLock<ExchangeState>) -> bool {
+    /// Returns whether the rebuild is over.
+    fn poll(&mut self, state: &RwLock<ExchangeState>) -> bool {
         let place = state.read().unwrap_or_else(PoisonError::into_inner).place;
         self.shared.limit.store(place.outbound.0, Ordering::Release);
         let lag = || place.outbound.0.saturating_sub(self.shared.reached.load(Ordering::Acquire));
@@ -105,7 +152,7 @@ impl Rebuild {
         match taken.and_then(|_former| std::fs::remove_dir_all(&self.directory)) {
             Ok(()) => tracing::info!(at = %place.outbound, "the history is complete"),
             Err(error) => {
-                tracing::error!(%error, "the earlier history cannot be fetched until this node is started again");
+                tracing::error!(%error, "the earlier history cannot be fetched; this is tried again in a minute");
             }
         }
         true
@@ -122,12 +169,12 @@ impl Replay {
             match follower.receive(&mut self) {
                 Ok(_) => self.0.state().iter().for_each(write_due),
                 Err(FollowError::Gone { next, first }) => {
-                    tracing::warn!(%next, %first, "no logger has the early events, so this node answers 503 for the history that it lacks: bring an archive back, or copy the data directory of another web node");
+                    tracing::warn!(%next, %first, "no logger has the early events, so this node keeps its files as they are, and answers 503 for what is lacking or damaged: bring an archive back, or copy the data directory of another web node");
                     std::thread::park_timeout(RETRY_INTERVAL);
                     follower = Follower::of_node(started, follower.position());
                 }
                 Err(error) => {
-                    tracing::error!(%error, "the earlier history cannot be fetched until this node is started again");
+                    tracing::error!(%error, "the earlier history cannot be fetched; this is tried again in a minute");
                     *self.0.state() = None;
                     self.0.reached.store(u64::MAX, Ordering::Release);
                 }
@@ -164,6 +211,17 @@ impl ExchangeState {
         self.history.has_gaps() || self.wallet.is_partial || self.wallet.transfers.is_incomplete()
     }
 
+    pub(crate) fn is_damaged(&self) -> bool {
+        self.history.is_damaged() || self.wallet.transfers.is_damaged()
+    }
+
+    pub(crate) fn needs_rebuild(&self) -> bool {
+        self.lacks_history()
+            || self.is_damaged()
+            || self.history.has_unchecked_files()
+            || self.wallet.transfers.has_unchecked_files()
+    }
+
     /// A state before the first event that keeps the past of the same owners in another directory.
     pub(crate) fn for_rebuild(&self, limits: &market::Limits, directory: PathBuf) -> Self {
         let (traders, participants) = (self.traders.clone(), self.participants.clone());
@@ -188,7 +246,8 @@ impl ExchangeState {
             directory.filter(|_| rebuilt.history.directory().is_some() && !rebuilt.lacks_history());
         let directory = directory.ok_or_else(|| io::Error::other("the history cannot be written"))?;
         let moved = rebuilt.wallet.transfers.move_to(&directory);
-        if let Err(error) = moved.and_then(|()| self.history.fill_from(std::mem::take(&mut rebuilt.history)))
+        if let Err(error) = moved
+            .and_then(|()| self.history.fill_from(std::mem::take(&mut rebuilt.history), self.place.outbound))
         {
             // Some files are replaced, and others are not.
             self.wallet.transfers.forget_files();

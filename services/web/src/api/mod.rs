@@ -253,6 +253,8 @@ impl Cursor {
 pub(crate) fn history_unavailable(error: &io::Error) -> Problem {
     let detail = if crate::history::MissingHistory::is_cause_of(error) {
         "this web node does not have that part of the history yet: ask again later, or ask another one"
+    } else if crate::history::Damaged::is_cause_of(error) {
+        "that part of this web node's history is damaged, and is being replaced: ask again later, or ask another one"
     } else {
         tracing::error!(%error, "the history cannot be read");
         "this web node cannot read its history at the moment: ask another one"

@@ -1,54 +1,82 @@
-//! Finds the records that a node lacks after it has begun with a checkpoint, and fills them in from a history that was rebuilt.
+//! Finds the records that a node lacks after it has begun with a checkpoint, and fills them in from a history that was rebuilt. Files that
+//! are damaged, or have no checksums, are replaced in the same way.
 
-use super::{BATCH_LEN, History, LogKey, RecordLog};
+use super::{BATCH_LEN, CheckedFile, Checksums, History, LogKey, RecordLog, move_file};
 use market::archived;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::path::Path;
 use twox_hash::XxHash3_64;
 use wire::Outbound;
 
-/// The bytes at the end of a file that are compared. Each write has more, and they include the time of a record.
+/// The bytes at the end of a file of release 0.2 whose hash its checkpoint has.
 const TAIL_LEN: usize = 256;
 
-pub(super) fn hash_tail(written: &[u8]) -> u64 {
-    XxHash3_64::oneshot(&written[written.len().saturating_sub(TAIL_LEN)..])
-}
-
-/// Whether a file has the records that the checkpoint counts on. Released checkpoints have no `tail`.
-fn is_intact(path: &Path, key: LogKey, log: &RecordLog, tail: Option<u64>) -> bool {
-    let (begin, end) = (log.first * key.record_len(), log.written * key.record_len());
+/// Whether a file has the records from this offset on that the checkpoint counts on. Damage in them is found when they are read.
+fn is_present(file: &CheckedFile, begin: u64, tail: Option<u64>) -> bool {
+    let (path, end) = (&file.path, file.checksums.end);
     let read = |from: u64| {
         let mut bytes = [0; TAIL_LEN];
         archived::read(path, &mut bytes, from).ok().map(|()| bytes)
     };
     // The file of a node that has begun with a later checkpoint has zeros there. So has one that retention has shortened.
-    let has_retention = LogKey::records_of(&key.file_name()).is_some();
-    let has_beginning = has_retention || read(begin).is_some_and(|bytes| bytes[..8] != [0; 8]);
-    let has_end = match tail {
+    let has_beginning = file.has_retention
+        || file.checksums.begin <= begin
+        || read(begin).is_some_and(|bytes| bytes[..8] != [0; 8]);
+    let has_end = file.is_recognized().unwrap_or_else(|| match tail {
         Some(tail) => {
-            read(end.saturating_sub(TAIL_LEN as u64)).is_some_and(|bytes| hash_tail(&bytes) == tail)
+            read(end.saturating_sub(TAIL_LEN as u64)).is_some_and(|bytes| XxHash3_64::oneshot(&bytes) == tail)
         }
         None => std::fs::metadata(path).is_ok_and(|file| file.len() >= end),
-    };
+    });
     has_beginning && has_end
 }
 
+fn is_unchecked(key: LogKey, log: &RecordLog) -> bool {
+    log.checksums.begin > log.first * key.record_len()
+}
+
 impl History {
+    /// Those of the logs that have a file.
+    pub(crate) fn checksums(&self) -> BTreeMap<LogKey, Checksums> {
+        self.logs.iter().filter(|(_, log)| log.written > 0).map(|(key, log)| (*key, log.checksums)).collect()
+    }
+
+    /// Takes those of a checkpoint. Released ones have none.
+    pub(crate) fn set_checksums(&mut self, all: &BTreeMap<LogKey, Checksums>) {
+        for (key, log) in &mut self.logs {
+            log.checksums =
+                all.get(key).copied().unwrap_or(Checksums::starting_at(log.written * key.record_len()));
+        }
+    }
+
     /// After a start with the checkpoint of this event: leaves out the records that a file does not have, so that all others keep their
     /// numbers.
     pub(crate) fn leave_out_missing(&mut self, checkpoint: Outbound) {
-        for (key, log) in &mut self.logs {
-            let path = self.directory.as_ref().map(|directory| directory.join(key.file_name()));
-            let tail = self.tails.get(key).copied();
-            if log.first < log.written && !path.is_some_and(|path| is_intact(&path, *key, log, tail)) {
-                log.first = log.written;
+        for key in self.logs.keys().copied().collect::<Vec<_>>() {
+            let (file, tail) = (self.file(key), self.tails.get(&key).copied());
+            let Some(log) = self.logs.get_mut(&key) else { continue };
+            if log.first < log.written
+                && !file.is_some_and(|file| is_present(&file, log.first * key.record_len(), tail))
+            {
+                *log = RecordLog {
+                    recent: std::mem::take(&mut log.recent),
+                    ..RecordLog::starting_at(key, log.written)
+                };
                 self.missing_until = checkpoint;
             }
             if log.recent.len() >= BATCH_LEN && self.directory.is_some() {
-                self.due.insert(*key);
+                self.due.insert(key);
             }
         }
+    }
+
+    pub(crate) fn is_damaged(&self) -> bool {
+        !self.damaged.is_empty()
+    }
+
+    /// Whether it has records that an earlier release has written.
+    pub(crate) fn has_unchecked_files(&self) -> bool {
+        self.logs.iter().any(|(key, log)| is_unchecked(*key, log))
     }
 
     /// Whether records are lacking. Updates of orders do not count: their channel sends a snapshot instead.
@@ -56,33 +84,42 @@ impl History {
         self.logs.iter().any(|(key, log)| log.first > 0 && !matches!(key, LogKey::OrderUpdates(_)))
     }
 
-    /// Replaces the ledger's logs, and others with a gap, by those of a history that has applied the same events from the first one on.
+    /// Replaces the ledger's logs, and all that are in doubt, by those of a history that has applied the same events from the first one on.
     ///
     /// # Errors
     /// A file cannot be moved. Then the files of this history must not be used any more.
-    pub(crate) fn fill_from(&mut self, mut rebuilt: Self) -> io::Result<()> {
+    pub(crate) fn fill_from(&mut self, mut rebuilt: Self, position: Outbound) -> io::Result<()> {
         let (Some(from), Some(to)) = (rebuilt.directory.clone(), self.directory.clone()) else {
             return Err(io::Error::other("the history cannot be written"));
         };
+        // Readers of the former files go on reporting to the former list.
+        let damaged = std::mem::take(&mut self.damaged);
         for key in self.logs.keys().chain(rebuilt.logs.keys()).copied().collect::<BTreeSet<_>>() {
-            let has_gap = self.logs.get(&key).is_some_and(|log| log.first > 0);
-            let is_replaced = match key {
-                LogKey::Postings(_) | LogKey::Details => true,
-                // Subscriptions continue by the number of a record.
-                LogKey::OrderUpdates(_) => has_gap && self.end(key) == rebuilt.end(key),
-                _ => has_gap,
-            };
-            if !is_replaced {
+            let path = to.join(key.file_name());
+            let is_in_doubt = damaged.contains(&path)
+                || self.logs.get(&key).is_some_and(|log| log.first > 0 || is_unchecked(key, log));
+            if !is_in_doubt && !matches!(key, LogKey::Postings(_) | LogKey::Details) {
+                continue;
+            }
+            // Subscriptions continue by the number of a record. Without the records they get a snapshot.
+            if matches!(key, LogKey::OrderUpdates(_)) && self.end(key) != rebuilt.end(key) {
+                let log = self.logs.entry(key).or_default();
+                if damaged.contains(&path) || is_unchecked(key, log) {
+                    *log = RecordLog {
+                        recent: std::mem::take(&mut log.recent),
+                        ..RecordLog::starting_at(key, log.written)
+                    };
+                    self.missing_until = position;
+                }
                 continue;
             }
             let log = rebuilt.logs.remove(&key).unwrap_or_default();
             if log.written > 0 {
-                std::fs::rename(from.join(key.file_name()), to.join(key.file_name()))?;
+                move_file(&from.join(key.file_name()), &path)?;
             }
             self.logs.insert(key, log);
             self.resets.insert(key, rebuilt.resets.remove(&key).unwrap_or_default());
             self.tails.remove(&key);
-            self.tails.extend(rebuilt.tails.remove_entry(&key));
             self.due.remove(&key);
             self.due.extend(rebuilt.due.take(&key));
         }

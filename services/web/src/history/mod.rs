@@ -3,12 +3,14 @@
 //!
 //! Everything here is a function of the events. It stands in files below the node's data directory, one for each
 //! [`LogKey`]. After a restart the events are applied again from event 1 on and yield the same bytes, so the files
-//! need no recovery, and can be removed.
+//! need no recovery, and can be removed. Every read is checked, and a damaged file is rebuilt (`crate::rebuild`).
 
+mod checksums;
 mod gaps;
 mod records;
 mod view;
 
+pub(crate) use checksums::{CheckedFile, Checksums, Damaged, DamagedFiles, move_file};
 pub(crate) use records::{
     AccountMovement, FinishedOrder, HistoricExecution, HistoricTrade, MovementKind, OrderUpdate, Record,
 };
@@ -81,6 +83,19 @@ pub(crate) struct RecordLog {
     /// The first one that the file has. Those before are in the files of the node whose checkpoint this one began with.
     pub(crate) first: u64,
     pub(crate) recent: Vec<u8>,
+    pub(crate) checksums: Checksums,
+}
+
+impl RecordLog {
+    /// One whose file lacks so many records.
+    pub(crate) fn starting_at(key: LogKey, first: u64) -> Self {
+        Self {
+            written: first,
+            first,
+            recent: Vec::new(),
+            checksums: Checksums::starting_at(first * key.record_len()),
+        }
+    }
 }
 
 /// All logs.
@@ -95,10 +110,11 @@ pub(crate) struct History {
     pub(crate) time: Nanos,
     /// Where the log's time was taken back: the records before this number count as no later than this time. So they stay in order.
     pub(crate) resets: BTreeMap<LogKey, Vec<(u64, Nanos)>>,
-    /// The hash of the last written bytes of each log, by which a file of another history is recognised.
+    /// Of files that end without checksums: the hash of their last bytes, by which one of another history is recognised.
     pub(crate) tails: BTreeMap<LogKey, u64>,
     /// The event of the last checkpoint whose files were lacking.
     pub(crate) missing_until: Outbound,
+    damaged: DamagedFiles,
 }
 
 /// Records that are to be written to a file.
@@ -106,7 +122,7 @@ pub(crate) struct History {
 pub(crate) struct PendingWrite {
     key: LogKey,
     path: PathBuf,
-    offset: u64,
+    checksums: Checksums,
     bytes: Vec<u8>,
 }
 
@@ -115,8 +131,10 @@ impl PendingWrite {
     ///
     /// # Errors
     /// The file cannot be written.
-    pub(crate) fn write(&self) -> io::Result<()> {
-        DerivedFile::open_with_gap(&self.path, self.offset)?.append(&self.bytes)
+    pub(crate) fn write(&mut self) -> io::Result<()> {
+        DerivedFile::open_with_gap(&self.path, self.checksums.end)?.append(&self.bytes)?;
+        self.checksums = self.checksums.append(&self.path, &self.bytes)?;
+        Ok(())
     }
 }
 
@@ -180,7 +198,7 @@ impl History {
         let pending = |key: &LogKey| {
             let log = self.logs.get(key)?;
             let (path, bytes) = (directory.join(key.file_name()), log.recent.clone());
-            Some(PendingWrite { key: *key, path, offset: log.written * key.record_len(), bytes })
+            Some(PendingWrite { key: *key, path, checksums: log.checksums, bytes })
         };
         self.due.iter().filter_map(pending).collect()
     }
@@ -191,7 +209,8 @@ impl History {
         if let Some(log) = self.logs.get_mut(&written.key) {
             log.recent.drain(..written.bytes.len());
             log.written += written.bytes.len() as u64 / written.key.record_len();
-            self.tails.insert(written.key, gaps::hash_tail(&written.bytes));
+            log.checksums = written.checksums;
+            self.tails.remove(&written.key);
         }
     }
 
@@ -201,6 +220,17 @@ impl History {
         self.due.clear();
     }
 
+    /// The file of a log, if it has one.
+    pub(crate) fn file(&self, key: LogKey) -> Option<CheckedFile> {
+        let (log, name) = (self.logs.get(&key).filter(|log| log.written > 0)?, key.file_name());
+        Some(CheckedFile {
+            has_retention: LogKey::records_of(&name).is_some(),
+            path: self.directory.as_ref()?.join(name),
+            checksums: log.checksums,
+            damaged: self.damaged.clone(),
+        })
+    }
+
     /// A view of a log as it is now. Reading from it needs no lock.
     pub(crate) fn log<R: Record>(&self, key: LogKey) -> LogView<R> {
         let none = (0, 0, &[][..]);
@@ -208,14 +238,9 @@ impl History {
             self.logs.get(&key).map_or(none, |log| (log.written, log.first, &log.recent));
         LogView {
             resets: self.resets.get(&key).cloned().unwrap_or_default(),
-            has_retention: LogKey::records_of(&key.file_name()).is_some(),
             first: if self.directory.is_some() { first } else { written },
             missing_until: if self.directory.is_some() { self.missing_until } else { Outbound(u64::MAX) },
-            file: self
-                .directory
-                .as_ref()
-                .filter(|_| written > 0)
-                .map(|directory| directory.join(key.file_name())),
+            file: self.file(key),
             written,
             recent: recent.chunks_exact(size_of::<R>()).filter_map(view::read).collect(),
         }
@@ -262,7 +287,7 @@ mod tests {
         for number in 0..count {
             history.push(KEY, &trade(number));
             if history.is_due() && number % 3 == 0 {
-                for write in history.pending_writes() {
+                for mut write in history.pending_writes() {
                     write.write().unwrap();
                     history.handle_written(&write);
                 }
@@ -366,8 +391,26 @@ mod tests {
         assert!(!restored(&history, dir.path()).has_gaps());
         let path = dir.path().join(KEY.file_name());
         let other: Vec<u8> = std::fs::read(&path).unwrap().iter().map(|byte| byte ^ 1).collect();
-        std::fs::write(&path, other).unwrap();
+        std::fs::write(&path, &other).unwrap();
+        Checksums::default().append(&path, &other).unwrap();
         assert!(restored(&history, dir.path()).has_gaps());
+    }
+
+    #[test]
+    fn a_search_passes_by_a_damaged_block_unless_it_ends_there() {
+        let dir = tempfile::tempdir().unwrap();
+        let (history, path) = (filled(Some(dir.path().into()), 2_000), dir.path().join(KEY.file_name()));
+        let mut bytes = std::fs::read(&path).unwrap();
+        // The first step of every search reads it.
+        bytes[1_000 * size_of::<HistoricTrade>()] ^= 1;
+        std::fs::write(&path, bytes).unwrap();
+        let view = restored(&history, dir.path()).log::<HistoricTrade>(KEY);
+        let find = |number: u64| view.partition_point(&|record| { record.at }.0 >= 10 * number);
+        assert!(Damaged::is_cause_of(&find(1_000).unwrap_err()));
+        for number in (0..2_000_u64).step_by(7) {
+            let is_near = number.abs_diff(1_000) < 250;
+            assert!(find(number).map_or(is_near, |found| found == number), "{number}");
+        }
     }
 
     #[test]

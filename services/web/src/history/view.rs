@@ -1,10 +1,10 @@
 //! Reads a log without a lock. Records that the node lacks are an error, never a shorter list.
 
-use super::Record;
+use super::checksums::BLOCK_LEN;
+use super::{CheckedFile, Damaged, Record};
 use market::archived;
 use std::io;
 use std::ops::ControlFlow;
-use std::path::{Path, PathBuf};
 use wire::{Nanos, Outbound};
 
 /// Records that are looked at for a page. If more do not fit, the page is shorter and another one follows.
@@ -42,9 +42,7 @@ pub(crate) struct Page<R> {
 /// The records of one log at one moment.
 #[derive(Debug)]
 pub(crate) struct LogView<R> {
-    pub(super) file: Option<PathBuf>,
-    /// Whether `[archive] history` may have removed the beginning of the file.
-    pub(super) has_retention: bool,
+    pub(super) file: Option<CheckedFile>,
     /// The node lacks the records before this one.
     pub(super) first: u64,
     /// None of the records that it lacks is from a later event.
@@ -63,9 +61,9 @@ impl<R: Record> LogView<R> {
 
     /// The number of the first record that can be read.
     pub(crate) fn begin(&self) -> u64 {
-        let Some(path) = self.file.as_ref().filter(|_| self.has_retention) else { return self.first };
+        let Some(file) = self.file.as_ref().filter(|file| file.has_retention) else { return self.first };
         // If this fails, reading fails too, and says why.
-        archived::first_readable(path).unwrap_or(0).div_ceil(size_of::<R>() as u64).max(self.first)
+        archived::first_readable(&file.path).unwrap_or(0).div_ceil(size_of::<R>() as u64).max(self.first)
     }
 
     /// Whether the node lacks records just before the first readable one. Those that retention has removed are not lacking.
@@ -118,7 +116,7 @@ impl<R: Record> LogView<R> {
     /// The records with these numbers.
     fn records(&self, begin: u64, end: u64) -> io::Result<Vec<R>> {
         let mut records = match &self.file {
-            Some(path) if begin < self.written => read_records(path, begin, end.min(self.written))?,
+            Some(file) if begin < end.min(self.written) => read_records(file, begin, end.min(self.written))?,
             _ => Vec::new(),
         };
         let index = |number: u64| usize::try_from(number.saturating_sub(self.written)).unwrap_or(usize::MAX);
@@ -259,8 +257,8 @@ impl<R: Record> LogView<R> {
     pub(crate) fn partition_point(&self, is_behind: &dyn Fn(&R) -> bool) -> io::Result<u64> {
         let (mut low, mut high) = (self.begin(), self.end());
         while low < high {
-            let middle = low + (high - low) / 2;
-            if self.records(middle, middle + 1)?.iter().all(is_behind) {
+            let (middle, record) = self.readable_near_middle(low, high)?;
+            if is_behind(&record) {
                 high = middle;
             } else {
                 low = middle + 1;
@@ -268,12 +266,25 @@ impl<R: Record> LogView<R> {
         }
         Ok(if low == self.first && self.has_gap() { low - 1 } else { low })
     }
+
+    /// A record between these numbers. So damage fails only the searches that end near it.
+    fn readable_near_middle(&self, low: u64, high: u64) -> io::Result<(u64, R)> {
+        let (middle, step) = (low + (high - low) / 2, (BLOCK_LEN / size_of::<R>() as u64).max(1));
+        let read = |number: u64| self.records(number, number + 1).map(|records| (number, records[0]));
+        read(middle).or_else(|error| {
+            let distances = std::iter::successors(Some(step), |distance| distance.checked_mul(2));
+            let near =
+                distances.take_while(|distance| Damaged::is_cause_of(&error) && *distance < high - low);
+            let mut others = near.flat_map(|distance| [middle + distance, middle.saturating_sub(distance)]);
+            let found = others.find_map(|number| (low..high).contains(&number).then(|| read(number).ok())?);
+            found.ok_or(error)
+        })
+    }
 }
 
-fn read_records<R: Record>(path: &Path, begin: u64, end: u64) -> io::Result<Vec<R>> {
+fn read_records<R: Record>(file: &CheckedFile, begin: u64, end: u64) -> io::Result<Vec<R>> {
     let len = size_of::<R>() as u64;
-    let mut bytes = vec![0; usize::try_from((end - begin) * len).map_err(io::Error::other)?];
-    archived::read(path, &mut bytes, begin * len)?;
+    let bytes = file.read(begin * len..end * len)?;
     let records: Vec<R> = bytes.chunks_exact(size_of::<R>()).filter_map(read).collect();
     if records.len() as u64 == end - begin {
         Ok(records)

@@ -12,7 +12,7 @@ use wire::event::{
     RejectReason, TransferRejected,
 };
 use wire::terms::{HoldAction, Transfer, TransferMode};
-use wire::{AccountId, Attachments, ClOrdId, Money, ParticipantId};
+use wire::{AccountId, Attachments, ClOrdId, CurrencyId, Money, ParticipantId};
 
 /// What the further events of a request need of its first one.
 #[derive(Clone, Copy, Debug, Default)]
@@ -35,6 +35,8 @@ pub(super) struct Booking<'a> {
     /// The participant whose id the request uses.
     requester: Option<ParticipantId>,
     blank: Posting,
+    /// The transfers of a compact event. The ledger has applied all of them.
+    compact: Option<CompactTransfers<'a>>,
 }
 
 impl<'a> Booking<'a> {
@@ -54,7 +56,8 @@ impl<'a> Booking<'a> {
             fingerprint: step.map_or(0, |step| step.fingerprint),
             ..Posting::blank(header.timestamp, wallet.positions.of_event(event, data))
         };
-        let mut booking = Self { wallet, ledger, history, attachments, step, requester, blank };
+        let mut booking =
+            Self { wallet, ledger, history, attachments, step, requester, blank, compact: None };
         if let Some(id) = booking.book(data) {
             booking.executed(id);
         }
@@ -66,12 +69,21 @@ impl<'a> Booking<'a> {
         ledger: &'a Ledger,
         history: &'a mut History,
         header: &EventHeader,
-        transfers: CompactTransfers<'_>,
+        transfers: CompactTransfers<'a>,
     ) {
         let (attachments, requester) = (Attachments::NONE, ledger.participant_of(header.session));
         wallet.transfers.prefetch(requester.unwrap_or_default(), transfers.ids());
         let blank = Posting::blank(header.timestamp, header.outbound);
-        let mut booking = Self { wallet, ledger, history, attachments, step: None, requester, blank };
+        let mut booking = Self {
+            wallet,
+            ledger,
+            history,
+            attachments,
+            step: None,
+            requester,
+            blank,
+            compact: Some(transfers),
+        };
         for (body, _) in transfers.iter() {
             [body.debit, body.credit]
                 .into_iter()
@@ -252,8 +264,24 @@ impl<'a> Booking<'a> {
     /// Writes the other side of a posting.
     fn credit(&mut self, debit: Posting, amount: Money, available: Money) -> Option<Place> {
         let (account, other) = (debit.other, debit.account);
-        let withheld = self.wallet.accounts.withheld(account, debit.currency);
+        let withheld = self.withheld(account, debit.currency, available);
         self.push_to_owner(Posting { account, other, amount, available, withheld, ..debit })
+    }
+
+    /// What is withheld of an account that has received money. Events have only what is available.
+    fn withheld(&self, account: AccountId, currency: CurrencyId, available: Money) -> Money {
+        let Some(total) = self.ledger.money.get(&(account, currency)) else {
+            return self.wallet.accounts.withheld(account, currency);
+        };
+        let transfers = self.compact.iter().flat_map(|transfers| transfers.iter().map(|(body, _)| body));
+        let after = |body: MoneyTransferred| {
+            let sides = [(body.debit, body.debit_available), (body.credit, body.credit_available)];
+            sides
+                .into_iter()
+                .find(|(side, _)| (*side, body.currency) == (account, currency))
+                .map(|(_, available)| available)
+        };
+        Money(total - transfers.filter_map(after).last().unwrap_or(available).0)
     }
 
     fn hold_resolved(&mut self, body: &HoldResolved) {

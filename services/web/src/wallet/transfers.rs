@@ -3,10 +3,10 @@
 
 use super::Posting;
 use super::recent_ids::{Entry, RecentIds};
-use crate::history::{LogView, MissingHistory};
+use crate::history::{CheckedFile, Checksums, DamagedFiles, LogView, MissingHistory, move_file};
 use smallvec::SmallVec;
 use std::fs::File;
-use std::io::{self, BufWriter, Write};
+use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -30,6 +30,9 @@ pub(crate) enum IdKind {
     /// The end of the hold with this id.
     Resolution = 2,
 }
+
+/// Of a file that an earlier release has written.
+const UNCHECKED: Checksums = Checksums::starting_at(u64::MAX);
 
 /// More files than any index has.
 const MAX_RUNS: usize = 1 << 20;
@@ -57,12 +60,13 @@ pub(crate) struct TransferIndex {
     runs: Vec<Arc<Run>>,
     /// Some ids could not be kept.
     is_incomplete: bool,
+    damaged: DamagedFiles,
 }
 
 /// A file of the index.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Run {
-    path: PathBuf,
+    file: CheckedFile,
     entries: Arc<RecentIds>,
     /// Its first hash, which tells it from the file of a node with another seed. A released checkpoint does not have it.
     head: Option<u64>,
@@ -90,9 +94,8 @@ impl persist::Persist for TransferIndex {
     fn load(from: &mut persist::Reader<'_>) -> Result<Self, persist::Malformed> {
         let (seed, runs, is_incomplete): (u64, usize, bool) = from.read()?;
         let (full, recent): (Vec<Entry>, Vec<Entry>) = from.read()?;
-        let run = |number| {
-            Arc::new(Run { path: PathBuf::from(run_name(number)), entries: Arc::default(), head: None })
-        };
+        let damaged = DamagedFiles::default();
+        let run = |number| Arc::new(Run::new(run_name(number).into(), UNCHECKED, &damaged));
         Ok(Self {
             seed,
             directory: None,
@@ -100,6 +103,7 @@ impl persist::Persist for TransferIndex {
             full: (!full.is_empty()).then(|| Arc::new(full.into_iter().collect())),
             runs: (0..runs.min(MAX_RUNS)).map(run).collect(),
             is_incomplete,
+            damaged,
         })
     }
 }
@@ -123,8 +127,33 @@ impl TransferIndex {
             let found = self.directory.as_ref().and_then(|_| read_head(&path).ok());
             let head = heads.get(number).copied().flatten().or(found);
             self.is_incomplete |= found.is_none() || found != head;
-            *run = Arc::new(Run { path, entries: Arc::default(), head });
+            let run = Arc::make_mut(run);
+            (run.file.path, run.head) = (path, head);
         }
+    }
+
+    pub(crate) fn files(&self) -> impl Iterator<Item = &CheckedFile> {
+        self.runs.iter().map(|run| &run.file)
+    }
+
+    pub(crate) fn checksums(&self) -> Vec<Checksums> {
+        self.files().map(|file| file.checksums).collect()
+    }
+
+    /// Takes those of a checkpoint. Released ones have none.
+    pub(crate) fn set_checksums(&mut self, all: &[Checksums]) {
+        self.runs
+            .iter_mut()
+            .zip(all)
+            .for_each(|(run, checksums)| Arc::make_mut(run).file.checksums = *checksums);
+    }
+
+    pub(crate) fn has_unchecked_files(&self) -> bool {
+        self.files().any(|file| file.checksums == UNCHECKED)
+    }
+
+    pub(crate) fn is_damaged(&self) -> bool {
+        !self.damaged.is_empty()
     }
 
     pub(crate) fn is_incomplete(&self) -> bool {
@@ -138,8 +167,8 @@ impl TransferIndex {
     pub(crate) fn move_to(&mut self, directory: &Path) -> io::Result<()> {
         for (number, run) in self.runs.iter_mut().enumerate() {
             let path = directory.join(run_name(number));
-            std::fs::rename(&run.path, &path)?;
-            *run = Arc::new(Run { path, entries: Arc::default(), head: run.head });
+            move_file(&run.file.path, &path)?;
+            Arc::make_mut(run).file.path = path;
         }
         self.directory = Some(directory.to_owned());
         Ok(())
@@ -191,7 +220,11 @@ impl TransferIndex {
         let directory = self.directory.as_ref()?;
         let entries = Arc::clone(self.full.as_ref()?);
         let head = entries.sorted().next().map(|(hash, _)| hash);
-        Some(Run { path: directory.join(run_name(self.runs.len())), entries, head })
+        Some(Run {
+            entries,
+            head,
+            ..Run::new(directory.join(run_name(self.runs.len())), Checksums::default(), &self.damaged)
+        })
     }
 
     /// The file is written, and its entries leave the memory.
@@ -220,29 +253,32 @@ impl TransferIndex {
 }
 
 impl Run {
+    fn new(path: PathBuf, checksums: Checksums, damaged: &DamagedFiles) -> Self {
+        let file = CheckedFile { path, checksums, has_retention: false, damaged: damaged.clone() };
+        Self { file, entries: Arc::default(), head: None }
+    }
+
     /// Writes the file.
     ///
     /// # Errors
     /// It cannot be written.
-    pub(crate) fn write(&self) -> io::Result<()> {
-        let mut file = BufWriter::new(File::create(&self.path)?);
-        for (hash, number) in self.entries.sorted() {
-            file.write_all(&hash.to_le_bytes())?;
-            file.write_all(&number.to_le_bytes())?;
-        }
-        file.flush()
+    pub(crate) fn write(&mut self) -> io::Result<()> {
+        let entries: Vec<_> =
+            self.entries.sorted().map(|(hash, number)| [hash.to_le_bytes(), number.to_le_bytes()]).collect();
+        std::fs::write(&self.file.path, entries.as_bytes())?;
+        self.file.checksums = Checksums::default().append(&self.file.path, entries.as_bytes())?;
+        Ok(())
     }
 
     /// The postings with this hash. Hashes are spread evenly, so their place is known but for some hundred entries.
     fn numbers(&self, hash: u64) -> io::Result<Vec<u64>> {
-        let file = File::open(&self.path)?;
-        let len = file.metadata()?.len() / ENTRY_LEN;
+        let CheckedFile { path, checksums, .. } = &self.file;
+        let len = if *checksums == UNCHECKED { path.metadata()?.len() } else { checksums.end } / ENTRY_LEN;
         let place = u64::try_from((u128::from(hash) * u128::from(len)) >> 64).unwrap_or_default();
         let mut window = WINDOW;
         loop {
             let (begin, end) = (place.saturating_sub(window / 2), (place + window / 2).min(len));
-            let mut bytes = vec![0; usize::try_from((end - begin) * ENTRY_LEN).map_err(io::Error::other)?];
-            file.read_exact_at(&mut bytes, begin * ENTRY_LEN)?;
+            let bytes = self.file.read(begin * ENTRY_LEN..end * ENTRY_LEN)?;
             let number = |bytes: &[u8]| u64::from_le_bytes(bytes.try_into().expect("eight bytes"));
             let entries = bytes.chunks_exact(16).map(|entry| (number(&entry[..8]), number(&entry[8..])));
             let covers_begin = begin == 0 || entries.clone().next().is_some_and(|(first, _)| first < hash);
@@ -271,19 +307,16 @@ impl TransferSearch {
         if let Some(found) = self.recent.iter().find_map(|number| meant(*number)) {
             return found.map(Some);
         }
+        // A file that cannot be read matters only if no other one has the id.
+        let mut failure = self.is_incomplete.then(MissingHistory::error);
         for run in self.runs.iter().rev() {
-            let numbers = match run.numbers(self.hash) {
-                Err(error) if self.is_incomplete && error.kind() == io::ErrorKind::NotFound => continue,
-                numbers => numbers?,
-            };
-            if let Some(found) = numbers.into_iter().find_map(meant) {
-                return found.map(Some);
+            match run.numbers(self.hash).map(|numbers| numbers.into_iter().find_map(meant)) {
+                Ok(Some(found)) => return found.map(Some),
+                Ok(None) => {}
+                Err(error) => _ = failure.get_or_insert(error),
             }
         }
-        if self.is_incomplete {
-            return Err(MissingHistory::error());
-        }
-        Ok(None)
+        failure.map_or(Ok(None), Err)
     }
 }
 
@@ -300,7 +333,7 @@ mod tests {
         let id = |number: u64| ClOrdId::new(number.to_string().as_bytes()).expect("short");
         for number in 0..count {
             index.insert(owner, IdKind::Request, id(number), number);
-            if let Some(run) = index.pending_run() {
+            if let Some(mut run) = index.pending_run() {
                 run.write().expect("room");
                 index.handle_written(run);
             }
@@ -316,6 +349,15 @@ mod tests {
             assert_eq!(numbers(owner, IdKind::Resolution, number), [0; 0]);
             assert_eq!(numbers(ParticipantId(4), IdKind::Request, number), [0; 0]);
         }
+        let (hash, path) = (index.hash(owner, IdKind::Request, id(7)), directory.path().join(run_name(0)));
+        let mut bytes = std::fs::read(&path).expect("it was written");
+        let at = bytes.chunks(16).position(|entry| entry[..8] == hash.to_le_bytes()).expect("it is there");
+        bytes[16 * at] ^= 1;
+        std::fs::write(&path, bytes).expect("room");
+        assert!(
+            index.runs[0].numbers(hash).is_err() && index.is_damaged(),
+            "the id must not count as unused"
+        );
         let is_incomplete = |heads: &[Option<u64>]| {
             let mut restored = index.clone();
             restored.check_files(heads);

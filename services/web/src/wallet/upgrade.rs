@@ -6,7 +6,7 @@
 use super::{Posting, PostingKind, Wallet};
 use crate::history::{History, LogKey, LogView, RECORDS_PER_READ, Record, RecordLog};
 use std::cmp::Reverse;
-use std::collections::{BinaryHeap, VecDeque};
+use std::collections::{BTreeMap, BinaryHeap, VecDeque};
 use std::io;
 use std::mem::offset_of;
 use wire::{Money, Nanos, Outbound, ParticipantId};
@@ -83,11 +83,13 @@ impl Wallet {
             }
             self.convert_event(history, &postings);
             postings.clear();
-            for pending in history.pending_writes() {
+            for mut pending in history.pending_writes() {
                 pending.write()?;
                 history.handle_written(&pending);
             }
         }
+        // Checksums would vouch for files that had none.
+        history.set_checksums(&BTreeMap::new());
         Ok(())
     }
 
@@ -123,7 +125,7 @@ fn take_sources(history: &mut History) -> Vec<Source> {
         let first = log.begin();
         history.logs.remove(&LogKey::ShortPostings(owner));
         history.resets.remove(&LogKey::ShortPostings(owner));
-        history.logs.insert(LogKey::Postings(owner), RecordLog { written: first, first, recent: Vec::new() });
+        history.logs.insert(LogKey::Postings(owner), RecordLog::starting_at(LogKey::Postings(owner), first));
         Source { owner, log, next: first, postings: VecDeque::new() }
     };
     owners.into_iter().map(take).collect()

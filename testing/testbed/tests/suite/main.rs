@@ -64,6 +64,7 @@ mod throughput;
 mod tls;
 mod wallet;
 mod wallet_bulk;
+mod wallet_history;
 mod wallet_links;
 mod wallet_reads;
 mod wallet_writes;

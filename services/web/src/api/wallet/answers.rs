@@ -3,6 +3,7 @@
 use crate::api::account;
 use crate::api::problem::Code;
 use crate::app::App;
+use crate::history::LogKey;
 use crate::json::{amount, millis};
 use crate::state::ExchangeState;
 use crate::wallet::{Details, DetailsLog, Funds, Posting, PostingKind};
@@ -238,8 +239,12 @@ impl Annotations {
 
     fn add(&mut self, details: &Details, is_requester: bool) {
         let attachments = details.attachments();
-        self.metadata = attachments.get(AttachmentKind::Metadata).filter(|_| is_requester).map(metadata);
-        self.value_date = attachments.value().map(|ValueDate { at }| millis(at));
+        self.metadata = attachments
+            .get(AttachmentKind::Metadata)
+            .filter(|_| is_requester)
+            .map(metadata)
+            .or(self.metadata.take());
+        self.value_date = attachments.value().map(|ValueDate { at }| millis(at)).or(self.value_date);
         self.reverses = attachments.value().and_then(|Reverses { original }| text(original));
         self.reverses.iter_mut().for_each(|id| details.expand(id));
     }
@@ -252,15 +257,26 @@ impl Annotations {
 pub(crate) fn posting_views(app: &App, postings: &[Posting]) -> io::Result<Vec<PostingView>> {
     let log = DetailsLog::of(&app.state().history);
     let details = postings.iter().map(|posting| log.read(posting)).collect::<io::Result<Vec<_>>>()?;
+    let of_holds =
+        postings.iter().map(|posting| details_of_hold(app, &log, posting)).collect::<io::Result<Vec<_>>>()?;
     let state = app.state();
-    let view = |(posting, details): (&Posting, &Details)| {
+    let view = |((posting, details), of_hold): ((&Posting, &Details), &Option<Details>)| {
         let mut view = PostingView::of(posting, &state).filter(|_| posting.changes_account())?;
         let keys = [&mut view.transaction_id, &mut view.hold_id, &mut view.other_account];
         keys.into_iter().flatten().for_each(|key| details.expand(key));
-        view.annotations.add(details, is_owned(&state, posting.account, posting.requester));
+        let is_requester = is_owned(&state, posting.account, posting.requester);
+        of_hold.iter().chain([details]).for_each(|details| view.annotations.add(details, is_requester));
         Some(view)
     };
-    Ok(postings.iter().zip(&details).filter_map(view).collect())
+    Ok(postings.iter().zip(&details).zip(&of_holds).filter_map(view).collect())
+}
+
+/// What was attached to the hold that a posting ends.
+fn details_of_hold(app: &App, details: &DetailsLog, end: &Posting) -> io::Result<Option<Details>> {
+    let is_end = matches!(end.kind, PostingKind::Post | PostingKind::Void | PostingKind::Expire);
+    let Some(number) = { end.held }.checked_sub(1).filter(|_| is_end) else { return Ok(None) };
+    let log = app.state().history.log::<Posting>(LogKey::Postings(end.requester));
+    details.read(&log.require(number)?).map(Some)
 }
 
 /// A change of an account's balance.
@@ -405,7 +421,7 @@ pub(crate) struct Postings {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum TransferStatus {
-    /// The money was transferred.
+    /// The money was transferred, or the account was opened or changed.
     Done,
     /// The money is reserved.
     Held,
@@ -495,7 +511,7 @@ impl TransferView {
 
     /// A transfer by its postings, and the end of its hold if there is one.
     pub(super) fn of(state: &ExchangeState, postings: &[Posting], end: Option<&Posting>) -> Option<Self> {
-        let first = postings.first().filter(|first| first.kind != PostingKind::Executed)?;
+        let first = postings.first()?;
         let (currency, expires) = (first.currency, first.expires);
         let leg = |account: AccountId, value: Money| LegView {
             account: state.wallet.name(account),
@@ -503,7 +519,7 @@ impl TransferView {
             cluster: None,
         };
         let legs = match first.kind {
-            PostingKind::Refused | PostingKind::Void => Vec::new(),
+            PostingKind::Refused | PostingKind::Void | PostingKind::Executed => Vec::new(),
             PostingKind::Leg | PostingKind::ForeignLeg => {
                 postings.iter().map(|posting| leg(posting.account, posting.amount)).collect()
             }
@@ -528,9 +544,11 @@ impl TransferView {
         };
         let posted = end.filter(|end| end.kind == PostingKind::Post);
         let reason = end.map_or(first.reason, |end| end.reason);
-        let problem = RejectReason::try_read_from_bytes(&[reason]).ok().map(|reason| match reason {
-            RejectReason::UnknownHold => super::problems::cancelled(),
-            reason => super::problems::of(reason),
+        let problem = RejectReason::try_read_from_bytes(&[reason]).ok().map(|reason| {
+            match (reason, first.refusal_detail()) {
+                (RejectReason::UnknownHold, None) => super::problems::cancelled(),
+                (reason, detail) => super::problems::with_detail(reason, detail),
+            }
         });
         Some(Self {
             transaction_id: { first.id }.to_string(),

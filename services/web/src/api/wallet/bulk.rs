@@ -2,10 +2,10 @@
 //! alone.
 
 use super::executed::{Executed, ExecutedGroup, OpenedAccount};
-use super::requests::{KINDS, Request, Unread};
+use super::groups;
+use super::requests::{KINDS, Unread};
 use super::schemas::Bulk;
 use super::writes::{self, Answer, Write};
-use super::{groups, problems};
 use crate::api::fields::Fields;
 use crate::api::guard::Trader;
 use crate::api::json;
@@ -15,8 +15,6 @@ use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
-use hashbrown::HashSet;
-use rustc_hash::FxSeededState;
 use serde::Serialize;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -91,19 +89,7 @@ pub(in crate::api) async fn bulk(
     let mut fields = Fields::of_body(&body)?;
     let requests = fields.objects("requests", &REQUESTS)?;
     fields.finish()?;
-    // Clients choose the ids, so the hash has a seed that they do not know.
-    let seed = FxSeededState::with_seed(app.state().wallet.transfers.seed() as usize);
-    let mut ids = HashSet::with_capacity_and_hasher(requests.len(), seed);
-    let read = |request| {
-        let write = read(&app, trader, request)?;
-        match &write {
-            Write::Single(Request::Ready(operation)) if !ids.insert(operation.id()) => {
-                Err(problems::in_progress())
-            }
-            _ => Ok(write),
-        }
-    };
-    let writes: Vec<_> = requests.into_iter().map(read).collect();
+    let writes: Vec<_> = requests.into_iter().map(|request| read(&app, trader, request)).collect();
     let count = writes.iter().map(|write| write.as_ref().map_or(1, |write| write.requests().len())).sum();
     groups::count(&app, trader, "requests", count)?;
     let answers = writes::execute_in_order(&app, trader, &writes).await;

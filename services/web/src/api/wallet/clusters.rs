@@ -254,18 +254,18 @@ pub(super) fn resolved(executed: Result<LedgerReport, Problem>) -> Result<Ledger
 pub(in crate::api) async fn cancel(
     State(app): State<Arc<App>>,
     trader: Trader,
-    Path(id): Path<String>,
+    Path(asked): Path<String>,
     body: Bytes,
 ) -> Result<Response, Problem> {
     read_body(&body)?.finish()?;
-    let id = requests::id("transaction_id", &id)?;
+    let id = requests::id("transaction_id", &asked)?;
     use_up(&app, trader, id).await?;
     if !AnsweredOrders::arrived(&app).await {
         let then = "it is not known here what became of the request; ask again later";
         return Err(Problem::not_current(&app.progress, app.clock.now(), then));
     }
     let known = find_transfer(&app, trader, id)?.ok_or_else(problems::unknown_transfer)?;
-    Ok(json(&known.view(&app)?))
+    Ok(json(&known.view(&app, &asked)?))
 }
 
 /// Uses an id up, unless it is used. No hold is named like the request that ends it, so this one is always rejected, for good. The

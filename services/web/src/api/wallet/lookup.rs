@@ -23,13 +23,17 @@ impl KnownTransfer {
         self.postings.first().map(|first| first.fingerprint).filter(|fingerprint| *fingerprint != 0)
     }
 
-    /// The answer that shows it, with its metadata. It is an error if the request was no transfer.
-    pub(super) fn view(&self, app: &App) -> Result<TransferView, Problem> {
+    /// The answer that shows it, with its metadata. `asked` is its id as the client has written it.
+    pub(super) fn view(&self, app: &App, asked: &str) -> Result<TransferView, Problem> {
         let first = self.postings.first().ok_or_else(problems::unknown_transfer)?;
         let log = DetailsLog::of(&app.state().history);
         let details = log.read(first).map_err(|error| history_unavailable(&error))?;
         let view = TransferView::of(&app.state(), &self.postings, self.end.as_ref());
         let mut view = view.ok_or_else(problems::unknown_transfer)?.with_details(&details);
+        if first.kind == PostingKind::Executed {
+            // Only the key of a long id is stored.
+            asked.clone_into(&mut view.transaction_id);
+        }
         if let Some((id, end)) = view.resolved_by.as_mut().zip(self.end.as_ref()) {
             log.read(end).map_err(|error| history_unavailable(&error))?.expand(id);
         }

@@ -41,9 +41,13 @@ impl Freshness {
         Ok(Self { min_seq: requests::position(fields, "min_seq")?, consistent })
     }
 
+    pub(crate) fn is_consistent(self) -> bool {
+        self.consistent == Some(true)
+    }
+
     /// Waits until the state includes it.
     pub(crate) async fn wait(self, app: &App, trader: Trader) -> Result<(), Problem> {
-        if self.consistent == Some(true) {
+        if self.is_consistent() {
             catch_up(app, trader).await?;
         }
         wait_for_position(app, Outbound(self.min_seq.unwrap_or(0))).await

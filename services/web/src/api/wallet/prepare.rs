@@ -93,6 +93,21 @@ pub(super) fn same_end(
     if is_same { Ok(Some(end)) } else { Err(problems::unknown_hold()) }
 }
 
+/// Fails if a post or void was refused before its hold was placed. Its id keeps that refusal, whatever has become of the hold.
+pub(super) fn check_not_overtaken(app: &App, trader: Trader, asked: &batch::Resolve) -> Result<(), Problem> {
+    let position = |id| {
+        Ok::<_, Problem>(
+            find_transfer(app, trader, id)?.and_then(|known| Some(known.postings.first()?.event)),
+        )
+    };
+    if position(asked.id)?.zip(position(asked.hold)?).is_some_and(|(refused, held)| refused < held) {
+        let detail =
+            "this request came before its hold, and was rejected for good: send it with a new transaction_id";
+        return Err(problems::unknown_transfer().saying(detail));
+    }
+    Ok(())
+}
+
 /// Builds the transfer that moves back what the original has moved.
 fn reverse(app: &App, trader: Trader, reversal: &Reversal) -> Result<OwnedOperation, Problem> {
     let known = find_transfer(app, trader, reversal.original)?.ok_or_else(problems::unknown_transfer)?;

@@ -4,7 +4,7 @@ use super::answers::{
     Holds, PostingView, Postings, TransferView, WalletAccount, WalletAccounts, posting_views,
 };
 use super::lookup::find_with_position;
-use super::position::{Freshness, stamped, wait_for_position, wait_for_time};
+use super::position::{Freshness, catch_up, stamped, wait_for_position, wait_for_time};
 use super::{find_own_account, owner_of, problems, requests};
 use crate::api::fields::{Fields, Time};
 use crate::api::guard::Trader;
@@ -321,15 +321,21 @@ pub(in crate::api) async fn postings(
 pub(in crate::api) async fn transfer(
     State(app): State<Arc<App>>,
     trader: Trader,
-    Path(id): Path<String>,
+    Path(asked): Path<String>,
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
     // Other parameters are ignored, as they were before there were any.
-    Freshness::read(&mut Fields::of_query(query.as_deref())?)?.wait(&app, trader).await?;
-    let id = requests::id("transaction_id", &id).map_err(|_| problems::unknown_transfer())?;
+    let freshness = Freshness::read(&mut Fields::of_query(query.as_deref())?)?;
+    freshness.wait(&app, trader).await?;
+    let id = requests::id("transaction_id", &asked).map_err(|_| problems::unknown_transfer())?;
     let owner = owner_of(&app.state(), trader);
-    let (known, position) = find_with_position(&app, owner, id)?;
-    let view = known.ok_or_else(problems::unknown_transfer).and_then(|known| known.view(&app));
+    let (mut known, mut position) = find_with_position(&app, owner, id)?;
+    // A client takes "unknown" for "not executed", but another node may have answered the request just now.
+    if known.is_none() && !freshness.is_consistent() && app.state().has_rules_6() {
+        catch_up(&app, trader).await?;
+        (known, position) = find_with_position(&app, owner, id)?;
+    }
+    let view = known.ok_or_else(problems::unknown_transfer).and_then(|known| known.view(&app, &asked));
     Ok(stamped(view.map(|view| json(&view)), position))
 }
 

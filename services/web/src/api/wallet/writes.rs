@@ -15,6 +15,8 @@ use crate::app::App;
 use crate::router::{LedgerReport, LedgerResult, OwnedOperation, fits_batch};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use hashbrown::HashSet;
+use rustc_hash::FxSeededState;
 use smallvec::SmallVec;
 use std::slice;
 use wire::batch::{Action, MAX_OPERATIONS_LEN};
@@ -88,7 +90,10 @@ pub(super) async fn execute_in_order(
 ) -> Vec<Result<Answer, Problem>> {
     let answers = writes.iter().map(|write| write.as_ref().err().cloned().map(Err)).collect();
     let (queued, operations) = (Vec::with_capacity(writes.len()), Vec::with_capacity(writes.len()));
-    let mut run = Run { app, trader, answers, queued, operations, has_caught_up: false };
+    // Clients choose the ids, so the hash has a seed that they do not know.
+    let seed = FxSeededState::with_seed(app.state().wallet.transfers.seed() as usize);
+    let ids = HashSet::with_capacity_and_hasher(writes.len(), seed);
+    let mut run = Run { app, trader, answers, queued, operations, ids, has_caught_up: false };
     let until = app.clock.now().saturating_add(SEND_WITHIN);
     for (place, write) in writes.iter().enumerate().take_while(|_| app.clock.now() < until) {
         if let Ok(write) = write {
@@ -112,6 +117,8 @@ struct Run<'a> {
     /// Those that are sent together, with their places, and the operations of their requests.
     queued: Vec<(usize, &'a Write)>,
     operations: Vec<OwnedOperation>,
+    /// Their ids.
+    ids: HashSet<ClOrdId, FxSeededState>,
     /// The state has what other web nodes had acknowledged when the run began.
     has_caught_up: bool,
 }
@@ -121,6 +128,14 @@ impl<'a> Run<'a> {
         let is_outdated = |chain: &Result<_, Fault>| {
             chain.as_ref().is_err_and(|fault| prepare::may_be_outdated(&fault.problem))
         };
+        // One id cannot be in flight twice, so its second request waits for the answer to the first.
+        if write
+            .requests()
+            .iter()
+            .any(|request| matches!(request, Request::Ready(operation) if self.ids.contains(&operation.id())))
+        {
+            self.flush().await;
+        }
         let mut chain = self.chain(write);
         if is_outdated(&chain) {
             // The request that it refers to may be earlier in this run, or from another web node.
@@ -132,6 +147,7 @@ impl<'a> Run<'a> {
                 Some(answer) => self.answers[place] = Some(answer),
                 None => {
                     self.queued.push((place, write));
+                    self.ids.extend(chain.iter().map(OwnedOperation::id));
                     self.operations.extend(chain);
                 }
             },
@@ -188,6 +204,7 @@ impl<'a> Run<'a> {
     /// Sends the queued writes, and answers them.
     async fn flush(&mut self) {
         let (queued, operations) = (std::mem::take(&mut self.queued), std::mem::take(&mut self.operations));
+        self.ids.clear();
         let results = submit(self.app, self.trader, &operations).await;
         let reported = operations.iter().zip(&results);
         let reported: Vec<_> =
@@ -244,6 +261,7 @@ impl<'a> Run<'a> {
             }
             (Action::Resolve(asked), Err(problem)) if problem.code == Code::HoldFinished => {
                 checker.require_events()?;
+                prepare::check_not_overtaken(self.app, self.trader, asked)?;
                 // This tells an unknown hold from one that has ended.
                 prepare::same_end(self.app, self.trader, asked)?;
                 return self.ended_before(write, chain).unwrap_or(Err(problem));

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
 
+mod damage;
 mod released;
 mod restarts;
 
@@ -64,7 +65,7 @@ impl Story {
         self.log.push(event.bytes().to_vec());
         self.wallet.apply(&event, &Ledger::default(), &mut self.history);
         if self.history.is_due() && self.events.is_multiple_of(3) {
-            for pending in self.history.pending_writes() {
+            for mut pending in self.history.pending_writes() {
                 pending.write().unwrap();
                 self.history.handle_written(&pending);
             }

@@ -100,6 +100,18 @@ fn a_released_checkpoint_opens_whole() {
             assert_same(&restored, &replayed);
             let (_, funds) = restored.wallet.accounts.funds(ALICE)[0];
             assert_eq!((funds.available.0, funds.withheld.0), dollars);
+
+            // Its files have no checksums, so they are used only until others are complete.
+            assert_eq!(
+                restored.needs_rebuild(),
+                restored.history.logs.values().any(|log| log.checksums.begin > 0)
+            );
+            let second = tempdir().unwrap();
+            let mut rebuilt = restored.for_rebuild(&market::Limits::default(), second.path().into());
+            apply(&mut rebuilt, &events);
+            restored.take_history(rebuilt).unwrap();
+            assert_same(&restored, &replayed);
+            assert!(!restored.needs_rebuild());
         }
     }
 }

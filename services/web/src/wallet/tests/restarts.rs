@@ -10,7 +10,7 @@ use wire::batch::Step;
 use wire::event::{LegPosted, SessionAssigned, compact};
 use zerocopy::IntoBytes;
 
-const OWNERS: [ParticipantId; 2] = [ParticipantId(1), ParticipantId(2)];
+pub(super) const OWNERS: [ParticipantId; 2] = [ParticipantId(1), ParticipantId(2)];
 /// The account of the second owner.
 const FOREIGN: u32 = FIRST + ACCOUNTS;
 
@@ -47,7 +47,7 @@ impl Story {
 }
 
 /// Events of rules 5: transfers, legs, and holds that are posted a round later, with two owners.
-fn events() -> Vec<Vec<u8>> {
+pub(super) fn events() -> Vec<Vec<u8>> {
     let directory = tempdir().unwrap();
     let mut story = story(50, directory.path());
     let name = AccountName::new(b"foreign").unwrap();
@@ -72,14 +72,14 @@ fn blank(directory: &Path) -> ExchangeState {
 pub(super) fn apply(state: &mut ExchangeState, events: &[Vec<u8>]) {
     for event in events {
         state.apply(&Event::read(event).unwrap()).unwrap();
-        for pending in state.history.pending_writes() {
+        for mut pending in state.history.pending_writes() {
             pending.write().unwrap();
             state.history.handle_written(&pending);
         }
     }
 }
 
-fn replayed(events: &[Vec<u8>]) -> (ExchangeState, TempDir) {
+pub(super) fn replayed(events: &[Vec<u8>]) -> (ExchangeState, TempDir) {
     let directory = tempdir().unwrap();
     let mut state = blank(directory.path());
     apply(&mut state, events);
@@ -92,7 +92,7 @@ pub(super) fn postings(state: &ExchangeState, owner: ParticipantId) -> std::io::
 }
 
 /// What a reader can learn of the ledger.
-fn contents(state: &ExchangeState) -> impl PartialEq + std::fmt::Debug {
+pub(super) fn contents(state: &ExchangeState) -> impl PartialEq + std::fmt::Debug {
     let funds: Vec<_> =
         (FIRST..=FOREIGN).map(|account| state.wallet.accounts.funds(AccountId(account))).collect();
     let holds: Vec<_> = state.wallet.holds.before(OWNERS[0], u64::MAX).map(|(_, hold)| *hold).collect();
@@ -116,17 +116,17 @@ fn checkpoint_with_short_postings(events: &[Vec<u8>], directory: &Path) -> Vec<u
         let recent = bytes.split_off(written * size_of::<ShortPosting>());
         std::fs::write(directory.join(format!("postings-{owner}")), bytes).unwrap();
         state.history.logs.remove(&LogKey::Postings(owner));
-        state
-            .history
-            .logs
-            .insert(LogKey::ShortPostings(owner), RecordLog { written: written as u64, first: 0, recent });
+        state.history.logs.insert(
+            LogKey::ShortPostings(owner),
+            RecordLog { written: written as u64, recent, ..RecordLog::default() },
+        );
     }
     let mut checkpoint = Vec::new();
     state.save_without_additions(&mut checkpoint);
     checkpoint
 }
 
-fn restored(checkpoint: &[u8], directory: &Path) -> ExchangeState {
+pub(super) fn restored(checkpoint: &[u8], directory: &Path) -> ExchangeState {
     let mut state = blank(directory);
     state.restore(&mut persist::Reader::new(checkpoint)).unwrap();
     state

@@ -648,6 +648,8 @@ class Listing(TypedDict):
     lowestPrice: NotRequired[str | None]
     # The fee of an order that rested before it was filled, as a share of the trade's value.
     makerFee: str
+    # The lowest value of an order, if there is such a limit.
+    minimumValue: NotRequired[str | None]
     # The phase of trading that it is in.
     phase: Phase
     # Digits after the decimal point of its prices.

@@ -54,7 +54,7 @@ pub(crate) struct MatchingTerms {
     pub(crate) phase: Phase,
     /// Whether continuous trading has a price corridor.
     pub(crate) has_corridor: bool,
-    /// Whether a new order's price must fit a coarser tick than `tick` somewhere.
+    /// Whether a new order's price must fit a coarser tick than `tick` somewhere, or its value a minimum.
     pub(crate) has_further_checks: bool,
     pub(crate) has_fee_tiers: bool,
 }

@@ -51,6 +51,19 @@ impl Exchange {
         found == self.session_orders.count_of_participant(participant) as usize
     }
 
+    /// Where a participant's own request searches for its orders.
+    fn scope_of_participant<'a>(
+        &self,
+        owners: &'a [SessionId],
+        participant: ParticipantId,
+    ) -> OrderScope<'a> {
+        if self.rules.finds_all_orders_of_participant() && !self.have_all_orders(owners, participant) {
+            OrderScope::All
+        } else {
+            OrderScope::Sessions(owners)
+        }
+    }
+
     /// Cancels all orders of the sender's participant or a named one, or turns its kill switch. The request is checked.
     pub(crate) fn cancel_for_participant(
         &mut self,
@@ -72,8 +85,12 @@ impl Exchange {
             attached.add(&KillSwitch(is_on.into()));
         }
         let count = self.with_owners(participant, |exchange, owners| {
-            let owners = if is_on == Some(false) { &[] } else { owners };
-            exchange.cancel_all(OrderScope::Sessions(owners), context, |order| {
+            let scope = if is_on == Some(false) {
+                OrderScope::Sessions(&[])
+            } else {
+                exchange.scope_of_participant(owners, participant)
+            };
+            exchange.cancel_all(scope, context, |order| {
                 let is_selected = order.participant == participant && named.is_none_or(|id| id == order.id());
                 is_selected.then_some(CancelReason::MassCancel)
             })
@@ -111,7 +128,7 @@ impl Exchange {
         };
         self.with_owners(participant, |exchange, owners| {
             exchange.for_each_order(
-                OrderScope::Sessions(owners),
+                exchange.scope_of_participant(owners, participant),
                 |order| order.participant == participant,
                 report,
             )

@@ -60,6 +60,18 @@ impl App {
         self.state.read().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Turns records into what a client is shown. Events, and so the answers to orders, wait for the lock, so it is released after every
+    /// few. Call it without the lock.
+    pub(crate) fn show<R, T>(&self, records: &[R], mut show: impl FnMut(&R, &ExchangeState) -> T) -> Vec<T> {
+        const AT_ONCE: usize = 32;
+        let mut shown = Vec::with_capacity(records.len());
+        for part in records.chunks(AT_ONCE) {
+            let state = self.state();
+            shown.extend(part.iter().map(|record| show(record, &state)));
+        }
+        shown
+    }
+
     /// The last status message of each node.
     pub(crate) fn nodes(&self) -> MutexGuard<'_, BTreeMap<NodeId, Status>> {
         self.nodes.lock().unwrap_or_else(PoisonError::into_inner)

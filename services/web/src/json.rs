@@ -6,12 +6,12 @@ use crate::history::{AccountMovement, FinishedOrder, HistoricExecution, Historic
 use crate::state::{ExchangeState, entered_as, unplaced};
 use fix::decimal;
 use market::{Candle, TradeStatus};
-use orders::{Execution, ExecutionState, Instrument, LevelView, TrackedOrder};
+use orders::{Instrument, LevelView, TrackedOrder};
 use serde::Serialize;
 use utoipa::ToSchema;
 use wire::event::{Liquidity, OrderStatus, OrderView};
 use wire::terms::{self, InstrumentTerms, PostOnly, Terms};
-use wire::{AccountId, ClOrdId, InstrumentId, Nanos, Notional, Price, Qty, SessionId};
+use wire::{AccountId, ClOrdId, InstrumentId, Nanos, Notional, Price, Qty};
 
 pub(crate) use fix::amount::format as amount;
 
@@ -235,6 +235,19 @@ pub(crate) struct Order {
     pub(crate) account: Option<String>,
 }
 
+/// A copy of an open order, which can be shown once the lock of the state is released.
+pub(crate) struct OrderCopy(OrderView, ClOrdId, Nanos);
+
+impl OrderCopy {
+    pub(crate) fn of(known: &TrackedOrder) -> Self {
+        Self(known.view, entered_as(known), known.since)
+    }
+
+    pub(crate) fn show(&self, state: &ExchangeState) -> Order {
+        Order::new(&self.0, self.1, self.2, state)
+    }
+}
+
 impl Order {
     pub(crate) fn of(known: &TrackedOrder, state: &ExchangeState) -> Self {
         Self::new(&known.view, entered_as(known), known.since, state)
@@ -310,51 +323,6 @@ pub(crate) struct Fill {
     pub(crate) maker: Option<bool>,
     /// What became of it.
     pub(crate) state: TradeState,
-}
-
-impl Fill {
-    /// The sides of a trade that belong to this session's key.
-    pub(crate) fn of<'a>(
-        trade: &'a Execution,
-        session: SessionId,
-        state: &'a ExchangeState,
-    ) -> impl Iterator<Item = Self> + 'a {
-        let own = move |side: terms::Side| {
-            Some((
-                side,
-                trade
-                    .party(side)
-                    .filter(|party| state.sessions_of(session).any(|own| own == party.session))?,
-            ))
-        };
-        [terms::Side::Buy, terms::Side::Sell].into_iter().filter_map(own).map(move |(side, party)| {
-            let (symbol, decimals) = names(state, trade.instrument);
-            let instrument = state.orders.instrument(trade.instrument);
-            let currency = instrument.and_then(|instrument| state.ledger.currency(instrument.terms.currency));
-            let order = state.orders.order(party.order);
-            Self {
-                id: trade.trade.to_string(),
-                order_id: party.order.to_string(),
-                time: millis(trade.at),
-                symbol,
-                side: side.into(),
-                order_type: order.map(|order| { order.view.terms }.order_type.into()),
-                price: decimals.price_text(trade.price),
-                quantity: decimals.qty_text(trade.qty),
-                fee: currency.map(|currency| amount(party.fee.0, currency.decimals)),
-                maker: match party.liquidity {
-                    Liquidity::Maker => Some(true),
-                    Liquidity::Taker => Some(false),
-                    Liquidity::Auction => None,
-                },
-                state: match trade.standing {
-                    ExecutionState::Done => TradeState::Done,
-                    ExecutionState::Corrected => TradeState::Corrected,
-                    ExecutionState::Busted => TradeState::Busted,
-                },
-            }
-        })
-    }
 }
 
 impl Fill {

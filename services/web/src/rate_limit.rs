@@ -1,6 +1,6 @@
 //! Limits what each address, each key and each customer may ask in a second.
 
-use node::configuration::Web;
+use node::Configuration;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
@@ -68,9 +68,10 @@ pub(crate) struct Quota {
 
 impl RateLimiter {
     /// With a multiple of the configured rates.
-    pub(crate) fn of(web: &Web, times: u32) -> Self {
+    pub(crate) fn of(Configuration { web, extensions, .. }: &Configuration, times: u32) -> Self {
         Self::new(
-            [web.max_rate, web.max_key_rate, web.max_customer_rate].map(|rate| rate.saturating_mul(times)),
+            [web.max_rate, web.max_key_rate, extensions.max_customer_rate]
+                .map(|rate| rate.saturating_mul(times)),
         )
     }
 

@@ -129,4 +129,6 @@ behaviours! {
     corrections_never_raise_quantity since 7;
     /// A bust or correction reports the debts that it leaves, and can be made to depend on leaving none.
     reports_debts since 7;
+    /// A participant's own requests also find its orders at sessions that were moved before rules 4.
+    finds_all_orders_of_participant since 7;
 }

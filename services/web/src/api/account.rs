@@ -3,6 +3,7 @@
 use super::fields::{Fields, Time};
 use super::guard::Trader;
 use super::problem::Problem;
+use super::reads::charge_search;
 use super::{Cursor, Format, PageSize, csv, history_unavailable, instrument_if_given, json};
 use crate::app::App;
 use crate::history::{AccountMovement, HistoricExecution, LogKey, MovementKind, Page};
@@ -148,8 +149,8 @@ pub(super) async fn executions(
         }
     };
     let Page { records, next } = page().map_err(|error| history_unavailable(&error))?;
-    let state = app.state();
-    let executions: Vec<_> = records.iter().map(|(_, record)| Fill::of_record(record, &state)).collect();
+    charge_search(&app, trader, &log);
+    let executions = app.show(&records, |(_, record), state| Fill::of_record(record, state));
     Ok(match format {
         Format::Json => json(&Executions { executions, next: next.map(|next| next.to_string()) }),
         Format::Csv => csv::response("executions", &COLUMNS, &executions, next.map(|next| next.to_string())),
@@ -216,9 +217,8 @@ pub(super) async fn movements(
         }
     };
     let Page { records, next } = page().map_err(|error| history_unavailable(&error))?;
-    let state = app.state();
-    let movements: Vec<_> =
-        records.iter().map(|(number, record)| Movement::of(number + 1, record, &state)).collect();
+    charge_search(&app, trader, &log);
+    let movements = app.show(&records, |(number, record), state| Movement::of(number + 1, record, state));
     Ok(match format {
         Format::Json => json(&Movements { movements, next: next.map(|next| next.to_string()) }),
         Format::Csv => csv::response("movements", &COLUMNS, &movements, next.map(|next| next.to_string())),
@@ -237,12 +237,15 @@ pub(super) async fn movements(
     security(("key" = []))
 )]
 pub(super) async fn holdings(State(app): State<Arc<App>>, trader: Trader) -> Response {
-    let state = app.state();
-    let owner = state.ledger.participant_of(trader.session).unwrap_or_default();
-    let first = state.default_account(owner);
-    let others = state.ledger.trading_accounts(owner).filter(|account| Some(*account) != first);
-    let accounts = first.into_iter().chain(others).map(|account| of_account(&state, account)).collect();
-    json(&Holdings { accounts, fee_tier: state.ledger.markets.tier(owner) })
+    let holdings = {
+        let state = app.state();
+        let owner = state.ledger.participant_of(trader.session).unwrap_or_default();
+        let first = state.default_account(owner);
+        let others = state.ledger.trading_accounts(owner).filter(|account| Some(*account) != first);
+        let accounts = first.into_iter().chain(others).map(|account| of_account(&state, account)).collect();
+        Holdings { accounts, fee_tier: state.ledger.markets.tier(owner) }
+    };
+    json(&holdings)
 }
 
 pub(crate) fn of_account(state: &ExchangeState, account: AccountId) -> Account {

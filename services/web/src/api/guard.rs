@@ -33,7 +33,7 @@ const QUOTA_HEADERS: [HeaderName; 3] = [
 ];
 
 pub(super) async fn pass(State(app): State<Arc<App>>, mut request: Request, next: Next) -> Response {
-    let peer = request.extensions().get::<Peer>();
+    let (arrived, peer) = (app.clock.now(), request.extensions().get::<Peer>());
     let trader = token(request.headers()).and_then(|token| Trader::authenticate(&app, token).ok());
     let client = trader.map(Trader::client).or(peer.map(|peer| Client::Address(peer.network)));
     // The server has closed the connections of blocked addresses, but not those of a proxy.
@@ -63,7 +63,8 @@ pub(super) async fn pass(State(app): State<Arc<App>>, mut request: Request, next
         headers.insert(name, HeaderValue::from_static(value));
     }
     if let Some(client) = client {
-        let Quota { limit, remaining, reset } = app.requests.quota(app.clock.now(), client);
+        // So the quota includes this request, however long its answer has taken.
+        let Quota { limit, remaining, reset } = app.requests.quota(arrived, client);
         for (name, value) in QUOTA_HEADERS.into_iter().zip([limit, remaining, reset]) {
             headers.insert(name, value.into());
         }

@@ -113,9 +113,10 @@ pub(crate) fn scopes(names: &[String]) -> Result<Scopes, Problem> {
     security(("key" = []))
 )]
 pub(super) async fn list(State(app): State<Arc<App>>, trader: Trader) -> Response {
-    let state = app.state();
-    let owner = state.ledger.participant_of(trader.session).unwrap_or_default();
-    super::json(&Keys { keys: Key::all_of(&state, owner), own: trader.session.to_string() })
+    let owner = app.state().ledger.participant_of(trader.session).unwrap_or_default();
+    let numbers: Vec<_> = app.state().ledger.sessions_of(owner).collect();
+    let keys = app.show(&numbers, |number, state| Key::of(state, *number)).into_iter().flatten().collect();
+    super::json(&Keys { keys, own: trader.session.to_string() })
 }
 
 /// Creates an API key. It needs the scope `keys`.

@@ -180,6 +180,7 @@ pub(super) async fn book(
                 let now = state.market.depth(terms.instrument, depth);
                 let side = |side| levels(side, Decimals::of(&terms));
                 let seq = state.place.outbound.0;
+                drop(state);
                 return Ok(public(
                     &Book { symbol, seq, bids: side(&now.bids), asks: side(&now.asks) },
                     CACHE_ONE_SECOND,
@@ -228,17 +229,13 @@ pub(super) async fn trades(
         if let Cursor::Before(before) = cursor {
             let recent = state.market.recent_trades().of(terms.instrument);
             let mut found = recent.filter(|trade| trade.trade.0 < before && trade.at < period.end);
-            let trades: Vec<_> = found
-                .by_ref()
-                .take(limit)
-                .take_while(|trade| trade.at >= period.start)
-                .map(|trade| Trade::of(trade, decimals))
-                .collect();
-            if trades.len() == limit
-                && let Some(last) = trades.last()
-                && found.next().is_some()
-            {
-                let next = Some(last.id.clone());
+            let page: Vec<_> =
+                found.by_ref().take(limit).take_while(|trade| trade.at >= period.start).copied().collect();
+            if page.len() == limit && found.next().is_some() {
+                drop(found);
+                drop(state);
+                let trades: Vec<_> = page.iter().map(|trade| Trade::of(trade, decimals)).collect();
+                let next = trades.last().map(|last| last.id.clone());
                 return Ok(public(&Trades { trades, next }, CACHE_ONE_SECOND));
             }
         }
@@ -257,8 +254,7 @@ pub(super) async fn trades(
     };
     let Page { records, next } = page().map_err(|error| history_unavailable(&error))?;
     let next = next.and_then(|_| records.last().map(|(_, last)| { last.trade }.to_string()));
-    let state = app.state();
-    let trades = records.iter().map(|(_, trade)| Trade::of_record(trade, decimals, &state)).collect();
+    let trades = app.show(&records, |(_, trade), state| Trade::of_record(trade, decimals, state));
     Ok(public(&Trades { trades, next }, CACHE_ONE_SECOND))
 }
 

@@ -130,21 +130,22 @@ fn market_data() -> Router<Arc<App>> {
 }
 
 /// The routes that work in any state. Channels check the state themselves.
-fn others() -> Router<Arc<App>> {
+fn others(app: &Arc<App>) -> Router<Arc<App>> {
     Router::new()
-        .route(STREAM_PATH, get(stream))
-        .route("/v1/time", get(market::time))
         .route("/v1/openapi.json", get(description::show))
-        .route("/v1/demo/kill", post(demo::kill))
         .route("/", get(page::index))
         .route("/assets/{name}", get(page::asset))
+        .route_layer(from_fn_with_state(Arc::clone(app), reads::count))
+        .route(STREAM_PATH, get(stream))
+        .route("/v1/time", get(market::time))
+        .route("/v1/demo/kill", post(demo::kill))
 }
 
 fn finish(state: Router<Arc<App>>, app: &Arc<App>) -> Router {
     state
         .route_layer(from_fn_with_state(Arc::clone(app), reads::count))
         .route_layer(from_fn_with_state(Arc::clone(app), guard::require_current))
-        .merge(others())
+        .merge(others(app))
         .fallback(|| async {
             Problem::not_found(Code::NotFound, "nothing has this address; see /v1/openapi.json")
         })

@@ -1,17 +1,18 @@
 //! Pages of a key's orders. The list has the finished orders by the time when they ended, then the open ones by their
 //! ids, and is read in either direction.
 
+use super::guard::Trader;
+use super::reads::charge_search;
 use crate::app::App;
 use crate::history::{FinishedOrder, LogKey};
-use crate::json::Order;
-use crate::state::ExchangeState;
+use crate::json::{Order, OrderCopy};
 use orders::TrackedOrder;
 use serde::Serialize;
 use std::io;
 use std::ops::Range;
 use utoipa::ToSchema;
 use wire::event::OrderView;
-use wire::{InstrumentId, Nanos, SessionId};
+use wire::{InstrumentId, Nanos};
 
 /// Pages of finished orders begin at the number of their record, beyond all ids of orders.
 const FINISHED: u64 = 1 << 62;
@@ -33,7 +34,7 @@ pub(super) const FILTERS: [(&str, OrderFilter); 3] =
 
 /// The orders that a client asks for.
 pub(super) struct OrderQuery {
-    pub(super) session: SessionId,
+    pub(super) trader: Trader,
     pub(super) filter: OrderFilter,
     pub(super) instrument: Option<InstrumentId>,
     /// When they were placed.
@@ -47,21 +48,23 @@ pub(super) type OrderPage = (Vec<Order>, Option<u64>);
 impl OrderQuery {
     /// The page before this cursor, the newest order first.
     pub(super) fn newest(&self, app: &App, before: u64) -> io::Result<OrderPage> {
-        let ((mut orders, mut next), log) = {
+        let ((open, mut next), log) = {
             let state = app.state();
             let has_open = self.filter != OrderFilter::Closed && (before < FINISHED || before == u64::MAX);
-            let open = state.open_orders(self.session).filter(|order| { order.view.order }.0 < before);
-            let page = if has_open { self.open(open, self.limit, &state) } else { OrderPage::default() };
-            (page, state.history.log::<FinishedOrder>(LogKey::Orders(self.session)))
+            let open = state.open_orders(self.trader.session).filter(|order| { order.view.order }.0 < before);
+            let page = if has_open { self.open(open, self.limit) } else { Default::default() };
+            (page, state.history.log::<FinishedOrder>(LogKey::Orders(self.trader.session)))
         };
+        let mut orders = app.show(&open, OrderCopy::show);
         if self.filter != OrderFilter::Open && next.is_none() {
             let below = before.checked_sub(FINISHED).unwrap_or(u64::MAX);
             let is_asked = |finished: &FinishedOrder| self.is_asked(finished.view, finished.since);
             let page =
                 log.page(below, self.limit - orders.len(), self.period.start, &is_asked, &|_, _| false)?;
             next = page.next.map(|number| FINISHED + number);
-            let state = app.state();
-            orders.extend(page.records.iter().map(|(_, finished)| Order::of_finished(finished, &state)));
+            charge_search(app, self.trader, &log);
+            orders
+                .extend(app.show(&page.records, |(_, finished), state| Order::of_finished(finished, state)));
         }
         Ok((orders, next))
     }
@@ -71,13 +74,14 @@ impl OrderQuery {
         let (mut orders, mut end) = (Vec::new(), None);
         let is_among_open = (1..FINISHED).contains(&after);
         if self.filter != OrderFilter::Open && !is_among_open {
-            let log = app.state().history.log::<FinishedOrder>(LogKey::Orders(self.session));
+            let log = app.state().history.log::<FinishedOrder>(LogKey::Orders(self.trader.session));
             let first = log.partition_point(&|finished| { finished.ended } >= self.period.start)?;
             let from = first.max(after.saturating_sub(FINISHED));
             let is_asked = |finished: &FinishedOrder| self.is_asked(finished.view, finished.since);
             let page = log.page_forward(from, self.limit, Nanos(u64::MAX), &is_asked, &|_, _| false)?;
-            let state = app.state();
-            orders.extend(page.records.iter().map(|(_, finished)| Order::of_finished(finished, &state)));
+            charge_search(app, self.trader, &log);
+            orders
+                .extend(app.show(&page.records, |(_, finished), state| Order::of_finished(finished, state)));
             if let Some(next) = page.next {
                 return Ok((orders, Some(FINISHED + next)));
             }
@@ -87,13 +91,15 @@ impl OrderQuery {
             return Ok((orders, None));
         }
         let (state, last_id) = (app.state(), if is_among_open { after } else { 0 });
-        let mut open = state.open_orders(self.session).rev().filter(|order| { order.view.order }.0 > last_id);
+        let mut open =
+            state.open_orders(self.trader.session).rev().filter(|order| { order.view.order }.0 > last_id);
         if orders.len() == self.limit {
             let has_more = open.any(|order| self.is_asked(order.view, order.since));
             return Ok((orders, end.filter(|_| has_more)));
         }
-        let (open, next) = self.open(open, self.limit - orders.len(), &state);
-        orders.extend(open);
+        let (open, next) = self.open(open, self.limit - orders.len());
+        drop(state);
+        orders.extend(app.show(&open, OrderCopy::show));
         Ok((orders, next))
     }
 
@@ -102,12 +108,11 @@ impl OrderQuery {
         &self,
         orders: impl Iterator<Item = &'a TrackedOrder>,
         limit: usize,
-        state: &ExchangeState,
-    ) -> OrderPage {
+    ) -> (Vec<OrderCopy>, Option<u64>) {
         let mut asked = orders.filter(|order| self.is_asked(order.view, order.since));
         let found: Vec<_> = asked.by_ref().take(limit).collect();
         let next = asked.next().and(found.last()).map(|last| { last.view.order }.0);
-        (found.into_iter().map(|order| Order::of(order, state)).collect(), next)
+        (found.into_iter().map(OrderCopy::of).collect(), next)
     }
 
     fn is_asked(&self, order: OrderView, since: Nanos) -> bool {

@@ -324,7 +324,7 @@ pub(super) async fn list(
     let symbol = fields.text("symbol")?;
     fields.finish()?;
     let instrument = super::instrument_if_given(&app.state(), symbol.as_deref())?;
-    let query = OrderQuery { session: trader.session, filter, instrument, period, limit };
+    let query = OrderQuery { trader, filter, instrument, period, limit };
     let page = match cursor {
         Cursor::Before(before) => query.newest(&app, before),
         Cursor::After(after) => query.oldest(&app, after),

@@ -59,11 +59,13 @@ pub(super) async fn list(
     let state = app.state();
     let instrument = super::instrument_if_given(&state, symbol.as_deref())?;
     let period = Nanos(0)..Nanos(u64::MAX);
-    let query = OrderQuery { session: trader.session, filter: OrderFilter::Open, instrument, period, limit };
+    let query = OrderQuery { trader, filter: OrderFilter::Open, instrument, period, limit };
     let participant = state.ledger.participant_of(trader.session).filter(|participant| participant.0 != 0);
     let open = participant.into_iter().flat_map(|participant| state.open_orders_within(participant));
     let earlier = open.filter(|order| before.is_none_or(|before| { order.view.order }.0 < before));
-    let (orders, next) = query.open(earlier, limit, &state);
+    let (open, next) = query.open(earlier, limit);
+    drop(state);
+    let orders = app.show(&open, crate::json::OrderCopy::show);
     Ok(super::json(&Orders { orders, next: next.map(|next| next.to_string()) }))
 }
 

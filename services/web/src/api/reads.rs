@@ -1,7 +1,8 @@
-//! Reads are answered on a thread of their own, so that orders do not wait for them, and count by their length.
+//! Reads are answered on a thread of their own, so that orders do not wait for them, and count by their length and by what they search.
 
-use super::guard::too_many;
+use super::guard::{Trader, too_many};
 use crate::app::App;
+use crate::history::{LogView, Record};
 use crate::rate_limit::{Client, Exceeded};
 use axum::body::HttpBody as _;
 use axum::extract::{Request, State};
@@ -12,10 +13,19 @@ use axum::response::{IntoResponse, Response};
 use std::sync::Arc;
 use tokio::task::JoinSet;
 
-/// So many bytes of a response count as one request.
-const BYTES_PER_REQUEST: u64 = 32 << 10;
-/// The same for a table, whose bytes take more work.
-const TABLE_BYTES_PER_REQUEST: u64 = 4 << 10;
+/// So many bytes of a response count as one request, with a key and without. By default a customer or an address then gets 6 to 8 MB a
+/// second, about a fifth of what the thread can write.
+const BYTES_PER_REQUEST: [u64; 2] = [4 << 10, 32 << 10];
+/// The bytes of a table take so many times the work.
+const TABLE_FACTOR: u64 = 4;
+/// So many records that a search reads count as one request.
+const RECORDS_PER_REQUEST: u64 = 256;
+
+/// Counts a search, which may read much and find nothing.
+pub(super) fn charge_search<R: Record>(app: &App, trader: Trader, log: &LogView<R>) {
+    let cost = u32::try_from(log.records_read() / RECORDS_PER_REQUEST).unwrap_or(u32::MAX);
+    app.reads.charge(app.clock.now(), trader.client(), cost);
+}
 
 fn is_read(request: &Request) -> bool {
     // Orders arrive over WebSockets too.
@@ -47,8 +57,8 @@ pub(super) async fn count(State(app): State<Arc<App>>, request: Request, next: N
     let response = next.run(request).await;
     let is_table =
         response.headers().get(CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"text/csv"));
-    let cost = response.body().size_hint().lower()
-        / if is_table { TABLE_BYTES_PER_REQUEST } else { BYTES_PER_REQUEST };
+    let work = response.body().size_hint().lower() * if is_table { TABLE_FACTOR } else { 1 };
+    let cost = work / BYTES_PER_REQUEST[usize::from(matches!(client, Client::Address(_)))];
     app.reads.charge(app.clock.now(), client, u32::try_from(cost).unwrap_or(u32::MAX));
     response
 }

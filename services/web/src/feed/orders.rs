@@ -2,8 +2,8 @@
 //! log, so a client can continue from any position, also at a node that has restarted meanwhile.
 
 use crate::app::App;
-use crate::history::{LogKey, OrderUpdate};
-use crate::json::{Fill, Order};
+use crate::history::{HistoricExecution, LogKey, OrderUpdate};
+use crate::json::{Fill, Order, OrderCopy};
 use crate::state::ExchangeState;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -15,7 +15,7 @@ const MAX_CHANGES: u64 = 200;
 /// The most orders in one message of a snapshot, so that it fits a connection's write buffer.
 const MAX_ORDERS: usize = 1_000;
 /// The executions in a snapshot.
-const SNAPSHOT_FILLS: usize = 50;
+const SNAPSHOT_FILLS: u64 = 50;
 
 /// What a client has received of a session's log.
 #[derive(Debug)]
@@ -53,7 +53,10 @@ impl OrderCursor {
                     (state.history.log::<OrderUpdate>(key), seen, state.updates_after.0)
                 }
                 Some(_) if !self.is_snapshot_due => return Ok(Vec::new()),
-                _ => return Ok(self.snapshot(&state)),
+                _ => {
+                    drop(state);
+                    return self.snapshot(app);
+                }
             }
         };
         let begin = log.begin();
@@ -65,7 +68,7 @@ impl OrderCursor {
             }
         };
         if !is_kept {
-            return Ok(self.snapshot(&app.state()));
+            return self.snapshot(app);
         }
         let updates = log.range(next, MAX_CHANGES)?;
         self.next = Some(next + updates.len() as u64);
@@ -74,19 +77,19 @@ impl OrderCursor {
         };
         let seq = { last.event }.0;
         self.seen = Some(seq);
-        Ok(vec![update(&updates, seen, seq, &app.state())])
+        Ok(vec![update(&updates, seen, seq, app)])
     }
 
     /// The session's open orders, and its last executions.
-    fn snapshot(&mut self, state: &ExchangeState) -> Vec<String> {
-        let (session, seq) = (self.session, state.place.outbound.0);
-        let next = Some(state.history.end(LogKey::OrderUpdates(session)));
+    fn snapshot(&mut self, app: &App) -> io::Result<Vec<String>> {
+        let (session, state) = (self.session, app.state());
+        let (seq, next) = (state.place.outbound.0, Some(state.history.end(LogKey::OrderUpdates(session))));
+        let open: Vec<_> = state.open_orders(session).map(OrderCopy::of).collect();
+        let log = state.history.log::<HistoricExecution>(LogKey::Executions(session));
+        drop(state);
+        let last = log.range(log.end().saturating_sub(SNAPSHOT_FILLS).max(log.begin()), SNAPSHOT_FILLS)?;
         *self = Self { session, seen: Some(seq), next, is_snapshot_due: false };
-        let orders: Vec<_> = state.open_orders(session).map(|order| Order::of(order, state)).collect();
-        let trades = state.orders.executions().rev();
-        let mut fills: Vec<_> =
-            trades.flat_map(|trade| Fill::of(trade, session, state)).take(SNAPSHOT_FILLS).collect();
-        fills.reverse();
+        let (orders, fills) = (app.show(&open, OrderCopy::show), app.show(&last, Fill::of_record));
         let mut parts = orders.chunks(MAX_ORDERS);
         let first = parts.next().unwrap_or_default();
         let mut messages =
@@ -95,12 +98,12 @@ impl OrderCursor {
             |orders| json!({ "channel": "orders", "after": seq, "seq": seq, "orders": orders, "executions": [] }),
         ));
         messages.iter_mut().rev().skip(1).for_each(|message| message["more"] = true.into());
-        messages.iter().map(ToString::to_string).collect()
+        Ok(messages.iter().map(ToString::to_string).collect())
     }
 }
 
 /// Each order as it stands after these changes, and each execution once.
-fn update(updates: &[OrderUpdate], after: u64, seq: u64, state: &ExchangeState) -> String {
+fn update(updates: &[OrderUpdate], after: u64, seq: u64, app: &App) -> String {
     let (mut orders, mut executions) = (BTreeMap::new(), BTreeMap::new());
     for update in updates {
         if update.has_order() {
@@ -110,13 +113,15 @@ fn update(updates: &[OrderUpdate], after: u64, seq: u64, state: &ExchangeState) 
             executions.insert((update.execution.trade, update.execution.side as u8), update);
         }
     }
-    let order = |update: &OrderUpdate| Order::new(&{ update.view }, update.entered_as, update.since, state);
-    let fill = |update: &OrderUpdate| {
+    let order = |update: &&OrderUpdate, state: &ExchangeState| {
+        Order::new(&{ update.view }, update.entered_as, update.since, state)
+    };
+    let fill = |update: &&OrderUpdate, state: &ExchangeState| {
         let fill = Fill::of_record(&update.execution, state);
         Fill { order_type: fill.order_type.filter(|_| update.has_order()), ..fill }
     };
-    let orders: Vec<_> = orders.into_values().map(order).collect();
-    let executions: Vec<_> = executions.into_values().map(fill).collect();
+    let orders = app.show(&Vec::from_iter(orders.into_values()), order);
+    let executions = app.show(&Vec::from_iter(executions.into_values()), fill);
     json!({ "channel": "orders", "after": after, "seq": seq, "orders": orders, "executions": executions })
         .to_string()
 }

@@ -141,7 +141,11 @@ impl Client {
         match self.start_trading(app, text) {
             Ok(true) => Ok(()),
             Ok(false) => self.handle_subscription(text).await,
-            Err(problem) => self.outlet.reject(text, &problem).await,
+            Err(problem) => {
+                // No rate limits what is rejected, so other connections go first.
+                tokio::task::yield_now().await;
+                self.outlet.reject(text, &problem).await
+            }
         }
     }
 

@@ -241,6 +241,7 @@ impl History {
             first: if self.directory.is_some() { first } else { written },
             missing_until: if self.directory.is_some() { self.missing_until } else { Outbound(u64::MAX) },
             file: self.file(key),
+            records_read: 0.into(),
             written,
             recent: recent.chunks_exact(size_of::<R>()).filter_map(view::read).collect(),
         }

@@ -5,12 +5,15 @@ use super::{CheckedFile, Damaged, Record};
 use market::archived;
 use std::io;
 use std::ops::ControlFlow;
+use std::sync::atomic::{AtomicU64, Ordering};
 use wire::{Nanos, Outbound};
 
 /// Records that are looked at for a page. If more do not fit, the page is shorter and another one follows.
 pub(crate) const MAX_SEARCHED: usize = 100_000;
 /// Records that are read at once.
 pub(crate) const RECORDS_PER_READ: u64 = 256;
+/// A read of fewer records takes as long.
+const MIN_RECORDS_COUNTED: u64 = 16;
 
 /// The answer depends on records that this node does not have.
 #[derive(Debug, thiserror::Error)]
@@ -51,12 +54,18 @@ pub(crate) struct LogView<R> {
     pub(super) recent: Vec<R>,
     /// See [`super::History::resets`].
     pub(super) resets: Vec<(u64, Nanos)>,
+    pub(super) records_read: AtomicU64,
 }
 
 impl<R: Record> LogView<R> {
     /// The number behind the last record.
     pub(crate) fn end(&self) -> u64 {
         self.written + self.recent.len() as u64
+    }
+
+    /// The work of all reads through this view, in records.
+    pub(crate) fn records_read(&self) -> u64 {
+        self.records_read.load(Ordering::Relaxed)
     }
 
     /// The number of the first record that can be read.
@@ -115,6 +124,7 @@ impl<R: Record> LogView<R> {
 
     /// The records with these numbers.
     fn records(&self, begin: u64, end: u64) -> io::Result<Vec<R>> {
+        self.records_read.fetch_add((end - begin).max(MIN_RECORDS_COUNTED), Ordering::Relaxed);
         let mut records = match &self.file {
             Some(file) if begin < end.min(self.written) => read_records(file, begin, end.min(self.written))?,
             _ => Vec::new(),

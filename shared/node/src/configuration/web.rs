@@ -19,8 +19,6 @@ pub struct Web {
     pub max_rate: u32,
     /// Requests a second with one API key, in the same way.
     pub max_key_rate: u32,
-    /// Requests a second with all keys of a customer, which can create keys by itself. At least `max_key_rate`.
-    pub max_customer_rate: u32,
     /// Addresses that are blocked.
     pub block: Vec<Ipv4Addr>,
     /// The same, with those of IPv6.
@@ -83,8 +81,7 @@ pub(super) fn web(source: &SourceFile<'_>, all: &raw::File) -> Result<Web, Confi
             "max_rate and max_key_rate must be at least 1, or every request is rejected",
         );
     }
-    let max_customer_rate = file.max_customer_rate.unwrap_or(file.max_key_rate.saturating_mul(2));
-    if max_customer_rate < file.max_key_rate {
+    if file.max_customer_rate.is_some_and(|rate| rate < file.max_key_rate) {
         return refused("max_customer_rate", "max_customer_rate must be at least max_key_rate");
     }
     let is_origin = |origin: &String| {
@@ -120,7 +117,6 @@ pub(super) fn web(source: &SourceFile<'_>, all: &raw::File) -> Result<Web, Confi
         max_per_address: file.max_per_address,
         max_rate: file.max_rate,
         max_key_rate: file.max_key_rate,
-        max_customer_rate,
         block: file.block.iter().filter_map(ipv4).collect(),
         blocked: file.block.iter().map(IpAddr::to_canonical).collect(),
         origins: file.origins.clone(),

@@ -65,7 +65,7 @@ fn an_exchange_opens_and_closes_by_its_calendar_under_faults() {
 fn every_command_of_an_operator_is_executed_once_and_in_order() {
     const RUNS: u64 = 40;
     /// Every third one is about a node.
-    const INSTRUCTIONS: u64 = 12;
+    const INSTRUCTIONS: u64 = 18;
     let plans = (70_000..70_000 + RUNS).map(|seed| Plan { instructions: INSTRUCTIONS, ..Plan::of(seed) });
     let counts = run_all(plans);
     let given = count(&counts, "operator's instruction given");

@@ -467,3 +467,16 @@ fn an_operator_finds_the_orders_of_a_session_that_has_moved_and_of_an_account_th
     assert_eq!(cancelled(venue.send(&mass_cancel_for(MassScope::Participant, HOUSE.0))), "moved");
     assert_eq!(cancelled(venue.send(&mass_cancel_for(MassScope::Account, later.0))), "named");
 }
+
+#[test]
+fn a_participant_finds_its_orders_at_a_session_that_was_moved_before_rules_4() {
+    use test_exchange::support::{mass_cancel, venue_under};
+    for (rules, expected) in [(wire::Rules(6), "x: 0 cancelled"), (exchange::RULES, "x: 1 cancelled")] {
+        let mut venue = venue_under(wire::Rules(3), LIMITS, |_| {});
+        venue.send(&NewOrder { account: SAVINGS, ..order(ALICE, "moved", Side::Buy, 10, 1_000) });
+        venue.send(&AssignSession { session: ALICE, participant: BANK });
+        venue.send(&RulesVersion { rules, reserved: [0; 4] });
+        let events = venue.send(&mass_cancel(CAROL, "x", MassScope::Participant));
+        assert_eq!(lines(&events).last().unwrap(), expected);
+    }
+}

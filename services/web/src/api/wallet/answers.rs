@@ -11,7 +11,7 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use std::io;
 use utoipa::ToSchema;
-use wire::batch::{Reverses, ValueDate};
+use wire::batch::{RefusalDetail, Reverses, ValueDate};
 use wire::event::RejectReason;
 use wire::terms::{AccountStatus, Overdraft};
 use wire::{AccountId, AttachmentKind, ClOrdId, CurrencyId, Money, Nanos, ParticipantId};
@@ -259,16 +259,17 @@ pub(crate) fn posting_views(app: &App, postings: &[Posting]) -> io::Result<Vec<P
     let details = postings.iter().map(|posting| log.read(posting)).collect::<io::Result<Vec<_>>>()?;
     let of_holds =
         postings.iter().map(|posting| details_of_hold(app, &log, posting)).collect::<io::Result<Vec<_>>>()?;
-    let state = app.state();
-    let view = |((posting, details), of_hold): ((&Posting, &Details), &Option<Details>)| {
-        let mut view = PostingView::of(posting, &state).filter(|_| posting.changes_account())?;
+    let view = |((posting, details), of_hold): &((&Posting, Details), Option<Details>),
+                state: &ExchangeState| {
+        let mut view = PostingView::of(posting, state).filter(|_| posting.changes_account())?;
         let keys = [&mut view.transaction_id, &mut view.hold_id, &mut view.other_account];
         keys.into_iter().flatten().for_each(|key| details.expand(key));
-        let is_requester = is_owned(&state, posting.account, posting.requester);
+        let is_requester = is_owned(state, posting.account, posting.requester);
         of_hold.iter().chain([details]).for_each(|details| view.annotations.add(details, is_requester));
         Some(view)
     };
-    Ok(postings.iter().zip(&details).zip(&of_holds).filter_map(view).collect())
+    let all: Vec<_> = postings.iter().zip(details).zip(of_holds).collect();
+    Ok(app.show(&all, view).into_iter().flatten().collect())
 }
 
 /// What was attached to the hold that a posting ends.
@@ -544,12 +545,13 @@ impl TransferView {
         };
         let posted = end.filter(|end| end.kind == PostingKind::Post);
         let reason = end.map_or(first.reason, |end| end.reason);
-        let problem = RejectReason::try_read_from_bytes(&[reason]).ok().map(|reason| {
-            match (reason, first.refusal_detail()) {
+        // A group was answered with the reason of the operation at fault.
+        let detail = first.refusal_detail().filter(|detail| *detail != RefusalDetail::LinkedFailed);
+        let problem =
+            RejectReason::try_read_from_bytes(&[reason]).ok().map(|reason| match (reason, detail) {
                 (RejectReason::UnknownHold, None) => super::problems::cancelled(),
                 (reason, detail) => super::problems::with_detail(reason, detail),
-            }
-        });
+            });
         Some(Self {
             transaction_id: { first.id }.to_string(),
             status,

@@ -9,6 +9,7 @@ use super::{find_own_account, owner_of, problems, requests};
 use crate::api::fields::{Fields, Time};
 use crate::api::guard::Trader;
 use crate::api::problem::{Code, Problem};
+use crate::api::reads::charge_search;
 use crate::api::{Format, PageSize, csv, history_unavailable, json};
 use crate::app::App;
 use crate::history::{LogKey, MAX_SEARCHED, MissingHistory};
@@ -127,7 +128,10 @@ pub(in crate::api) async fn accounts(
         let next = owned.next().and(numbers.last()).map(u64::to_string);
         let Some(moment) = moment else {
             let accounts = page.iter().map(|account| WalletAccount::of(&state, *account)).collect();
-            return Ok(stamped(json(&WalletAccounts { accounts, next }), state.place.outbound));
+            let position = state.place.outbound;
+            drop(owned);
+            drop(state);
+            return Ok(stamped(json(&WalletAccounts { accounts, next }), position));
         };
         (page, next, moment)
     };
@@ -236,6 +240,7 @@ pub(in crate::api) async fn history(
     let (postings, next) = read_files(move || {
         let is_behind = |number: u64, posting: &Posting| number >= before || { posting.at } >= period.end;
         let found = past.newest(&is_behind, period.start, limit + 1)?;
+        charge_search(&app, trader, &past.log);
         let next = (found.len() > limit).then(|| found[limit - 1].0.to_string());
         let page: Vec<_> = found.into_iter().take(limit).map(|(_, posting)| posting).collect();
         Ok((posting_views(&app, &page)?, next))
@@ -298,6 +303,7 @@ pub(in crate::api) async fn postings(
     };
     let page = read_files(move || {
         let found = search_postings(&log, after, &period, limit, &matches)?;
+        charge_search(&app, trader, &log);
         let next = found.has_more.then(|| found.last.to_string());
         Ok(Postings { postings: posting_views(&app, &found.postings)?, next, moved_to: None })
     });
@@ -392,9 +398,11 @@ pub(in crate::api) async fn holds(
     };
     let holds = read_files(move || {
         let details = page.iter().map(|hold| details.read(hold)).collect::<io::Result<Vec<_>>>()?;
-        let state = app.state();
-        let view = |(hold, details)| Some(TransferView::of(&state, &[hold], None)?.with_details(details));
-        Ok(page.into_iter().zip(&details).filter_map(view).collect())
+        let all: Vec<_> = page.into_iter().zip(details).collect();
+        let views = app.show(&all, |(hold, details), state| {
+            Some(TransferView::of(state, &[*hold], None)?.with_details(details))
+        });
+        Ok(views.into_iter().flatten().collect())
     });
     Ok(stamped(json(&Holds { holds: holds.await?, next }), position))
 }

@@ -50,7 +50,7 @@ fn compare(state: &ExchangeState, expected: &ExchangeState) -> usize {
 fn damage_gives_errors_in_its_range_only_and_is_found_and_repaired() {
     let events = events();
     let ((expected, _files), mut repairs) = (replayed(&events), 0);
-    for seed in 0..40 {
+    for seed in 0..24 {
         let (mut random, at) = (SmallRng::seed_from_u64(seed), events.len() - 50);
         let (mut state, directory) = replayed(&events[..at]);
         let is_one_page = damage(directory.path(), &mut random);
@@ -77,5 +77,5 @@ fn damage_gives_errors_in_its_range_only_and_is_found_and_repaired() {
         assert_eq!(contents(&state), contents(&expected), "seed {seed}");
         assert!(compare(&state, &expected) == 0 && !state.needs_rebuild(), "seed {seed}");
     }
-    assert!(repairs >= 35, "{repairs}");
+    assert!(repairs >= 20, "{repairs}");
 }

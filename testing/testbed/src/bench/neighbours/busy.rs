@@ -5,8 +5,7 @@ use super::customer::Customer;
 use crate::bench::venue::{PATIENCE, wait_until};
 use crate::clients::web::WebSocketListeners;
 use anyhow::{anyhow, bail, ensure};
-use node::Clock;
-use node::configuration::Web;
+use node::{Clock, Configuration};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use wire::Nanos;
 
@@ -16,7 +15,7 @@ pub(super) const CONNECTIONS: usize = 8;
 pub(super) struct BusyCustomer<'a> {
     pub(super) customer: &'a Customer,
     pub(super) case: &'a Case,
-    pub(super) limits: &'a Web,
+    pub(super) configuration: &'a Configuration,
     /// The connections of a subscription.
     pub(super) sockets: usize,
     pub(super) clock: Clock,
@@ -69,7 +68,7 @@ impl BusyCustomer<'_> {
     fn repeat_steps(&self, number: usize, progress: &Progress) -> anyhow::Result<()> {
         let (clock, steps) = (self.clock, &self.case.steps);
         let mut connection = self.customer.connect(number)?;
-        let interval = Nanos::SECOND.0 / u64::from(self.limits.max_customer_rate);
+        let interval = Nanos::SECOND.0 / u64::from(self.configuration.extensions.max_customer_rate);
         // The connections take turns.
         let mut due = clock.now().saturating_add(Nanos(interval * steps[0].cost * number as u64));
         'round: while !progress.is_over() {
@@ -102,13 +101,18 @@ impl BusyCustomer<'_> {
     /// Returns the connections, what each of them repeats, and the rate of all together.
     fn open_sockets(&self, messages: &Messages) -> anyhow::Result<(WebSocketListeners, Vec<String>, u32)> {
         let (text, count, rate) = match messages {
-            Messages::Subscription(text) => (text, self.sockets, self.limits.max_rate),
-            Messages::Order(text) => (text, CONNECTIONS, self.limits.max_customer_rate),
+            Messages::Subscription(text) => (text, self.sockets, self.configuration.web.max_rate),
+            Messages::Order(text) => (text, CONNECTIONS, self.configuration.extensions.max_customer_rate),
         };
         let texts: Vec<_> = (0..count).map(|number| self.customer.fill_in(text, number)).collect();
-        let mut sockets = WebSocketListeners::connect_each(self.customer.api, texts.iter().cloned())?;
-        sockets.wait_for_all(self.clock, &mut |_| {})?;
-        Ok((sockets, texts, rate))
+        // Each connection is a request of the address.
+        let (began, interval) =
+            (self.clock.now(), Nanos::SECOND.0 / u64::from(self.configuration.web.max_rate));
+        let paced = (0..).zip(&texts).map(|(number, text)| {
+            wait_until(self.clock, began.saturating_add(Nanos(number * interval)), || false);
+            text.clone()
+        });
+        Ok((WebSocketListeners::connect_each(self.customer.api, paced)?, texts, rate))
     }
 
     fn repeat_messages(
@@ -119,13 +123,17 @@ impl BusyCustomer<'_> {
         let (mut due, interval) = (self.clock.now(), Nanos(Nanos::SECOND.0 / u64::from(rate)));
         for (number, text) in texts.iter().enumerate().cycle().take_while(|_| !progress.is_over()) {
             sockets.send(number, text)?;
-            if self.case.steps.is_empty() {
-                progress.accepted.fetch_add(1, Ordering::Relaxed);
+            if !self.case.steps.is_empty() {
+                sockets.discard_received()?;
+            } else if number + 1 == texts.len() {
+                // Orders wait for their answers, as those over HTTP do.
+                sockets.wait_for_all(self.clock, &mut |_| {
+                    progress.accepted.fetch_add(1, Ordering::Relaxed);
+                })?;
                 progress.has_begun.store(true, Ordering::Relaxed);
             }
             due = due.saturating_add(interval);
             wait_until(self.clock, due, || progress.is_over());
-            sockets.discard_received()?;
         }
         Ok(())
     }

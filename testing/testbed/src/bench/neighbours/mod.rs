@@ -30,7 +30,7 @@ pub struct NeighboursArgs {
     #[arg(long, default_value_t = 1_000)]
     millis: u64,
     /// Requests a second of the customer that trades.
-    #[arg(long, default_value_t = 500)]
+    #[arg(long, default_value_t = 200)]
     rate: u64,
     /// Open orders, holds and executions of the busy customer: 200 to 10,000.
     #[arg(long, default_value_t = 10_000)]
@@ -110,7 +110,7 @@ impl Trader<'_> {
             let busy = BusyCustomer {
                 customer: new.as_ref().unwrap_or(&site.regular),
                 case,
-                limits: &site.venue.cluster.configuration().web,
+                configuration: site.venue.cluster.configuration(),
                 sockets: self.args.sockets,
                 clock: self.clock,
             };
@@ -151,6 +151,7 @@ pub(super) fn run(args: &NeighboursArgs, out: &mut dyn Write, shutdown: &Shutdow
             write!(out, "{:>11.2}", trader.compare(elsewhere, case, shutdown)?.0.ratio())?;
         }
         writeln!(out)?;
+        out.flush()?;
         ratios.push(ratio);
     }
     let (rejections, worst) = (trader.rejections, ratios.iter().copied().fold(0.0, f64::max));

@@ -1,6 +1,6 @@
 //! Commands that wait for a second operator. Rules 7.
 //!
-//! Supervisors verify the signatures, and the events carry the instruction to whoever shows it. The engine only decides which of an
+//! Supervisors verify the signatures, and the events carry the instruction to the web nodes. The engine only decides which of an
 //! approval and a withdrawal came first.
 
 use crate::exchange::{CommandContext, Exchange};

@@ -65,7 +65,7 @@ fn one_operator_alone_changes_no_balance_and_gets_no_access() {
             let mut frames: Vec<_> = pair.venue.replica.events().map(<[u8]>::to_vec).collect();
             frames.iter_mut().for_each(|bytes| wire::event::set_publisher(bytes, Default::default()));
             let events: Vec<_> = frames.iter().map(|bytes| Event::read(bytes).unwrap()).collect();
-            // A session without a password cannot log on, whoever it is assigned to.
+            // A session without a password cannot log on for any participant.
             let is_disabled = events.last().is_some_and(|last| {
                 matches!(last.data(), Ok(EventData::SessionNamed(_))) && !gives_access(last)
             });

@@ -37,7 +37,7 @@ pub(crate) fn start(started: &Started, state: Arc<RwLock<ExchangeState>>) -> io:
     std::thread::Builder::new().name("scrubber".to_owned()).spawn(work).map(drop)
 }
 
-/// One pass. `pace` is told the bytes of each read, and ends the pass by returning false.
+/// One pass. `pace` gets the length of each read, and ends the pass by returning false.
 pub(crate) fn check_all(state: &RwLock<ExchangeState>, pace: &mut dyn FnMut(u64) -> bool) {
     let state = || state.read().unwrap_or_else(PoisonError::into_inner);
     let mut check = |file: CheckedFile| {

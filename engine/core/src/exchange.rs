@@ -27,6 +27,7 @@ use book::{LadderId, Room, Slot};
 use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
 use wire::attachment::Renumber;
+use wire::batch::RecalledId;
 use wire::command::{
     EngineLimit, OpenAccount, OperatorAction, ResetSeqNums, ResolveHold, ResolveSent, SendMoney,
     SessionLogon, SessionLogout, TransferMoney,
@@ -675,6 +676,7 @@ impl StateMachine for Exchange {
                 self.set_market(command, context);
                 crate::audit::after_command(self, input);
             }
+            ExtraCommand::RecallIds(_) => self.ledger.recall(RecalledId::all_of(attachments)),
             // Gateways send none under earlier rules.
             ExtraCommand::LedgerBatch(batch) if self.rules.has_ledger_batches() => {
                 self.execute_batch(batch, false, context);

@@ -57,9 +57,7 @@ impl Exchange {
         arrival: Arrival,
         context: &mut CommandContext<'_>,
     ) {
-        if order.is_unpriced() && order.side() == Side::Buy && self.rules.market_buys_pay_their_cost() {
-            self.accounts.fund_at(order, Price(0), market);
-        }
+        self.release_estimate(order, market);
         if let Some(reason) = self.unfillable_reason(order, market, arrival, context) {
             return self.cancel_incoming(order, market, reason, context);
         }
@@ -89,6 +87,32 @@ impl Exchange {
             return self.rest_order(order, market);
         };
         self.cancel_incoming(order, market, reason, context);
+    }
+
+    /// A buy without a limit that comes in pays as it trades, so nothing stays withheld for it.
+    #[inline(always)]
+    fn release_estimate(&mut self, order: &mut Order, market: &MatchingTerms) {
+        if order.is_unpriced() && order.side() == Side::Buy && self.rules.market_buys_pay_their_cost() {
+            self.accounts.fund_at(order, Price(0), market);
+        }
+    }
+
+    /// Turns a stop into an order for the book, and reports that. `comes_in`: it is matched next.
+    pub(crate) fn trigger(
+        &mut self,
+        order: &mut Order,
+        market: &MatchingTerms,
+        comes_in: bool,
+        context: &mut CommandContext<'_>,
+    ) {
+        order.ladder = LadderKind::Book;
+        let triggered = wire::event::Triggered { order: order.view };
+        if !comes_in || !self.rules.triggers_report_balances() {
+            return self.report_order(context, order.addressee(), &triggered);
+        }
+        // It may rest without another event.
+        self.release_estimate(order, market);
+        self.report_change(context, order.addressee(), (order.view.account, market.id), &triggered);
     }
 
     /// Interrupts trading. The rest of the incoming order takes part in the auction if it may rest.
@@ -520,9 +544,9 @@ impl Exchange {
             let slots = [buy, sell].into_iter().flatten().map(|level| level.first());
             let Some(slot) = slots.min_by_key(|slot| self.orders.record(*slot).id()) else { break };
             let mut order = self.remove_order(slot);
-            order.ladder = LadderKind::Book;
-            self.report_order(context, order.addressee(), &wire::event::Triggered { order: order.view });
-            if self.instruments.existing(market.id).market.phase == Phase::Continuous {
+            let is_continuous = self.instruments.existing(market.id).market.phase == Phase::Continuous;
+            self.trigger(&mut order, market, is_continuous, context);
+            if is_continuous {
                 self.match_incoming(&mut order, market, Arrival::New, context);
             } else if order.is_immediate() {
                 let reason = remainder_reason(&order);

@@ -21,9 +21,7 @@ use wire::attachment::Amount;
 use wire::command::{
     Checks, NewOrder, Permission, Phase, PostOnly, Side, Terms, TimeInForce, Trading, Verification,
 };
-use wire::event::{
-    Accepted, CancelReason, Cancelled, OrderStatus, OrderView, RejectReason, Rejected, Triggered,
-};
+use wire::event::{Accepted, CancelReason, Cancelled, OrderStatus, OrderView, RejectReason, Rejected};
 use wire::extension::Extended;
 use wire::market::Fees;
 use wire::{
@@ -473,8 +471,7 @@ impl Exchange {
     ) {
         let continuous = market.phase == Phase::Continuous;
         if continuous && order.ladder == LadderKind::Stop && self.is_stop_reached(order) {
-            order.ladder = LadderKind::Book;
-            self.report_order(context, order.addressee(), &Triggered { order: order.view });
+            self.trigger(order, market, true, context);
         }
         if continuous && order.ladder == LadderKind::Book {
             self.match_incoming(order, market, arrival, context);

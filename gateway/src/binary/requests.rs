@@ -19,7 +19,7 @@ use wire::keys::{ActsFor, Agent};
 use wire::quotes::{EntryName, MAX_QUOTES, Protection, QuoteAction, QuoteEntry, QuoteSide};
 use wire::{
     AccountId, AccountName, AttachmentBuffer, AttachmentKind, ClOrdId, InstrumentId, Money, Nanos, OrderId,
-    Price, Qty, SessionId,
+    Price, Qty, Rules, SessionId,
 };
 use zerocopy::IntoBytes;
 
@@ -45,6 +45,7 @@ pub(crate) struct RequestReader<'a> {
     pub(crate) self_trade: SelfTrade,
     /// Whether batches ask for compact events.
     pub(crate) compact_events: bool,
+    pub(crate) rules: Rules,
     pub(crate) accounts: &'a DefaultAccounts,
     /// Gets what travels beside the command.
     pub(crate) attached: &'a mut AttachmentBuffer,
@@ -249,6 +250,9 @@ impl RequestReader<'_> {
             },
             _ => error.to_string().into(),
         })?;
+        if let Some(why) = operations.too_new_for(self.rules) {
+            return Err(why.into());
+        }
         let command = LedgerBatch { session: self.session, client_seq: CLIENT_SEQ, token };
         let request = BatchRequest::attach(command, ClOrdId::default(), operations, self.attached);
         if self.compact_events && request.operations > 1 {

@@ -6,13 +6,17 @@ use crate::exchange::reference_data::DefaultAccounts;
 use crate::fix::requests::{LedgerRequest, PossResendRequest, Request};
 use crate::session::Out;
 use identifiers::{IdFile, IdLookup, IdOwner, IdReader};
-use wire::batch::{self, Operation, Operations};
+use wire::batch::{self, FirstAnswer, Operation, Operations, RecalledId};
 use wire::command::{
     CancelOrder, NewOrder, OpenAccount, ReplaceOrder, ResolveHold, ResolveSent, SendMoney, StatusRequest,
     TransferLegs, TransferMoney,
 };
 use wire::extension::{ChangeIdCheck, Extended, IdCheck, LedgerIdCheck, PossibleResend, Resent};
-use wire::{AttachmentBuffer, ClOrdId, CommandBody, Event, FrameError, Nanos, NodeId, OrderId, Rules, Seq};
+use wire::extra::RecallIds;
+use wire::{
+    AttachmentBuffer, AttachmentKind, ClOrdId, CommandBody, Event, FrameError, Nanos, NodeId, OrderId,
+    ParticipantId, Rules, Seq, SessionId,
+};
 use zerocopy::{Immutable, IntoBytes};
 
 /// The index of the client order ids that were used on this trading day, and of the ids of all requests to the ledger. It
@@ -24,6 +28,11 @@ pub trait UsedIdIndex: Send {
 
     /// Looks up an id of a session or participant.
     fn find(&self, owner: IdOwner, id: ClOrdId) -> IdLookup;
+
+    /// The same for a request to the ledger, with its first answer if the index has that.
+    fn find_request(&self, participant: ParticipantId, id: ClOrdId) -> (IdLookup, Option<FirstAnswer>) {
+        (self.find(IdOwner::Participant(participant), id), None)
+    }
 
     /// Starts to load the memory that a look-up of this id reads.
     fn prefetch(&self, _owner: IdOwner, _id: ClOrdId) {}
@@ -56,6 +65,10 @@ impl<F: IdFile> UsedIdIndex for IdReader<F> {
     fn find(&self, owner: IdOwner, id: ClOrdId) -> IdLookup {
         Self::find(self, owner, id)
     }
+
+    fn find_request(&self, participant: ParticipantId, id: ClOrdId) -> (IdLookup, Option<FirstAnswer>) {
+        Self::find_request(self, participant, id)
+    }
 }
 
 /// What the gateway knows of the ids in a request.
@@ -63,8 +76,9 @@ impl<F: IdFile> UsedIdIndex for IdReader<F> {
 pub(crate) enum RequestIds {
     /// Nothing: the engine decides by what it remembers.
     Unchecked,
-    /// For a request to the ledger, `known` is the number of the first one with its id.
     Checked(ChangeIdCheck),
+    /// Of a request to the ledger that is no batch.
+    Ledger(LedgerIdCheck),
     /// The index reads the answer from its disk, or is catching up.
     Loading,
 }
@@ -74,7 +88,7 @@ impl RequestIds {
     fn of_change(self) -> Option<ChangeIdCheck> {
         match self {
             Self::Checked(ids) => Some(ids),
-            Self::Unchecked | Self::Loading => None,
+            Self::Unchecked | Self::Ledger(_) | Self::Loading => None,
         }
     }
 
@@ -90,15 +104,12 @@ impl RequestIds {
 
     /// What is sent with a request to the ledger.
     fn of_ledger(self) -> Option<LedgerIdCheck> {
-        self.own().map(|IdCheck { checked, known }| match known {
-            OrderId(0) => LedgerIdCheck::unused_up_to(checked),
-            OrderId(first) => LedgerIdCheck::first_used_by(Seq(first)),
-        })
+        if let Self::Ledger(check) = self { Some(check) } else { None }
     }
 }
 
-/// The ids of a request that the engine compares, and whose they are: its own, and the one of the order that it changes.
-fn ids_of(request: &Request, accounts: &DefaultAccounts) -> Option<(IdOwner, ClOrdId, Option<ClOrdId>)> {
+/// The ids of a request about an order, and whose they are: its own, and the one of the order that it changes.
+fn ids_of(request: &Request) -> Option<(IdOwner, ClOrdId, Option<ClOrdId>)> {
     let new = |order: &NewOrder| (IdOwner::Session(order.session), order.cl_ord_id, None);
     let cancel = |cancel: &CancelOrder| {
         (IdOwner::Session(cancel.session), cancel.cl_ord_id, Some(cancel.orig_cl_ord_id))
@@ -111,14 +122,6 @@ fn ids_of(request: &Request, accounts: &DefaultAccounts) -> Option<(IdOwner, ClO
         Request::Cancel(body) => cancel(body),
         Request::Replace(body) => replace(body),
         Request::Status(query) => (IdOwner::Session(query.session), query.cl_ord_id, None),
-        // The session that sends a batch for API keys need not have a participant.
-        Request::Ledger(LedgerRequest::Batch(batch)) => {
-            let participant = accounts.participant(batch.command.session).unwrap_or_default();
-            (IdOwner::Participant(participant), ClOrdId::default(), None)
-        }
-        Request::Ledger(request) => {
-            (IdOwner::Participant(accounts.participant(request.session())?), request.id(), None)
-        }
         Request::PossResend(PossResendRequest::New(Extended { body, .. })) => new(body),
         Request::PossResend(PossResendRequest::Cancel(Extended { body, .. })) => cancel(body),
         Request::PossResend(PossResendRequest::Replace(Extended { body, .. })) => replace(body),
@@ -132,11 +135,13 @@ pub(crate) struct UsedIds {
     index: Option<Box<dyn UsedIdIndex>>,
     /// The command up to which the gateway knows whose session is whose. The index may be ahead of that.
     known_owners: Seq,
+    /// The used ids of the request to the ledger that was looked up last.
+    recalled: Vec<RecalledId>,
 }
 
 impl UsedIds {
     pub(crate) fn new(index: Box<dyn UsedIdIndex>) -> Self {
-        Self { index: Some(index), known_owners: Seq(0) }
+        Self { index: Some(index), ..Self::default() }
     }
 
     /// The gateway knows the participants of all sessions as of this command.
@@ -181,21 +186,18 @@ impl UsedIds {
         if !rules.forgets_old_ids() {
             return RequestIds::Unchecked;
         }
-        let known_owners = self.known_owners;
         let Some(index) = &mut self.index else { return RequestIds::Unchecked };
-        let Some((owner, own, original)) = ids_of(request, accounts) else { return RequestIds::Unchecked };
-        let Some(complete_to) = index.refresh() else { return RequestIds::Unchecked };
-        let checked = match owner {
-            IdOwner::Participant(_) => complete_to.min(known_owners),
-            IdOwner::Session(_) => complete_to,
-        };
-        if checked == Seq(0) {
+        let Some(checked) = index.refresh().filter(|checked| *checked != Seq(0)) else {
             return RequestIds::Unchecked;
+        };
+        if let Request::Ledger(request) = request {
+            self.recalled.clear();
+            let recalled = rules.recalls_forgotten_ids().then_some(&mut self.recalled);
+            let lookup =
+                LedgerLookup { index: index.as_ref(), checked: checked.min(self.known_owners), recalled };
+            return lookup.check(request, accounts, attached);
         }
-        if let Request::Ledger(LedgerRequest::Batch(_)) = request {
-            let ids = check_batch((index.as_ref(), accounts), (owner, checked), attached);
-            return if index.is_behind() { RequestIds::Loading } else { ids };
-        }
+        let Some((owner, own, original)) = ids_of(request) else { return RequestIds::Unchecked };
         original.into_iter().for_each(|id| index.prefetch(owner, id));
         let mut is_loading = false;
         let mut find = |id| match index.find(owner, id) {
@@ -215,35 +217,88 @@ impl UsedIds {
         }
         RequestIds::Checked(ChangeIdCheck { own: IdCheck { checked, known }, original })
     }
+
+    /// Sends the first answers that the last look-up has found, before its request. Without room for both, the request is turned away
+    /// if the engine has forgotten its id.
+    pub(crate) fn recall(
+        &mut self,
+        now: Nanos,
+        session: SessionId,
+        commands: &mut CommandSender,
+        out: Out<'_>,
+    ) {
+        if !self.recalled.is_empty() && commands.admission.in_flight() + 1 < commands.admission.limit() {
+            let of_request = std::mem::take(&mut commands.attached);
+            commands.attached.add_bytes(AttachmentKind::RecalledIds, self.recalled.as_bytes());
+            commands.send_extra(now, &RecallIds { session }, out);
+            commands.attached = of_request;
+        }
+        self.recalled.clear();
+    }
 }
 
-/// Writes into each operation what the index says of its id. One that is not known yet stays unchecked.
-fn check_batch(
-    (index, accounts): (&dyn UsedIdIndex, &DefaultAccounts),
-    (owner, checked): (IdOwner, Seq),
-    attached: &mut AttachmentBuffer,
-) -> RequestIds {
-    let Ok(operations) = Operations::of(attached.get()) else { return RequestIds::Unchecked };
-    let mut ids = RequestIds::Unchecked;
-    let owner_of = |operation: &Operation<'_>| match (operation.acts_for(), operation.booked_for()) {
-        (Some(acts_for), _) => accounts.participant(acts_for.key).map(IdOwner::Participant),
-        (None, booked_for) => Some(booked_for.map_or(owner, IdOwner::Participant)),
-    };
-    operations
-        .iter()
-        .for_each(|operation| index.prefetch(owner_of(&operation).unwrap_or(owner), operation.id()));
-    batch::set_checks(attached, |operation| {
-        match owner_of(operation).map_or(IdLookup::Unreadable, |owner| index.find(owner, operation.id())) {
-            IdLookup::Unused => LedgerIdCheck::unused_up_to(checked),
-            IdLookup::Used(first) => LedgerIdCheck::first_used_by(first),
-            IdLookup::Loading => {
-                ids = RequestIds::Loading;
-                operation.check
-            }
-            IdLookup::Unreadable => operation.check,
+/// Looks up the ids of one request to the ledger.
+struct LedgerLookup<'a> {
+    index: &'a dyn UsedIdIndex,
+    checked: Seq,
+    /// Gets the used ones, if the engine takes them.
+    recalled: Option<&'a mut Vec<RecalledId>>,
+}
+
+impl LedgerLookup<'_> {
+    fn check(
+        mut self,
+        request: &LedgerRequest,
+        accounts: &DefaultAccounts,
+        attached: &mut AttachmentBuffer,
+    ) -> RequestIds {
+        let sender = accounts.participant(request.session());
+        match request {
+            _ if self.checked == Seq(0) => RequestIds::Unchecked,
+            LedgerRequest::Batch(_) => self.check_batch(sender, accounts, attached),
+            _ => self.find(sender, request.id()),
         }
-    });
-    ids
+    }
+
+    /// Writes into each operation what the index says of its id. One that is not known yet stays unchecked.
+    fn check_batch(
+        mut self,
+        sender: Option<ParticipantId>,
+        accounts: &DefaultAccounts,
+        attached: &mut AttachmentBuffer,
+    ) -> RequestIds {
+        let Ok(operations) = Operations::of(attached.get()) else { return RequestIds::Unchecked };
+        let owner_of = |operation: &Operation<'_>| match operation.acts_for() {
+            Some(acts_for) => accounts.participant(acts_for.key),
+            None => operation.booked_for().or(sender),
+        };
+        for operation in operations.iter() {
+            self.index
+                .prefetch(IdOwner::Participant(owner_of(&operation).unwrap_or_default()), operation.id());
+        }
+        let mut is_loading = false;
+        batch::set_checks(attached, |operation| {
+            let found = self.find(owner_of(operation), operation.id());
+            is_loading |= found == RequestIds::Loading;
+            found.of_ledger().unwrap_or(LedgerIdCheck::unused_up_to(Seq(0)))
+        });
+        if is_loading || self.index.is_behind() { RequestIds::Loading } else { RequestIds::Unchecked }
+    }
+
+    fn find(&mut self, owner: Option<ParticipantId>, id: ClOrdId) -> RequestIds {
+        let Some(participant) = owner else { return RequestIds::Unchecked };
+        match (self.index.find_request(participant, id), &mut self.recalled) {
+            ((IdLookup::Unused, _), _) => RequestIds::Ledger(LedgerIdCheck::unused_up_to(self.checked)),
+            // Unchecked, it is only turned away if the engine forgets the id between the two commands.
+            ((IdLookup::Used(first), Some(answer)), Some(recalled)) => {
+                recalled.push(RecalledId { participant, id, first, answer });
+                RequestIds::Unchecked
+            }
+            ((IdLookup::Used(first), _), _) => RequestIds::Ledger(LedgerIdCheck::first_used_by(first)),
+            ((IdLookup::Loading, _), _) => RequestIds::Loading,
+            ((IdLookup::Unreadable, _), _) => RequestIds::Unchecked,
+        }
+    }
 }
 
 /// A command that can carry what was looked up.

@@ -22,8 +22,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
+use wire::batch::FirstAnswer;
 use wire::event::compact::CompactTransfers;
-use wire::{ClOrdId, Event, FrameError, Nanos, NodeId, Outbound, Seq};
+use wire::{ClOrdId, Event, FrameError, Nanos, NodeId, Outbound, ParticipantId, Seq};
 
 /// The subject under which a missing index makes the gateway not ready.
 const PROBLEM: &str = "ids";
@@ -72,6 +73,10 @@ impl UsedIdIndex for GatewayIds {
 
     fn find(&self, owner: IdOwner, id: ClOrdId) -> IdLookup {
         self.reader.find(owner, id)
+    }
+
+    fn find_request(&self, participant: ParticipantId, id: ClOrdId) -> (IdLookup, Option<FirstAnswer>) {
+        self.reader.find_request(participant, id)
     }
 
     fn prefetch(&self, owner: IdOwner, id: ClOrdId) {

@@ -62,13 +62,13 @@ impl ClientSessions {
         client.request_owner =
             Some(requests::on_behalf_of(message)).filter(|owner| owner.0 != 0).unwrap_or(session);
         let (compact_events, attached) = (self.config.compact_events, &mut client.attached);
-        match (RequestReader { session, self_trade, compact_events, accounts, attached }).read(message) {
-            Ok(request) => {
-                match self.used_ids.check(&request, self.instruments.rules, accounts, &mut client.attached) {
-                    RequestIds::Loading => self.hold(now, index, request),
-                    ids => self.handle_message(now, index, Ok(request), Resubmission::No, ids, out),
-                }
-            }
+        let rules = self.instruments.rules;
+        match (RequestReader { session, self_trade, compact_events, rules, accounts, attached }).read(message)
+        {
+            Ok(request) => match self.used_ids.check(&request, rules, accounts, &mut client.attached) {
+                RequestIds::Loading => self.hold(now, index, request),
+                ids => self.handle_message(now, index, Ok(request), Resubmission::No, ids, out),
+            },
             Err(Invalid { code, text }) => {
                 client.binary.iter_mut().for_each(|binary| binary.reject(now, code, &text));
             }

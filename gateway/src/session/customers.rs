@@ -7,7 +7,7 @@ use crate::session::quotas::{QuotaExceeded, Quotas};
 use hashbrown::HashMap;
 use node::configuration::SessionLimits;
 use rustc_hash::FxBuildHasher;
-use wire::batch::{Operation, Operations};
+use wire::batch::{InOrder, Operation, Operations};
 use wire::keys::ActsFor;
 use wire::{AttachmentBuffer, AttachmentKind, Nanos, ParticipantId, SessionId};
 
@@ -74,8 +74,10 @@ impl CustomerQuotas {
         }
         if !refused.is_empty() {
             let bytes = mark_over_quota(&operations, |at| refused.iter().any(|run| run.contains(&at)));
+            let in_order = attached.get().value::<InOrder>();
             attached.clear();
             attached.add_bytes(AttachmentKind::Operations, &bytes);
+            in_order.iter().for_each(|in_order| attached.add(in_order));
         }
         self.charged.sort_unstable();
         self.charged.dedup();

@@ -462,19 +462,18 @@ impl ClientSessions {
                 let question = PossResendRequest::status_request(&{ order.body });
                 commands.send_checked(now, question, ids, out);
             }
-            Request::Ledger(LedgerRequest::Open(request)) => commands.send_checked(now, request, ids, out),
-            Request::Ledger(LedgerRequest::Transfer(transfer)) => {
-                commands.send_checked(now, transfer, ids, out);
+            Request::Ledger(request) => {
+                self.used_ids.recall(now, client.id, commands, out);
+                match request {
+                    LedgerRequest::Open(body) => commands.send_checked(now, body, ids, out),
+                    LedgerRequest::Transfer(body) => commands.send_checked(now, body, ids, out),
+                    LedgerRequest::Resolve(body) => commands.send_checked(now, body, ids, out),
+                    LedgerRequest::Legs(body) => commands.send_checked(now, body, ids, out),
+                    LedgerRequest::Send(body) => commands.send_checked(now, body, ids, out),
+                    LedgerRequest::ResolveSent(body) => commands.send_checked(now, body, ids, out),
+                    LedgerRequest::Batch(batch) => commands.send_extra(now, &batch.command, out),
+                }
             }
-            Request::Ledger(LedgerRequest::Resolve(request)) => {
-                commands.send_checked(now, request, ids, out);
-            }
-            Request::Ledger(LedgerRequest::Legs(transfer)) => commands.send_checked(now, transfer, ids, out),
-            Request::Ledger(LedgerRequest::Send(transfer)) => commands.send_checked(now, transfer, ids, out),
-            Request::Ledger(LedgerRequest::ResolveSent(request)) => {
-                commands.send_checked(now, request, ids, out);
-            }
-            Request::Ledger(LedgerRequest::Batch(batch)) => commands.send_extra(now, &batch.command, out),
             Request::Quote(quote) => commands.send_extra(now, &quote.command, out),
             Request::New(order) => commands.send_checked(now, order, ids, out),
             Request::Cancel(cancel) => commands.send_checked(now, cancel, ids, out),

@@ -7,8 +7,8 @@ use crate::message::FixMessage;
 use ::exchange::Limits;
 use identifiers::{IdReader, IndexLimits, OrderIds, PublishedIds};
 use std::fmt;
-use wire::InstrumentId;
 use wire::command::{EndDay, Phase, SetPhase};
+use wire::{InstrumentId, Rules};
 
 /// So small that files are written and merged.
 const LIMITS: IndexLimits = IndexLimits { recent_ids: 32, waiting_tables: 8, filter_bytes: 1 << 12 };
@@ -59,12 +59,31 @@ fn transfer(id: &str) -> String {
 }
 
 #[test]
-fn a_request_to_the_ledger_is_executed_once_for_good_although_the_engine_forgets_its_id() {
+fn a_request_to_the_ledger_gets_its_first_answer_for_good_although_the_engine_forgets_its_id() {
+    repeat_forgotten_requests(::exchange::RULES);
+}
+
+#[test]
+fn under_rules_6_a_request_with_a_forgotten_id_is_refused() {
+    repeat_forgotten_requests(Rules(6));
+}
+
+fn repeat_forgotten_requests(rules: Rules) {
+    let again = |first: &'static str| match first {
+        _ if !rules.recalls_forgotten_ids() => "5015=8|5024=2",
+        "5015=0" => "5015=1",
+        refusal => refusal,
+    };
     let index = FollowedIndex::default();
     let mut ids = index.open();
     let engine = Limits { resting_orders: 64, names: REMEMBERED, ..Limits::default() };
-    let config =
-        HarnessConfig { followed_ids: Some(index.clone()), engine, gateways: 2, ..HarnessConfig::default() };
+    let config = HarnessConfig {
+        followed_ids: Some(index.clone()),
+        engine,
+        gateways: 2,
+        rules,
+        ..HarnessConfig::default()
+    };
     let mut harness = Harness::with(config);
     harness.log_on([0, 1]);
 
@@ -98,16 +117,18 @@ fn a_request_to_the_ledger_is_executed_once_for_good_although_the_engine_forgets
     }
     follow(&mut ids, &harness);
 
-    // Each is refused, with the number of the first one, through any session of the participant.
+    // Each answer has the number of the first request, through any session of the participant.
     let check_first = |harness: &mut Harness| {
-        for (msg_type, line, _) in first {
+        for (msg_type, line, report) in first {
             for client in [0, 1] {
-                let refused = expect(harness, client, (msg_type, line), "35=UX|5015=8|5024=2");
-                assert!(refused.number(5025) > 0, "{refused}");
+                let answer = expect(harness, client, (msg_type, line), again(report));
+                assert!(answer.number(5025) > 0, "{answer}");
             }
         }
-        expect(harness, 0, ("UT", &transfer("t0")), "35=UX|5001=t0|5015=8|5024=2");
-        assert_eq!(send_chain(harness, ["5015=8|5024=2", "5015=8|5024=2|5034=1"]), hashes);
+        expect(harness, 0, ("UT", &transfer("t0")), again("5015=0"));
+        let other = if rules.recalls_forgotten_ids() { "5015=8|5024=47" } else { "5015=8|5024=2" };
+        expect(harness, 0, ("UT", &transfer("t1").replace("0.01", "0.02")), other);
+        assert_eq!(send_chain(harness, [again("5015=0"); 2]), hashes);
     };
     check_first(&mut harness);
     // 256 transfers of 0.01 and the one of 1 have left the account, and this one.

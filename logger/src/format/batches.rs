@@ -4,9 +4,9 @@ use super::tables::{account_status, hold_action, transfer_mode};
 use super::{FormatWith, Utc};
 use std::fmt::{self, Display};
 use wire::batch::{
-    Action, Custodian, ForwardStep, HistoryId, Label, LedgerRights, LinkState, MovementId, NO_HIGHEST,
-    NO_LOWEST, NamedAccount, Operation, Operations, Origin, Partner, Rebook, RefusalDetail, Reverses, Step,
-    ValueDate,
+    Action, Custodian, ForwardStep, HistoryId, InOrder, Label, LedgerRights, LinkState, MovementId,
+    NO_HIGHEST, NO_LOWEST, NamedAccount, Operation, Operations, Origin, Partner, Rebook, RecalledId,
+    RefusalDetail, Reverses, Step, ValueDate,
 };
 use wire::extension::LedgerIdCheck;
 use wire::terms::AmountRule;
@@ -24,7 +24,11 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
         write!(f, "; it has {granted}")?;
     }
     if let Some(change) = Action::of_event(attached) {
-        f.write_str("; by its participant: ")?;
+        f.write_str(if matches!(change, Action::Resolve(_)) {
+            "; asked: "
+        } else {
+            "; by its participant: "
+        })?;
         action(f, change)?;
     }
     if let Some(step) = attached.value::<Step>() {
@@ -49,6 +53,12 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     if let Some(Origin { participant, request, step, amount }) = attached.value() {
         write!(f, "; origin: {} {request:?} of participant {participant}, {amount}", forward_step(step))?;
     }
+    for &RecalledId { participant, id, first, .. } in RecalledId::all_of(attached) {
+        write!(f, "; {id:?} of participant {participant}, used by command {first}")?;
+    }
+    if attached.value::<InOrder>().is_some() {
+        f.write_str("; in order")?;
+    }
     for (kind, title) in [(AttachmentKind::Operations, "operations"), (AttachmentKind::Original, "request")] {
         match attached.get(kind).map(Operations::read) {
             None => {}
@@ -69,6 +79,9 @@ fn details(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>) -> fmt::Result
     }
     if let Some(Reverses { original }) = attached.value() {
         write!(f, "; reverses {original:?}")?;
+    }
+    if let Some(text) = attached.get(AttachmentKind::Reference) {
+        write!(f, "; reference {:?}", String::from_utf8_lossy(text))?;
     }
     if let Some(metadata) = attached.get(AttachmentKind::Metadata) {
         match std::str::from_utf8(metadata) {

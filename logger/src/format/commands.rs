@@ -423,6 +423,9 @@ pub(super) fn any_command(f: &mut fmt::Formatter<'_>, any: &AnyCommand<'_>) -> f
                 { body.token }
             )
         }
+        AnyCommand::Extra(ExtraCommand::RecallIds(body)) => {
+            write!(f, "recall ids: for session {}", { body.session })
+        }
         AnyCommand::Extra(ExtraCommand::MassQuote(body)) => super::quotes::command(f, body),
         AnyCommand::Extra(ExtraCommand::SetLedgerRights(body)) => write!(
             f,

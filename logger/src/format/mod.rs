@@ -90,13 +90,7 @@ fn frame(f: &mut fmt::Formatter<'_>, frame: &Frame<'_>) -> fmt::Result {
     let header = *frame.header();
     let role = match CommandKind::of(header.kind) {
         _ if { header.source } == OPERATORS => "operators",
-        None if matches!(
-            ExtraCommandKind::of(header.kind),
-            Some(ExtraCommandKind::LedgerBatch | ExtraCommandKind::MassQuote)
-        ) =>
-        {
-            "gateway"
-        }
+        None if ExtraCommandKind::of(header.kind).is_some_and(ExtraCommandKind::from_gateway) => "gateway",
         Some(kind) if kind.from_gateway() => "gateway",
         Some(kind) if (kind as u8) < 0x10 => "sequencer",
         _ => "node",

@@ -60,6 +60,28 @@ impl Operations {
         }
     }
 
+    /// Operations that also keep their order if the exchange is too busy for some: once one is turned away, the later ones are too, so
+    /// that all can be sent again. Gateways take them from rules 7 on.
+    pub fn in_order<'a>(operations: impl IntoIterator<Item = batch::Operation<'a>>) -> Self {
+        let first_begins = |(at, operation)| batch::Operation { begins_request: at == 0, ..operation };
+        Self::encoded(operations.into_iter().enumerate().map(first_begins), batch::Operation::write_in_order)
+    }
+
+    fn encoded<'a>(
+        operations: impl Iterator<Item = batch::Operation<'a>>,
+        write: impl Fn(&batch::Operation<'a>, &mut Vec<u8>),
+    ) -> Self {
+        let mut all = Self::new(Form::Encoded, operations.size_hint().0);
+        for operation in operations {
+            all.push(operation.is_linked, |to| {
+                let before = to.len();
+                write(&operation, to);
+                to.len() - before
+            });
+        }
+        all
+    }
+
     /// Adds the operation that `write` appends. It returns its length in the log.
     #[inline]
     fn push(&mut self, is_linked: bool, write: impl FnOnce(&mut Vec<u8>) -> usize) {
@@ -108,16 +130,7 @@ impl FromIterator<Operation> for Operations {
 
 impl<'a> FromIterator<batch::Operation<'a>> for Operations {
     fn from_iter<I: IntoIterator<Item = batch::Operation<'a>>>(operations: I) -> Self {
-        let operations = operations.into_iter();
-        let mut all = Self::new(Form::Encoded, operations.size_hint().0);
-        for operation in operations {
-            all.push(operation.is_linked, |to| {
-                let before = to.len();
-                operation.write(to);
-                to.len() - before
-            });
-        }
-        all
+        Self::encoded(operations.into_iter(), batch::Operation::write)
     }
 }
 

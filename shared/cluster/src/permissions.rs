@@ -267,9 +267,9 @@ mod tests {
             assert_eq!(of_kind(*kind as u8).requirement().is_ok(), kind.from_operator(), "{kind:?}");
         }
         for kind in ExtraCommandKind::ALL {
-            use ExtraCommandKind::{LedgerBatch, MassQuote, Propose, WithdrawProposal};
+            use ExtraCommandKind::{Propose, WithdrawProposal};
             // A proposal and its withdrawal need the permission of the proposed command.
-            let has_none = matches!(kind, LedgerBatch | MassQuote | Propose | WithdrawProposal);
+            let has_none = kind.from_gateway() || matches!(kind, Propose | WithdrawProposal);
             assert_eq!(of_kind(*kind as u8).requirement().is_err(), has_none, "{kind:?}");
         }
     }

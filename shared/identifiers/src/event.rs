@@ -2,7 +2,7 @@
 //! end of the trading day the ids of ended orders are free again, while an open order keeps all that it has or had. `ledger` has the ids
 //! of requests to the ledger.
 
-use crate::ledger;
+use crate::ledger::UsedRequest;
 use crate::state::AppliedEvents;
 use wire::event::{Accepted, CancelReason, Cancelled, Filled, OrderView, Replaced};
 use wire::{ClOrdId, Event, EventData, FrameError, OrderId, ParticipantId, Qty, SessionId};
@@ -32,8 +32,7 @@ pub(crate) enum Effect {
     Ended(OrderId),
     DayEnded,
     SessionAssigned(SessionId, ParticipantId),
-    /// A request to the ledger has used its id: one of this participant, or else of the session's.
-    Ledger(ClOrdId, Option<ParticipantId>),
+    Ledger(UsedRequest),
 }
 
 impl IdEvent {
@@ -52,8 +51,9 @@ impl IdEvent {
             effect,
         };
         if let Some(transfers) = event.compact_transfers() {
-            let ids = transfers.ids().zip((0..transfers.count()).rev());
-            ids.for_each(|(id, remaining)| take(with(Effect::Ledger(id, None), remaining)));
+            for ((body, step), remaining) in transfers.iter().zip((0..transfers.count()).rev()) {
+                take(with(Effect::Ledger(UsedRequest::of_compact(&body, step)), remaining));
+            }
         } else {
             // A drop copy is an event of another session.
             let effect = if header.copied().is_some() { Effect::None } else { Effect::of(event)? };
@@ -93,7 +93,7 @@ impl Effect {
         match data {
             EventData::DayEnded(_) => Self::DayEnded,
             EventData::SessionAssigned(body) => Self::SessionAssigned(body.session, body.participant),
-            other => ledger::used_id(event, other).map_or(Self::None, |(id, owner)| Self::Ledger(id, owner)),
+            other => UsedRequest::of(event, other).map_or(Self::None, Self::Ledger),
         }
     }
 }

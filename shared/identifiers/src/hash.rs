@@ -1,8 +1,9 @@
 //! Ids with their owners as hashes of 127 bits. Of a billion ids, two have the same hash with a probability of 3·10⁻²¹.
 
+use crate::answer::StoredAnswer;
 use twox_hash::XxHash3_64;
 use wire::{ClOrdId, ParticipantId, Seq, SessionId};
-use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
+use zerocopy::IntoBytes;
 
 /// Who has used an id. Two owners can use the same id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -17,22 +18,7 @@ pub enum IdOwner {
 const OF_LEDGER: u64 = 1 << 63;
 
 /// The hash of an id and its owner.
-#[derive(
-    Clone,
-    Copy,
-    Debug,
-    Default,
-    PartialEq,
-    Eq,
-    PartialOrd,
-    Ord,
-    Hash,
-    FromBytes,
-    IntoBytes,
-    KnownLayout,
-    Immutable,
-)]
-#[repr(C)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct IdHash {
     pub(crate) high: u64,
     pub(crate) low: u64,
@@ -46,18 +32,14 @@ impl IdHash {
 }
 
 /// A used id.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, FromBytes, IntoBytes, KnownLayout, Immutable,
-)]
-#[repr(C)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct UsedId {
     pub(crate) hash: IdHash,
     /// The command that the id stands for: the first request to the ledger with it, or that of its order, which has the same number.
     /// Never 0.
     pub(crate) command: Seq,
+    pub(crate) answer: StoredAnswer,
 }
-
-const _: () = assert!(size_of::<UsedId>() == 24);
 
 /// Hashes with a secret seed, so that clients cannot choose ids that collide.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

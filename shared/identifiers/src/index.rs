@@ -26,7 +26,7 @@ const RUNS_PER_MERGE: usize = 4;
 pub struct IndexLimits {
     /// Ids that are gathered in memory before they are written, 48 bytes each.
     pub recent_ids: usize,
-    /// How often so many ids can stay in memory while the disk does not take them, 24 bytes each.
+    /// How often so many ids can stay in memory while the disk does not take them, 48 bytes each.
     pub waiting_tables: usize,
     /// The most bytes of all filters of client order ids, also during a merge, and as many again for ids of the ledger.
     pub filter_bytes: usize,
@@ -192,7 +192,7 @@ impl<S: IdStorage> IdIndex<S> {
 
     /// Starts to load what [`IdIndex::insert`] reads.
     pub(crate) fn prefetch(&self, id: &UsedId) {
-        self.recent.prefetch(id.hash);
+        self.recent.prefetch_insert(id.hash);
     }
 
     pub(crate) fn insert(&mut self, id: UsedId) {
@@ -485,7 +485,11 @@ mod tests {
         for number in 1..=120_000 {
             let id = ClOrdId::new(number.to_string().as_bytes()).unwrap();
             for owner in owners {
-                index.insert(UsedId { hash: index.hasher.hash(owner, id), command: Seq(number) });
+                index.insert(UsedId {
+                    hash: index.hasher.hash(owner, id),
+                    command: Seq(number),
+                    ..UsedId::default()
+                });
             }
             if !index.is_table_full() {
                 continue;

@@ -1,11 +1,12 @@
 //! Which events use ids of requests to the ledger. `docs/internals/ledger.md` has the rules: a request uses its id up for good if it
 //! is executed, or refused by its own checks. The id belongs to the participant of the session.
 
+use crate::answer::StoredAnswer;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
-use wire::batch::{Action, Rebook, Step};
-use wire::event::{RejectReason, TransferRejected};
-use wire::{ClOrdId, Event, EventData, ParticipantId, Seq, SessionId};
+use wire::batch::{Action, ActionKind, FirstAnswer, Rebook, Step};
+use wire::event::{MoneyTransferred, RejectReason, TransferRejected};
+use wire::{ClOrdId, Event, EventData, Money, ParticipantId, Seq, SessionId};
 
 /// The participants of the sessions that have one.
 #[derive(Debug, Default)]
@@ -34,25 +35,59 @@ impl FromIterator<(SessionId, ParticipantId)> for Participants {
     }
 }
 
-/// The id that is used up by the request behind this event, and its participant if that is not the session's.
-pub(crate) fn used_id(event: &Event<'_>, data: &EventData<'_>) -> Option<(ClOrdId, Option<ParticipantId>)> {
-    let attached = event.attachments();
-    // From rules 6 on the event says it.
-    let uses_id = || attached.value::<Step>().map(|step| step.has(Step::USES_ID));
-    let id = match data {
-        EventData::AccountOpened(body) => body.request,
-        EventData::MoneyTransferred(body) => body.id,
-        // The other legs have the same.
-        EventData::LegPosted(body) if body.nth == 1 => body.id,
-        EventData::HoldResolved(body) => body.id,
-        EventData::MoneySent(body) => body.id,
-        EventData::SentResolved(body) => body.id,
-        EventData::TransferRejected(body) if uses_id().unwrap_or_else(|| is_final(body)) => body.id,
-        EventData::AccountStatusChanged(_) => Action::of_event(attached)?.id(),
-        _ => return None,
-    };
-    // No request has ended a hold that expired, and the end of money for another cluster has a report of its own.
-    (!id.is_empty()).then(|| (id, attached.value::<Rebook>().map(|rebook| rebook.participant)))
+/// A request to the ledger that has used its id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct UsedRequest {
+    pub(crate) id: ClOrdId,
+    /// Whose id it is; 0 for the session's participant.
+    pub(crate) booked_for: ParticipantId,
+    pub(crate) answer: StoredAnswer,
+}
+
+fn executed(kind: ActionKind, amount: Money) -> FirstAnswer {
+    FirstAnswer { kind: kind as u8, amount, ..FirstAnswer::default() }
+}
+
+impl UsedRequest {
+    /// The one behind this event, if there is one.
+    pub(crate) fn of(event: &Event<'_>, data: &EventData<'_>) -> Option<Self> {
+        let attached = event.attachments();
+        // From rules 6 on.
+        let step = attached.value::<Step>();
+        let (id, answer) = match data {
+            EventData::AccountOpened(body) => (body.request, executed(ActionKind::Open, Money(0))),
+            EventData::MoneyTransferred(body) => (body.id, executed(ActionKind::Transfer, body.amount)),
+            // The other legs have the same.
+            EventData::LegPosted(body) if body.nth == 1 => (body.id, executed(ActionKind::Legs, Money(0))),
+            EventData::HoldResolved(body) => (body.id, executed(ActionKind::Resolve, body.posted)),
+            EventData::MoneySent(body) => (body.id, executed(ActionKind::Remit, body.amount)),
+            EventData::SentResolved(body) => (body.id, executed(ActionKind::ResolveSent, body.amount)),
+            EventData::TransferRejected(body)
+                if step.map_or_else(|| is_final(body), |step| step.has(Step::USES_ID)) =>
+            {
+                let TransferRejected { id, kind, reason, leg, reserved: detail, .. } = **body;
+                (id, FirstAnswer { kind, reason: reason as u8, leg, detail, ..FirstAnswer::default() })
+            }
+            EventData::AccountStatusChanged(_) => {
+                let action = Action::of_event(attached)?;
+                (action.id(), executed(action.kind(), Money(0)))
+            }
+            _ => return None,
+        };
+        let answer =
+            step.map(|step| StoredAnswer::new(FirstAnswer { fingerprint: step.fingerprint, ..answer }));
+        let booked_for = attached.value::<Rebook>().unwrap_or_default().participant;
+        // No request has ended a hold that expired, and the end of money for another cluster has a report of its own.
+        (!id.is_empty()).then_some(Self { id, booked_for, answer: answer.unwrap_or_default() })
+    }
+
+    /// A transfer of a compact event.
+    #[inline]
+    pub(crate) fn of_compact(body: &MoneyTransferred, step: Step) -> Self {
+        let answer =
+            FirstAnswer { fingerprint: step.fingerprint, ..executed(ActionKind::Transfer, body.amount) };
+        Self { id: body.id, booked_for: ParticipantId(0), answer: StoredAnswer::new(answer) }
+    }
 }
 
 /// Whether this refusal is the outcome of a request's own checks, and not the answer to a repetition.

@@ -1,4 +1,4 @@
-//! An index on disk of the ids that clients have used, and of the command behind each.
+//! An index on disk of the ids that clients have used, of the command behind each, and of the ledger's first answer to it.
 //!
 //! Engines remember the latest ids only. A gateway asks this index about the older ones, and sends the answer with
 //! each request.
@@ -13,6 +13,7 @@
 //! | file | job |
 //! |---|---|
 //! | `hash` | ids with their owners as hashes of 128 bits |
+//! | `answer` | the first answer to a request to the ledger |
 //! | `recent` | the latest ids: one thread adds, others read without locks |
 //! | `run`, `filter`, `merge` | sorted files that never change, the filter in front of each, and how several become one |
 //! | `days` | which ids count after the end of a trading day: all of the ledger, in files of their own |
@@ -34,10 +35,10 @@
 //!
 //! # Size
 //!
-//! An id takes 24.1 bytes on disk, and up to three times as much for the time of a merge. In memory it takes 1.5 bytes
+//! An id takes 24.1 bytes on disk, one of the ledger twice that, and up to three times as much for the time of a merge. In memory it takes 1.5 bytes
 //! for the filter, 2.25 in files of up to 4 million ids and 3 for the ledger ([`IndexLimits::filter_bytes`] bounds all filters of orders' ids,
 //! and those of the ledger's; fewer bits let more look-ups read a block), and 0.05 for the places of the blocks. The
-//! recent ids take 13 MB, and each open order some 30 bytes.
+//! recent ids take 13 MB, twice that with the ledger, and each open order some 30 bytes.
 //!
 //! | ids | disk | memory |
 //! |---|---|---|
@@ -52,6 +53,7 @@
 
 #![forbid(unsafe_code)]
 
+mod answer;
 mod copy;
 mod days;
 mod event;

@@ -39,10 +39,9 @@ impl<F: IdFile> Cursor<F> {
     /// Reads the next blocks, if there are any.
     fn read(&mut self) -> io::Result<()> {
         self.blocks.truncate(self.run.blocks() - self.next_block);
-        self.run.read_blocks(self.next_block, &mut self.blocks)?;
-        self.next_block += self.blocks.len();
         self.ids.clear();
-        self.blocks.iter().for_each(|block| self.ids.extend_from_slice(block.ids()));
+        self.run.read_blocks(self.next_block, &mut self.blocks, &mut self.ids)?;
+        self.next_block += self.blocks.len();
         self.at = 0;
         Ok(())
     }
@@ -55,7 +54,7 @@ impl<F: IdFile> Cursor<F> {
     /// The first half of the next hash; behind the last id, more than any.
     #[inline]
     fn key(&self) -> u128 {
-        self.peek().map_or(u128::MAX, |id| id.hash.high.into())
+        self.ids.get(self.at).map_or(u128::MAX, |id| id.hash.high.into())
     }
 
     #[inline]
@@ -136,10 +135,10 @@ impl<F: IdFile> Merge<F> {
     #[cold]
     fn take_from_several(&mut self) -> io::Result<Option<UsedId>> {
         let Some(next) = self.inputs.iter().filter_map(Cursor::peek).min() else { return Ok(None) };
-        let mut found = None;
+        let mut found: Option<UsedId> = None;
         for input in &mut self.inputs {
             if let Some(id) = input.peek().filter(|id| id.hash == next.hash) {
-                if is_kept(self.kept.as_deref(), &id) {
+                if is_kept(self.kept.as_deref(), &id) && found.is_none_or(|found| found.answer <= id.answer) {
                     found = Some(id);
                 }
                 input.advance()?;

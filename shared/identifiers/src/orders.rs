@@ -1,9 +1,10 @@
 //! The index as it follows from the events: it adds the ids that they use, and knows which orders are open when a day ends.
 
+use crate::answer::StoredAnswer;
 use crate::event::{Effect, IdEvent};
 use crate::hash::UsedId;
 use crate::index::{IdIndex, IdIndexError, IndexLimits, IndexSize};
-use crate::ledger::Participants;
+use crate::ledger::{Participants, UsedRequest};
 use crate::state::AppliedEvents;
 use crate::{IdOwner, IdStorage, PublishedIds};
 use hashbrown::HashSet;
@@ -145,12 +146,12 @@ impl<S: IdStorage> OrderIds<S> {
         match effect {
             Effect::None => {}
             Effect::Accepted(order, id) => {
-                self.add(owner, id, Seq(order.0));
+                self.add(owner, id, Seq(order.0), StoredAnswer::default());
                 self.open_orders.insert(order);
             }
-            Effect::Replaced(order, id) => self.add(owner, id, Seq(order.0)),
+            Effect::Replaced(order, id) => self.add(owner, id, Seq(order.0), StoredAnswer::default()),
             Effect::EndedBy(order, id) => {
-                self.add(owner, id, Seq(order.0));
+                self.add(owner, id, Seq(order.0), StoredAnswer::default());
                 self.open_orders.remove(&order);
             }
             Effect::Ended(order) => _ = self.open_orders.remove(&order),
@@ -160,21 +161,22 @@ impl<S: IdStorage> OrderIds<S> {
                 self.is_state_due = true;
             }
             Effect::SessionAssigned(session, participant) => self.participants.assign(session, participant),
-            Effect::Ledger(id, owner) => {
+            Effect::Ledger(UsedRequest { id, booked_for, answer }) => {
+                let booked_for = Some(booked_for).filter(|participant| participant.0 != 0);
                 // The exchange executes no request of a session without a participant.
-                if let Some(participant) = owner.or_else(|| self.participants.get(session)) {
-                    self.add(IdOwner::Participant(participant), id, cause);
+                if let Some(participant) = booked_for.or_else(|| self.participants.get(session)) {
+                    self.add(IdOwner::Participant(participant), id, cause, answer);
                 }
             }
         }
     }
 
     /// The id stands for this command.
-    fn add(&mut self, owner: IdOwner, id: ClOrdId, command: Seq) {
+    fn add(&mut self, owner: IdOwner, id: ClOrdId, command: Seq, answer: StoredAnswer) {
         if self.queued.len() == QUEUED_IDS {
             self.insert_queued();
         }
-        let id = UsedId { hash: self.index.hasher.hash(owner, id), command };
+        let id = UsedId { hash: self.index.hasher.hash(owner, id), command, answer };
         self.index.prefetch(&id);
         self.queued.push(id);
         self.new_ids += 1;

@@ -1,14 +1,15 @@
 //! Look-ups, in another thread than the one that writes the index.
 
 use crate::days::{Age, Aged, OpenOrders};
-use crate::hash::{IdHash, IdHasher};
+use crate::hash::{IdHash, IdHasher, UsedId};
 use crate::recent::{RecentIds, SortedIds};
 use crate::run::Run;
 use crate::{IdFile, IdOwner};
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use wire::{ClOrdId, Seq};
+use wire::batch::FirstAnswer;
+use wire::{ClOrdId, ParticipantId, Seq};
 
 /// The result of a look-up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -128,7 +129,19 @@ impl<F: IdFile> IdReader<F> {
     /// Looks an id up in what [`IdReader::refresh`] took.
     #[must_use]
     pub fn find(&self, owner: IdOwner, id: ClOrdId) -> IdLookup {
-        let Some(snapshot) = &self.snapshot else { return IdLookup::Unused };
+        self.find_used(owner, id).map_or_else(|other| other, |used| IdLookup::Used(used.command))
+    }
+
+    /// The same for a request to the ledger, with its first answer if the index has that.
+    #[must_use]
+    pub fn find_request(&self, participant: ParticipantId, id: ClOrdId) -> (IdLookup, Option<FirstAnswer>) {
+        let found = self.find_used(IdOwner::Participant(participant), id);
+        found.map_or_else(|other| (other, None), |used| (IdLookup::Used(used.command), used.answer.get()))
+    }
+
+    #[inline]
+    fn find_used(&self, owner: IdOwner, id: ClOrdId) -> Result<UsedId, IdLookup> {
+        let Some(snapshot) = &self.snapshot else { return Err(IdLookup::Unused) };
         let hash = snapshot.hasher.hash(owner, id);
         let runs = snapshot.runs_for(hash);
         // Each filter lies elsewhere in memory. Together they are there sooner than one after the other.
@@ -136,26 +149,26 @@ impl<F: IdFile> IdReader<F> {
         runs.clone().for_each(|run| run.ids.prefetch(hash));
         let open_orders = &snapshot.open_orders;
         let in_memory = |table: &Aged<SortedIds>| {
-            table.ids.find(hash).filter(|command| table.age.counts(*command, open_orders))
+            table.ids.find(hash).filter(|used| table.age.counts(used.command, open_orders))
         };
         let recent = snapshot.recent.find(hash);
-        if let Some(command) = recent.or_else(|| snapshot.waiting.iter().find_map(in_memory)) {
-            return IdLookup::Used(command);
+        if let Some(used) = recent.or_else(|| snapshot.waiting.iter().find_map(in_memory)) {
+            return Ok(used);
         }
         let mut is_loading = false;
         for Aged { ids: run, age } in runs {
             match run.find(hash) {
-                Ok(Some(command)) if age.counts(command, open_orders) => return IdLookup::Used(command),
+                Ok(Some(used)) if age.counts(used.command, open_orders) => return Ok(used),
                 Ok(_) => {}
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => is_loading = true,
                 Err(error) => {
                     if !self.published.0.is_unreadable.swap(true, Ordering::Relaxed) {
                         tracing::error!(%error, file = run.number(), "a file of the index of used ids cannot be read");
                     }
-                    return IdLookup::Unreadable;
+                    return Err(IdLookup::Unreadable);
                 }
             }
         }
-        if is_loading { IdLookup::Loading } else { IdLookup::Unused }
+        Err(if is_loading { IdLookup::Loading } else { IdLookup::Unused })
     }
 }

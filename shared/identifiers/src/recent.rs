@@ -1,6 +1,8 @@
 //! The latest ids in memory. One thread adds ids while others look them up.
 
+use crate::answer::StoredAnswer;
 use crate::hash::{IdHash, UsedId};
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use wire::Seq;
 
@@ -22,16 +24,22 @@ impl Slot {
 pub(crate) struct RecentIds {
     /// A power of two. A hash has its place by its highest bits, so the ids lie nearly in their order.
     slots: Box<[Slot]>,
+    /// One for each slot, from the first id of the ledger on. Orders do not pay for them.
+    answers: OnceLock<Box<[[AtomicU64; 3]]>>,
     complete_to: AtomicU64,
+}
+
+fn table<T: Default>(len: usize) -> Box<[T]> {
+    let mut table = memory::with_huge_pages(Vec::with_capacity(len));
+    table.resize_with(len, T::default);
+    table.into_boxed_slice()
 }
 
 impl RecentIds {
     /// A table that is half full with this many ids. The index is complete up to `complete_to`.
     pub(crate) fn new(ids: usize, complete_to: Seq) -> Self {
         let len = (ids.max(1) * 2).next_power_of_two();
-        let mut slots = memory::with_huge_pages(Vec::with_capacity(len));
-        slots.resize_with(len, Slot::default);
-        Self { slots: slots.into_boxed_slice(), complete_to: AtomicU64::new(complete_to.0) }
+        Self { slots: table(len), answers: OnceLock::new(), complete_to: AtomicU64::new(complete_to.0) }
     }
 
     /// The most ids that it may hold. A free place ends every search, so it is never full.
@@ -54,33 +62,60 @@ impl RecentIds {
         memory::prefetch(&self.slots, self.place(hash));
     }
 
+    /// The same for all that [`RecentIds::insert`] writes.
+    pub(crate) fn prefetch_insert(&self, hash: IdHash) {
+        self.prefetch(hash);
+        if let Some(answers) = self.answers.get().filter(|_| hash.is_of_ledger()) {
+            memory::prefetch(answers, self.place(hash));
+        }
+    }
+
     #[inline]
     fn place(&self, hash: IdHash) -> usize {
         (hash.high >> (u64::BITS - self.slots.len().ilog2())) as usize
     }
 
     /// The place of a hash, or the free one where it belongs.
-    fn slot(&self, hash: IdHash) -> (&Slot, Seq) {
+    fn slot(&self, hash: IdHash) -> (usize, Seq) {
         let mask = self.slots.len() - 1;
         let mut at = self.place(hash);
         loop {
             let slot = &self.slots[at];
             let command = slot.command.load(Ordering::Acquire);
             if command == 0 || slot.has(hash) {
-                return (slot, Seq(command));
+                return (at, Seq(command));
             }
             at = (at + 1) & mask;
         }
     }
 
-    pub(crate) fn find(&self, hash: IdHash) -> Option<Seq> {
-        let (_, command) = self.slot(hash);
-        (command != Seq(0)).then_some(command)
+    /// The id in a slot; `None` if that is free.
+    #[inline]
+    fn used(&self, at: usize, hash: IdHash, command: Seq) -> Option<UsedId> {
+        let answers = self.answers.get().filter(|_| hash.is_of_ledger());
+        let load = |answers: &[[AtomicU64; 3]]| {
+            StoredAnswer(answers[at].each_ref().map(|word| word.load(Ordering::Relaxed)))
+        };
+        (command != Seq(0)).then(|| UsedId {
+            hash,
+            command,
+            answer: answers.map(|all| load(all)).unwrap_or_default(),
+        })
+    }
+
+    pub(crate) fn find(&self, hash: IdHash) -> Option<UsedId> {
+        let (at, command) = self.slot(hash);
+        self.used(at, hash, command)
     }
 
     /// Adds an id. Returns false if it was there.
     pub(crate) fn insert(&self, id: UsedId) -> bool {
-        let (slot, before) = self.slot(id.hash);
+        let (at, before) = self.slot(id.hash);
+        if id.hash.is_of_ledger() {
+            let words = &self.answers.get_or_init(|| table(self.slots.len()))[at];
+            words.iter().zip(id.answer.0).for_each(|(word, value)| word.store(value, Ordering::Relaxed));
+        }
+        let slot = &self.slots[at];
         slot.high.store(id.hash.high, Ordering::Relaxed);
         slot.low.store(id.hash.low, Ordering::Relaxed);
         slot.command.store(id.command.0, Ordering::Release);
@@ -93,7 +128,7 @@ impl RecentIds {
             let slot = &self.slots[at];
             let command = Seq(slot.command.load(Ordering::Relaxed));
             let (high, low) = (slot.high.load(Ordering::Relaxed), slot.low.load(Ordering::Relaxed));
-            (command != Seq(0)).then_some((at, UsedId { hash: IdHash { high, low }, command }))
+            Some((at, self.used(at, IdHash { high, low }, command)?))
         };
         // Those that found no place at the end of the table lie before its first free one.
         let is_wrapped = |(at, id): &(usize, UsedId)| self.place(id.hash) > *at;
@@ -127,9 +162,9 @@ impl SortedIds {
         &self.0
     }
 
-    pub(crate) fn find(&self, hash: IdHash) -> Option<Seq> {
+    pub(crate) fn find(&self, hash: IdHash) -> Option<UsedId> {
         let at = self.0.binary_search_by_key(&hash, |id| id.hash).ok()?;
-        Some(self.0[at].command)
+        Some(self.0[at])
     }
 }
 
@@ -141,10 +176,11 @@ mod tests {
     fn ids_are_found_while_another_thread_adds_more() {
         let ids = RecentIds::new(20_000, Seq(0));
         let hash = |n: u64| IdHash { high: n.wrapping_mul(0x9E37_79B9_7F4A_7C15), low: n };
+        let id = |n: u64| UsedId { hash: hash(n), command: Seq(n), ..UsedId::default() };
         std::thread::scope(|scope| {
             scope.spawn(|| {
                 for n in 1..=20_000 {
-                    assert!(ids.insert(UsedId { hash: hash(n), command: Seq(n) }));
+                    assert!(ids.insert(id(n)));
                     ids.set_complete_to(Seq(n));
                 }
             });
@@ -152,16 +188,16 @@ mod tests {
             while complete_to < 20_000 {
                 complete_to = ids.complete_to().0;
                 for n in (1..=complete_to).rev().take(50) {
-                    assert_eq!(ids.find(hash(n)), Some(Seq(n)));
+                    assert_eq!(ids.find(hash(n)), Some(id(n)));
                 }
             }
         });
         assert_eq!(ids.find(hash(20_001)), None);
-        assert!(!ids.insert(UsedId { hash: hash(7), command: Seq(7) }));
+        assert!(!ids.insert(id(7)));
         let sorted = SortedIds::new(ids.ids().collect());
         assert_eq!(
             (sorted.ids().len(), sorted.find(hash(9)), sorted.find(hash(0))),
-            (20_000, Some(Seq(9)), None)
+            (20_000, Some(id(9)), None)
         );
     }
 
@@ -170,7 +206,7 @@ mod tests {
         let ids = RecentIds::new(8, Seq(0));
         let highs = [u64::MAX, 3, u64::MAX - 2, 1 << 63, u64::MAX - 1, 0, u64::MAX - 3, 1 << 60];
         for high in highs {
-            ids.insert(UsedId { hash: IdHash { high, low: 1 }, command: Seq(1) });
+            ids.insert(UsedId { hash: IdHash { high, low: 1 }, command: Seq(1), ..UsedId::default() });
         }
         let sorted = SortedIds::new(ids.ids().collect());
         assert!(sorted.ids().len() == highs.len() && sorted.ids().is_sorted());

@@ -2,12 +2,14 @@
 //!
 //! ```text
 //!   blocks of 4 KiB   170 ids of 24 bytes (hash u128, command u64), then run u32, number of the block u32,
-//!                     ids in it u32, CRC-32 of the bytes before
+//!                     ids in it u32, CRC-32 of the bytes before. In version 2, which the ledger's
+//!                     ids have, there are 85 ids, each followed by its first answer
 //!   places            the first half of each block's first hash, u64
 //!   filter            blocks of 64 bytes
 //!   end               56 bytes, see `End`
 //! ```
 
+use crate::answer::StoredAnswer;
 use crate::days::Age;
 use crate::filter::Filter;
 use crate::hash::{IdHash, UsedId};
@@ -20,7 +22,8 @@ use wire::Seq;
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
 const BLOCK_LEN: usize = 4_096;
-pub(crate) const IDS_PER_BLOCK: usize = 170;
+/// Words of eight bytes that a block has for ids.
+const WORDS_PER_BLOCK: usize = 510;
 /// Blocks that are written at once.
 const BLOCKS_PER_WRITE: usize = 64;
 /// Blocks that a merge reads at once.
@@ -28,13 +31,33 @@ pub(crate) const BLOCKS_PER_READ: usize = 16;
 /// Bytes after which the disk is waited for, so that the last sync of a large file does not take minutes.
 const BYTES_PER_SYNC: usize = 16 << 20;
 const MAGIC: [u8; 8] = *b"LSIDRUN\n";
-const VERSION: u32 = 1;
+
+/// The version of a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Layout {
+    Plain = 1,
+    WithAnswers = 2,
+}
+
+impl Layout {
+    /// The words of an id.
+    const fn words(self) -> usize {
+        match self {
+            Self::Plain => 3,
+            Self::WithAnswers => 6,
+        }
+    }
+
+    const fn ids_per_block(self) -> usize {
+        WORDS_PER_BLOCK / self.words()
+    }
+}
 
 /// A block, as it lies on the disk.
 #[derive(FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub(crate) struct Block {
-    ids: [UsedId; IDS_PER_BLOCK],
+    words: [u64; WORDS_PER_BLOCK],
     run: u32,
     number: u32,
     count: u32,
@@ -48,13 +71,13 @@ impl Block {
         crc32fast::hash(&self.as_bytes()[..BLOCK_LEN - size_of::<u32>()])
     }
 
-    pub(crate) fn ids(&self) -> &[UsedId] {
-        &self.ids[..(self.count as usize).min(IDS_PER_BLOCK)]
-    }
-
-    fn find(&self, hash: IdHash) -> Option<Seq> {
-        let at = self.ids().binary_search_by_key(&hash, |id| id.hash).ok()?;
-        Some(self.ids()[at].command)
+    #[inline]
+    fn ids(&self, layout: Layout) -> impl Iterator<Item = UsedId> {
+        self.words.chunks_exact(layout.words()).take(self.count as usize).map(|words| UsedId {
+            hash: IdHash { high: words[0], low: words[1] },
+            command: Seq(words[2]),
+            answer: StoredAnswer(words[3..].try_into().unwrap_or_default()),
+        })
     }
 }
 
@@ -90,6 +113,7 @@ fn damaged(reason: &str) -> io::Error {
 /// An open run.
 pub(crate) struct Run<F> {
     number: u32,
+    layout: Layout,
     ids: u64,
     file: F,
     /// The first half of each block's first hash.
@@ -104,9 +128,11 @@ impl<F: IdFile> Run<F> {
         let end_at = length.checked_sub(END_LEN as u64).ok_or_else(|| damaged("the file is too short"))?;
         let mut end = End::new_zeroed();
         file.read(end.as_mut_bytes(), end_at)?;
-        if end.magic != MAGIC || end.version != VERSION || end.crc != end.checksum() || end.run != number {
-            return Err(damaged("its end is damaged, or of another file or version"));
-        }
+        let is_intact = end.magic == MAGIC && end.crc == end.checksum() && end.run == number;
+        let layout = [Layout::Plain, Layout::WithAnswers]
+            .into_iter()
+            .find(|layout| is_intact && *layout as u32 == end.version);
+        let layout = layout.ok_or_else(|| damaged("its end is damaged, or of another file or version"))?;
         let places_at = end.blocks * BLOCK_LEN as u64;
         let filter_at = places_at + end.blocks * size_of::<u64>() as u64;
         if filter_at + end.filter_blocks * 64 != end_at {
@@ -122,7 +148,7 @@ impl<F: IdFile> Run<F> {
         if digest(&places, &filter) != end.digest {
             return Err(damaged("its filter is damaged"));
         }
-        Ok(Self { number, ids: end.ids, file, places, filter })
+        Ok(Self { number, layout, ids: end.ids, file, places, filter })
     }
 
     pub(crate) fn number(&self) -> u32 {
@@ -155,19 +181,19 @@ impl<F: IdFile> Run<F> {
 
     /// Finds an id without waiting for the disk: see [`IdFile::read_cached`].
     #[inline]
-    pub(crate) fn find(&self, hash: IdHash) -> io::Result<Option<Seq>> {
+    pub(crate) fn find(&self, hash: IdHash) -> io::Result<Option<UsedId>> {
         if self.filter.may_contain(hash) { self.find_in_file(hash) } else { Ok(None) }
     }
 
     #[inline(never)]
-    fn find_in_file(&self, hash: IdHash) -> io::Result<Option<Seq>> {
+    fn find_in_file(&self, hash: IdHash) -> io::Result<Option<UsedId>> {
         let mut block = Block::new_zeroed();
         let mut at = self.places.partition_point(|first| *first <= hash.high);
         while at > 0 {
             at -= 1;
             self.file.read_cached(block.as_mut_bytes(), (at * BLOCK_LEN) as u64)?;
             self.verify(&block, at)?;
-            let found = block.find(hash);
+            let found = block.ids(self.layout).find(|id| id.hash == hash);
             // A hash that begins like the first one of this block can stand in the block before.
             if found.is_some() || self.places[at] < hash.high {
                 return Ok(found);
@@ -176,10 +202,19 @@ impl<F: IdFile> Run<F> {
         Ok(None)
     }
 
-    /// Reads blocks from this one on, and waits for the disk.
-    pub(crate) fn read_blocks(&self, first: usize, blocks: &mut [Block]) -> io::Result<()> {
+    /// Appends the ids of the blocks from this one on, and waits for the disk.
+    pub(crate) fn read_blocks(
+        &self,
+        first: usize,
+        blocks: &mut [Block],
+        ids: &mut Vec<UsedId>,
+    ) -> io::Result<()> {
         self.file.read(blocks.as_mut_bytes(), (first * BLOCK_LEN) as u64)?;
-        blocks.iter().zip(first..).try_for_each(|(block, number)| self.verify(block, number))
+        for (block, number) in blocks.iter().zip(first..) {
+            self.verify(block, number)?;
+            ids.extend(block.ids(self.layout));
+        }
+        Ok(())
     }
 
     fn verify(&self, block: &Block, number: usize) -> io::Result<()> {
@@ -201,6 +236,7 @@ fn digest(places: &[u64], filter: &Filter) -> u64 {
 pub(crate) struct RunWriter<F> {
     number: u32,
     age: Age,
+    layout: Layout,
     file: F,
     block: Box<Block>,
     /// Full blocks that are not written yet.
@@ -215,14 +251,19 @@ pub(crate) struct RunWriter<F> {
 impl<F: IdFile> RunWriter<F> {
     /// A run of at most this many ids, with a filter of at most this many bytes.
     pub(crate) fn new(number: u32, file: F, (ids, age): (u64, Age), filter_bytes: usize) -> Self {
+        let layout = if age == Age::Lasting { Layout::WithAnswers } else { Layout::Plain };
         Self {
             number,
             age,
+            layout,
             file,
             block: Box::new(Block::new_zeroed()),
             buffer: Vec::with_capacity(BLOCKS_PER_WRITE * BLOCK_LEN),
             unsynced: 0,
-            places: ReservedVec::new(0, usize::try_from(ids).unwrap_or(usize::MAX) / IDS_PER_BLOCK + 1),
+            places: ReservedVec::new(
+                0,
+                usize::try_from(ids).unwrap_or(usize::MAX) / layout.ids_per_block() + 1,
+            ),
             filter: Filter::new(ids, age, filter_bytes),
             ids: 0,
         }
@@ -240,10 +281,14 @@ impl<F: IdFile> RunWriter<F> {
             self.places.push(id.hash.high);
         }
         self.filter.insert(id.hash);
-        self.block.ids[self.block.count as usize] = id;
+        let at = self.block.count as usize * self.layout.words();
+        self.block.words[at..at + 3].copy_from_slice(&[id.hash.high, id.hash.low, id.command.0]);
+        if self.layout == Layout::WithAnswers {
+            self.block.words[at + 3..at + 6].copy_from_slice(&id.answer.0);
+        }
         self.block.count += 1;
         self.ids += 1;
-        if self.block.count as usize == IDS_PER_BLOCK { self.end_block() } else { Ok(()) }
+        if at + self.layout.words() == WORDS_PER_BLOCK { self.end_block() } else { Ok(()) }
     }
 
     fn end_block(&mut self) -> io::Result<()> {
@@ -284,7 +329,7 @@ impl<F: IdFile> RunWriter<F> {
         self.write(&rest)?;
         let mut end = End {
             magic: MAGIC,
-            version: VERSION,
+            version: self.layout as u32,
             run: self.number,
             ids: self.ids,
             blocks: self.places.len() as u64,
@@ -300,7 +345,43 @@ impl<F: IdFile> RunWriter<F> {
             bytes.chunks(BYTES_PER_SYNC).try_for_each(|chunk| self.write(chunk))?;
         }
         self.file.sync()?;
-        let Self { number, ids, file, .. } = self;
-        Ok(Run { number, ids, file, places, filter })
+        let Self { number, layout, ids, file, .. } = self;
+        Ok(Run { number, layout, ids, file, places, filter })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::merge::Merge;
+    use crate::{Directory, IdStorage};
+    use std::sync::Arc;
+
+    #[test]
+    fn ids_of_a_released_file_are_merged_with_those_that_have_answers() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut storage = Directory::open(directory.path()).unwrap();
+        let id = |number: u64, answer| UsedId {
+            hash: IdHash { high: number << 40, low: 1 << 63 },
+            command: Seq(number + 1),
+            answer: StoredAnswer([answer; 3]),
+        };
+        let mut writer = |number: u32, age| {
+            RunWriter::new(number, storage.create(&number.to_string()).unwrap(), (700, age), 1 << 12)
+        };
+        // Release 0.2 wrote the ledger's ids as those of orders are written. Both files have some ids, as after a crash.
+        let runs = [(1, Age::Present, 0..400), (2, Age::Lasting, 300..700)].map(|(run, age, numbers)| {
+            let mut writer = writer(run, age);
+            numbers.for_each(|number| writer.push(id(number, 7)).unwrap());
+            Arc::new(writer.finish().unwrap())
+        });
+        let mut merge = Merge::new(runs.into_iter().rev().collect(), None, writer(3, Age::Lasting)).unwrap();
+        assert!(matches!(merge.step(1_000), Ok(false)));
+        merge.finish().unwrap();
+        let merged = Run::open(3, storage.open("3").unwrap()).unwrap();
+        let (mut blocks, mut ids) = (Vec::new(), Vec::new());
+        blocks.resize_with(merged.blocks(), Block::new_zeroed);
+        merged.read_blocks(0, &mut blocks, &mut ids).unwrap();
+        assert!(ids.into_iter().eq((0..700).map(|number| id(number, if number < 300 { 0 } else { 7 }))));
     }
 }

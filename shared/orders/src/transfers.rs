@@ -1,7 +1,7 @@
 //! What the client has said about the money that an event moves. The event itself often lacks it: only the first leg of a transfer has
 //! the value date and the metadata, and the post of a hold has at most the hold's code and reference.
 
-use persist::{Bytes, persist};
+use persist::{Bytes, Malformed, Persist, Reader, persist};
 use std::collections::BTreeMap;
 use wire::batch::{Label, MovementId, Rebook, Reverses, ValueDate};
 use wire::terms::TransferMode;
@@ -25,9 +25,44 @@ pub struct TransferDetails {
     pub rebooked_for: Option<ParticipantId>,
     /// The id of an operator's deposit or withdrawal.
     pub movement_id: Option<ClOrdId>,
+    /// The text behind the reference, if the client has given one.
+    pub reference_string: Option<Bytes>,
 }
 
-persist!(TransferDetails { code, reference, value_date, reverses, metadata, rebooked_for, movement_id });
+/// Stands before the text of a reference. Without one, details begin with the 0 or 1 of `code`.
+const WITH_TEXT: u8 = 2;
+
+impl Persist for TransferDetails {
+    fn save(&self, to: &mut Vec<u8>) {
+        if let Some(text) = &self.reference_string {
+            WITH_TEXT.save(to);
+            text.save(to);
+        }
+        (self.code, self.reference, self.value_date).save(to);
+        self.reverses.save(to);
+        self.metadata.save(to);
+        (self.rebooked_for, self.movement_id).save(to);
+    }
+
+    fn load(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let (reference_string, code) = match from.take(1)? {
+            [WITH_TEXT] => (Some(from.read()?), from.read()?),
+            has_code => (None, Reader::new(has_code).read::<bool>()?.then(|| from.read()).transpose()?),
+        };
+        let (reference, value_date, reverses) = from.read()?;
+        let (metadata, rebooked_for, movement_id) = from.read()?;
+        Ok(Self {
+            code,
+            reference,
+            value_date,
+            reverses,
+            metadata,
+            rebooked_for,
+            movement_id,
+            reference_string,
+        })
+    }
+}
 
 impl TransferDetails {
     fn read(attached: Attachments<'_>, label: Option<Label>) -> Self {
@@ -40,13 +75,16 @@ impl TransferDetails {
             metadata: attached.get(AttachmentKind::Metadata).map(|bytes| Bytes(bytes.to_vec())),
             rebooked_for: attached.value().map(|Rebook { participant, .. }| participant),
             movement_id: attached.value().map(|MovementId { id }| id),
+            reference_string: attached.get(AttachmentKind::Reference).map(|text| Bytes(text.to_vec())),
         }
     }
 
-    /// The reference as the HTTP API shows it: 32 hexadecimal digits.
+    /// The reference as the HTTP API shows it: its text, or 32 hexadecimal digits.
     #[must_use]
     pub fn reference_text(&self) -> Option<String> {
-        self.reference.map(|reference| format!("{reference:032x}"))
+        let text =
+            self.reference_string.as_ref().map(|Bytes(text)| String::from_utf8_lossy(text).into_owned());
+        text.or_else(|| self.reference.map(|reference| format!("{reference:032x}")))
     }
 }
 

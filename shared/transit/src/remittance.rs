@@ -83,15 +83,25 @@ impl Remittance {
     #[must_use]
     pub fn with_attachments(self, attachments: Attachments<'_>) -> (Self, bool) {
         let origin = attachments.value::<Origin>().filter(|origin| origin.step != ForwardStep::Sent);
-        // Any client can attach `Carried`, but only a repair `Rebook`.
-        if origin.is_none()
-            && attachments.value::<Rebook>().is_some()
-            && let Some((settled, _)) = attachments.get(AttachmentKind::Carried).and_then(Self::read)
-        {
+        if let Some(settled) = Self::settled_by(attachments).filter(|_| origin.is_none()) {
             return (settled, true);
         }
         let original = attachments.get(AttachmentKind::Original).and_then(bookable).unwrap_or_default();
         (Self { origin, original, ..self }, false)
+    }
+
+    /// The transfer that a repair's debit or return settles, by the attachments of its event.
+    #[must_use]
+    pub fn settled_by(attachments: Attachments<'_>) -> Option<Self> {
+        // Any client can attach `Carried`, but only a repair `Rebook`.
+        attachments.value::<Rebook>()?;
+        attachments.get(AttachmentKind::Carried).and_then(Self::read).map(|(settled, _)| settled)
+    }
+
+    /// The text behind its reference.
+    pub(crate) fn reference_text(&self) -> Option<&[u8]> {
+        let text = self.original()?.attachments.get(AttachmentKind::Reference)?;
+        (wire::batch::reference_of(str::from_utf8(text).ok()?) == self.reference).then_some(text)
     }
 
     /// False if only receiver and amount are known. Such a transfer is credited without its request.
@@ -189,10 +199,10 @@ fn payer_of(operation: &Operation<'_>) -> Option<AccountName> {
 
 /// An operation without what differs between its executions: the gateway's id check, and the attachments of coordinators.
 fn bookable(original: &[u8]) -> Option<Vec<u8>> {
-    use AttachmentKind::{Legs, Metadata, Reverses, ValueDate};
+    use AttachmentKind::{Legs, Metadata, Reference, Reverses, ValueDate};
     let operation = Operations::read(original).ok()?.iter().next()?;
     let mut attachments = AttachmentBuffer::default();
-    for kind in [Legs, Metadata, ValueDate, Reverses] {
+    for kind in [Legs, Metadata, ValueDate, Reverses, Reference] {
         attachments.add_bytes(kind, operation.attachments.get(kind).unwrap_or_default());
     }
     let is_plain_remit = matches!(operation.action, Action::Remit(_)) && attachments.get().is_empty();

@@ -183,6 +183,10 @@ pub trait Ledger {
     fn coordinators(&self) -> ParticipantId;
     /// The present history.
     fn history(&self) -> Token;
+    /// Whether the engines take texts as references.
+    fn has_text_references(&self) -> bool {
+        false
+    }
     /// The number and the decimals of a currency.
     fn currency(&self, code: CurrencyCode) -> Option<(CurrencyId, u8)>;
     /// Participant, id and event of the open transfer through this transit account that has this id of its credit.
@@ -245,12 +249,20 @@ impl Instruction {
         let is_forwarded = matches!(&self.step, Step::Credit { request, .. } if request.id.is_forwarded());
         let mut attached =
             AttachmentBuffer::of(&Partner { via, relies_on, is_forwarded: is_forwarded.into() });
+        if let Step::Credit { request, .. }
+        | Step::Return { request, .. }
+        | Step::Rebook { request }
+        | Step::Debit { request, .. } = &self.step
+            && let Some(text) = request.reference_text().filter(|_| ledger.has_text_references())
+        {
+            attached.add_bytes(AttachmentKind::Reference, text);
+        }
         let rebook = |participant| Rebook { participant, amount: Money(0) };
         let money = |request: &Remittance, amount: Amount| {
             let known = ledger.currency(request.currency);
             let (currency, decimals) =
                 known.ok_or_else(|| Outcome::refused(RejectReason::UnknownCurrency))?;
-            let units = amount.units(decimals).ok_or_else(|| Outcome::refused(RejectReason::OutOfRange))?;
+            let units = amount.units(decimals).ok_or_else(|| Outcome::refused(RejectReason::OffLot))?;
             Ok((currency, units))
         };
         Ok(match &self.step {

@@ -75,7 +75,7 @@ pub enum AttachmentKind {
     Origin = 0x8F,
     /// With an [`Origin`](crate::batch::Origin): the request as one encoded operation, if a repair can book it again by itself.
     Original = 0x90,
-    /// In an `AccountStatusChanged`: kind and body of the operation; see [`Action::of_event`](crate::batch::Action::of_event).
+    /// In an `AccountStatusChanged`, and from rules 7 on in a refusal with `UnknownHold`: kind and body of the operation; see [`Action::of_event`](crate::batch::Action::of_event).
     Change = 0x91,
     /// [`HistoryId`](crate::batch::HistoryId) of this cluster, in the events of an operation with a partner.
     HistoryId = 0x92,
@@ -151,6 +151,12 @@ pub enum AttachmentKind {
     UnlessDebt = 0xB5,
     /// The [`Debt`](crate::operators::Debt)s of a bust or correction.
     Debts = 0xB6,
+    /// The [`RecalledId`](crate::batch::RecalledId)s of a `RecallIds`.
+    RecalledIds = 0xB7,
+    /// [`InOrder`](crate::batch::InOrder).
+    InOrder = 0xB8,
+    /// The text behind the [reference](crate::batch::reference_of) of an operation. It comes back in its events.
+    Reference = 0xB9,
 }
 
 /// An attachment with a fixed layout.

@@ -66,6 +66,13 @@ bodies! {
         reserved: [u8; 3],
     }
 
+    /// Has the engine remember the [attached](crate::batch::RecalledId) ids again, for the request that follows. It causes no event.
+    /// Rules 7.
+    0x38 RecallIds {
+        /// The session of that request.
+        session: SessionId,
+    }
+
     /// Takes the time of the log back to the present, after a wrong clock has taken it ahead. It is the only frame whose time stamp
     /// can be before that of the previous one. It causes no event.
     0x59 ResetTime {
@@ -238,6 +245,14 @@ bodies! {
     }
 }
 
+impl ExtraCommandKind {
+    /// Whether a gateway may send it.
+    #[must_use]
+    pub const fn from_gateway(self) -> bool {
+        matches!(self, Self::LedgerBatch | Self::MassQuote | Self::RecallIds)
+    }
+}
+
 /// A command of either table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AnyCommand<'a> {
@@ -261,6 +276,7 @@ impl<'a> AnyCommand<'a> {
     pub const fn since(&self) -> Rules {
         match self {
             Self::Base(command) => command.kind().since(),
+            Self::Extra(ExtraCommand::RecallIds(_)) => Rules(7),
             Self::Extra(command) if command.kind() as u8 >= ExtraCommandKind::Propose as u8 => Rules(7),
             Self::Extra(_) => Rules(6),
         }
@@ -280,9 +296,7 @@ impl<'a> AnyCommand<'a> {
     pub const fn from_gateway(&self) -> bool {
         match self {
             Self::Base(command) => command.kind().from_gateway(),
-            Self::Extra(command) => {
-                matches!(command, ExtraCommand::LedgerBatch(_) | ExtraCommand::MassQuote(_))
-            }
+            Self::Extra(command) => command.kind().from_gateway(),
         }
     }
 
@@ -306,7 +320,9 @@ impl<'a> AnyCommand<'a> {
             Self::Extra(ExtraCommand::WithdrawProposal(body)) => Some(body.act),
             Self::Extra(ExtraCommand::SetCustomerTerms(body)) => Some(body.act),
             Self::Extra(ExtraCommand::SetCustomerLimits(body)) => Some(body.act),
-            Self::Extra(ExtraCommand::LedgerBatch(_) | ExtraCommand::MassQuote(_)) => None,
+            Self::Extra(
+                ExtraCommand::LedgerBatch(_) | ExtraCommand::MassQuote(_) | ExtraCommand::RecallIds(_),
+            ) => None,
         }
     }
 

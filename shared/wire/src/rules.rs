@@ -131,4 +131,16 @@ behaviours! {
     reports_debts since 7;
     /// A participant's own requests also find its orders at sessions that were moved before rules 4.
     finds_all_orders_of_participant since 7;
+    /// A gateway tells the engine the first answers of the ids that it may have forgotten.
+    recalls_forgotten_ids since 7;
+    /// An operation can ask to be turned away if the one before it was.
+    keeps_order_of_operations since 7;
+    /// An upper bound also counts the holds that are older than it.
+    bounds_count_all_holds since 7;
+    /// The event of a triggered stop has the balances of an opened account.
+    triggers_report_balances since 7;
+    /// A reference can be a text.
+    has_text_references since 7;
+    /// The refusal of a post or void whose hold is not open has the operation attached.
+    names_unknown_holds since 7;
 }

@@ -21,6 +21,11 @@ impl Simulation {
         is_new
     }
 
+    /// Gives each gateway that starts from now on an index of used ids, which the test fills.
+    pub fn use_id_index(&mut self, index: impl Fn() -> Box<dyn gateway::UsedIdIndex> + 'static) {
+        self.used_ids = Some(Box::new(index));
+    }
+
     /// What a client was answered since the last call.
     pub fn take_ledger_answers(&mut self, client: usize) -> Vec<LedgerAnswer> {
         self.clients.take_ledger_answers(client)

@@ -19,7 +19,7 @@ use crate::snapshots::SnapshotFiles;
 use crate::trace;
 use cluster::{ControlState, Role};
 use engine::{FencedTwice, PoisonInMemory, Poisoned};
-use gateway::{ClientEvent, ClientOutput, ConnectionId};
+use gateway::{ClientEvent, ClientOutput, ConnectionId, UsedIdIndex};
 use logger::Unsynced;
 use node::Configuration;
 use std::cell::RefCell;
@@ -125,6 +125,8 @@ pub(crate) struct SimHost {
 /// One run. The same plan makes the same run.
 pub struct Simulation {
     pub(crate) plan: Plan,
+    /// Makes the index of used ids for a gateway that starts. Without it, gateways have none.
+    pub(crate) used_ids: Option<Box<dyn Fn() -> Box<dyn UsedIdIndex>>>,
     pub(crate) configuration: Rc<Configuration>,
     pub(crate) network: net::SharedNetwork,
     pub(crate) raft: SharedRaft,
@@ -245,6 +247,7 @@ impl Simulation {
             raft_next: Nanos(u64::MAX),
             stamped: BTreeMap::new(),
             cycles: 0,
+            used_ids: None,
             plan,
         };
         for at in 0..host_count {
@@ -436,6 +439,12 @@ impl Simulation {
             member,
         );
         let process = process.map_err(|error| broken("start", format_args!("{}: {error:#}", host.name)))?;
+        let process = match (process, &self.used_ids) {
+            (Process::Gateway(gateway), Some(index)) => {
+                Process::Gateway(Box::new(gateway.with_used_ids(index())))
+            }
+            (process, _) => process,
+        };
         trace::log(format_args!("starts, token {}", host.token));
         if let Some(disk) = &mut self.disks[at] {
             disk.opened();

@@ -109,6 +109,15 @@ impl Refusal {
             && self.detail != Some(RefusalDetail::KeyNotPermitted)
     }
 
+    /// Whether the request is only turned away: its sender is to send it again in a moment.
+    pub(super) fn is_temporary(self) -> bool {
+        use RejectReason::{IdUnchecked, NotLoggedOn, Quarantined};
+        matches!(
+            (self.reason, self.detail),
+            (IdUnchecked | NotLoggedOn | Quarantined, None) | (_, Some(RefusalDetail::OverQuota))
+        )
+    }
+
     /// The refusal of the other requests of the chain.
     pub(super) fn of_another(self) -> Self {
         Self { detail: Some(RefusalDetail::LinkedFailed), first: self.first, ..self.reason.into() }
@@ -144,6 +153,14 @@ pub(super) fn add_label(attached: &mut AttachmentBuffer, label: Label) {
     if label != Label::default() {
         attached.add(&label);
     }
+}
+
+/// Adds an operation that the event's body does not describe.
+pub(super) fn add_action(attached: &mut AttachmentBuffer, action: Action<'_>) {
+    attached.add_with(AttachmentKind::Change, |to| {
+        to.push(action.kind() as u8);
+        to.extend_from_slice(action.bytes());
+    });
 }
 
 impl Exchange {
@@ -226,24 +243,37 @@ impl Exchange {
             Some(extension) => {
                 self.answer_request(context, answer, None, &Extended { body, extension }, |_| {});
             }
-            None => self.answer_request(context, answer, None, &body, |_| {}),
+            None => {
+                let names_hold = reason == RejectReason::UnknownHold && self.rules.names_unknown_holds();
+                self.answer_request(context, answer, None, &body, |attached| {
+                    if names_hold && uses_id && detail.is_none() {
+                        add_action(attached, request.operation.action);
+                    }
+                });
+            }
         }
     }
 
     /// Says that the request was executed before.
     pub(super) fn repeat(&mut self, request: &Request<'_>, used: &UsedId, context: &mut CommandContext<'_>) {
         let UsedId { id, kind, amount, first, .. } = *used;
+        // A recalled id of legs has no amount.
+        let received = || {
+            request.operation.legs().iter().map(|leg| { leg.amount }.0.max(0)).fold(0, i128::saturating_add)
+        };
+        let amount = if amount == Money(0) { Money(received()) } else { amount };
         let body = TransferRepeated { id, kind: kind as u8, reserved: [0; 3], amount, first };
         self.answer_request(context, (request, Answer::NotExecuted { uses_id: false }), None, &body, |_| {});
     }
 }
 
 /// The attachments of an operation that come back. The first one only if it is executed; the last one with every leg.
-const RETURNED: [AttachmentKind; 6] = [
+const RETURNED: [AttachmentKind; 7] = [
     AttachmentKind::Metadata,
     AttachmentKind::ValueDate,
     AttachmentKind::Reverses,
     AttachmentKind::Partner,
     AttachmentKind::Carried,
+    AttachmentKind::Reference,
     AttachmentKind::Rebook,
 ];

@@ -131,7 +131,12 @@ impl Exchange {
     ) -> Result<(), RefusalDetail> {
         let Some(bounds) = self.ledger.settings.bounds.get(&(account, currency)) else { return Ok(()) };
         let cash = self.accounts.cash(account, currency);
-        let after = [cash.withheld, bounds.incoming, amount]
+        let incoming = if self.rules.bounds_count_all_holds() {
+            self.ledger.settings.incoming.get(&(account, currency)).copied().unwrap_or_default()
+        } else {
+            bounds.incoming
+        };
+        let after = [cash.withheld, incoming, amount]
             .iter()
             .fold(cash.available.0, |sum, more| sum.saturating_add(more.0));
         let is_within = bounds.highest == NO_HIGHEST || after <= bounds.highest.0;

@@ -4,9 +4,10 @@
 use super::growing_index::GrowingIndex;
 use crate::block_queue::BlockQueue;
 use memory::prefetch;
-use wire::batch::{ActionKind, RefusalDetail};
+use wire::batch::{ActionKind, FirstAnswer, RecalledId, RefusalDetail};
 use wire::event::RejectReason;
 use wire::{ClOrdId, Money, ParticipantId, Seq};
+use zerocopy::TryFromBytes;
 
 /// How many ids ahead those that will be forgotten are loaded.
 const PREFETCHED_IDS: usize = 16;
@@ -45,6 +46,23 @@ pub(crate) struct UsedId {
 }
 
 const _: () = assert!(size_of::<UsedId>() == 64);
+
+impl UsedId {
+    /// `None` if a field is invalid.
+    pub(super) fn recalled(&RecalledId { participant, id, first, answer }: &RecalledId) -> Option<Self> {
+        let FirstAnswer { fingerprint: fields, amount, kind, reason, leg, detail } = answer;
+        let (amount, outcome) = if reason == 0 {
+            (amount, Outcome::Executed)
+        } else {
+            let reason = RejectReason::try_read_from_bytes(&[reason]).ok()?;
+            (
+                Money(0),
+                Outcome::Refused { reason, leg, detail: RefusalDetail::try_read_from_bytes(&[detail]).ok() },
+            )
+        };
+        Some(Self { amount, first, fields, participant, id, kind: ActionKind::of(kind)?, outcome })
+    }
+}
 
 /// The ids, found by a hash. An entry of the index is the number of the request, counted from the first one that the engine remembered, in 32
 /// bits. The entries of forgotten ids stay there until others take their places.
@@ -108,7 +126,8 @@ impl RequestIds {
         if self.is_full()
             && let Some(UsedId { first, .. }) = self.ids.pop_front()
         {
-            self.forgotten = first;
+            // A recalled id is older than its neighbours.
+            self.forgotten = self.forgotten.max(first);
             self.oldest = self.oldest.wrapping_add(1);
             if let Some(soon) = self.ids.get(PREFETCHED_IDS) {
                 prefetch(std::slice::from_ref(soon), 0);

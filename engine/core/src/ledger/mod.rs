@@ -53,7 +53,7 @@ use crate::exchange::Exchange;
 use crate::limits::{Limits, MAX_ACCOUNTS};
 use lookahead::Lookahead;
 use std::collections::BTreeMap;
-use wire::{AccountId, AccountName, ClOrdId, Nanos, ParticipantId};
+use wire::{AccountId, AccountName, ClOrdId, Nanos, ParticipantId, Seq};
 use zerocopy::IntoBytes;
 
 /// The number of the first account that a client opens. The configuration's accounts are below it at every limit.
@@ -118,6 +118,16 @@ impl Ledger {
         let hash = self.hash_id(participant, id);
         let remembered = self.ids.find(hash, participant, id).copied();
         remembered.or_else(|| self.holds.find(hash, participant, id).map(|at| self.holds.get(at).used_id()))
+    }
+
+    /// Remembers forgotten ids again. What comes after the forgotten ones, the engine knows better than a gateway.
+    pub(crate) fn recall(&mut self, ids: &[wire::batch::RecalledId]) {
+        for used in ids.iter().filter_map(UsedId::recalled) {
+            let is_forgotten = (Seq(1)..=self.ids.forgotten).contains(&used.first);
+            if is_forgotten && self.find_id(used.participant, &used.id).is_none() {
+                self.use_id(used);
+            }
+        }
     }
 
     /// Remembers what an id was used for.

@@ -238,7 +238,7 @@ impl Exchange {
 /// Attaches the request as its client has made it.
 pub(super) fn add_original(attached: &mut AttachmentBuffer, operation: &Operation<'_>) {
     let mut own = AttachmentBuffer::default();
-    for kind in REQUEST_ATTACHMENTS {
+    for kind in REQUEST_ATTACHMENTS.into_iter().chain([AttachmentKind::Reference]) {
         own.add_bytes(kind, operation.attachments.get(kind).unwrap_or_default());
     }
     attached.add_with(AttachmentKind::Original, |to| Operation::new(operation.action, own.get()).write(to));

@@ -6,7 +6,7 @@ use super::{Outcome, UsedId};
 use crate::exchange::{CommandContext, Exchange};
 use smallvec::SmallVec;
 use wire::batch::{
-    Action, CompactEvents, Fingerprints, Leg, Legs, MAX_OPERATIONS, Operation, Operations, Partner,
+    Action, CompactEvents, Fingerprints, InOrder, Leg, Legs, MAX_OPERATIONS, Operation, Operations, Partner,
     RefusalDetail, Reverses,
 };
 use wire::command::{HoldAction, MAX_LEGS, TransferLegs};
@@ -84,7 +84,7 @@ impl Exchange {
             }
         }
         let request = Request::new(sender, operation, fingerprint(), 1, context.events.outbound());
-        self.execute_chain(&Some(request).into_iter(), refused.map(Refusal::from), context);
+        self.execute_chain(&Some(request).into_iter(), (refused.map(Refusal::from), false), context);
         self.drop_unused_strings();
     }
 
@@ -109,9 +109,14 @@ impl Exchange {
         let mut found = SmallVec::new();
         self.ledger.prefetch_batch(&self.accounts.opened, sender.participant, &operations, &mut found);
         let may_be_plain = refused.is_none() && self.may_transfer_plainly(sender, context);
+        let in_order = attached.value::<InOrder>().filter(|_| self.rules.keeps_order_of_operations());
+        let mut is_stopped = in_order.is_some()
+            && self.ledger.settings.passed_batches.get(&session) != Some(&token.wrapping_sub(1));
         let mut before = 0;
         for chain in operations.split_inclusive(|operation| !operation.is_linked) {
+            is_stopped = is_stopped && in_order.is_some_and(|in_order| in_order.follows(before, &chain[0]));
             if may_be_plain
+                && !is_stopped
                 && self
                     .transfer_plainly(&sender, (&chain[0], before + 1), &found[usize::from(before)], context)
                     .is_some()
@@ -128,13 +133,17 @@ impl Exchange {
             let mut requests = (0..).zip(chain).map(move |(at, operation): (u8, _)| {
                 Request::new(sender, *operation, fingerprints.at(at.into()), before + at + 1, start)
             });
-            if chain.len() == 1 {
-                self.execute_chain(&requests.next().into_iter(), refused, context);
+            let refusal = if chain.len() == 1 {
+                self.execute_chain(&requests.next().into_iter(), (refused, is_stopped), context)
             } else {
-                self.execute_chain(&requests, refused, context);
-            }
+                self.execute_chain(&requests, (refused, is_stopped), context)
+            };
+            is_stopped |= refusal.is_some_and(Refusal::is_temporary);
             self.sessions.act_for(None);
             before += chain.len() as u8;
+        }
+        if in_order.is_some() && !is_stopped {
+            self.ledger.settings.passed_batches.insert(session, token);
         }
         self.drop_unused_strings();
     }
@@ -191,27 +200,29 @@ impl Exchange {
         (Sender { session, participant: self.sessions.participant(session), scopes, ..agent }, None)
     }
 
+    /// Returns the refusal, unless it repeats an earlier one. `is_stopped`: the chain follows one that was turned away.
     fn execute_chain<'a>(
         &mut self,
         chain: &impl Chain<'a>,
-        refused: Option<Refusal>,
+        (refused, is_stopped): (Option<Refusal>, bool),
         context: &mut CommandContext<'_>,
-    ) {
+    ) -> Option<Refusal> {
         if let Some(refusal) = refused {
-            return chain.clone().for_each(|request| self.refuse(&request, refusal, false, context));
+            chain.clone().for_each(|request| self.refuse(&request, refusal, false, context));
+            return refused;
         }
-        if let Err(fault) = self.check_form(chain) {
-            return self.refuse_chain(chain, fault, false, context);
-        }
-        if self.answer_again(chain, context) {
-            return;
-        }
-        if let Err(fault) = self.admit_chain(chain, context) {
-            return self.refuse_chain(chain, fault, false, context);
-        }
-        if let Err(fault) = self.execute_new_chain(chain, context) {
-            self.refuse_chain(chain, fault, fault.1.is_final(), context);
-        }
+        let admitted = match self.check_form(chain) {
+            Ok(()) if self.answer_again(chain, context) => return None,
+            form => form.and_then(|()| self.admit_chain(chain, is_stopped, context)),
+        };
+        let (fault, is_final) = match admitted {
+            Err(fault) => (fault, false),
+            Ok(()) => {
+                self.execute_new_chain(chain, context).err().map(|fault| (fault, fault.1.is_final()))?
+            }
+        };
+        self.refuse_chain(chain, fault, is_final, context);
+        Some(fault.1)
     }
 
     /// The checks that do not depend on what the ids were used for.
@@ -282,10 +293,18 @@ impl Exchange {
     }
 
     /// Whether ids that the engine does not know are unused, and the participant may act.
-    fn admit_chain<'a>(&self, chain: &impl Chain<'a>, context: &CommandContext<'_>) -> Result<(), Fault> {
+    fn admit_chain<'a>(
+        &self,
+        chain: &impl Chain<'a>,
+        is_stopped: bool,
+        context: &CommandContext<'_>,
+    ) -> Result<(), Fault> {
         for request in chain.clone() {
             self.check_forgotten_id(request.sender.session, request.operation.check, context)
                 .map_err(|refusal| (request.number, refusal))?;
+        }
+        if let Some(first) = chain.clone().next().filter(|_| is_stopped) {
+            return Err((first.number, RefusalDetail::OverQuota.into()));
         }
         // A participant that is stopped may still end what was promised before, and replace its keys.
         let acts = |request: &Request<'_>| match request.operation.action {

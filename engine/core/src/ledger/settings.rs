@@ -10,14 +10,14 @@ use wire::batch::{
 };
 use wire::command::{AccountStatus, OperatorAction, Overdraft};
 use wire::event::{AccountStatusChanged, RejectReason};
-use wire::{AccountId, AccountName, AttachmentKind, ClOrdId, CurrencyId, Money, ParticipantId};
+use wire::{AccountId, AccountName, ClOrdId, CurrencyId, Money, ParticipantId, SessionId};
 
 /// The bounds of a balance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Bounds {
     pub(crate) lowest: Money,
     pub(crate) highest: Money,
-    /// The sum of the open holds for it that were made while it had bounds.
+    /// The sum of the open holds for it that were made while it had bounds. Before rules 7 only these count.
     pub(crate) incoming: Money,
 }
 
@@ -25,6 +25,10 @@ pub(crate) struct Bounds {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Settings {
     pub(crate) bounds: BTreeMap<(AccountId, CurrencyId), Bounds>,
+    /// The sum of all open holds for a balance, where there are any.
+    pub(crate) incoming: BTreeMap<(AccountId, CurrencyId), Money>,
+    /// The token of each session's last batch that keeps its order, and whose last operation was not turned away.
+    pub(crate) passed_batches: BTreeMap<SessionId, u64>,
     /// Accounts that their owner has frozen, or made receive only.
     pub(crate) restricted_by_owner: BTreeSet<AccountId>,
     pub(crate) rights: BTreeMap<ParticipantId, LedgerRights>,
@@ -47,8 +51,14 @@ impl Settings {
     }
 
     pub(super) fn count_incoming(&mut self, hold: &Hold, more: i128) {
+        let balance = (hold.credit, hold.currency);
+        let sum = self.incoming.entry(balance).or_default();
+        sum.0 += more;
+        if *sum == Money(0) {
+            self.incoming.remove(&balance);
+        }
         if hold.is_bounded
-            && let Some(bounds) = self.bounds.get_mut(&(hold.credit, hold.currency))
+            && let Some(bounds) = self.bounds.get_mut(&balance)
         {
             bounds.incoming.0 += more;
         }
@@ -160,10 +170,7 @@ impl Exchange {
         };
         let action = request.operation.action;
         self.answer_request(context, (request, Answer::Executed), None, &body, |attached| {
-            attached.add_with(AttachmentKind::Change, |to| {
-                to.push(action.kind() as u8);
-                to.extend_from_slice(action.bytes());
-            });
+            super::answers::add_action(attached, action);
         });
     }
 }

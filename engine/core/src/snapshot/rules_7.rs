@@ -6,7 +6,7 @@ use crate::proposals::Proposal;
 use std::io::{self, Read, Write};
 use wire::command::RiskLimits;
 use wire::customers::CustomerTerms;
-use wire::{AccountId, AccountName, InstrumentId, Nanos, OperatorName, ParticipantId};
+use wire::{AccountId, AccountName, InstrumentId, Nanos, OperatorName, ParticipantId, SessionId};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 records! {
@@ -16,6 +16,7 @@ records! {
     LimitsRecord { instrument: InstrumentId, limits: RiskLimits, }
     PrefixRecord { prefix: AccountName, owner: ParticipantId, }
     CreatedKeysRecord { participant: ParticipantId, since: Nanos, count: u32, }
+    PassedBatchRecord { session: SessionId, token: u64, }
 }
 
 /// `None` if a record has replaced another one.
@@ -49,6 +50,8 @@ impl Exchange {
             to,
             created.map(|(&participant, &(since, count))| CreatedKeysRecord { participant, since, count }),
         )?;
+        let passed = self.ledger.settings.passed_batches.iter();
+        write_section(to, passed.map(|(&session, &token)| PassedBatchRecord { session, token }))?;
         write_section(to, self.debts.iter().copied())
     }
 
@@ -75,6 +78,9 @@ impl Exchange {
         })?;
         read_section(from, "created keys", |CreatedKeysRecord { participant, since, count }| {
             once(self.sessions.keys.created.insert(participant, (since, count)))
+        })?;
+        read_section(from, "passed batches", |PassedBatchRecord { session, token }| {
+            once(self.ledger.settings.passed_batches.insert(session, token))
         })?;
         read_section(from, "debts", |balance| self.debts.insert(balance).then_some(()))
     }

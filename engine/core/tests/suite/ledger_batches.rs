@@ -370,6 +370,18 @@ fn a_credit_limit_needs_the_right_and_an_upper_bound_counts_holds() {
 }
 
 #[test]
+fn an_upper_bound_counts_the_holds_that_are_older_than_it() {
+    let mut books = Books::new();
+    books.run(ALICE, &[hold("a", "alice", "shop", 100), bounds("b", "shop", NO_LOWEST, Money(150))]);
+    assert_eq!(
+        books.run(ALICE, &[pay("c", "alice", "shop", 51)]),
+        ["c refused: OutOfRange (leg 2), UpperBound"]
+    );
+    books.run(ALICE, &[pay("d", "alice", "shop", 50), end("e", "a", HoldAction::Post)]);
+    assert_eq!(books.cash("shop"), (150, 0));
+}
+
+#[test]
 fn an_owner_cannot_lift_what_an_operator_has_set() {
     let mut books = Books::new();
     books.run(ALICE, &[status("a", "alice", AccountStatus::Frozen)]);
@@ -741,3 +753,4 @@ mod keys;
 mod markets;
 mod operators;
 mod plain_path;
+mod retries;

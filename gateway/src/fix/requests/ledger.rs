@@ -59,6 +59,7 @@ impl BatchRequest {
                 Operation { is_linked, begins_request, ..Operation::new(action, attachments) }.write(to);
             }
         });
+        operations.in_order().iter().for_each(|in_order| attached.add(in_order));
         request
     }
 }
@@ -303,6 +304,9 @@ impl RequestReader<'_> {
         }
         let operations = Operations::read(bytes)
             .map_err(|error| self.refused(UNSUPPORTED, format!("RawData(96): {error}")))?;
+        if let Some(why) = operations.too_new_for(self.instruments.rules) {
+            return Err(self.refused(UNSUPPORTED, format!("RawData(96): {why}")));
+        }
         Ok(LedgerRequest::Batch(BatchRequest::attach(command, self.id, operations, attached)))
     }
 

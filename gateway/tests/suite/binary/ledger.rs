@@ -153,10 +153,13 @@ fn every_id_of_a_compact_event_stays_used_after_the_engine_has_forgotten_it() {
     let mut send = |round: u32| {
         follow(&mut ids, &harness);
         let operations = (0..50).map(|at| transfer(&format!("t{round}-{at}"), "11", "21", 1)).collect();
-        execute(&mut harness, peer, operations).iter().map(|result| result.reason).collect::<Vec<_>>()
+        execute(&mut harness, peer, operations)
+            .iter()
+            .map(|result| (result.outcome, result.amount.0))
+            .collect::<Vec<_>>()
     };
-    (0..6).for_each(|round| assert_eq!(send(round), [None; 50]));
-    assert_eq!(send(0), [Some(RejectReason::DuplicateClOrdId); 50]);
+    (0..6).for_each(|round| assert_eq!(send(round), [(Outcome::Done, 1); 50]));
+    assert_eq!(send(0), [(Outcome::Repeated, 1); 50]);
 }
 
 #[test]

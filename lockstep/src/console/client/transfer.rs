@@ -48,6 +48,13 @@ impl TransferArgs {
                 (transfer.kind, transfer.target) = (OperationKind::Send, cluster.as_str().into());
             }
             let result = execute(client, transfer).await?;
+            if result.reason == Some(RejectReason::DuplicateClOrdId) {
+                bail!(
+                    "the id {id} was used long ago, by command {}, which may have been this transfer: nothing was done now. \
+                     Do not send it under a new id before GET /v1/wallet/transfers/{id} has said what became of it",
+                    result.first_request
+                );
+            }
             if let Some(reason) = result.reason {
                 let account = [&self.from, &self.to]
                     .get(usize::from(result.leg).wrapping_sub(1))

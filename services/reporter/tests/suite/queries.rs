@@ -182,8 +182,9 @@ fn the_documented_queries_return_the_trades_and_orders() {
     }
 
     // The queries must detect errors: without the trades of one instrument, positions and money differ.
-    let last = history.ends.keys().last().unwrap();
-    std::fs::remove_dir_all(directory.path().join(format!("reports/trades/day={last}/symbol=I1"))).unwrap();
+    let trades_of = |day| directory.path().join(format!("reports/trades/day={day}/symbol=I1"));
+    std::fs::remove_dir_all(history.ends.keys().map(trades_of).rfind(|folder| folder.exists()).unwrap())
+        .unwrap();
     let mut again = queries[..2].to_vec();
     again.extend(queries[queries.len() - 3..].iter().cloned());
     let answers = ask(&python, directory.path(), &again);

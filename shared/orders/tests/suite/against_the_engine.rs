@@ -63,7 +63,7 @@ fn after_every_command_books_and_orders_equal_the_engines_under_rules_1() {
 
 #[test]
 fn after_every_command_books_and_orders_equal_the_engines_also_across_the_change_to_the_newest_rules() {
-    let seen = run(20_261_226, 100_000, PLENTY, 0);
+    let seen = run(20_261_226, 200_000, PLENTY, 0);
     assert!(
         ["volatility interruption", "quote reduced", "quotes pulled"]
             .iter()

@@ -261,7 +261,7 @@ impl<'a> Action<'a> {
         }
     }
 
-    /// The operation that has caused an `AccountStatusChanged`, if no operator has.
+    /// The operation that has caused an `AccountStatusChanged`, if no operator has; or that was refused with `UnknownHold`.
     #[must_use]
     pub fn of_event(attachments: crate::Attachments<'a>) -> Option<Self> {
         let (kind, body) = attachments.get(crate::AttachmentKind::Change)?.split_first()?;

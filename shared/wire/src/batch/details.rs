@@ -114,6 +114,13 @@ layouts! {
         is_wanted: u8,
     }
 
+    /// The operations of a `LedgerBatch` that keep their order: unless such an operation begins a request, it is turned away if the one
+    /// before it was. Before the first one stands the last of the session's batch whose token is one less. Rules 7.
+    InOrder {
+        /// A bit for each, the lowest for the first one.
+        places: u128,
+    }
+
     /// What an operator allows a participant. Attached to the `VerificationChanged` that `SetLedgerRights` causes.
     LedgerRights {
         /// [`LedgerRights::CREDIT`], [`LedgerRights::COORDINATE`] and [`LedgerRights::CUSTODY`].
@@ -128,7 +135,15 @@ macro_rules! attached {
         })*
     };
 }
-attached!(HistoryId Partner Rebook ValueDate Reverses Step Label NamedAccount MovementId LedgerRights Origin Custodian CompactEvents);
+attached!(HistoryId Partner Rebook ValueDate Reverses Step Label NamedAccount MovementId LedgerRights Origin Custodian CompactEvents InOrder);
+
+impl InOrder {
+    /// Whether the operation at this place, from 0, is turned away after the one before it.
+    #[must_use]
+    pub const fn follows(self, place: u8, operation: &super::Operation<'_>) -> bool {
+        self.places >> place & 1 != 0 && !operation.begins_request
+    }
+}
 
 impl LinkState {
     /// Whether a repair has stopped transfers.
@@ -221,7 +236,7 @@ pub enum RefusalDetail {
     LinkChanged = 8,
     /// The API key is unknown, revoked or expired, lacks the scope, or the session may not act for it; `NotPermitted`.
     KeyNotPermitted = 9,
-    /// The key's participant has sent too much; `BookFull`. The operation may be accepted later.
+    /// The key's participant has sent too much, or the operation is [`InOrder`] behind one that was turned away; `BookFull`. The operation may be accepted later.
     OverQuota = 10,
 }
 

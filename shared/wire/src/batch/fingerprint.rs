@@ -12,6 +12,14 @@ use zerocopy::IntoBytes;
 pub const REQUEST_ATTACHMENTS: [AttachmentKind; 4] =
     [AttachmentKind::Legs, AttachmentKind::Metadata, AttachmentKind::ValueDate, AttachmentKind::Reverses];
 
+/// The 16 bytes that stand for a text as a reference.
+#[must_use]
+pub fn reference_of(text: &str) -> [u8; 16] {
+    zerocopy::transmute!(
+        [1, 2].map(|seed| XxHash3_64::oneshot_with_seed(seed, text.as_bytes()).to_le_bytes())
+    )
+}
+
 impl TransferLegs {
     /// The hash of its fields.
     #[must_use]

@@ -6,20 +6,23 @@
 //! | `details` | what is attached to operations and to their events |
 //! | `fingerprint` | the hash by which a repeated request is recognised |
 //! | `derived_ids` | ids that follow from other ids |
+//! | `recall` | the first answers of ids that the engine may have forgotten |
 
 mod actions;
 mod derived_ids;
 mod details;
 mod fingerprint;
+mod recall;
 
 pub use actions::*;
 pub use derived_ids::{ForwardStep, Origin};
 pub use details::*;
-pub use fingerprint::{Fingerprints, REQUEST_ATTACHMENTS};
+pub use fingerprint::{Fingerprints, REQUEST_ATTACHMENTS, reference_of};
+pub use recall::{FirstAnswer, RecalledId};
 
 use crate::extension::LedgerIdCheck;
 use crate::keys::ActsFor;
-use crate::{AttachmentBuffer, AttachmentKind, Attachments, ClOrdId, ParticipantId, Seq};
+use crate::{AttachmentBuffer, AttachmentKind, Attachments, ClOrdId, ParticipantId, Rules, Seq};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// The most operations of a batch.
@@ -32,11 +35,15 @@ pub const MAX_BATCH_LEGS: usize = 32;
 pub const MAX_METADATA_LEN: usize = 1_024;
 /// The most bytes of [`AttachmentKind::Carried`].
 pub const MAX_CARRIED_LEN: usize = 2_560;
+/// The most bytes of [`AttachmentKind::Reference`].
+pub const MAX_REFERENCE_LEN: usize = 128;
 
 /// The operation succeeds or fails together with the next one.
 const LINKED: u8 = 1;
 /// See [`Operation::begins_request`].
 const BEGINS_REQUEST: u8 = 2;
+/// See [`Operation::write_in_order`].
+const IN_ORDER: u8 = 4;
 
 #[derive(Clone, Copy, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
@@ -165,6 +172,26 @@ impl<'a> Operation<'a> {
         to.extend_from_slice(attachments);
     }
 
+    /// The same for an operation of a request that keeps its order. Only clients write this flag: a gateway turns it into [`InOrder`].
+    /// Rules 7.
+    pub fn write_in_order(&self, to: &mut Vec<u8>) {
+        let flags = to.len() + std::mem::offset_of!(Head, flags);
+        self.write(to);
+        to[flags] |= IN_ORDER;
+    }
+
+    /// Whether the attached text is the one behind its reference.
+    fn is_reference(&self, text: &[u8]) -> bool {
+        let reference = match self.action {
+            Action::Transfer(body) => body.reference,
+            Action::Legs(body) => body.reference,
+            Action::Remit(body) => body.reference,
+            _ => return false,
+        };
+        text.len() <= MAX_REFERENCE_LEN
+            && str::from_utf8(text).is_ok_and(|text| reference_of(text) == reference)
+    }
+
     /// Reads the first operation, and returns the bytes after it.
     #[inline(always)]
     fn read(bytes: &'a [u8]) -> Result<(Self, &'a [u8]), &'static str> {
@@ -172,7 +199,7 @@ impl<'a> Operation<'a> {
         let (head, rest) = Head::read_from_prefix(bytes).map_err(|_| CUT_OFF)?;
         let (body, rest) = rest.split_at_checked(head.body_len.into()).ok_or(CUT_OFF)?;
         let (attachments, rest) = rest.split_at_checked(head.attachments_len.into()).ok_or(CUT_OFF)?;
-        if head.flags & !(LINKED | BEGINS_REQUEST) != 0 {
+        if head.flags & !(LINKED | BEGINS_REQUEST | IN_ORDER) != 0 {
             return Err("has an unknown flag");
         }
         let action = if head.kind == ActionKind::Transfer as u8 {
@@ -208,6 +235,7 @@ impl<'a> Operation<'a> {
                     && self.attachments.value::<Reverses>().is_some()
                 || is(Kind::Partner) && self.attachments.value::<Partner>().is_some()
                 || is(Kind::ActsFor) && self.acts_for().is_some()
+                || is(Kind::Reference) && self.is_reference(value)
                 || is(Kind::Carried) && value.len() <= MAX_CARRIED_LEN
                 || is(Kind::Rebook) && (moves_money || of == Of::Open) && self.booked_for().is_some()
         };
@@ -261,6 +289,28 @@ impl<'a> Operations<'a> {
     #[must_use]
     pub const fn bytes(self) -> &'a [u8] {
         self.0
+    }
+
+    /// Which of them were [written in order](Operation::write_in_order), if any was.
+    #[must_use]
+    pub fn in_order(self) -> Option<InOrder> {
+        let (mut rest, mut places, mut bit) = (self.0, 0, 1_u128);
+        while let Ok((head, after)) = Head::ref_from_prefix(rest) {
+            places |= if head.flags & IN_ORDER == 0 { 0 } else { bit };
+            rest = after.get(usize::from(head.body_len) + usize::from(head.attachments_len)..)?;
+            bit <<= 1;
+        }
+        (places != 0).then_some(InOrder { places })
+    }
+
+    /// Why engines under these rules cannot execute them, if so.
+    #[must_use]
+    pub fn too_new_for(self, rules: Rules) -> Option<&'static str> {
+        let has_text =
+            |operation: Operation<'_>| operation.attachments.get(AttachmentKind::Reference).is_some();
+        (!rules.has_text_references() && self.iter().any(has_text)).then_some(
+            "a text as a reference needs rules 7: an operator activates them with `lockstep rules 7`",
+        )
     }
 
     /// Each in turn.

@@ -301,6 +301,7 @@ impl Model {
             ExtraCommand::LedgerBatch(_) | ExtraCommand::MassQuote(_) if self.rules < 6 => return,
             ExtraCommand::LedgerBatch(c) => return self.execute_batch(c),
             ExtraCommand::MassQuote(c) => return self.mass_quote(c),
+            ExtraCommand::RecallIds(_) if self.rules >= 7 => return self.recall_ids(),
             ExtraCommand::ResetTime(_) => return,
             _ if self.rules < 6 => Err(RejectReason::OutOfRange),
             ExtraCommand::SetReference(c) => self.set_reference(c),

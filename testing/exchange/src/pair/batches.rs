@@ -6,15 +6,16 @@ use super::{Draw, Generator, OwnedCommand};
 use crate::naive::Model;
 use crate::support::cl_ord_id;
 use wire::batch::{
-    Action, ActionBody, AddKey, BatchWriter, CompactEvents, Describe, HistoryId, Leg, Legs, Link, LinkState,
-    NO_HIGHEST, NO_LOWEST, Operation, Partner, Rebook, RemoveKey, Reverses, SetBounds, SetStatus, ValueDate,
+    Action, ActionBody, AddKey, BatchWriter, CompactEvents, Describe, HistoryId, InOrder, Leg, Legs, Link,
+    LinkState, NO_HIGHEST, NO_LOWEST, Operation, Partner, Rebook, RemoveKey, Reverses, SetBounds, SetStatus,
+    ValueDate,
 };
 use wire::command::{AccountStatus, TransferLegs};
 use wire::extra::LedgerBatch;
 use wire::keys::ActsFor;
 use wire::{
     AccountName, AnyCommand, AttachmentBuffer, AttachmentKind, ClOrdId, Command, Money, Nanos, Outbound,
-    SessionId,
+    Rules, SessionId,
 };
 use zerocopy::IntoBytes;
 
@@ -86,8 +87,11 @@ impl Generator {
             });
         }
         let operations = writer.operations().expect("the generator keeps the limits").bytes();
-        let batch = OwnedCommand::extra(&LedgerBatch { session, client_seq: 5, token: 77 });
-        let batch = batch.with_bytes(AttachmentKind::Operations, operations);
+        let batch = OwnedCommand::extra(&LedgerBatch { session, client_seq: 5, token: 77 + d.below(2) });
+        let mut batch = batch.with_bytes(AttachmentKind::Operations, operations);
+        if self.latest >= Rules(7) && d.one_in(5) {
+            batch = batch.with(&InOrder { places: d.of(&[0b11110, 0b11111, 0b01010]) });
+        }
         if d.one_in(2) { batch.with(&CompactEvents { is_wanted: 1 }) } else { batch }
     }
 

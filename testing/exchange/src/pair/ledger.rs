@@ -7,9 +7,12 @@ use crate::support::cl_ord_id;
 use wire::batch::{LedgerRights, MovementId, NamedAccount};
 use wire::command::*;
 use wire::extension::{Extended, LedgerIdCheck};
-use wire::extra::SetLedgerRights;
+use wire::extra::{RecallIds, SetLedgerRights};
 use wire::market::HouseFees;
-use wire::{AccountId, AccountName, ClOrdId, CurrencyId, Money, ParticipantId, Rules, Seq, SessionId};
+use wire::{
+    AccountId, AccountName, AttachmentKind, ClOrdId, CurrencyId, Money, ParticipantId, Rules, Seq, SessionId,
+};
+use zerocopy::IntoBytes;
 
 /// How many requests are remembered, to send them again.
 const RECENT_REQUESTS: usize = 24;
@@ -26,6 +29,10 @@ impl Generator {
     pub(super) fn ledger(&mut self, model: &Model, d: &mut Draw) -> OwnedCommand {
         if d.one_in(12) {
             return self.ledger_operator(model, d);
+        }
+        if self.latest >= Rules(7) && d.one_in(if model.recallable_ids().is_empty() { 200 } else { 10 }) {
+            let recall = OwnedCommand::extra(&RecallIds { session: SessionId(1) });
+            return recall.with_bytes(AttachmentKind::RecalledIds, model.recallable_ids().as_bytes());
         }
         if self.latest >= Rules(6) && d.one_in(3) {
             let again = self.requests.last_batch.filter(|_| d.one_in(8));

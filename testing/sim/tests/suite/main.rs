@@ -5,9 +5,13 @@
 mod binary_clients;
 mod catch_up;
 mod clusters;
+#[allow(dead_code, reason = "these tests need a part of it")]
+#[path = "../../../../shared/identifiers/tests/suite/disk/mod.rs"]
+mod disk;
 #[cfg(lockstep_planted)]
 mod divergence;
 mod false_alarms;
+mod forgotten_ids;
 mod host_faults;
 mod placement;
 #[cfg(lockstep_planted)]

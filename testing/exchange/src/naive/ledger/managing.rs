@@ -85,7 +85,7 @@ impl Model {
         }
         self.check_room_of_legs(&[account], currency)?;
         self.use_currency(account, currency);
-        if lowest.is_none() && highest.is_none() && self.incoming((account, currency)) == 0 {
+        if lowest.is_none() && highest.is_none() && self.incoming((account, currency), false) == 0 {
             self.ledger.bounds.remove(&(account, currency));
         } else {
             self.ledger.bounds.insert((account, currency), Bounds { lowest, highest });

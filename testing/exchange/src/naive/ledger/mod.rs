@@ -7,7 +7,7 @@ mod transfers;
 
 use super::{Fault, Model};
 use std::collections::{BTreeMap, BTreeSet};
-use wire::batch::{Label, LedgerRights, LinkState, NamedAccount, RefusalDetail};
+use wire::batch::{Label, LedgerRights, LinkState, NamedAccount, RecalledId, RefusalDetail};
 use wire::command::{AccountStatus, Checks, Overdraft, Permission, SetAccountStatus};
 use wire::event::{AccountStatusChanged, RejectReason};
 use wire::extra::SetLedgerRights;
@@ -74,7 +74,9 @@ struct Used {
     participant: u32,
     id: ClOrdId,
     kind: u8,
-    fields: Vec<u8>,
+    /// `None` if it was recalled, which only brings the fingerprint.
+    fields: Option<Vec<u8>>,
+    fingerprint: u64,
     first: u64,
     outcome: Result<i128, Refusal>,
 }
@@ -122,6 +124,10 @@ pub(super) struct Ledger {
     /// The oldest first.
     ids: Vec<Used>,
     forgotten: u64,
+    /// The last ones that were forgotten, as a gateway's index has them.
+    recallable: Vec<RecalledId>,
+    /// By session: the token of the last batch in order whose last operation was not turned away.
+    passed_batches: BTreeMap<u32, u64>,
     holds: Vec<Hold>,
     /// How often an account has moved money of a currency, from rules 6 on.
     moves: BTreeMap<(u32, u16), u32>,
@@ -311,6 +317,10 @@ impl Model {
             (hold.used.participant, hold.used.id, debit, credit, currency, amount, expires)
         });
         holds.collect()
+    }
+
+    pub fn recallable_ids(&self) -> &[RecalledId] {
+        &self.ledger.recallable
     }
 
     /// The last request whose id is forgotten; 0 if none is.

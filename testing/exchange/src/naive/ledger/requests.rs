@@ -4,16 +4,16 @@ use super::{Refusal, Used};
 use crate::naive::{Fault, Model};
 use crate::support::OwnedExtension;
 use wire::batch::{
-    Action, CompactEvents, Label, Operation, Operations, Partner, REQUEST_ATTACHMENTS, Rebook, RefusalDetail,
-    Reverses,
+    Action, CompactEvents, Fingerprints, FirstAnswer, InOrder, Label, Operation, Operations, Partner,
+    REQUEST_ATTACHMENTS, Rebook, RecalledId, RefusalDetail, Reverses,
 };
 use wire::command::{HoldAction, TransferLegs};
 use wire::event::{RejectReason, TransferRejected, TransferRepeated};
 use wire::extension::LedgerIdCheck;
 use wire::extra::LedgerBatch;
 use wire::keys::Scopes;
-use wire::{AttachmentKind, Attachments, ClOrdId, Command, Money, Seq, SessionId};
-use zerocopy::IntoBytes;
+use wire::{AttachmentKind, Attachments, ClOrdId, Command, Money, ParticipantId, Seq, SessionId};
+use zerocopy::{IntoBytes, TryFromBytes};
 
 /// A request, and who sends it.
 #[derive(Clone, Debug)]
@@ -27,6 +27,7 @@ pub(super) struct Request<'a> {
     pub(super) kind: u8,
     /// Everything by which a repetition is recognised.
     pub(super) fields: Vec<u8>,
+    fingerprint: u64,
     body: Body<'a>,
     check: LedgerIdCheck,
     is_linked: bool,
@@ -84,10 +85,26 @@ impl<'a> Request<'a> {
         }
     }
 
+    fn is_same(&self, used: &Used) -> bool {
+        used.kind == self.kind
+            && used
+                .fields
+                .as_ref()
+                .map_or(used.fingerprint == self.fingerprint, |fields| *fields == self.fields)
+    }
+
+    /// What its legs receive.
+    fn received(&self) -> i128 {
+        match self.body {
+            Body::Legs(c) => c.legs().map(|(_, amount)| amount.0.max(0)).sum(),
+            Body::Operation(o) => o.legs().iter().map(|leg| { leg.amount }.0.max(0)).sum(),
+        }
+    }
+
     /// The record of its id.
     pub(super) fn used(&self, first: u64, outcome: Result<i128, Refusal>) -> Used {
-        let Self { participant, id, kind, .. } = *self;
-        Used { participant, id, kind, fields: self.fields.clone(), first, outcome }
+        let Self { participant, id, kind, fingerprint, .. } = *self;
+        Used { participant, id, kind, fields: Some(self.fields.clone()), fingerprint, first, outcome }
     }
 }
 
@@ -121,7 +138,24 @@ impl Model {
         let booked_for = attached.value::<Rebook>().map(|rebook| { rebook.participant }.0);
         let participant = booked_for.unwrap_or(self.participant_of(session));
         let (scopes, compact) = (Scopes::ALL, None);
-        Request { session, participant, scopes, id, kind, fields, body, check, is_linked, attached, compact }
+        let fingerprint = match body {
+            Body::Legs(c) => c.fingerprint(),
+            Body::Operation(o) => o.fingerprint(),
+        };
+        Request {
+            session,
+            participant,
+            scopes,
+            id,
+            kind,
+            fields,
+            fingerprint,
+            body,
+            check,
+            is_linked,
+            attached,
+            compact,
+        }
     }
 
     /// Executes a command that is one request.
@@ -143,7 +177,7 @@ impl Model {
         let mut request = self.request(session, body);
         request.check = check.unwrap_or(request.check);
         match self.check_sender(session) {
-            Ok(()) => self.execute_chain(&[request]),
+            Ok(()) => _ = self.execute_chain(&[request], false),
             Err(reason) => self.refuse_request_to_ledger(&request, reason.into()),
         }
     }
@@ -153,7 +187,13 @@ impl Model {
         let operations = Operations::of(attached.get()).expect("the tests write valid batches");
         let wants_compact = attached.get().value::<CompactEvents>().is_some();
         self.note(c.session, c.client_seq);
+        let in_order = attached.get().value::<InOrder>().filter(|_| self.rules >= 7);
+        let passed = self.ledger.passed_batches.get(&{ c.session }.0);
+        let (mut is_stopped, mut place) = (passed.is_none_or(|token| token + 1 != c.token), 0);
         for chain in operations.iter().collect::<Vec<_>>().split_inclusive(|o| !o.is_linked) {
+            is_stopped &= in_order.is_some_and(|in_order| in_order.places & 1 << place != 0)
+                && !chain[0].begins_request;
+            place += chain.len();
             let requests = |model: &Self, session, scopes| -> Vec<Request<'_>> {
                 let request = |o: &'_ Operation<'_>| {
                     let is_plain =
@@ -164,17 +204,42 @@ impl Model {
                 in_chain(all.map(|(compact, request)| Request { scopes, compact, ..request }).collect())
             };
             let own = requests(self, c.session, Scopes::ALL);
-            match self.admit_chain(c.session, chain, &own) {
-                Ok(None) => self.execute_chain(&own),
+            let refusal = match self.admit_chain(c.session, chain, &own) {
+                Ok(None) => self.execute_chain(&own, is_stopped),
                 Ok(Some((key, scopes))) => {
                     self.acting = Some((key, c.session));
-                    self.execute_chain(&requests(self, key, scopes));
-                    self.acting = None;
+                    self.execute_chain(&requests(self, key, scopes), is_stopped)
                 }
                 Err(refusal) => {
                     own.iter().for_each(|request| self.refuse_request_to_ledger(request, refusal));
+                    Some(refusal)
                 }
+            };
+            self.acting = None;
+            is_stopped |= refusal.is_some_and(|refusal| match refusal.detail {
+                Some(detail) => detail == RefusalDetail::OverQuota,
+                None => matches!(refusal.reason, RejectReason::IdUnchecked | RejectReason::NotLoggedOn),
+            });
+        }
+        if in_order.is_some() && !is_stopped {
+            self.ledger.passed_batches.insert({ c.session }.0, c.token);
+        }
+    }
+
+    pub(in crate::naive) fn recall_ids(&mut self) {
+        for &RecalledId { participant, id, first, answer } in RecalledId::all_of(self.attached.clone().get())
+        {
+            if first.0 > self.ledger.forgotten || self.find_used(participant.0, id).is_some() {
+                continue;
             }
+            let FirstAnswer { fingerprint, amount, kind, reason, leg, detail } = answer;
+            let detail = RefusalDetail::try_read_from_bytes(&[detail]).ok();
+            let outcome = match RejectReason::try_read_from_bytes(&[reason]) {
+                Ok(reason) => Err(Refusal { leg, detail, ..reason.into() }),
+                Err(_) => Ok(amount.0),
+            };
+            let (participant, first) = (participant.0, first.0);
+            self.remember(Used { participant, id, kind, fields: None, fingerprint, first, outcome });
         }
     }
 
@@ -218,14 +283,15 @@ impl Model {
         Ok(Some((acts_for.key, scopes)))
     }
 
-    fn execute_chain(&mut self, chain: &[Request<'_>]) {
+    /// Returns the refusal of a chain whose ids are new. `is_stopped`: it follows one that was turned away.
+    fn execute_chain(&mut self, chain: &[Request<'_>], is_stopped: bool) -> Option<Refusal> {
         if let Err(failure) = self.check_form(chain) {
             return self.refuse_chain(chain, failure, false);
         }
         if self.fault != Some(Fault::RepeatedRequestExecuted) && self.answer_again(chain) {
-            return;
+            return None;
         }
-        if let Err(failure) = self.check_new_ids(chain) {
+        if let Err(failure) = self.check_new_ids(chain, is_stopped) {
             return self.refuse_chain(chain, failure, false);
         }
         // The ids do not change meanwhile, and are too many to copy.
@@ -245,6 +311,7 @@ impl Model {
                     .zip(amounts)
                     .for_each(|(request, amount)| self.use_request_id(request, Ok(amount)));
                 to_forward.into_iter().for_each(|received| _ = self.forward(received));
+                None
             }
             Err((at, refusal)) => {
                 let (ledger, money, reports, events) = before;
@@ -256,7 +323,7 @@ impl Model {
                 self.out.truncate(events);
                 let is_final = !matches!(refusal.reason, RejectReason::BookFull | RejectReason::IdUnchecked)
                     && refusal.detail != Some(RefusalDetail::KeyNotPermitted);
-                self.refuse_chain(chain, (at, refusal), is_final);
+                self.refuse_chain(chain, (at, refusal), is_final)
             }
         }
     }
@@ -297,9 +364,7 @@ impl Model {
         let found: Vec<Option<Used>> = chain.iter().map(|r| self.find_used(r.participant, r.id)).collect();
         let Some(last) = found.iter().flatten().next_back() else { return false };
         for (at, (request, used)) in chain.iter().zip(&found).enumerate() {
-            if let Some(used) =
-                used.as_ref().filter(|u| (u.kind, &u.fields) != (request.kind, &request.fields))
-            {
+            if let Some(used) = used.as_ref().filter(|used| !request.is_same(used)) {
                 self.refuse_chain(
                     chain,
                     (at, Refusal::from(RejectReason::IdReused).after(used.first)),
@@ -317,6 +382,7 @@ impl Model {
             let first = used.as_ref().unwrap_or(last).first;
             match outcome {
                 Ok(amount) => {
+                    let amount = if request.kind == 0x33 { request.received() } else { amount };
                     let (id, kind, amount, first) = (request.id, request.kind, Money(amount), Seq(first));
                     self.report(
                         request.session,
@@ -330,9 +396,12 @@ impl Model {
     }
 
     /// Checks 4 and 5.
-    fn check_new_ids(&self, chain: &[Request<'_>]) -> Result<(), Failure> {
+    fn check_new_ids(&self, chain: &[Request<'_>], is_stopped: bool) -> Result<(), Failure> {
         for (at, request) in chain.iter().enumerate() {
             self.check_forgotten(request).map_err(|refusal| (at, refusal))?;
+        }
+        if is_stopped {
+            return Err((0, RefusalDetail::OverQuota.into()));
         }
         let Some(at) = chain.iter().position(|request| !request.is_always_allowed()) else { return Ok(()) };
         if self.participants.get(&chain[at].participant) == Some(&true) {
@@ -393,14 +462,43 @@ impl Model {
     }
 
     fn use_request_id(&mut self, request: &Request<'_>, outcome: Result<i128, Refusal>) {
-        self.ledger.ids.push(request.used(self.seq, outcome));
-        if self.ledger.ids.len() > self.limits.names as usize {
-            self.ledger.forgotten = self.ledger.ids.remove(0).first;
-        }
+        self.remember(request.used(self.seq, outcome));
         request.partner().into_iter().for_each(|partner| self.rely_on(&partner));
     }
 
-    fn refuse_chain(&mut self, chain: &[Request<'_>], (at_fault, refusal): Failure, is_final: bool) {
+    fn remember(&mut self, used: Used) {
+        let ledger = &mut self.ledger;
+        ledger.ids.push(used);
+        if ledger.ids.len() <= self.limits.names as usize {
+            return;
+        }
+        let Used { participant, id, kind, fingerprint, first, outcome, .. } = ledger.ids.remove(0);
+        ledger.forgotten = ledger.forgotten.max(first);
+        let answer = FirstAnswer { fingerprint, kind, ..FirstAnswer::default() };
+        let answer = match outcome {
+            Ok(amount) => FirstAnswer { amount: Money(if kind == 0x33 { 0 } else { amount }), ..answer },
+            Err(Refusal { reason, detail, leg, .. }) => FirstAnswer {
+                reason: reason as u8,
+                leg,
+                detail: detail.map_or(0, |detail| detail as u8),
+                ..answer
+            },
+        };
+        ledger.recallable.push(RecalledId {
+            participant: ParticipantId(participant),
+            id,
+            first: Seq(first),
+            answer,
+        });
+        ledger.recallable.drain(..ledger.recallable.len().saturating_sub(8));
+    }
+
+    fn refuse_chain(
+        &mut self,
+        chain: &[Request<'_>],
+        (at_fault, refusal): Failure,
+        is_final: bool,
+    ) -> Option<Refusal> {
         for (at, request) in chain.iter().enumerate() {
             let refusal = if at == at_fault { refusal } else { refusal.of_another() };
             self.refuse_request_to_ledger(request, refusal);
@@ -408,6 +506,7 @@ impl Model {
                 self.use_request_id(request, Err(refusal));
             }
         }
+        Some(refusal)
     }
 
     fn refuse_request_to_ledger(&mut self, request: &Request<'_>, refusal: Refusal) {
@@ -422,7 +521,12 @@ impl Model {
 fn in_chain(mut chain: Vec<Request<'_>>) -> Vec<Request<'_>> {
     if chain.len() > 1 {
         let all: Vec<u8> = chain.iter().flat_map(|r| [&[r.kind][..], &r.fields].concat()).collect();
-        (0..).zip(&mut chain).for_each(|(at, request)| request.fields = [&all[..], &[at]].concat());
+        let operations =
+            chain.iter().filter_map(|r| if let Body::Operation(o) = r.body { Some(o) } else { None });
+        let fingerprints = Fingerprints::of(operations);
+        for (at, request) in (0..).zip(&mut chain) {
+            (request.fields, request.fingerprint) = ([&all[..], &[at]].concat(), fingerprints.at(at.into()));
+        }
     }
     chain
 }

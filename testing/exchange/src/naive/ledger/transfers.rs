@@ -85,7 +85,11 @@ impl Model {
         let Some(highest) = self.ledger.bounds.get(&of).and_then(|bounds| bounds.highest) else {
             return Ok(());
         };
-        let incoming = if self.fault == Some(Fault::UpperBoundIgnoresHolds) { 0 } else { self.incoming(of) };
+        let incoming = if self.fault == Some(Fault::UpperBoundIgnoresHolds) {
+            0
+        } else {
+            self.incoming(of, self.rules >= 7)
+        };
         let after = self.money.get(&of).copied().unwrap_or(0) + incoming + amount;
         if after <= highest || request.rebook().is_some() {
             Ok(())
@@ -259,11 +263,11 @@ impl Model {
         holds.filter(|hold| (hold.debit, hold.currency) == (account, currency)).map(|hold| hold.amount).sum()
     }
 
-    /// The open holds for a balance that were made while it had bounds.
-    pub(super) fn incoming(&self, of: (u32, u16)) -> i128 {
+    /// The open holds for a balance that were made while it had bounds, or `all` of them.
+    pub(super) fn incoming(&self, of: (u32, u16), all: bool) -> i128 {
         let holds = self.ledger.holds.iter();
         holds
-            .filter(|hold| hold.is_bounded && (hold.credit, hold.currency) == of)
+            .filter(|hold| (all || hold.is_bounded) && (hold.credit, hold.currency) == of)
             .map(|hold| hold.amount)
             .sum()
     }

@@ -3,6 +3,7 @@
 //! [removed](market::archived) after a while.
 
 use crate::blocks::{Blocks, LENGTH, messages};
+use crate::checksums::Checksums;
 use bus::Session;
 use bus::session::SESSION_LEN;
 use market::DerivedFile;
@@ -16,14 +17,13 @@ use wire::Nanos;
 const INDEX_INTERVAL: u64 = 512;
 /// The time between two marks of the file.
 const MARK_INTERVAL: Nanos = Nanos(3_600 * Nanos::SECOND.0);
-/// The longest message of the bus, with its length.
-const MAX_BLOCK_LEN: u64 = (LENGTH + wire::MAX_FRAME_LEN) as u64;
 
 /// The file, with an index of its messages.
 #[derive(Debug)]
 pub(crate) struct MessageArchive {
     path: PathBuf,
     file: DerivedFile,
+    pub(crate) checksums: Checksums,
     /// The offsets of messages 1, 1 + [`INDEX_INTERVAL`] and so on.
     index: Vec<u64>,
     /// The number of the next message.
@@ -58,6 +58,7 @@ impl MessageArchive {
         Ok(Self {
             path: path.into(),
             file,
+            checksums: Checksums::default(),
             index: Vec::new(),
             next: 1,
             first: (1, 0),
@@ -88,7 +89,16 @@ impl MessageArchive {
             first = (next, length);
         }
         let (path, file) = (self.path.clone(), DerivedFile::open_with_gap(&self.path, length)?);
-        *self = Self { path, file, index, next, first, session: session.to_bytes(), marks };
+        *self = Self {
+            path,
+            file,
+            checksums: self.checksums.clone(),
+            index,
+            next,
+            first,
+            session: session.to_bytes(),
+            marks,
+        };
         Ok(())
     }
 
@@ -104,7 +114,8 @@ impl MessageArchive {
     /// The file cannot be read or written.
     pub(crate) fn append(&mut self, messages: &Blocks, session: Session) -> io::Result<()> {
         self.session = session.to_bytes();
-        let mut at = self.file.verified_len();
+        let begin = self.file.verified_len();
+        let mut at = begin;
         for message in messages.iter() {
             if (self.next - 1).is_multiple_of(INDEX_INTERVAL) {
                 self.index.push(at);
@@ -112,7 +123,9 @@ impl MessageArchive {
             at += (LENGTH + message.len()) as u64;
             self.next += 1;
         }
-        self.file.append(messages.bytes())
+        self.file.append(messages.bytes())?;
+        self.checksums.append(&self.path, begin, messages.bytes());
+        Ok(())
     }
 
     /// All messages so far belong to events up to this time.
@@ -137,10 +150,10 @@ impl MessageArchive {
         self.next
     }
 
-    /// Reads `count` messages from a number on, or as many as there are; none if they were removed.
+    /// Reads `count` messages from a number on, or as many as there are; none if they were removed or are damaged.
     ///
     /// # Errors
-    /// The file cannot be read.
+    /// The numbers are too high for this machine.
     pub(crate) fn read(&self, first: u64, count: u64) -> io::Result<Blocks> {
         let mut found = Blocks::default();
         let Some(before) = first.checked_sub(1).filter(|_| (self.first.0..self.next).contains(&first)) else {
@@ -151,13 +164,9 @@ impl MessageArchive {
         if from < self.first.1 {
             (from, skipped) = (self.first.1, first - self.first.0);
         }
-        let limit = (skipped + count) * MAX_BLOCK_LEN;
-        let length = usize::try_from(limit.min(self.file.verified_len() - from)).map_err(io::Error::other)?;
-        let mut bytes = vec![0; length];
-        match self.file.read(&mut bytes, from) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(found),
-            read => read?,
-        }
+        let behind = usize::try_from((before + count).div_ceil(INDEX_INTERVAL)).map_err(io::Error::other)?;
+        let end = self.index.get(behind).copied().unwrap_or(self.file.verified_len());
+        let Ok(bytes) = self.checksums.read(&self.path, from..end) else { return Ok(found) };
         let skipped = usize::try_from(skipped).map_err(io::Error::other)?;
         let count = usize::try_from(count).map_err(io::Error::other)?;
         messages(&bytes).skip(skipped).take(count).for_each(|message| found.push(message));
@@ -227,6 +236,52 @@ mod tests {
             assert_eq!(archive.read(30_001, 30).expect("it is read"), numbered(30_001..30_031));
             assert_eq!(archive.read(49_990, 30).expect("it is read"), numbered(49_990..50_001));
         }
+    }
+
+    #[test]
+    fn damaged_messages_are_not_read_and_all_others_are() {
+        use rand::{Rng, SeedableRng};
+        let dir = tempfile::tempdir().expect("a directory");
+        let path = dir.path().join("feed.itch");
+        let mut archive = open(&path);
+        (1..20_001)
+            .step_by(100)
+            .try_for_each(|from| archive.append(&numbered(from..from + 100), session()))
+            .expect("it is written");
+        let (intact, mut random) = (numbered(1..20_001), rand::rngs::SmallRng::seed_from_u64(1));
+        for round in 0..20 {
+            let (mut bytes, at) = (intact.bytes().to_vec(), random.random_range(0..intact.bytes().len()));
+            if round % 2 == 0 {
+                bytes[at] ^= 1 << random.random_range(0..8);
+            } else {
+                bytes[at / 4_096 * 4_096..].iter_mut().take(4_096).for_each(|byte| *byte = 0);
+            }
+            std::fs::write(&path, bytes).expect("it is written");
+            let is_missing = |first: &u64| {
+                let found = archive.read(*first, 500).expect("it is read");
+                assert!(found.count() == 0 || found == numbered(*first..first + 500), "from {first} on");
+                found.count() == 0
+            };
+            // 64 KiB hold 2,520 of these messages.
+            assert!((1..=9).contains(&(1..20_001).step_by(500).filter(is_missing).count()));
+            assert_eq!(archive.checksums.take_damaged().len(), 1);
+        }
+    }
+
+    #[test]
+    fn the_part_that_a_release_has_written_is_read_and_then_checked_too() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let path = dir.path().join("feed.itch");
+        let mut released = open(&path);
+        released.append(&numbered(1..9_000), session()).expect("it is written");
+        let mut archive = open(&path);
+        archive.resume(released.progress(), session()).expect("it continues");
+        archive.append(&numbered(9_000..9_100), session()).expect("it is written");
+        assert_eq!(archive.read(8_000, 1_100).expect("it is read"), numbered(8_000..9_100));
+        archive.checksums.adopt(&path, &mut |_| true).expect("it is read");
+        assert_eq!(archive.read(1, 9_099).expect("it is read"), numbered(1..9_100));
+        market::archived::overwrite(&path, &[0xff], 100).expect("it is written");
+        assert_eq!(archive.read(1, 10).expect("nothing is there"), Blocks::default());
     }
 
     #[test]

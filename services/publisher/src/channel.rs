@@ -3,6 +3,7 @@
 
 use crate::archive::{ArchiveProgress, MessageArchive};
 use crate::blocks::{Blocks, messages};
+use crate::checksums::Checksums;
 use crate::snapshot_server::{Snapshot, SnapshotHandover};
 use anyhow::Context;
 use bus::mold::RequestPacket;
@@ -159,6 +160,11 @@ impl FeedChannel {
             publication.publish(message);
         });
         Ok(())
+    }
+
+    /// Those of its file, which can take other files too.
+    pub(crate) fn checksums(&self) -> Checksums {
+        self.archive.as_ref().map(|archive| lock(archive).checksums.clone()).unwrap_or_default()
     }
 
     /// All messages so far belong to events up to this time.

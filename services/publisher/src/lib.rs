@@ -15,6 +15,7 @@
 //! - Messages and their numbers are a pure function of the events from event 1 on, however these are batched,
 //!   so all publishers send the same. A checkpoint stands for all events up to its own.
 //! - An order appears in the feed only when it rests in the book.
+//! - No damaged message is retransmitted. A damaged part of a file is replaced only by the bytes that it had.
 //! - No message is published twice on a channel, not even after a restart.
 //! - What does not fit the fields of ITCH is reported to the operator ([`ItchLimitation`]). The wide format holds
 //!   everything.
@@ -33,12 +34,14 @@ pub mod blocks;
 mod calls;
 mod channel;
 mod checkpoint;
+mod checksums;
 pub mod depth;
 mod feed;
 pub mod fix_feed;
 pub mod itch;
 mod listing;
 mod node;
+mod repair;
 mod service;
 mod snapshot_server;
 pub mod soup;

@@ -2,8 +2,10 @@
 //! channels keep for retransmission, and how far the files are written. There is no other state.
 
 use crate::checkpoint;
+use crate::checksums::Checksums;
 use crate::depth::DepthFeed;
 use crate::fix_feed::{SessionSender, UpdateCollector, UpdateSender};
+use crate::repair::Scrubber;
 use crate::{Feed, FeedChannel};
 use anyhow::Context;
 use archive::{ClientError, HistoryClient};
@@ -42,6 +44,7 @@ pub struct PublisherNode {
     sessions: Option<SessionSender>,
     candles: CandleStore,
     closed_candles: Vec<ClosedCandle>,
+    checksums: Checksums,
     loggers: Vec<Peer>,
     limits: market::Limits,
     /// `None` while one is read.
@@ -80,6 +83,7 @@ impl PublisherNode {
             feed: Feed::with_format(&limits, format),
             fix: None,
             sessions: None,
+            checksums: channel.checksums(),
             channel,
             depth,
             candles,
@@ -120,6 +124,7 @@ impl PublisherNode {
             depth.save(&mut to);
             channel.progress().save(&mut to);
         }
+        self.checksums.save(&self.data, &mut to);
         to
     }
 
@@ -144,14 +149,28 @@ impl PublisherNode {
             }
             None => None,
         };
+        let checksums = Checksums::load(&self.data, from)?;
         from.finish()?;
         self.channel.resume(progress).context("the file of the feed cannot be continued")?;
         if let Some(((depth, channel), (restored, progress))) = self.depth.as_mut().zip(depth) {
             channel.resume(progress)?;
             *depth = restored;
         }
+        self.checksums.set(checksums);
         (self.feed, self.time, self.candles) = (feed, time, candles);
         Ok(())
+    }
+
+    /// What checks and repairs its files.
+    pub(crate) fn scrubber(&self, started: &Started) -> Scrubber {
+        let (limits, format) = (self.limits, self.feed.format);
+        Scrubber {
+            started: started.clone(),
+            checksums: self.checksums.clone(),
+            feed_file: self.data.join(feed_file(format)),
+            candles: self.data.join("candles"),
+            new_feed: Box::new(move || Feed::with_format(&limits, format)),
+        }
     }
 
     /// The files on which a checkpoint relies.
@@ -210,7 +229,7 @@ impl View for PublisherNode {
 
 impl FollowerNode for PublisherNode {
     fn rest(&mut self, now: Nanos, received: Received) -> anyhow::Result<()> {
-        let Self { feed, channel, depth, fix, candles, closed_candles, time, .. } = self;
+        let Self { feed, channel, depth, fix, candles, closed_candles, checksums, time, .. } = self;
         let session = feed.session();
         let first_session = if feed.format == FeedFormat::Wide { WIDE_SESSIONS } else { 0 };
         channel.publish(feed.pending_messages(), first_session + session, now)?;
@@ -222,7 +241,9 @@ impl FollowerNode for PublisherNode {
         }
         feed.take_limitations().iter().for_each(|limitation| tracing::warn!("{limitation}"));
         for candle in closed_candles.drain(..) {
-            candles.keep(candle).context("cannot write the candles to the disk")?;
+            candles
+                .keep_and(candle, |path, offset, bytes| checksums.append(path, offset, bytes))
+                .context("cannot write the candles to the disk")?;
         }
         if self.state == PublishState::Live {
             channel.provide_snapshot(feed.last() + 1, now, || feed.snapshot());

@@ -81,6 +81,9 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
         let progress = Progress::default();
         StatusThread::start(started, &progress).and_then(|status| {
             let position = publisher.begin();
+            let scrubber = publisher.scrubber(started);
+            follower::start_scrubber(started, move |pace| scrubber.pass(pace))
+                .context("cannot start the thread that checks the files")?;
             if let Some(sessions) = sessions.filter(|_| position.outbound.0 > 0) {
                 let (loggers, shutdown) = (configuration.event_peers(), shutdown.clone());
                 let send = move || sessions.send_earlier(&loggers, position.outbound, &shutdown);

@@ -1,5 +1,7 @@
 //! Reports in a directory. Each file is written and synced under a temporary name, then renamed.
 
+use crate::checksum::Checksum;
+use crate::file::EventRange;
 use crate::parts::File;
 use crate::store::{Storage, StoreError};
 use bytes::Bytes;
@@ -32,6 +34,10 @@ impl Directory {
             |source| StoreError::Place { place: path.display().to_string(), source: Box::new(source) };
         fs::create_dir_all(path).map_err(failed)?;
         Ok(Self(path.to_owned()))
+    }
+
+    pub(crate) fn path_of(&self, report: &str) -> PathBuf {
+        self.0.join(report)
     }
 
     /// Creates the folder of a file if necessary. Returns it and the directories above it: a former attempt may have created them without a
@@ -78,9 +84,11 @@ fn side_by_side<'s, T: Sync>(
     })
 }
 
-fn write_synced(path: &Path, bytes: &[u8]) -> io::Result<()> {
+fn write_synced(path: &Path, bytes: &Bytes) -> io::Result<()> {
     let mut to = fs::File::create(path)?;
     to.write_all(bytes)?;
+    // If it cannot be stored, the check in the background says so.
+    let _ = Checksum::of(bytes).map(|checksum| checksum.write(&to));
     to.sync_all()
 }
 
@@ -164,6 +172,10 @@ impl Storage for Directory {
 
     fn read(&self, path: &str) -> Result<Bytes, StoreError> {
         fs::read(self.0.join(path)).map(Bytes::from).map_err(StoreError::refused(path, "read"))
+    }
+
+    fn stored_range(&self, path: &str) -> Option<EventRange> {
+        Checksum::read(&fs::File::open(self.0.join(path)).ok()?).map(|checksum| checksum.range)
     }
 
     fn folders(&self, folder: &str) -> Result<Vec<String>, StoreError> {

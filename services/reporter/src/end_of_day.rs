@@ -16,6 +16,9 @@ use wire::event::OrderView;
 use wire::terms::Side;
 use wire::{Nanos, Outbound};
 
+/// The name of each such file in its folder.
+pub(crate) const FILE_NAME: &str = "midnight.parquet";
+
 /// The files for the end of a day, from the engine's state behind the last frame of that day. They replace
 /// earlier ones of the same day.
 #[must_use]
@@ -78,7 +81,7 @@ pub fn files(
     ];
     let write = |(name, table): (&str, TableData)| {
         let bytes = file::write(&table, range).expect("a table has the columns of its rows");
-        File { path: format!("{name}/day={day}/midnight.parquet"), bytes: bytes.into() }
+        File { path: format!("{name}/day={day}/{FILE_NAME}"), bytes: bytes.into() }
     };
     tables.into_iter().map(write).collect()
 }

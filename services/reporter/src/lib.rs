@@ -31,6 +31,7 @@
 mod bucket;
 pub mod cells;
 mod checkpoint;
+mod checksum;
 pub mod days;
 mod directory;
 pub mod end_of_day;
@@ -39,6 +40,7 @@ mod long_ids;
 pub mod parts;
 pub mod record_builder;
 pub mod records;
+mod repair;
 pub mod reporter;
 mod retry;
 pub mod service;

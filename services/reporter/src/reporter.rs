@@ -106,18 +106,26 @@ impl Reporter {
     }
 }
 
+/// Passes the records of an event to each writer.
+pub(crate) fn apply(
+    event: &Event<'_>,
+    records: &mut RecordBuilder,
+    writers: &mut [&mut PartWriter],
+) -> Result<(), ReportError> {
+    writers.iter_mut().try_for_each(|writer| writer.begin(event))?;
+    event.try_for_each_part(|event| {
+        writers.iter_mut().for_each(|writer| writer.long_ids.apply(event, records));
+        records.apply(event, &mut |record| writers.iter_mut().for_each(|writer| writer.add(record)))
+    })?;
+    writers.iter_mut().for_each(|writer| writer.end());
+    Ok(())
+}
+
 impl View for Reporter {
     type Error = ReportError;
 
     fn handle(&mut self, event: &Event<'_>) -> Result<(), ReportError> {
-        let Self { record_builder, parts } = self;
-        parts.begin(event)?;
-        event.try_for_each_part(|event| {
-            parts.long_ids.apply(event, record_builder);
-            record_builder.apply(event, &mut |record| parts.add(record))
-        })?;
-        parts.end();
-        Ok(())
+        apply(event, &mut self.record_builder, &mut [&mut self.parts])
     }
 
     fn reads_compact_events(&self) -> bool {

@@ -2,9 +2,10 @@
 
 use crate::checkpoint::VERSION;
 use crate::days::{TradingDay, TradingDays};
-use crate::directory::remove_days_before;
+use crate::directory::{Directory, remove_days_before};
 use crate::end_of_day;
 use crate::parts::{File, StoreProgress, Task};
+use crate::repair::Scrubber;
 use crate::reporter::{ReportError, Reporter, Settings};
 use crate::retry::Retry;
 use crate::store::{PROBLEM, Store, StoreError};
@@ -84,6 +85,12 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     // Events that are written already are needed all the same: for open orders, and for trades that may be
     // busted. A checkpoint stands for them.
     let position = node.begin();
+    if let Destination::Directory(path) = started.description.reports_of(&started.node) {
+        let mut scrubber =
+            Scrubber { started: started.clone(), directory: Directory::open(&path)?, has_warned: false };
+        follower::start_scrubber(started, move |pace| scrubber.pass(pace))
+            .context("cannot start the thread that checks the reports")?;
+    }
     let mut follower = Follower::of_node(started, position);
     follower::follow(started, &mut follower, &mut node, &progress, status)?;
     node.reporter.request_write();
@@ -122,19 +129,11 @@ impl ReporterNode {
         let metrics = StoreMetrics::register(&started.metrics);
         let progress = read_progress(&store, cluster, *clock, shutdown, &metrics)?;
         tracing::info!(store = %store, upto = %progress.upto, "the reports continue there");
-        let limits = limits_of(configuration);
-        let settings = Settings {
-            cluster,
-            open_orders: limits.resting_orders,
-            trades: limits.trades,
-            rows: configuration.reports.rows,
-        };
-        let snapshots = archive::SnapshotStore::open(&configuration.data_of(node).join("snapshots"))
-            .context("cannot keep snapshots while they are read")?;
         Ok(Self {
-            reporter: Reporter::new(&settings, progress).with_days(trading_days(configuration)),
+            reporter: Reporter::new(&settings(configuration), progress)
+                .with_days(trading_days(configuration)),
             store,
-            point_in_time: PointInTimeReplay::new(configuration.loggers(), cluster, limits, snapshots),
+            point_in_time: point_in_time(started, "snapshots")?,
             cluster,
             write_interval: configuration.reports.every,
             written_at: clock.now(),
@@ -243,8 +242,31 @@ fn report_problem(store: &Store, error: &dyn std::fmt::Display) {
     health::current().set_problem(PROBLEM, Some(format!("the reports in {store} cannot continue: {error}")));
 }
 
+pub(crate) fn settings(configuration: &Configuration) -> Settings {
+    let (limits, cluster) = (limits_of(configuration), configuration.cluster_id());
+    Settings {
+        cluster,
+        open_orders: limits.resting_orders,
+        trades: limits.trades,
+        rows: configuration.reports.rows,
+    }
+}
+
+/// Computes past states of the engine, with snapshots in this folder of the node's directory.
+pub(crate) fn point_in_time(started: &Started, folder: &str) -> anyhow::Result<PointInTimeReplay> {
+    let Started { description: configuration, node, .. } = started;
+    let snapshots = archive::SnapshotStore::open(&configuration.data_of(node).join(folder))
+        .context("cannot keep snapshots while they are read")?;
+    Ok(PointInTimeReplay::new(
+        configuration.loggers(),
+        configuration.cluster_id(),
+        limits_of(configuration),
+        snapshots,
+    ))
+}
+
 /// The trading days of the exchange's calendar, or UTC days if it has none.
-fn trading_days(configuration: &Configuration) -> TradingDays {
+pub(crate) fn trading_days(configuration: &Configuration) -> TradingDays {
     let Some(calendar) = configuration.calendar.clone() else { return TradingDays::default() };
     TradingDays::new(move |at| {
         let day = calendar.trading_day(at);

@@ -103,6 +103,11 @@ pub(crate) trait Storage: fmt::Debug + fmt::Display + Send {
     /// Reads a whole file.
     fn read(&self, path: &str) -> Result<Bytes, StoreError>;
 
+    /// The events that a file covers, if that is known without its content, which may be damaged.
+    fn stored_range(&self, _path: &str) -> Option<EventRange> {
+        None
+    }
+
     /// The names of the subfolders of a folder; none if it does not exist.
     fn folders(&self, folder: &str) -> Result<Vec<String>, StoreError>;
 
@@ -163,9 +168,10 @@ impl Store {
         let (mut ranges, mut day) = (Vec::new(), None);
         for path in self.newest_files()? {
             day = day.or_else(|| day_of(&path));
-            let range = match EventRange::of(&self.0.read(&path)?) {
-                Ok(range) => range,
-                Err(source) => return Err(StoreError::NotAReport { path, source }),
+            let range = match self.0.stored_range(&path) {
+                Some(range) => range,
+                None => EventRange::of(&self.0.read(&path)?)
+                    .map_err(|source| StoreError::NotAReport { path: path.clone(), source })?,
             };
             if range.cluster != cluster {
                 return Err(StoreError::OtherCluster { path, found: range.cluster, expected: cluster });
@@ -208,7 +214,7 @@ impl Store {
 }
 
 /// The day of a file, from its folder.
-fn day_of(path: &str) -> Option<Date> {
+pub(crate) fn day_of(path: &str) -> Option<Date> {
     let date = path.split('/').find_map(|folder| folder.strip_prefix("day="))?;
     let mut parts = date.splitn(3, '-');
     let (year, month, day) = (parts.next()?, parts.next()?, parts.next()?);
@@ -216,7 +222,7 @@ fn day_of(path: &str) -> Option<Date> {
 }
 
 /// The part of a file; `None` if it is no report.
-fn part_number(path: &str) -> Option<u64> {
+pub(crate) fn part_number(path: &str) -> Option<u64> {
     let digits = path.rsplit('/').next()?.strip_suffix(".parquet")?;
     (digits.len() == 20).then(|| digits.parse().ok())?
 }

@@ -57,12 +57,14 @@ mod definitions;
 mod follower;
 mod node;
 mod progress;
+mod scrubbing;
 
 pub use crate::node::{FollowerNode, StatusThread, follow, run};
 pub use checkpoints::Checkpoints;
 pub use definitions::read_definitions;
 pub use follower::{EventPosition, FollowError, Follower, Received, View};
 pub use progress::{MAX_STALENESS, Progress};
+pub use scrubbing::{replay, start_scrubber};
 
 #[doc(hidden)]
 pub use crate::node::FollowerNode as Station;

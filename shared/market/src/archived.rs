@@ -84,6 +84,18 @@ pub(crate) fn read_open(file: &File, path: &Path, to: &mut [u8], from: u64) -> i
     Ok(())
 }
 
+/// Overwrites bytes where [`read`] finds them. They must not span the beginning of what the file keeps.
+///
+/// # Errors
+/// A file cannot be written.
+pub fn overwrite(path: &Path, bytes: &[u8], at: u64) -> io::Result<()> {
+    let is_removed = at < first_kept(&File::open(path)?)?;
+    let file =
+        OpenOptions::new().write(true).open(if is_removed { path_of(path) } else { path.to_owned() })?;
+    file.write_all_at(bytes, at)?;
+    file.sync_data()
+}
+
 /// Removes whole blocks before an offset. Call it in a thread that may block.
 ///
 /// # Errors

@@ -77,6 +77,24 @@ impl CandleStore {
     /// # Errors
     /// A file cannot be written.
     pub fn keep(&mut self, closed: ClosedCandle) -> io::Result<()> {
+        self.keep_and(closed, |_, _, _| {})
+    }
+
+    /// The name of the file of an instrument and resolution.
+    #[must_use]
+    pub fn file_name(instrument: InstrumentId, resolution: Resolution) -> String {
+        format!("{instrument}.{}", resolution.name())
+    }
+
+    /// The same as [`Self::keep`]. Whenever it has written candles, it passes the file, the offset and the bytes to `written`.
+    ///
+    /// # Errors
+    /// A file cannot be written.
+    pub fn keep_and(
+        &mut self,
+        closed: ClosedCandle,
+        written: impl FnOnce(&Path, u64, &[u8]),
+    ) -> io::Result<()> {
         let ClosedCandle { instrument, resolution, candle } = closed;
         let file = self.files.entry((instrument, resolution)).or_default();
         file.waiting.push(candle);
@@ -86,6 +104,7 @@ impl CandleStore {
         let path = path(&self.dir, instrument, resolution);
         let mut derived = DerivedFile::open_with_gap(&path, file.written * CANDLE_LEN)?;
         derived.append(file.waiting.as_bytes())?;
+        written(&path, file.written * CANDLE_LEN, file.waiting.as_bytes());
         file.written += file.waiting.len() as u64;
         file.waiting.clear();
         Ok(())
@@ -129,7 +148,7 @@ impl CandleStore {
 }
 
 fn path(dir: &Path, instrument: InstrumentId, resolution: Resolution) -> PathBuf {
-    dir.join(format!("{instrument}.{}", resolution.name()))
+    dir.join(CandleStore::file_name(instrument, resolution))
 }
 
 /// The first of these candles that does not begin before a point in time.

@@ -13,7 +13,8 @@ use reporter::ReporterNode;
 use reporter::parts::Table;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
-use std::path::Path;
+use std::os::unix::fs::{FileExt, MetadataExt};
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use testbed::load::{self, Pace, Plan, RunLength, plan_for_cluster};
 use testing::own_process;
@@ -85,6 +86,39 @@ fn end_the_day(configuration: &Configuration, reporter: &NodeEntry) {
     );
 }
 
+fn files_below(directory: &Path) -> Vec<PathBuf> {
+    let paths = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    paths.flat_map(|path| if path.is_dir() { files_below(&path) } else { vec![path] }).collect()
+}
+
+/// Flips a bit or zeroes a page in each report of a stopped reporter, which must then start and give each its bytes back.
+fn damage_every_report(cluster: &mut LocalCluster, reporter: &NodeEntry, random: &mut SmallRng) {
+    const PAGE: usize = 4_096;
+    let reports = cluster.configuration().data_of(reporter).join("reports");
+    let damage = |path: PathBuf| {
+        let (intact, file) =
+            (std::fs::read(&path).unwrap(), std::fs::File::options().write(true).open(&path).unwrap());
+        let at = random.random_range(0..intact.len());
+        if random.random() {
+            file.write_all_at(&[intact[at] ^ 1 << random.random_range(0..8)], at as u64).unwrap();
+        } else {
+            let page = at / PAGE * PAGE;
+            file.write_all_at(&vec![0; PAGE.min(intact.len() - page)], page as u64).unwrap();
+        }
+        (path, file, intact)
+    };
+    let damaged: Vec<_> = files_below(&reports).into_iter().map(damage).collect();
+    assert!(damaged.len() > 12, "{} files", damaged.len());
+    cluster.start_node(reporter).unwrap();
+    for (path, file, intact) in damaged {
+        // A file of the newest part is replaced by a longer one at the start.
+        let is_replaced = || file.metadata().unwrap().nlink() == 0;
+        testing::wait::until(&format!("{} is repaired", path.display()), || {
+            is_replaced() || std::fs::read(&path).unwrap() == intact
+        });
+    }
+}
+
 #[test]
 fn a_reporter_killed_while_clients_trade_writes_every_record_once() {
     if !own_process::is_this() {
@@ -119,6 +153,16 @@ fn a_reporter_killed_while_clients_trade_writes_every_record_once() {
     cluster.wait_until_settled(PATIENCE, &Shutdown::default()).unwrap_or_else(|error| panic!("{error:#}"));
     cluster.stop_node(&other.name).unwrap_or_else(|error| panic!("{error:#}"));
     end_the_day(&configuration, other);
+    // This process has the ports of the other one now, so the first one takes its files of the day's end.
+    cluster.stop_node(&reporter.name).unwrap_or_else(|error| panic!("{error:#}"));
+    for table in ["balances", "positions", "books", "instruments"] {
+        let [from, to] =
+            [other, reporter].map(|node| configuration.data_of(node).join("reports").join(table));
+        // It has its own only if the test has passed midnight.
+        let _ = std::fs::remove_dir_all(&to);
+        std::fs::rename(from, to).unwrap();
+    }
+    damage_every_report(&mut cluster, reporter, &mut random);
     cluster.stop().unwrap_or_else(|error| panic!("{error:#}"));
 
     // At least some of the restarts must have found reports.

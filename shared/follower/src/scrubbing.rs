@@ -1,0 +1,61 @@
+//! Finds damage in the files that a follower derives from the events, while the events to repair it still exist.
+
+use crate::{EventPosition, Follower, Received, View};
+use node::Started;
+use std::io;
+use std::time::Duration;
+
+/// The `nice` value of the thread.
+const NICE: i32 = 15;
+/// A shorter read counts as this many bytes, since its disk access takes as long.
+const MIN_COST: u64 = 16 << 10;
+/// How often in a row a logger may say that it has no further events, some times a second. It may be behind the others.
+const MAX_QUIET: u32 = 100;
+/// The pause between two passes.
+const PAUSE: Duration = Duration::from_secs(60);
+
+/// Starts a thread that calls `pass` again and again until the shutdown. `pass` announces the length of each read to the function that it
+/// gets, which waits as `log.scrub_rate` demands. If that returns false, the pass is to read no more.
+///
+/// # Errors
+/// The thread cannot be started.
+pub fn start_scrubber(
+    started: &Started,
+    mut pass: impl FnMut(&mut dyn FnMut(u64) -> bool) + Send + 'static,
+) -> io::Result<()> {
+    let (rate, shutdown) = (started.description.extensions.scrub_rate, started.shutdown.clone());
+    let work = node::health::inherit(move || {
+        node::process::lower_priority(NICE);
+        while !shutdown.requested() {
+            pass(&mut |bytes| {
+                if rate > 0 {
+                    std::thread::park_timeout(Duration::from_secs_f64(
+                        bytes.max(MIN_COST) as f64 / rate as f64,
+                    ));
+                }
+                rate > 0 && !shutdown.requested()
+            });
+            std::thread::park_timeout(PAUSE);
+        }
+    });
+    std::thread::Builder::new().name("scrubber".to_owned()).spawn(work).map(drop)
+}
+
+/// Applies the events from the first one on until `is_done`, which is asked after each piece of them.
+///
+/// # Errors
+/// No logger has or sends these events, the view fails, or the process is to stop.
+pub fn replay<V: View<Error: Send + Sync>>(
+    started: &Started,
+    view: &mut V,
+    mut is_done: impl FnMut(&mut V) -> anyhow::Result<bool>,
+) -> anyhow::Result<()> {
+    let mut follower = Follower::of_node(started, EventPosition::default());
+    let mut quiet = 0;
+    while !is_done(view)? {
+        anyhow::ensure!(!started.shutdown.requested(), "the process is stopping");
+        quiet = if follower.receive(view)? == Received::Quiet { quiet + 1 } else { 0 };
+        anyhow::ensure!(quiet < MAX_QUIET, "the logger's events end at {}", follower.position().outbound);
+    }
+    Ok(())
+}

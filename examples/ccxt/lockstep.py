@@ -286,7 +286,9 @@ class lockstep(Exchange):
         if limit is None and since is None and request["status"] != "open" and not params.get("paginate"):
             limit = 100
         # Closed orders are listed by the time when they ended, so the first ones to be placed can be anywhere.
-        orders = self.records("order", "orders", request, limit if limit and since is None else PAGE)
+        # History belongs to the participant. Programs cancel what `fetch_open_orders` lists, so that has only the key's own.
+        path = "order" if request["status"] == "open" else "participant/order"
+        orders = self.records(path, "orders", request, limit if limit and since is None else PAGE)
         orders = {order["id"]: order for order in islice(orders, limit if since is None else None)}
         orders = sorted(orders.values(), key=lambda order: int(order["id"]))
         return [self.parse_order(order) for order in self.first(orders, limit, "creationTime")]
@@ -328,7 +330,7 @@ class lockstep(Exchange):
     def fetch_my_trades(self, symbol=None, since=None, limit=None, params={}):
         self.load_markets()
         request = {**({"symbol": self.market_id(symbol)} if symbol else {}), **params}
-        return [self.parse_trade(trade) for trade in self.history("execution", "executions", since, limit, request, stands)]
+        return [self.parse_trade(trade) for trade in self.history("participant/execution", "executions", since, limit, request, stands)]
 
     def parse_trade(self, trade, market=None):
         market = self.safe_market(trade.get("symbol"), market)

@@ -21,7 +21,7 @@ class ApiError(Exception):
 
 
 CallReason: TypeAlias = 'Literal["volatilityInterruption", "randomEnd", "priceExtension", "marketOrderExtension"]'
-Code: TypeAlias = 'Literal["malformedRequest", "missingField", "repeatedField", "unknownField", "invalidField", "invalidTime", "notFound", "methodNotAllowed", "requestTimeout", "bodyTooLarge", "headTooLarge", "unauthorized", "tooManyRequests", "requestInProgress", "idempotencyKeyReused", "notCurrent", "exchangeUnreachable", "exchangeBusy", "outcomeUnknown", "historyUnavailable", "nothingToDo", "unknownSymbol", "unknownOrder", "orderFinished", "orderChanged", "unsupportedOrder", "tradingPhase", "zeroQuantity", "offLot", "quantityTooLarge", "quantityBelowFilled", "priceNotPositive", "offTick", "priceTooLarge", "outsideBands", "outsideCollar", "wouldMatch", "invalidStopPrice", "invalidDisplayQuantity", "insufficientFunds", "insufficientShares", "orderQuantityLimit", "orderValueLimit", "positionLimit", "dayVolumeLimit", "openOrdersLimit", "notPermitted", "notVerified", "tradingStopped", "unknownAccount", "accountExists", "accountStatus", "accountMoved", "unknownCurrency", "unknownCluster", "tooManyDecimals", "unbalanced", "unknownTransfer", "holdFinished", "transactionIdReused", "accountInUse", "maxBalanceExceeded", "creditNotPermitted", "statusSetByOperator", "transitAccount", "reservedName", "linkChanged", "invalidGroup", "groupFailed", "notReversible", "alreadyReversed", "rejected"]'
+Code: TypeAlias = 'Literal["malformedRequest", "missingField", "repeatedField", "unknownField", "invalidField", "invalidTime", "notFound", "methodNotAllowed", "requestTimeout", "bodyTooLarge", "headTooLarge", "unauthorized", "tooManyRequests", "requestInProgress", "idempotencyKeyReused", "notCurrent", "exchangeUnreachable", "exchangeBusy", "outcomeUnknown", "historyUnavailable", "historyRemoved", "nothingToDo", "unknownSymbol", "unknownOrder", "orderFinished", "orderChanged", "unsupportedOrder", "tradingPhase", "zeroQuantity", "offLot", "quantityTooLarge", "quantityBelowFilled", "priceNotPositive", "offTick", "priceTooLarge", "outsideBands", "outsideCollar", "wouldMatch", "invalidStopPrice", "invalidDisplayQuantity", "insufficientFunds", "insufficientShares", "orderQuantityLimit", "orderValueLimit", "positionLimit", "dayVolumeLimit", "openOrdersLimit", "notPermitted", "notVerified", "tradingStopped", "unknownAccount", "accountExists", "accountStatus", "accountMoved", "unknownCurrency", "unknownCluster", "tooManyDecimals", "unbalanced", "unknownTransfer", "holdFinished", "transactionIdReused", "accountInUse", "maxBalanceExceeded", "creditNotPermitted", "statusSetByOperator", "transitAccount", "reservedName", "linkChanged", "invalidGroup", "groupFailed", "notReversible", "alreadyReversed", "rejected"]'
 Format: TypeAlias = 'Literal["json", "csv"]'
 Lasting: TypeAlias = 'Literal["day", "goodTillCancel", "immediateOrCancel", "fillOrKill", "goodTillDate", "atTheOpen", "atTheClose"]'
 LinkOutcome: TypeAlias = 'Literal["done"] | dict[str, Any] | Literal["id_taken"] | Literal["finished"] | Literal["link_changed"]'
@@ -121,7 +121,7 @@ class BalanceTransfer(TypedDict):
     # Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased.
     # Rules 6.
     metadata: NotRequired[dict[str, Any] | None]
-    # 16 bytes for the client's own use, as a UUID or in hexadecimal digits.
+    # For the client's own use: a UUID or 32 hexadecimal digits, or from rules 7 any text of up to 128 bytes.
     reference: NotRequired[str | None]
     # The credit account.
     to_account: str
@@ -381,7 +381,7 @@ class ExecutedGroup(TypedDict):
 class Executions(TypedDict):
     """Executions."""
 
-    # One for each side of a trade that is this key's.
+    # One for each side of a trade that is this key's, or its participant's.
     executions: list[Fill]
     # Where the next page begins (`before`, or `after` if the request had that); absent on the last one.
     next: NotRequired[str | None]
@@ -535,7 +535,7 @@ class LegsTransfer(TypedDict):
     # Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased.
     # Rules 6.
     metadata: NotRequired[dict[str, Any] | None]
-    # 16 bytes for the client's own use, as a UUID or in hexadecimal digits.
+    # For the client's own use: a UUID or 32 hexadecimal digits, or from rules 7 any text of up to 128 bytes.
     reference: NotRequired[str | None]
     # The client's name for the request. It is executed once.
     transaction_id: str
@@ -755,7 +755,7 @@ class NewHold(TypedDict):
     # Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased.
     # Rules 6.
     metadata: NotRequired[dict[str, Any] | None]
-    # 16 bytes for the client's own use, as a UUID or in hexadecimal digits.
+    # For the client's own use: a UUID or 32 hexadecimal digits, or from rules 7 any text of up to 128 bytes.
     reference: NotRequired[str | None]
     # Seconds after which the money is released; never without it.
     timeout: NotRequired[int | None]
@@ -845,7 +845,7 @@ class NewReversal(TypedDict):
     # Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased.
     # Rules 6.
     metadata: NotRequired[dict[str, Any] | None]
-    # 16 bytes for the client's own use, as a UUID or in hexadecimal digits.
+    # For the client's own use: a UUID or 32 hexadecimal digits, or from rules 7 any text of up to 128 bytes.
     reference: NotRequired[str | None]
     value_date: NotRequired[Time | None]
 
@@ -1103,7 +1103,7 @@ class ReversalOf(TypedDict):
     # Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased.
     # Rules 6.
     metadata: NotRequired[dict[str, Any] | None]
-    # 16 bytes for the client's own use, as a UUID or in hexadecimal digits.
+    # For the client's own use: a UUID or 32 hexadecimal digits, or from rules 7 any text of up to 128 bytes.
     reference: NotRequired[str | None]
     # The id of the original.
     transaction_id: str
@@ -1411,9 +1411,9 @@ class Client:
         """Lists trades, of any day."""
         return self._call("GET", "/v1/marketdata/trades", {"symbol": symbol, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after})
 
-    def list_movements(self, *, type: MovementType | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Movements:
-        """Lists deposits, withdrawals, trades and fees, of any day."""
-        return self._call("GET", "/v1/movement", {"type": type, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after})
+    def list_movements(self, *, type: MovementType | None = None, include: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Movements:
+        """Lists deposits, withdrawals, transfers, trades and fees, of any day."""
+        return self._call("GET", "/v1/movement", {"type": type, "include": include, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after})
 
     def list_orders(self, *, status: OrderFilter | None = None, symbol: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Orders:
         """Lists orders."""
@@ -1459,13 +1459,17 @@ class Client:
         """Cancels an order."""
         return self._call("DELETE", f"/v1/order/{quote(id, safe='')}", key=idempotency_key)
 
+    def list_participant_executions(self, *, symbol: str | None = None, order_id: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Executions:
+        """Lists the executions of all keys and sessions of the key's participant, of any day."""
+        return self._call("GET", "/v1/participant/execution", {"symbol": symbol, "orderId": order_id, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after})
+
     def turn_kill_switch(self, body: KillSwitch) -> CancelledAll:
         """Turns the participant's own kill switch on or off."""
         return self._call("POST", "/v1/participant/killSwitch", body=body)
 
-    def list_participant_orders(self, *, symbol: str | None = None, limit: int | None = None, before: str | None = None) -> Orders:
-        """Lists the open orders of all keys and sessions of the key's participant."""
-        return self._call("GET", "/v1/participant/order", {"symbol": symbol, "limit": limit, "before": before})
+    def list_participant_orders(self, *, status: OrderFilter | None = None, symbol: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Orders:
+        """Lists the orders of all keys and sessions of the key's participant."""
+        return self._call("GET", "/v1/participant/order", {"status": status, "symbol": symbol, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after})
 
     def cancel_participant_orders(self) -> CancelledAll:
         """Cancels the open orders of all keys and sessions of the key's participant."""
@@ -1479,9 +1483,9 @@ class Client:
         """Gives the server's time."""
         return self._call("GET", "/v1/time")
 
-    def list_wallet_accounts(self, *, limit: int | None = None, before: str | None = None, at: Time | None = None, seq: str | None = None, min_seq: str | None = None, consistent: bool | None = None) -> WalletAccounts:
+    def list_wallet_accounts(self, *, prefix: str | None = None, limit: int | None = None, before: str | None = None, at: Time | None = None, seq: str | None = None, min_seq: str | None = None, consistent: bool | None = None) -> WalletAccounts:
         """Lists the accounts of this key's owner."""
-        return self._call("GET", "/v1/wallet/accounts", {"limit": limit, "before": before, "at": at, "seq": seq, "min_seq": min_seq, "consistent": consistent})
+        return self._call("GET", "/v1/wallet/accounts", {"prefix": prefix, "limit": limit, "before": before, "at": at, "seq": seq, "min_seq": min_seq, "consistent": consistent})
 
     def open_wallet_account(self, body: NewAccount) -> OpenedAccount:
         """Opens an account."""
@@ -1547,9 +1551,9 @@ class Client:
         """Executes steps of transfers between clusters, and of repairs. Needs rules 6."""
         return self._call("POST", "/v1/wallet/links/steps", body=body)
 
-    def list_wallet_postings(self, *, after: str | None = None, start_time: Time | None = None, end_time: Time | None = None, account: str | None = None, code: int | None = None, reference: str | None = None, limit: int | None = None, min_seq: str | None = None, consistent: bool | None = None) -> Postings:
+    def list_wallet_postings(self, *, after: str | None = None, start_time: Time | None = None, end_time: Time | None = None, account: str | None = None, code: int | None = None, reference: str | None = None, include: str | None = None, limit: int | None = None, min_seq: str | None = None, consistent: bool | None = None) -> Postings:
         """Lists or searches the changes of all accounts of this key's owner, in the order of the log."""
-        return self._call("GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "code": code, "reference": reference, "limit": limit, "min_seq": min_seq, "consistent": consistent})
+        return self._call("GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "code": code, "reference": reference, "include": include, "limit": limit, "min_seq": min_seq, "consistent": consistent})
 
     def list_sent_money(self, *, after: str | None = None, limit: int | None = None) -> SentTransfers:
         """Lists the money in flight to other clusters through accounts of this key's owner."""

@@ -1,20 +1,20 @@
 //! The state of a web node as bytes. The files of the history stay where they are: the state says how far they are written.
 
-use crate::history::{Checksums, LogKey, RecordLog};
+use crate::history::{Checksums, LogKey, Owner, RecordLog};
 use crate::idempotency::ExecutedRequests;
 use crate::ledger::{Currency, Ledger};
-use crate::state::{Correction, ExchangeState, ExecutedRequest};
+use crate::state::{ExchangeState, ExecutedRequest};
 use crate::wallet::{Accounts, Wallet};
 use anyhow::{Context, ensure};
 use persist::{Bytes, Malformed, Persist, Reader, persist};
 use std::collections::{BTreeMap, BTreeSet};
+use wire::customers::FIRST_CREATED;
 use wire::{ParticipantId, SessionId};
 
 /// The version of the state. Additions at its end keep it, so that released checkpoints can be read.
 pub(crate) const VERSION: u32 = 1;
 
 persist!(Currency { code, decimals });
-persist!(Correction { standing, price, qty, fees });
 
 impl Persist for ExecutedRequest {
     fn save(&self, to: &mut Vec<u8>) {
@@ -45,15 +45,19 @@ impl Persist for LogKey {
         match *self {
             Self::Trades(instrument) => (1_u8, instrument).save(to),
             Self::Candles(instrument, resolution) => (2_u8, instrument, resolution).save(to),
-            Self::Orders(session) => (3_u8, session).save(to),
-            Self::Executions(session) => (4_u8, session).save(to),
+            Self::Orders(Owner::Key(session)) => (3_u8, session).save(to),
+            Self::Executions(Owner::Key(session)) => (4_u8, session).save(to),
             Self::Movements(participant) => (5_u8, participant).save(to),
             Self::ShortPostings(participant) => (6_u8, participant).save(to),
-            Self::OrderUpdates(session) => (7_u8, session).save(to),
+            Self::OrderUpdates(Owner::Key(session)) => (7_u8, session).save(to),
             Self::Postings(participant) => (8_u8, participant).save(to),
             Self::Details => 9_u8.save(to),
             Self::Audit => 10_u8.save(to),
             Self::OrderIds => 11_u8.save(to),
+            Self::Orders(Owner::Participant(participant)) => (12_u8, participant).save(to),
+            Self::Executions(Owner::Participant(participant)) => (13_u8, participant).save(to),
+            Self::OrderUpdates(Owner::Participant(participant)) => (14_u8, participant).save(to),
+            Self::FurtherEntries(participant) => (15_u8, participant).save(to),
         }
     }
 
@@ -62,15 +66,19 @@ impl Persist for LogKey {
         Ok(match from.read::<u8>()? {
             1 => Self::Trades(from.read()?),
             2 => Self::Candles(from.read()?, from.read()?),
-            3 => Self::Orders(from.read()?),
-            4 => Self::Executions(from.read()?),
+            3 => Self::Orders(Owner::Key(from.read()?)),
+            4 => Self::Executions(Owner::Key(from.read()?)),
             5 => Self::Movements(from.read()?),
             6 => Self::ShortPostings(from.read()?),
-            7 => Self::OrderUpdates(from.read()?),
+            7 => Self::OrderUpdates(Owner::Key(from.read()?)),
             8 => Self::Postings(from.read()?),
             9 => Self::Details,
             10 => Self::Audit,
             11 => Self::OrderIds,
+            12 => Self::Orders(Owner::Participant(from.read()?)),
+            13 => Self::Executions(Owner::Participant(from.read()?)),
+            14 => Self::OrderUpdates(Owner::Participant(from.read()?)),
+            15 => Self::FurtherEntries(from.read()?),
             _ => return Err(wrong),
         })
     }
@@ -175,6 +183,13 @@ impl ExchangeState {
         self.own_tokens.iter().map(|(token, (session, _))| (token.0, *session)).collect::<Vec<_>>().save(to);
         self.directory.rules_7.save(to);
         (self.history.checksums(), self.wallet.transfers.checksums()).save(to);
+        let references = &self.wallet.references;
+        references.save(to);
+        (references.heads(), references.checksums()).save(to);
+        self.amendments.save(to);
+        self.sessions_with_orders.save(to);
+        self.rules.0.save(to);
+        self.wallet.repaired.save(to);
     }
 
     /// The part that checkpoints with short postings have too.
@@ -207,17 +222,47 @@ impl ExchangeState {
         })
     }
 
+    /// Marks what is kept from now on, and what the checkpoint lacks: because a release has written it, or the participant had no key. It
+    /// is fetched while the node answers.
+    fn mark_lacking(&mut self, is_released: bool, new_participants: &BTreeSet<ParticipantId>) {
+        let is_new = |owner: &ParticipantId| !self.serves_customers && new_participants.contains(owner);
+        let lacks = |owner: &ParticipantId| self.keeps_past_of(*owner) && (is_released || is_new(owner));
+        let (ledger, mut logs) = (&self.ledger, Vec::new());
+        for &(owner, session) in ledger.sessions.iter().filter(|(owner, _)| lacks(owner)) {
+            let may_have_traded =
+                || owner.0 < FIRST_CREATED || ledger.trading_accounts(owner).next().is_some();
+            if self.sessions_with_orders.as_ref().map_or_else(may_have_traded, |used| used.contains(&session))
+            {
+                logs.extend([LogKey::Orders, LogKey::Executions].map(|log| log(Owner::Participant(owner))));
+            }
+        }
+        let accounts = ledger.money.keys().map(|key| key.0).chain(ledger.shares.keys().map(|key| key.0));
+        for owner in accounts.filter_map(|account| self.wallet.owner_of(ledger, account)).filter(lacks) {
+            logs.push(LogKey::FurtherEntries(owner));
+            logs.extend(is_new(&owner).then_some(LogKey::Movements(owner)));
+        }
+        logs.into_iter().for_each(|key| self.history.begin_late(key, self.place.outbound));
+        if is_released && self.history.logs.keys().any(|key| matches!(key, LogKey::Postings(_))) {
+            self.wallet.references.begin_late();
+        }
+    }
+
     /// Reads the state into one that has applied no event.
     ///
     /// # Errors
-    /// The bytes are no such state, or the keys have owners whose past it does not have. Then this state must not be used.
+    /// The bytes are no such state, or it lacks what the keys need and cannot be fetched later. Then this state must not be used.
     pub(crate) fn restore(&mut self, from: &mut Reader<'_>) -> anyhow::Result<()> {
         let traders: BTreeSet<SessionId> = from.read()?;
         let participants: BTreeSet<ParticipantId> = from.read()?;
-        let has_all = self.traders.is_subset(&traders) && self.participants.is_subset(&participants);
-        ensure!(has_all, "there are new API keys since, and it does not have the past of their owners");
+        ensure!(
+            self.traders.is_empty() || !traders.is_empty(),
+            "there were no API keys, so it does not have the ledger"
+        );
+        let (new_traders, new_participants) = (&self.traders - &traders, &self.participants - &participants);
         // The past of owners whose keys were removed is kept on: they may get another one.
-        (self.traders, self.participants) = (traders, participants);
+        self.traders.extend(traders);
+        self.participants.extend(participants);
+        self.sessions_with_orders = None;
         self.market.restore(from)?;
         self.orders.restore(from)?;
         self.ledger.restore(from)?;
@@ -239,7 +284,7 @@ impl ExchangeState {
             (self.updates_after, self.calls.0, self.market_buys.0) = from.read()?;
         }
         let has_short_postings = from.is_empty();
-        let (mut of_logs, mut of_index) = (BTreeMap::new(), Vec::new());
+        let (mut of_logs, mut of_index, mut is_released) = (BTreeMap::new(), Vec::new(), true);
         let needs_customers = std::mem::take(&mut self.serves_customers);
         if has_short_postings {
             self.wallet.transfers.check_files(&[]);
@@ -257,9 +302,22 @@ impl ExchangeState {
             if !from.is_empty() {
                 self.directory.rules_7 = from.read()?;
                 (of_logs, of_index) = from.read()?;
+                self.wallet.references.restore(from)?;
+                let (heads, checksums): (Vec<_>, Vec<_>) = from.read()?;
+                self.wallet.references.check_files(&heads);
+                self.wallet.references.set_checksums(&checksums);
+                (self.amendments, self.sessions_with_orders, self.rules.0) = from.read()?;
+                self.wallet.repaired = from.read()?;
+                is_released = false;
             }
         }
         ensure!(self.serves_customers || !needs_customers, "it does not have the past of all API keys");
+        let is_unused =
+            |session| self.sessions_with_orders.as_ref().is_some_and(|used| !used.contains(session));
+        ensure!(
+            new_traders.iter().all(is_unused),
+            "a new API key has a session whose earlier orders it does not have"
+        );
         from.finish()?;
         self.history.set_checksums(&of_logs);
         self.wallet.transfers.set_checksums(&of_index);
@@ -267,6 +325,7 @@ impl ExchangeState {
         if has_short_postings {
             self.wallet.upgrade(&mut self.history).context("its postings cannot be converted")?;
         }
+        self.mark_lacking(is_released, &new_participants);
         for order in self.orders.open() {
             self.by_session.insert((order.session, order.view.order));
             self.by_account.insert((order.view.account, order.view.order));

@@ -1,5 +1,6 @@
 //! The lengths of candles. Those of 15 minutes and 4 hours are put together from shorter ones.
 
+use crate::corrections::extended;
 use market::{Candle, Resolution};
 use wire::Nanos;
 
@@ -65,13 +66,7 @@ impl Interval {
         for part in parts {
             let begin = self.begin(part.begin);
             match merged.last_mut().filter(|last| last.begin == begin) {
-                Some(last) => {
-                    last.high = last.high.max(part.high);
-                    last.low = last.low.min(part.low);
-                    last.close = part.close;
-                    last.volume.0 += part.volume.0;
-                    last.trades += part.trades;
-                }
+                Some(last) => *last = extended(*last, part),
                 None => merged.push(Candle { begin, ..part }),
             }
         }
@@ -79,12 +74,9 @@ impl Interval {
     }
 
     /// The last two candles, of which the last one still changes.
-    pub(crate) fn last_two<'a>(
-        self,
-        parts: impl DoubleEndedIterator<Item = &'a Candle> + ExactSizeIterator,
-    ) -> Vec<Candle> {
-        let behind = parts.len().saturating_sub(2 * self.parts().1);
-        let mut merged = self.merge(parts.skip(behind).copied());
+    pub(crate) fn last_two(self, parts: impl DoubleEndedIterator<Item = Candle>) -> Vec<Candle> {
+        let newest: Vec<_> = parts.rev().take(2 * self.parts().1).collect();
+        let mut merged = self.merge(newest.into_iter().rev());
         merged.drain(..merged.len().saturating_sub(2));
         merged
     }
@@ -112,7 +104,7 @@ mod tests {
         );
         assert_eq!((second.begin.0, second.volume, second.low), (15 * MINUTE, Qty(4), Price(3)));
         assert_eq!(third.begin.0, 45 * MINUTE);
-        assert_eq!(Interval::FifteenMinutes.last_two(parts.iter()), [second, third]);
-        assert_eq!(Interval::Of(Resolution::FiveMinutes).last_two(parts.iter()), parts[3..]);
+        assert_eq!(Interval::FifteenMinutes.last_two(parts.into_iter()), [second, third]);
+        assert_eq!(Interval::Of(Resolution::FiveMinutes).last_two(parts.into_iter()), parts[3..]);
     }
 }

@@ -255,7 +255,7 @@ impl Order {
 
     /// An order that ended earlier.
     pub(crate) fn of_finished(finished: &FinishedOrder, state: &ExchangeState) -> Self {
-        Self::new(&{ finished.view }, finished.entered_as, finished.since, state)
+        Self::new(&state.amendments.order(finished.view), finished.entered_as, finished.since, state)
     }
 
     /// An order that is about to be entered.
@@ -410,7 +410,7 @@ impl Movement {
         Self {
             id: number.to_string(),
             time: millis(movement.at),
-            account: account.to_string(),
+            account: state.wallet.name(account),
             kind: match kind {
                 MovementKind::Deposit => MovementType::Deposit,
                 MovementKind::Withdrawal => MovementType::Withdrawal,

@@ -12,6 +12,7 @@
 //!
 //! - `node`: the threads, their shared state (`app`), and the handler of events
 //! - `state`, `ledger`, `markets`, `market_buys`, `wallet`, `history`: the state from which requests are answered, and its past
+//! - `corrections`: what busts and corrections change of that past
 //! - `commands`, `rebuild`: whole commands for readers, and the history that a node lacks
 //! - `router`: requests as FIX messages, and the recovery of a session after a gateway has died
 //! - `pending`, `answered`: requests that wait for their outcome, and answers that the state does not show yet
@@ -55,6 +56,7 @@ mod app;
 mod auction;
 mod checkpoint;
 mod commands;
+mod corrections;
 mod deadlines;
 mod directory;
 mod feed;

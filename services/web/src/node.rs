@@ -10,7 +10,7 @@ use crate::commands::CommandBuffer;
 use crate::deadlines::Deadlines;
 use crate::feed::LatencySamples;
 use crate::feed::{self, Channels, FeedConflator, Topic};
-use crate::history;
+use crate::history::{self, Retention};
 use crate::idempotency::{ClOrdIdGenerator, HashedKeys};
 use crate::keys::ApiKeys;
 use crate::pending::{OutcomeTracker, PendingRequests};
@@ -73,7 +73,10 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     let (pending, channels, latency) =
         (Arc::<PendingRequests>::default(), Arc::<Channels>::default(), Arc::<LatencySamples>::default());
     let progress = Progress::default();
-    let (public, private, reads) = (runtime()?, runtime()?, runtime()?);
+    let (public, private) = (runtime()?, runtime()?);
+    // With more threads for files, the reads of one customer could take every core.
+    let reads = Builder::new_current_thread().max_blocking_threads(1).enable_all().build();
+    let reads = reads.context("cannot create the runtime for reads")?;
     let protocol = tokio::sync::watch::Sender::new(None);
     let router = node.api.map(|_| {
         let _inside = private.enter();
@@ -218,7 +221,9 @@ fn initial_state(started: &Started, keys: &ApiKeys, hashed_keys: Arc<HashedKeys>
             if let Err(error) = remove_old_history(started, &directory) {
                 tracing::warn!(%error, "no thread can be started that removes the old history");
             }
-            state.with_history(directory)
+            let mut state = state.with_history(directory);
+            state.history.trims_postings = started.description.extensions.kept_postings.is_some();
+            state
         }
         Err(error) => {
             tracing::warn!(directory = %directory.display(), %error, "cannot keep the past here: only the last trades, executions and movements can be asked for");
@@ -229,15 +234,20 @@ fn initial_state(started: &Started, keys: &ApiKeys, hashed_keys: Arc<HashedKeys>
 
 /// Removes what the configuration does not let this node keep.
 fn remove_old_history(started: &Started, directory: &Path) -> std::io::Result<()> {
-    let archive = &started.description.archive;
-    let Some(kept) = archive.history else { return Ok(()) };
+    let Configuration { archive, extensions, .. } = &started.description;
+    let limits = [(Retention::History, archive.history), (Retention::Postings, extensions.kept_postings)];
+    let Some(shortest) = limits.iter().filter_map(|(_, kept)| *kept).min() else { return Ok(()) };
     let (directory, root) = (directory.to_owned(), archive.directory.clone());
     let name = Path::new(&started.node.name).join("history");
-    node::retention::start(started, kept, move |before| {
+    node::retention::start(started, shortest, move |before| {
         if let Some(root) = &root {
             market::archived::link(&directory, root, &name)?;
         }
-        history::remove_before(&directory, before)
+        let mut limited =
+            limits.iter().filter_map(|(retention, kept)| Some((*retention, kept.as_ref()?.since(shortest))));
+        limited.try_for_each(|(retention, longer)| {
+            history::remove_before(&directory, retention, before.since(longer))
+        })
     })
 }
 
@@ -348,7 +358,10 @@ impl EventHandler {
             *state.write().unwrap_or_else(PoisonError::into_inner) = restored;
             Ok(())
         });
-        if let Err(error) = crate::scrubber::start(started, Arc::clone(state)) {
+        let checked = Arc::clone(state);
+        if let Err(error) =
+            follower::start_scrubber(started, move |pace| crate::scrubber::check_all(&checked, pace))
+        {
             tracing::warn!(%error, "no thread can be started that checks the history");
         }
         position
@@ -388,10 +401,17 @@ impl EventHandler {
             let (change, outcome) = state.apply(event)?;
             let session = event.header().session;
             if outcome != Outcome::Nothing {
-                state.traders_of(session).for_each(|trader| self.conflator.record_log(Topic::Orders(trader)));
+                state.owners_of(session).for_each(|owner| self.conflator.record_log(Topic::Orders(owner)));
             }
             if let Some(instrument) = state.call_changed_by(&outcome) {
                 self.conflator.record_book(instrument);
+            } else if let Outcome::TradeChanged(trade) = outcome {
+                // The ticker is published with the book.
+                state
+                    .orders
+                    .execution(trade)
+                    .into_iter()
+                    .for_each(|trade| self.conflator.record_book(trade.instrument));
             } else if let Ok(EventData::RulesActivated(_)) = event.data() {
                 // Rules 6 take market orders off their levels.
                 state
@@ -408,7 +428,9 @@ impl EventHandler {
                 self.conflator.record(&change);
             }
         }
-        self.has_history_due |= state.history.is_due() || state.wallet.transfers.pending_run().is_some();
+        self.has_history_due |= state.history.is_due()
+            || state.amendments.has_stale_candles()
+            || state.wallet.indexes().iter().any(|index| index.is_due());
         self.results.record(events, &state);
         drop(state);
         for event in events {
@@ -431,21 +453,28 @@ pub(crate) fn write_due(state: &RwLock<ExchangeState>) {
             Ok(()) => state.history.handle_written(&write),
             Err(error) => {
                 tracing::error!(%error, "the history cannot be written: only the last trades, executions and movements can be asked for until this node is started again");
-                state.wallet.transfers.forget_files();
-                return state.history.forget_files();
+                return state.forget_files();
             }
         }
     }
-    let run = state.read().unwrap_or_else(PoisonError::into_inner).wallet.transfers.pending_run();
-    let Some(mut run) = run else { return };
-    let written = run.write();
-    let transfers = &mut state.write().unwrap_or_else(PoisonError::into_inner).wallet.transfers;
-    match written {
-        Ok(()) => transfers.handle_written(run),
-        Err(error) => {
-            tracing::error!(%error, "the ids of transfers cannot be written: only the last ones can be asked for until this node is started again");
-            transfers.forget_files();
+    let read = || state.read().unwrap_or_else(PoisonError::into_inner);
+    let runs = read().wallet.indexes().map(|index| index.pending_run());
+    for (at, mut run) in runs.into_iter().enumerate().filter_map(|(at, run)| Some((at, run?))) {
+        let written = run.write();
+        let mut state = state.write().unwrap_or_else(PoisonError::into_inner);
+        let index = &mut state.wallet.indexes_mut()[at];
+        match written {
+            Ok(()) => index.handle_written(run),
+            Err(error) => {
+                tracing::error!(%error, "the index of transfers cannot be written: only the last ones can be asked for until this node is started again");
+                index.forget_files();
+            }
         }
+    }
+    let amendments =
+        Some(read()).filter(|state| state.amendments.has_stale_candles()).map(|state| state.amend_candles());
+    if let Some(amendments) = amendments {
+        state.write().unwrap_or_else(PoisonError::into_inner).amendments = amendments;
     }
 }
 

@@ -208,11 +208,13 @@ impl View for Replay {
 
 impl ExchangeState {
     pub(crate) fn lacks_history(&self) -> bool {
-        self.history.has_gaps() || self.wallet.is_partial || self.wallet.transfers.is_incomplete()
+        self.history.has_gaps()
+            || self.wallet.is_partial
+            || self.wallet.indexes().iter().any(|index| index.is_incomplete())
     }
 
     pub(crate) fn is_damaged(&self) -> bool {
-        self.history.is_damaged() || self.wallet.transfers.is_damaged()
+        self.history.is_damaged() || self.wallet.indexes().iter().any(|index| index.is_damaged())
     }
 
     pub(crate) fn needs_rebuild(&self) -> bool {
@@ -241,20 +243,28 @@ impl ExchangeState {
         if rebuilt.place != self.place {
             return Err(io::Error::other("the loggers have sent the events of another history"));
         }
+        rebuilt.amendments = rebuilt.amend_candles();
         let directory = self.history.directory().map(PathBuf::from);
         let directory =
             directory.filter(|_| rebuilt.history.directory().is_some() && !rebuilt.lacks_history());
         let directory = directory.ok_or_else(|| io::Error::other("the history cannot be written"))?;
-        let moved = rebuilt.wallet.transfers.move_to(&directory);
+        let moved = rebuilt.wallet.indexes_mut().into_iter().try_for_each(|index| index.move_to(&directory));
         if let Err(error) = moved
             .and_then(|()| self.history.fill_from(std::mem::take(&mut rebuilt.history), self.place.outbound))
         {
             // Some files are replaced, and others are not.
-            self.wallet.transfers.forget_files();
-            self.history.forget_files();
+            self.forget_files();
             return Err(error);
         }
         std::mem::swap(&mut self.wallet, &mut rebuilt.wallet);
+        std::mem::swap(&mut self.amendments, &mut rebuilt.amendments);
+        std::mem::swap(&mut self.sessions_with_orders, &mut rebuilt.sessions_with_orders);
         Ok(rebuilt)
+    }
+
+    /// Writes and reads no file any more.
+    pub(crate) fn forget_files(&mut self) {
+        self.wallet.indexes_mut().into_iter().for_each(|index| index.forget_files());
+        self.history.forget_files();
     }
 }

@@ -2,40 +2,13 @@
 
 use crate::history::{CheckedFile, LogKey};
 use crate::state::ExchangeState;
-use node::Started;
-use std::io;
 use std::ops::Bound;
-use std::sync::{Arc, PoisonError, RwLock};
-use std::time::Duration;
+use std::sync::{PoisonError, RwLock};
 
-/// The `nice` value of the thread.
-const NICE: i32 = 15;
-/// Bytes that are read at once. A shorter file counts as long as its disk access takes.
+/// Bytes that are read at once.
 const READ_LEN: u64 = 256 << 10;
-const MIN_COST: u64 = 16 << 10;
 /// Logs that are looked at under one lock of the state.
 const LOGS_AT_ONCE: usize = 256;
-/// The pause between two passes.
-const PAUSE: Duration = Duration::from_secs(60);
-
-/// Starts the thread, unless `log.scrub_rate` is 0.
-///
-/// # Errors
-/// It cannot be started.
-pub(crate) fn start(started: &Started, state: Arc<RwLock<ExchangeState>>) -> io::Result<()> {
-    let (rate, shutdown) = (started.description.extensions.scrub_rate, started.shutdown.clone());
-    let work = node::health::inherit(move || {
-        node::process::lower_priority(NICE);
-        while rate > 0 && !shutdown.requested() {
-            check_all(&state, &mut |bytes| {
-                std::thread::park_timeout(Duration::from_secs_f64(bytes.max(MIN_COST) as f64 / rate as f64));
-                !shutdown.requested()
-            });
-            std::thread::park_timeout(PAUSE);
-        }
-    });
-    std::thread::Builder::new().name("scrubber".to_owned()).spawn(work).map(drop)
-}
 
 /// One pass. `pace` gets the length of each read, and ends the pass by returning false.
 pub(crate) fn check_all(state: &RwLock<ExchangeState>, pace: &mut dyn FnMut(u64) -> bool) {
@@ -45,11 +18,11 @@ pub(crate) fn check_all(state: &RwLock<ExchangeState>, pace: &mut dyn FnMut(u64)
         range.clone().step_by(READ_LEN as usize).all(|begin| {
             let end = range.end.min(begin + READ_LEN);
             // The read itself reports damage.
-            let _ = file.read(begin..end);
-            pace(end - begin)
+            pace(end - begin).then(|| file.read(begin..end)).is_some()
         })
     };
-    let index: Vec<_> = state().wallet.transfers.files().cloned().collect();
+    let index: Vec<_> =
+        state().wallet.indexes().into_iter().flat_map(|index| index.files()).cloned().collect();
     let mut after = Bound::Unbounded;
     loop {
         let keys: Vec<LogKey> = state()

@@ -2,22 +2,26 @@
 //! answered from it.
 
 use crate::auction::Calls;
+use crate::corrections::{Amendments, Correction};
 use crate::directory::Directory;
-use crate::history::{FinishedOrder, HistoricExecution, HistoricTrade, History, LogKey, OrderUpdate};
+use crate::history::{
+    FinishedOrder, HistoricExecution, HistoricTrade, History, LogKey, MovementKind, OrderUpdate, Owner,
+};
 use crate::idempotency::{ExecutedRequests, HashedKeys};
 use crate::keyring::Keyring;
 use crate::ledger::Ledger;
 use crate::market_buys::MarketBuys;
-use crate::wallet::Wallet;
+use crate::wallet::{FurtherEntry, Wallet};
 use follower::EventPosition;
 use market::{Change, Market, TradeStatus};
 use orders::{Inconsistent, Instrument, OrderManager, Outcome, TrackedOrder};
+use smallvec::SmallVec;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::sync::Arc;
 use wire::attachment::Amount;
-use wire::event::{EventData, EventHeader, Liquidity, OrderStatus, OrderView, TradeSide};
+use wire::event::{EventData, EventHeader, Liquidity, OrderStatus, OrderView};
 use wire::keys::TokenHash;
 use wire::terms::{EngineLimit, Side, Terms};
 use wire::{
@@ -61,6 +65,11 @@ pub struct ExchangeState {
     pub(crate) market_buys: MarketBuys,
     /// Trades that were corrected or busted, of all days.
     pub(crate) corrections: BTreeMap<TradeId, Correction>,
+    pub(crate) amendments: Amendments,
+    /// The sessions that have had orders; `None` after a released checkpoint, which does not say.
+    pub(crate) sessions_with_orders: Option<BTreeSet<SessionId>>,
+    /// The active rules, if they are 7 or later.
+    pub(crate) rules: wire::Rules,
     pub(crate) hashed_keys: Arc<HashedKeys>,
     /// Whether the exchange knows ClOrdIDs of more than 20 characters.
     pub(crate) knows_long_ids: bool,
@@ -91,22 +100,6 @@ pub(crate) enum ExecutedRequest {
     CancelledAll {
         orders: u32,
     },
-}
-
-/// How a trade stands after a correction.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Correction {
-    pub(crate) standing: TradeStatus,
-    pub(crate) price: Price,
-    pub(crate) qty: Qty,
-    /// The fees of buyer and seller, if they have changed.
-    pub(crate) fees: [Option<Money>; 2],
-}
-
-impl Correction {
-    pub(crate) fn fee(&self, side: Side) -> Option<Money> {
-        self.fees[usize::from(side == Side::Sell)]
-    }
 }
 
 /// What stands in a record that has no execution.
@@ -150,6 +143,9 @@ impl ExchangeState {
             calls: Calls::default(),
             market_buys: MarketBuys::default(),
             corrections: BTreeMap::new(),
+            amendments: Amendments::default(),
+            sessions_with_orders: Some(BTreeSet::new()),
+            rules: wire::Rules(0),
             hashed_keys: Arc::default(),
             knows_long_ids: false,
             has_long_ids: false,
@@ -173,7 +169,7 @@ impl ExchangeState {
     /// Keeps all of the past, in files of this directory. It must exist.
     #[must_use]
     pub fn with_history(mut self, directory: PathBuf) -> Self {
-        self.wallet.use_directory(directory.clone());
+        self.wallet.use_directory(&directory);
         self.history = History::in_directory(directory);
         self
     }
@@ -213,6 +209,7 @@ impl ExchangeState {
             Outcome::Opened { session, order } => {
                 self.by_session.insert((session, order.order));
                 self.by_account.insert((order.account, order.order));
+                self.sessions_with_orders.iter_mut().for_each(|sessions| _ = sessions.insert(session));
                 self.record_client_order_id(event, &order);
             }
             Outcome::Done { session, after, .. } => self.close(event.header(), session, &after),
@@ -236,7 +233,7 @@ impl ExchangeState {
         self.by_session.remove(&(session, order.order));
         self.by_account.remove(&(order.account, order.order));
         self.market_buys.0.remove(&{ order.order });
-        let traders: Vec<_> = self.traders_of(session).collect();
+        let owners: SmallVec<[_; 2]> = self.owners_of(session).collect();
         if let Some(known) = self.orders.order(order.order) {
             let finished = FinishedOrder {
                 ended_by: header.cause_seq,
@@ -245,7 +242,7 @@ impl ExchangeState {
                 entered_as: entered_as(known),
                 view: known.view,
             };
-            traders.into_iter().for_each(|trader| self.history.push(LogKey::Orders(trader), &finished));
+            owners.into_iter().for_each(|owner| self.history.push(LogKey::Orders(owner), &finished));
         }
     }
 
@@ -253,29 +250,38 @@ impl ExchangeState {
     fn record(&mut self, event: &Event<'_>, change: &Change, outcome: &Outcome) {
         let header = event.header();
         if let Some(trade) = change.trade.filter(|trade| trade.standing == TradeStatus::Done) {
+            self.amendments.add_trade(&trade);
             let market::Trade { trade, instrument, at, price, qty, taker, .. } = trade;
             let record = HistoricTrade { trade, at, price, qty, taker: taker.into(), reserved: [0; 7] };
             self.history.push(LogKey::Trades(instrument), &record);
         }
-        for movement in self.ledger.movements() {
-            let owner = self.ledger.owner_of(movement.account);
-            if let Some(owner) =
-                owner.filter(|owner| self.serves_customers || self.participants.contains(owner))
-            {
-                self.history.push(LogKey::Movements(owner), movement);
+        for &movement in self.ledger.movements() {
+            let owner = self.wallet.owner_of(&self.ledger, movement.account);
+            let Some(owner) = owner.filter(|owner| self.keeps_past_of(*owner)) else { continue };
+            if self.ledger.owner_of(movement.account).is_some() {
+                self.history.push(LogKey::Movements(owner), &movement);
+            }
+            if movement.kind != MovementKind::Transfer {
+                self.wallet.append_further(
+                    &mut self.history,
+                    owner,
+                    &FurtherEntry { event: header.outbound, movement },
+                );
             }
         }
         let Ok(data) = event.data() else { return };
         if header.copied().is_some() || matches!(data, EventData::MoneyTransferred(_)) {
             return;
         }
-        for trader in self.traders_of(header.session).collect::<Vec<_>>() {
-            self.record_order((trader, header), &data, outcome);
-            self.record_request((trader, event), &data, outcome);
+        for owner in self.owners_of(header.session).collect::<SmallVec<[_; 2]>>() {
+            self.record_order((owner, header), &data, outcome);
+            if let Owner::Key(trader) = owner {
+                self.record_request((trader, event), &data, outcome);
+            }
         }
         match data {
-            EventData::TradeBusted(body) => self.correct(&body.trade, TradeStatus::Busted),
-            EventData::TradeCorrected(body) => self.correct(&body.trade, TradeStatus::Corrected),
+            EventData::TradeBusted(body) => self.correct(event, &body.trade, TradeStatus::Busted),
+            EventData::TradeCorrected(body) => self.correct(event, &body.trade, TradeStatus::Corrected),
             EventData::PhaseChanged(body) => self.calls.handle_phase(body.instrument, event),
             // Corrections of trades change the accounts.
             EventData::LimitRaised(body) if body.limit == EngineLimit::Trades => {
@@ -291,6 +297,7 @@ impl ExchangeState {
                 }
             }
             EventData::RulesActivated(body) => {
+                self.rules = body.rules;
                 self.knows_long_ids = { body.rules }.allows_long_ids();
                 self.has_long_ids |= self.knows_long_ids && self.orders.instruments().next().is_none();
                 self.has_any_ids |=
@@ -312,7 +319,7 @@ impl ExchangeState {
     /// Records what an event changed of a trader's order, and its execution.
     fn record_order(
         &mut self,
-        (trader, header): (SessionId, &EventHeader),
+        (owner, header): (Owner, &EventHeader),
         data: &EventData<'_>,
         outcome: &Outcome,
     ) {
@@ -358,9 +365,12 @@ impl ExchangeState {
             view,
             execution: execution.unwrap_or(NO_EXECUTION),
         };
-        self.history.push(LogKey::OrderUpdates(trader), &update);
+        // Without a key, a participant has no subscriber that could miss them.
+        if !matches!(owner, Owner::Participant(participant) if !self.participants.contains(&participant)) {
+            self.history.push(LogKey::OrderUpdates(owner), &update);
+        }
         if let Outcome::Filled { .. } = outcome {
-            self.history.push(LogKey::Executions(trader), &update.execution);
+            self.history.push(LogKey::Executions(owner), &update.execution);
         }
     }
 
@@ -390,22 +400,6 @@ impl ExchangeState {
             _ => return,
         };
         self.executed.insert(trader, cl_ord_id, request);
-    }
-
-    fn correct(&mut self, side: &TradeSide, standing: TradeStatus) {
-        let (price, qty) = (side.price, side.qty);
-        let correction = Correction { standing, price, qty, fees: [None; 2] };
-        let known = self.corrections.entry(side.trade).or_insert(correction);
-        *known = Correction { fees: known.fees, ..correction };
-        if standing == TradeStatus::Corrected {
-            known.fees[usize::from(side.side == Side::Sell)] = Some(side.fee);
-        }
-    }
-
-    /// How a trade was corrected, if it was.
-    #[must_use]
-    pub(crate) fn correction(&self, trade: TradeId) -> Option<&Correction> {
-        self.corrections.get(&trade)
     }
 
     /// The instrument whose order has changed, if it is in a call.
@@ -463,6 +457,32 @@ impl ExchangeState {
         logged_on.chain(waiting.map(|(own, _)| *own))
     }
 
+    /// The same with the session's participant.
+    pub(crate) fn owners_of(&self, session: SessionId) -> impl Iterator<Item = Owner> {
+        let participant = self.ledger.participant_of(session).filter(|owner| self.keeps_past_of(*owner));
+        self.traders_of(session).map(Owner::Key).chain(participant.map(Owner::Participant))
+    }
+
+    pub(crate) fn keeps_past_of(&self, participant: ParticipantId) -> bool {
+        self.serves_customers || self.participants.contains(&participant)
+    }
+
+    /// The participant of a key; the key itself if it has none.
+    pub(crate) fn whole_owner(&self, key: SessionId) -> Owner {
+        self.ledger.participant_of(key).map_or(Owner::Key(key), Owner::Participant)
+    }
+
+    /// The open orders of an owner, newest first.
+    pub(crate) fn open_orders_of(
+        &self,
+        owner: Owner,
+    ) -> Box<dyn DoubleEndedIterator<Item = &TrackedOrder> + '_> {
+        match owner {
+            Owner::Key(session) => Box::new(self.open_orders(session)),
+            Owner::Participant(participant) => Box::new(self.open_orders_within(participant)),
+        }
+    }
+
     /// An order of this session's key that is still kept.
     #[must_use]
     pub fn order_of(&self, session: SessionId, id: OrderId) -> Option<&TrackedOrder> {
@@ -497,7 +517,7 @@ impl ExchangeState {
     pub(crate) fn open_orders_within(
         &self,
         participant: ParticipantId,
-    ) -> impl Iterator<Item = &TrackedOrder> {
+    ) -> impl DoubleEndedIterator<Item = &TrackedOrder> {
         let owners = self.ledger.sessions_of(participant);
         let entries =
             owners.flat_map(|session| self.by_session.range((session, *ALL.start())..=(session, *ALL.end())));

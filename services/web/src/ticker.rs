@@ -78,11 +78,10 @@ fn last_day(instrument: &Instrument, now: Nanos, state: &ExchangeState) -> Optio
     let begin = now.0.saturating_sub(24 * HOUR).next_multiple_of(STEP);
     let first_hour = begin.next_multiple_of(HOUR);
     let candles = |resolution, begin: u64, end: u64| {
-        let candles = state.market.candles().of(instrument.terms.instrument, resolution).rev();
+        let candles = state.recent_candles(instrument.terms.instrument, resolution).rev();
         let mut found: Vec<_> = candles
             .take_while(|candle| candle.begin.0 >= begin)
             .filter(|candle| candle.begin.0 < end)
-            .copied()
             .collect();
         found.reverse();
         found
@@ -91,12 +90,5 @@ fn last_day(instrument: &Instrument, now: Nanos, state: &ExchangeState) -> Optio
         candles(Resolution::FiveMinutes, begin, first_hour),
         candles(Resolution::Hour, first_hour, u64::MAX),
     ];
-    parts.into_iter().flatten().reduce(|day, next| Candle {
-        high: day.high.max(next.high),
-        low: day.low.min(next.low),
-        close: next.close,
-        volume: Qty(day.volume.0 + next.volume.0),
-        trades: day.trades + next.trades,
-        ..day
-    })
+    parts.into_iter().flatten().reduce(crate::corrections::extended)
 }

@@ -60,6 +60,18 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
             "getParticipant",
             &[],
         ),
+        endpoint::<crate::api::orders::Orders>(
+            ("get", "/admin/v1/participants/{id}/orders"),
+            get(reads::orders),
+            "listOrdersOfParticipant",
+            &[("status", "`open`, which is the default, `closed` or `all`"), LIMIT, BEFORE],
+        ),
+        endpoint::<crate::api::account::Movements>(
+            ("get", "/admin/v1/participants/{id}/movements"),
+            get(reads::movements),
+            "listMovementsOfParticipant",
+            &[LIMIT, BEFORE],
+        ),
         endpoint::<reads::Trades>(("get", "/admin/v1/trades"), get(reads::trades), "listTrades", &trades),
         endpoint::<reads::Audit>(
             ("get", "/admin/v1/audit"),
@@ -134,7 +146,7 @@ fn endpoint<T: ToSchema>(
     let problem = json!({ "application/problem+json": { "schema": reference::<Problem>(&mut schemas) } });
     let in_query = query.iter().map(|(name, about)| json!({ "name": name, "in": "query", "description": about, "schema": { "type": "string" } }));
     let in_path = path
-        .ends_with("{id}")
+        .contains("{id}")
         .then(|| json!({ "name": "id", "in": "path", "required": true, "schema": { "type": "string" } }));
     let mut operation = json!({
         "operationId": name,

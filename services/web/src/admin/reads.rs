@@ -10,7 +10,7 @@ use crate::api::fields::Fields;
 use crate::api::keys::Key;
 use crate::api::{Code, Problem, history_unavailable, instrument_if_given, json};
 use crate::directory::{APPROVED_BY, AuditRecord, Rights};
-use crate::history::LogKey;
+use crate::history::{LogKey, Owner};
 use crate::json::{Decimals, TradeState, amount, millis, names};
 use crate::listing::Listing;
 use crate::state::ExchangeState;
@@ -398,6 +398,38 @@ fn account_details(state: &ExchangeState, id: AccountId) -> AccountDetails {
         status: state.wallet.accounts.status(id).0.into(),
         limits: limits_of(state, id),
     }
+}
+
+fn known_participant(admin: &Admin, id: &str) -> Result<ParticipantId, Problem> {
+    let id = id
+        .parse()
+        .ok()
+        .map(ParticipantId)
+        .filter(|id| admin.app.state().directory.participants.contains_key(id));
+    id.ok_or_else(|| Problem::not_found(Code::NotFound, "there is no such participant"))
+}
+
+pub(super) async fn orders(
+    State(admin): State<Arc<Admin>>,
+    _: Operator,
+    Path(id): Path<String>,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Problem> {
+    crate::api::orders::list_of(
+        &admin.app,
+        None,
+        Owner::Participant(known_participant(&admin, &id)?),
+        query.as_deref(),
+    )
+}
+
+pub(super) async fn movements(
+    State(admin): State<Arc<Admin>>,
+    _: Operator,
+    Path(id): Path<String>,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Problem> {
+    account::movements_of(&admin.app, None, known_participant(&admin, &id)?, query.as_deref())
 }
 
 pub(super) async fn participant(

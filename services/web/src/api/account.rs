@@ -4,22 +4,27 @@ use super::fields::{Fields, Time};
 use super::guard::Trader;
 use super::problem::Problem;
 use super::reads::charge_search;
-use super::{Cursor, Format, PageSize, csv, history_unavailable, instrument_if_given, json};
+use super::{Cursor, Format, PageSize, csv, history_unavailable, includes_all, instrument_if_given, json};
 use crate::app::App;
-use crate::history::{AccountMovement, HistoricExecution, LogKey, MovementKind, Page};
+use crate::history::{
+    AccountMovement, HistoricExecution, LogKey, LogView, MissingHistory, MovementKind, Owner, Page,
+};
 use crate::json::{Fill, Movement, MovementType, amount};
 use crate::state::ExchangeState;
+use crate::wallet::Statement;
 use axum::extract::{RawQuery, State};
 use axum::response::Response;
 use serde::Serialize;
+use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 use utoipa::ToSchema;
-use wire::{AccountId, Money, OrderId};
+use wire::{AccountId, Money, Nanos, OrderId, ParticipantId};
 
 /// Executions.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Executions {
-    /// One for each side of a trade that is this key's.
+    /// One for each side of a trade that is this key's, or its participant's.
     pub(crate) executions: Vec<Fill>,
     /// Where the next page begins (`before`, or `after` if the request had that); absent on the last one.
     pub(crate) next: Option<String>,
@@ -106,6 +111,16 @@ pub(super) async fn executions(
     trader: Trader,
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
+    executions_of(&app, trader, Owner::Key(trader.session), query.as_deref())
+}
+
+/// The page of an owner's executions that a query asks for.
+pub(super) fn executions_of(
+    app: &App,
+    trader: Trader,
+    owner: Owner,
+    query: Option<&str>,
+) -> Result<Response, Problem> {
     const COLUMNS: [&str; 11] = [
         "id",
         "orderId",
@@ -119,7 +134,7 @@ pub(super) async fn executions(
         "maker",
         "state",
     ];
-    let mut fields = Fields::of_query(query.as_deref())?;
+    let mut fields = Fields::of_query(query)?;
     let (symbol, order) = (fields.text("symbol")?, fields.id("orderId")?.map(OrderId));
     let period = fields.period()?;
     let PageSize { format, limit } = PageSize::read(&mut fields)?;
@@ -127,7 +142,7 @@ pub(super) async fn executions(
     fields.finish()?;
     let (instrument, log) = {
         let state = app.state();
-        let log = state.history.log::<HistoricExecution>(LogKey::Executions(trader.session));
+        let log = state.history.log::<HistoricExecution>(LogKey::Executions(owner));
         (instrument_if_given(&state, symbol.as_deref())?, log)
     };
     let is_asked = |execution: &HistoricExecution| {
@@ -149,7 +164,7 @@ pub(super) async fn executions(
         }
     };
     let Page { records, next } = page().map_err(|error| history_unavailable(&error))?;
-    charge_search(&app, trader, &log);
+    charge_search(app, trader, log.records_read());
     let executions = app.show(&records, |(_, record), state| Fill::of_record(record, state));
     Ok(match format {
         Format::Json => json(&Executions { executions, next: next.map(|next| next.to_string()) }),
@@ -157,11 +172,12 @@ pub(super) async fn executions(
     })
 }
 
-/// Lists deposits, withdrawals, trades and fees, of any day.
+/// Lists deposits, withdrawals, transfers, trades and fees, of any day.
 #[utoipa::path(
     get, path = "/v1/movement", tag = "account", operation_id = "listMovements",
     params(
         ("type" = Option<MovementType>, Query, description = "only those of this type"),
+        ("include" = Option<String>, Query, description = "`all` adds the opened accounts of an owner that has numbered ones. Ids and cursors are other ones then", pattern = "^all$"),
         ("startTime" = Option<Time>, Query, description = "none before this time"),
         ("endTime" = Option<Time>, Query, description = "none at this time or later"),
         ("limit" = Option<u64>, Query, description = "how many at the most", minimum = 1, maximum = 1000),
@@ -184,6 +200,17 @@ pub(super) async fn movements(
     trader: Trader,
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
+    let owner = app.state().ledger.participant_of(trader.session).unwrap_or_default();
+    movements_of(&app, Some(trader), owner, query.as_deref())
+}
+
+/// The page of a participant's movements that a query asks for. An operator gets those of all accounts.
+pub(crate) fn movements_of(
+    app: &App,
+    trader: Option<Trader>,
+    owner: ParticipantId,
+    query: Option<&str>,
+) -> Result<Response, Problem> {
     const COLUMNS: [&str; 8] = ["id", "time", "account", "type", "asset", "amount", "balance", "tradeId"];
     const TYPES: [(&str, MovementKind); 6] = [
         ("deposit", MovementKind::Deposit),
@@ -193,36 +220,61 @@ pub(super) async fn movements(
         ("correction", MovementKind::Correction),
         ("transfer", MovementKind::Transfer),
     ];
-    let mut fields = Fields::of_query(query.as_deref())?;
+    let mut fields = Fields::of_query(query)?;
     let kind = fields.word("type", &TYPES)?;
     let period = fields.period()?;
     let PageSize { format, limit } = PageSize::read(&mut fields)?;
     let cursor = Cursor::read(&mut fields)?;
+    let has_all = includes_all(&mut fields)? || trader.is_none();
     fields.finish()?;
-    let log = {
-        let state = app.state();
-        let owner = state.ledger.participant_of(trader.session).unwrap_or_default();
-        state.history.log::<AccountMovement>(LogKey::Movements(owner))
+    let state = app.state();
+    let has_numbered = state
+        .ledger
+        .trading_accounts(owner)
+        .next()
+        .is_some_and(|first| state.ledger.owner_of(first).is_some());
+    let (page, searched) = if has_all || !has_numbered {
+        let statement = Statement::of(&state.history, owner, true);
+        drop(state);
+        (statement.movements(cursor, &period, limit, kind), statement.records_read())
+    } else {
+        let log = state.history.log(LogKey::Movements(owner));
+        drop(state);
+        (numbered_movements(&log, cursor, &period, limit, kind), log.records_read())
     };
-    let is_asked = |movement: &AccountMovement| kind.is_none_or(|kind| movement.kind == kind);
-    let page = || match cursor {
-        Cursor::Before(before) => {
-            let below = log.partition_point(&|it| { it.at } >= period.end)?.min(before);
-            log.page(below, limit, period.start, &is_asked, &|_, _| false)
-        }
-        // A movement's id is the number of the next record.
-        Cursor::After(after) => {
-            let from = log.partition_point(&|it| { it.at } >= period.start)?.max(after);
-            log.page_forward(from, limit, period.end, &is_asked, &|_, _| false)
-        }
-    };
-    let Page { records, next } = page().map_err(|error| history_unavailable(&error))?;
-    charge_search(&app, trader, &log);
-    let movements = app.show(&records, |(number, record), state| Movement::of(number + 1, record, state));
+    let Page { records, next } = page.map_err(|error| history_unavailable(&error))?;
+    charge_search(app, trader, searched);
+    let movements = app.show(&records, |(id, record), state| Movement::of(*id, record, state));
     Ok(match format {
         Format::Json => json(&Movements { movements, next: next.map(|next| next.to_string()) }),
         Format::Csv => csv::response("movements", &COLUMNS, &movements, next.map(|next| next.to_string())),
     })
+}
+
+/// A page of the movements in numbered accounts alone. The id of each is the number of the next record.
+fn numbered_movements(
+    log: &LogView<AccountMovement>,
+    cursor: Cursor,
+    period: &Range<Nanos>,
+    limit: usize,
+    kind: Option<MovementKind>,
+) -> io::Result<Page<AccountMovement>> {
+    if log.has_provisional_numbers() {
+        return Err(MissingHistory::error());
+    }
+    let is_asked = |movement: &AccountMovement| kind.is_none_or(|kind| movement.kind == kind);
+    let mut page = match cursor {
+        Cursor::Before(before) => {
+            let below = log.partition_point(&|it| { it.at } >= period.end)?.min(before);
+            log.page(below, limit, period.start, &is_asked, &|_, _| false)?
+        }
+        Cursor::After(after) => {
+            let from = log.partition_point(&|it| { it.at } >= period.start)?.max(after);
+            log.page_forward(from, limit, period.end, &is_asked, &|_, _| false)?
+        }
+    };
+    page.records.iter_mut().for_each(|(number, _)| *number += 1);
+    Ok(page)
 }
 
 /// Gives money and positions.

@@ -23,7 +23,7 @@ use utoipa::{Modify, OpenApi as _};
         orders::place, orders::list, orders::show, orders::change, orders::cancel, orders::cancel_all,
         orders::show_by_client_order_id, orders::change_by_client_order_id, orders::cancel_by_client_order_id,
         orders::batch, orders::cancel_all_after,
-        participant::list, participant::cancel_all, participant::cancel, participant::turn_kill_switch,
+        participant::list, participant::executions, participant::cancel_all, participant::cancel, participant::turn_kill_switch,
         account::executions, account::movements, account::holdings, keys::list, keys::create, keys::revoke,
         funding::show, funding::deposit, funding::show_deposit, funding::onboard, funding::withdraw, funding::show_withdrawal,
         wallet::singles::open, wallet::reads::accounts, wallet::reads::account, wallet::reads::history, wallet::reads::postings,

@@ -303,6 +303,17 @@ pub(super) async fn candles(
     Ok(public(&Candles { candles }, CACHE_ONE_SECOND))
 }
 
+/// The candles that recorded ones make up after busts and corrections.
+fn standing(
+    app: &App,
+    instrument: InstrumentId,
+    interval: Interval,
+    parts: impl Iterator<Item = Candle>,
+) -> Vec<Candle> {
+    let state = app.state();
+    interval.merge(parts.filter_map(|part| state.amendments.candle(instrument, interval.parts().0, &part)))
+}
+
 fn last_candles(
     app: &App,
     instrument: InstrumentId,
@@ -312,7 +323,7 @@ fn last_candles(
 ) -> io::Result<Vec<Candle>> {
     let (resolution, parts) = interval.parts();
     // One more, so that the first candle is complete.
-    let wanted = (limit + 1) * parts;
+    let wanted = (limit + 1) * parts + app.state().amendments.empty_candles(instrument, resolution);
     let (mut found, log) = {
         let state = app.state();
         let candles = state.market.candles().of(instrument, resolution).rev();
@@ -328,7 +339,7 @@ fn last_candles(
         }
         found.extend(older.records.into_iter().map(|(_, candle)| candle));
     }
-    let mut candles = interval.merge(found.into_iter().rev());
+    let mut candles = standing(app, instrument, interval, found.into_iter().rev());
     candles.retain(|candle| period.contains(&candle.begin));
     candles.drain(..candles.len().saturating_sub(limit));
     Ok(candles)
@@ -343,7 +354,7 @@ fn first_candles(
 ) -> io::Result<Vec<Candle>> {
     let (resolution, parts) = interval.parts();
     // One more, since the first parts may belong to a candle that begins before the period.
-    let wanted = (limit + 1) * parts;
+    let wanted = (limit + 1) * parts + app.state().amendments.empty_candles(instrument, resolution);
     let (recent, log) = {
         let state = app.state();
         let candles = state.market.candles().of(instrument, resolution);
@@ -352,7 +363,7 @@ fn first_candles(
     };
     let older = log.range(log.partition_point(&|candle| candle.begin >= period.start)?, wanted as u64)?;
     let found = older.into_iter().chain(recent).take(wanted).filter(|candle| candle.begin < period.end);
-    let mut candles = interval.merge(found);
+    let mut candles = standing(app, instrument, interval, found);
     candles.retain(|candle| period.contains(&candle.begin));
     candles.truncate(limit);
     Ok(candles)

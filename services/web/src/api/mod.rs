@@ -13,7 +13,7 @@ mod json_tree;
 pub(crate) mod keys;
 mod market;
 mod order_list;
-mod orders;
+pub(crate) mod orders;
 pub(crate) mod page;
 mod participant;
 mod preview;
@@ -33,6 +33,7 @@ pub(crate) use queue::{RequestQueue, Subject};
 use crate::app::App;
 use crate::feed;
 use crate::state::ExchangeState;
+use crate::wallet::Cursor;
 use ::orders::Instrument;
 use axum::extract::State;
 use axum::extract::ws::WebSocketUpgrade;
@@ -79,6 +80,7 @@ pub(crate) fn private(app: &Arc<App>) -> Router {
         .route("/v1/order/cancelAllAfter", post(orders::cancel_all_after))
         .route("/v1/participant/order", get(participant::list).delete(participant::cancel_all))
         .route("/v1/participant/order/{id}", axum::routing::delete(participant::cancel))
+        .route("/v1/participant/execution", get(participant::executions))
         .route("/v1/participant/killSwitch", post(participant::turn_kill_switch))
         .route("/v1/keys", get(keys::list).post(keys::create))
         .route("/v1/keys/{id}", axum::routing::delete(keys::revoke))
@@ -228,15 +230,6 @@ impl PageSize {
     }
 }
 
-/// Where a page of a list begins, and in which direction the list is read.
-#[derive(Clone, Copy, Debug)]
-enum Cursor {
-    /// The newest record first.
-    Before(u64),
-    /// The oldest record first.
-    After(u64),
-}
-
 impl Cursor {
     fn read(fields: &mut Fields) -> Result<Self, Problem> {
         match (fields.id("before")?, fields.id("after")?) {
@@ -250,8 +243,17 @@ impl Cursor {
     }
 }
 
+/// Whether the parameter `include` asks for the changes of all kinds of accounts.
+pub(crate) fn includes_all(fields: &mut Fields) -> Result<bool, Problem> {
+    Ok(fields.word("include", &[("all", ())])?.is_some())
+}
+
 /// The files of the history cannot be read, or lack what is asked for.
 pub(crate) fn history_unavailable(error: &io::Error) -> Problem {
+    if crate::history::RemovedHistory::is_cause_of(error) {
+        let detail = "this needs postings that are older than the exchange keeps them. A transaction_id of that time stays used";
+        return Problem::new(StatusCode::GONE, Code::HistoryRemoved, detail);
+    }
     let detail = if crate::history::MissingHistory::is_cause_of(error) {
         "this web node does not have that part of the history yet: ask again later, or ask another one"
     } else if crate::history::Damaged::is_cause_of(error) {

@@ -1,10 +1,10 @@
-//! Pages of a key's orders. The list has the finished orders by the time when they ended, then the open ones by their
+//! Pages of the orders of a key or a participant. The list has the finished orders by the time when they ended, then the open ones by their
 //! ids, and is read in either direction.
 
 use super::guard::Trader;
 use super::reads::charge_search;
 use crate::app::App;
-use crate::history::{FinishedOrder, LogKey};
+use crate::history::{FinishedOrder, LogKey, Owner};
 use crate::json::{Order, OrderCopy};
 use orders::TrackedOrder;
 use serde::Serialize;
@@ -34,7 +34,9 @@ pub(super) const FILTERS: [(&str, OrderFilter); 3] =
 
 /// The orders that a client asks for.
 pub(super) struct OrderQuery {
-    pub(super) trader: Trader,
+    /// Who pays for the search.
+    pub(super) trader: Option<Trader>,
+    pub(super) owner: Owner,
     pub(super) filter: OrderFilter,
     pub(super) instrument: Option<InstrumentId>,
     /// When they were placed.
@@ -51,9 +53,9 @@ impl OrderQuery {
         let ((open, mut next), log) = {
             let state = app.state();
             let has_open = self.filter != OrderFilter::Closed && (before < FINISHED || before == u64::MAX);
-            let open = state.open_orders(self.trader.session).filter(|order| { order.view.order }.0 < before);
+            let open = state.open_orders_of(self.owner).filter(|order| { order.view.order }.0 < before);
             let page = if has_open { self.open(open, self.limit) } else { Default::default() };
-            (page, state.history.log::<FinishedOrder>(LogKey::Orders(self.trader.session)))
+            (page, state.history.log::<FinishedOrder>(LogKey::Orders(self.owner)))
         };
         let mut orders = app.show(&open, OrderCopy::show);
         if self.filter != OrderFilter::Open && next.is_none() {
@@ -62,7 +64,7 @@ impl OrderQuery {
             let page =
                 log.page(below, self.limit - orders.len(), self.period.start, &is_asked, &|_, _| false)?;
             next = page.next.map(|number| FINISHED + number);
-            charge_search(app, self.trader, &log);
+            charge_search(app, self.trader, log.records_read());
             orders
                 .extend(app.show(&page.records, |(_, finished), state| Order::of_finished(finished, state)));
         }
@@ -74,12 +76,12 @@ impl OrderQuery {
         let (mut orders, mut end) = (Vec::new(), None);
         let is_among_open = (1..FINISHED).contains(&after);
         if self.filter != OrderFilter::Open && !is_among_open {
-            let log = app.state().history.log::<FinishedOrder>(LogKey::Orders(self.trader.session));
+            let log = app.state().history.log::<FinishedOrder>(LogKey::Orders(self.owner));
             let first = log.partition_point(&|finished| { finished.ended } >= self.period.start)?;
             let from = first.max(after.saturating_sub(FINISHED));
             let is_asked = |finished: &FinishedOrder| self.is_asked(finished.view, finished.since);
             let page = log.page_forward(from, self.limit, Nanos(u64::MAX), &is_asked, &|_, _| false)?;
-            charge_search(app, self.trader, &log);
+            charge_search(app, self.trader, log.records_read());
             orders
                 .extend(app.show(&page.records, |(_, finished), state| Order::of_finished(finished, state)));
             if let Some(next) = page.next {
@@ -92,7 +94,7 @@ impl OrderQuery {
         }
         let (state, last_id) = (app.state(), if is_among_open { after } else { 0 });
         let mut open =
-            state.open_orders(self.trader.session).rev().filter(|order| { order.view.order }.0 > last_id);
+            state.open_orders_of(self.owner).rev().filter(|order| { order.view.order }.0 > last_id);
         if orders.len() == self.limit {
             let has_more = open.any(|order| self.is_asked(order.view, order.since));
             return Ok((orders, end.filter(|_| has_more)));
@@ -104,7 +106,7 @@ impl OrderQuery {
     }
 
     /// The first of these open orders that are asked for. `limit` is at least 1.
-    pub(super) fn open<'a>(
+    fn open<'a>(
         &self,
         orders: impl Iterator<Item = &'a TrackedOrder>,
         limit: usize,

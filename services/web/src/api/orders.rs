@@ -9,6 +9,7 @@ use super::problem::{Code, Problem};
 use super::trading::{self, Answer, Answered, Target};
 use super::{Cursor, Format, PageSize, RequestQueue, csv};
 use crate::app::App;
+use crate::history::Owner;
 use crate::idempotency::IdempotencyKey;
 use crate::json::{Order, millis};
 use axum::body::Bytes;
@@ -299,6 +300,16 @@ pub(super) async fn list(
     trader: Trader,
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
+    list_of(&app, Some(trader), Owner::Key(trader.session), query.as_deref())
+}
+
+/// The page of an owner's orders that a query asks for.
+pub(crate) fn list_of(
+    app: &App,
+    trader: Option<Trader>,
+    owner: Owner,
+    query: Option<&str>,
+) -> Result<Response, Problem> {
     const COLUMNS: [&str; 15] = [
         "id",
         "clientOrderId",
@@ -316,7 +327,7 @@ pub(super) async fn list(
         "averagePrice",
         "status",
     ];
-    let mut fields = Fields::of_query(query.as_deref())?;
+    let mut fields = Fields::of_query(query)?;
     let filter = fields.word("status", &FILTERS)?.unwrap_or(OrderFilter::Open);
     let period = fields.period()?;
     let PageSize { format, limit } = PageSize::read(&mut fields)?;
@@ -324,10 +335,10 @@ pub(super) async fn list(
     let symbol = fields.text("symbol")?;
     fields.finish()?;
     let instrument = super::instrument_if_given(&app.state(), symbol.as_deref())?;
-    let query = OrderQuery { trader, filter, instrument, period, limit };
+    let query = OrderQuery { trader, owner, filter, instrument, period, limit };
     let page = match cursor {
-        Cursor::Before(before) => query.newest(&app, before),
-        Cursor::After(after) => query.oldest(&app, after),
+        Cursor::Before(before) => query.newest(app, before),
+        Cursor::After(after) => query.oldest(app, after),
     };
     let (orders, next) = page.map_err(|error| super::history_unavailable(&error))?;
     let next = next.map(|next| next.to_string());

@@ -1,13 +1,13 @@
-//! The orders of a key's whole participant, whichever key or session has entered them, and its own kill switch.
+//! The orders and executions of a key's whole participant, whichever key or session has entered them, and its own kill switch.
 
-use super::PageSize;
-use super::fields::{Fields, whole};
+use super::Format;
+use super::account::Executions;
+use super::fields::{Fields, Time, whole};
 use super::guard::Trader;
-use super::order_list::{OrderFilter, OrderQuery};
+use super::order_list::OrderFilter;
 use super::orders::{CancelledAll, Orders};
 use super::problem::{Code, Problem};
 use super::trading;
-use crate::answered::AnsweredOrders;
 use crate::app::App;
 use crate::router::CancelScope;
 use axum::body::Bytes;
@@ -16,8 +16,8 @@ use axum::response::Response;
 use serde::Serialize;
 use std::sync::Arc;
 use utoipa::ToSchema;
+use wire::OrderId;
 use wire::terms::Trading;
-use wire::{Nanos, OrderId};
 
 /// A participant's own kill switch.
 #[derive(Serialize, ToSchema)]
@@ -27,16 +27,22 @@ pub(crate) struct KillSwitch {
     on: bool,
 }
 
-/// Lists the open orders of all keys and sessions of the key's participant.
+/// Lists the orders of all keys and sessions of the key's participant.
 #[utoipa::path(
     get, path = "/v1/participant/order", tag = "orders", operation_id = "listParticipantOrders",
     params(
+        ("status" = Option<OrderFilter>, Query, description = "which ones; `open` if it is left out"),
         ("symbol" = Option<String>, Query, description = "only those of this symbol"),
+        ("startTime" = Option<Time>, Query, description = "only those that were placed at this time or later"),
+        ("endTime" = Option<Time>, Query, description = "only those that were placed before this time"),
         ("limit" = Option<u64>, Query, description = "how many at the most", minimum = 1, maximum = 1000),
         ("before" = Option<String>, Query, description = "the `next` of the page before", pattern = "^[0-9]{1,19}$"),
+        ("after" = Option<String>, Query, description = "lists the oldest first: 0, or the `next` of the page before", pattern = "^[0-9]{1,19}$"),
+        ("format" = Option<Format>, Query, description = "`json` if it is left out"),
     ),
     responses(
-        (status = 200, description = "the newest first", body = Orders),
+        (status = 200, description = "the newest first; with `after` the oldest", content((Orders = "application/json"), (String = "text/csv"))),
+        (status = 422, description = "no plausible times", body = Problem, content_type = "application/problem+json"),
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
@@ -51,22 +57,41 @@ pub(super) async fn list(
     trader: Trader,
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
-    let mut fields = Fields::of_query(query.as_deref())?;
-    let (limit, before, symbol) =
-        (PageSize::limit(&mut fields)?, fields.id("before")?, fields.text("symbol")?);
-    fields.finish()?;
-    AnsweredOrders::arrived(&app).await;
-    let state = app.state();
-    let instrument = super::instrument_if_given(&state, symbol.as_deref())?;
-    let period = Nanos(0)..Nanos(u64::MAX);
-    let query = OrderQuery { trader, filter: OrderFilter::Open, instrument, period, limit };
-    let participant = state.ledger.participant_of(trader.session).filter(|participant| participant.0 != 0);
-    let open = participant.into_iter().flat_map(|participant| state.open_orders_within(participant));
-    let earlier = open.filter(|order| before.is_none_or(|before| { order.view.order }.0 < before));
-    let (open, next) = query.open(earlier, limit);
-    drop(state);
-    let orders = app.show(&open, crate::json::OrderCopy::show);
-    Ok(super::json(&Orders { orders, next: next.map(|next| next.to_string()) }))
+    let owner = app.state().whole_owner(trader.session);
+    super::orders::list_of(&app, Some(trader), owner, query.as_deref())
+}
+
+/// Lists the executions of all keys and sessions of the key's participant, of any day.
+#[utoipa::path(
+    get, path = "/v1/participant/execution", tag = "account", operation_id = "listParticipantExecutions",
+    params(
+        ("symbol" = Option<String>, Query, description = "only those of this symbol"),
+        ("orderId" = Option<String>, Query, description = "only those of this order", pattern = "^[0-9]{1,19}$"),
+        ("startTime" = Option<Time>, Query, description = "none before this time"),
+        ("endTime" = Option<Time>, Query, description = "none at this time or later"),
+        ("limit" = Option<u64>, Query, description = "how many at the most", minimum = 1, maximum = 1000),
+        ("before" = Option<String>, Query, description = "the `next` of the page before", pattern = "^[0-9]{1,19}$"),
+        ("after" = Option<String>, Query, description = "lists the oldest first: 0, the last `id` that you have, or the `next` of the page before", pattern = "^[0-9]{1,19}$"),
+        ("format" = Option<Format>, Query, description = "`json` if it is left out"),
+    ),
+    responses(
+        (status = 200, description = "the newest first; with `after` the oldest", content((Executions = "application/json"), (String = "text/csv"))),
+        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
+        (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
+        (status = 404, description = "no such symbol", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "no plausible times", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
+    ),
+    security(("key" = []))
+)]
+pub(super) async fn executions(
+    State(app): State<Arc<App>>,
+    trader: Trader,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Problem> {
+    let owner = app.state().whole_owner(trader.session);
+    super::account::executions_of(&app, trader, owner, query.as_deref())
 }
 
 /// Cancels the open orders of all keys and sessions of the key's participant.

@@ -60,6 +60,8 @@ pub(crate) enum Code {
     OutcomeUnknown,
     /// The web node cannot read its history.
     HistoryUnavailable,
+    /// That part of the history is older than the exchange keeps it.
+    HistoryRemoved,
     /// There is nothing that this could be done to.
     NothingToDo,
     // -- instruments and orders

@@ -2,7 +2,6 @@
 
 use super::guard::{Trader, too_many};
 use crate::app::App;
-use crate::history::{LogView, Record};
 use crate::rate_limit::{Client, Exceeded};
 use axum::body::HttpBody as _;
 use axum::extract::{Request, State};
@@ -21,10 +20,10 @@ const TABLE_FACTOR: u64 = 4;
 /// So many records that a search reads count as one request.
 const RECORDS_PER_REQUEST: u64 = 256;
 
-/// Counts a search, which may read much and find nothing.
-pub(super) fn charge_search<R: Record>(app: &App, trader: Trader, log: &LogView<R>) {
-    let cost = u32::try_from(log.records_read() / RECORDS_PER_REQUEST).unwrap_or(u32::MAX);
-    app.reads.charge(app.clock.now(), trader.client(), cost);
+/// Counts a search, which may read much and find nothing. Operators have no rate.
+pub(super) fn charge_search(app: &App, trader: impl Into<Option<Trader>>, records: u64) {
+    let cost = u32::try_from(records / RECORDS_PER_REQUEST).unwrap_or(u32::MAX);
+    trader.into().into_iter().for_each(|trader| app.reads.charge(app.clock.now(), trader.client(), cost));
 }
 
 fn is_read(request: &Request) -> bool {

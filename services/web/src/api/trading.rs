@@ -601,7 +601,8 @@ pub(super) async fn show(app: &App, trader: Trader, target: &Target) -> Result<O
 
 /// An order that ended so long ago that only the history has it.
 fn find_finished(app: &App, trader: Trader, id: OrderId) -> Result<Option<FinishedOrder>, Problem> {
-    let log = app.state().history.log::<FinishedOrder>(LogKey::Orders(trader.session));
+    let log =
+        app.state().history.log::<FinishedOrder>(LogKey::Orders(crate::history::Owner::Key(trader.session)));
     // An order's id is the number of the command that entered it, so it ended behind that.
     let found = log
         .partition_point(&|finished| { finished.ended_by }.0 >= id.0)

@@ -252,7 +252,7 @@ fn candles_snapshot(
     state: &ExchangeState,
 ) -> SnapshotFn {
     let (symbol, decimals) = names(state, instrument);
-    let last = interval.last_two(state.market.candles().of(instrument, interval.parts().0));
+    let last = interval.last_two(state.recent_candles(instrument, interval.parts().0));
     Arc::new(move || {
         let candles: Vec<_> = last.iter().map(|candle| Bar::of(candle, decimals)).collect();
         let resolution = interval.name();

@@ -24,6 +24,7 @@ pub(crate) use conflator::FeedConflator;
 pub(crate) use subscriber::UPDATES_PER_REQUEST;
 pub(crate) use websocket::serve_client;
 
+use crate::history::Owner;
 use crate::intervals::Interval;
 use channel::{Channel, SnapshotFn};
 use rand::SeedableRng;
@@ -33,7 +34,7 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use tokio::sync::Notify;
 use tokio::sync::watch::{Receiver, Sender};
 use update_budget::UpdateBudget;
-use wire::{InstrumentId, ParticipantId, SessionId};
+use wire::{InstrumentId, ParticipantId};
 
 /// The topic of a channel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,8 +45,8 @@ pub(crate) enum Topic {
     Ticker(InstrumentId),
     /// The trading phases of all instruments.
     Phases,
-    /// The orders of a session. The updates stand in its log.
-    Orders(SessionId),
+    /// The orders of a key or a participant. The updates stand in its log.
+    Orders(Owner),
     /// The accounts of the ledger of a participant. The updates stand in its log.
     Postings(ParticipantId),
     Cluster,

@@ -1,14 +1,13 @@
-//! The channel `orders`: every change of a key's orders, and every execution. Its updates are read from the session's
+//! The channel `orders`: every change of the orders of a key or a participant, and every execution. Its updates are read from their
 //! log, so a client can continue from any position, also at a node that has restarted meanwhile.
 
 use crate::app::App;
-use crate::history::{HistoricExecution, LogKey, OrderUpdate};
+use crate::history::{HistoricExecution, LogKey, OrderUpdate, Owner};
 use crate::json::{Fill, Order, OrderCopy};
 use crate::state::ExchangeState;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::io;
-use wire::SessionId;
 
 /// The most changes in one update.
 const MAX_CHANGES: u64 = 200;
@@ -17,10 +16,10 @@ const MAX_ORDERS: usize = 1_000;
 /// The executions in a snapshot.
 const SNAPSHOT_FILLS: u64 = 50;
 
-/// What a client has received of a session's log.
+/// What a client has received of an owner's log.
 #[derive(Debug)]
 pub(super) struct OrderCursor {
-    session: SessionId,
+    owner: Owner,
     /// The `seq` of the last message.
     seen: Option<u64>,
     /// The number of the first record after `seen`, once it was searched.
@@ -29,8 +28,8 @@ pub(super) struct OrderCursor {
 }
 
 impl OrderCursor {
-    pub(super) fn new(session: SessionId, seen: Option<u64>) -> Self {
-        Self { session, seen, next: None, is_snapshot_due: false }
+    pub(super) fn new(owner: Owner, seen: Option<u64>) -> Self {
+        Self { owner, seen, next: None, is_snapshot_due: false }
     }
 
     /// The client gets a snapshot once it has all updates.
@@ -43,14 +42,17 @@ impl OrderCursor {
     /// # Errors
     /// The log cannot be read.
     pub(super) fn next_messages(&mut self, app: &App) -> io::Result<Vec<String>> {
-        let key = LogKey::OrderUpdates(self.session);
+        let key = LogKey::OrderUpdates(self.owner);
         let (log, seen, logged_after) = {
             let state = app.state();
             let has_all = self.next == Some(state.history.end(key));
             // A position after the node's is from another history.
             match self.seen.filter(|seen| *seen <= state.place.outbound.0) {
                 Some(seen) if !has_all => {
-                    (state.history.log::<OrderUpdate>(key), seen, state.updates_after.0)
+                    // That of a participant begins with its first key.
+                    let logged_after =
+                        if matches!(self.owner, Owner::Key(_)) { state.updates_after.0 } else { u64::MAX };
+                    (state.history.log::<OrderUpdate>(key), seen, logged_after)
                 }
                 Some(_) if !self.is_snapshot_due => return Ok(Vec::new()),
                 _ => {
@@ -77,18 +79,26 @@ impl OrderCursor {
         };
         let seq = { last.event }.0;
         self.seen = Some(seq);
-        Ok(vec![update(&updates, seen, seq, app)])
+        Ok(vec![self.text(update(&updates, seen, seq, app))])
     }
 
-    /// The session's open orders, and its last executions.
+    /// A connection can have both subscriptions, so messages say whose they are.
+    fn text(&self, mut message: Value) -> String {
+        if let Owner::Participant(_) = self.owner {
+            message["scope"] = "participant".into();
+        }
+        message.to_string()
+    }
+
+    /// The owner's open orders, and its last executions.
     fn snapshot(&mut self, app: &App) -> io::Result<Vec<String>> {
-        let (session, state) = (self.session, app.state());
-        let (seq, next) = (state.place.outbound.0, Some(state.history.end(LogKey::OrderUpdates(session))));
-        let open: Vec<_> = state.open_orders(session).map(OrderCopy::of).collect();
-        let log = state.history.log::<HistoricExecution>(LogKey::Executions(session));
+        let (owner, state) = (self.owner, app.state());
+        let (seq, next) = (state.place.outbound.0, Some(state.history.end(LogKey::OrderUpdates(owner))));
+        let open: Vec<_> = state.open_orders_of(owner).map(OrderCopy::of).collect();
+        let log = state.history.log::<HistoricExecution>(LogKey::Executions(owner));
         drop(state);
         let last = log.range(log.end().saturating_sub(SNAPSHOT_FILLS).max(log.begin()), SNAPSHOT_FILLS)?;
-        *self = Self { session, seen: Some(seq), next, is_snapshot_due: false };
+        *self = Self { owner, seen: Some(seq), next, is_snapshot_due: false };
         let (orders, fills) = (app.show(&open, OrderCopy::show), app.show(&last, Fill::of_record));
         let mut parts = orders.chunks(MAX_ORDERS);
         let first = parts.next().unwrap_or_default();
@@ -98,12 +108,12 @@ impl OrderCursor {
             |orders| json!({ "channel": "orders", "after": seq, "seq": seq, "orders": orders, "executions": [] }),
         ));
         messages.iter_mut().rev().skip(1).for_each(|message| message["more"] = true.into());
-        Ok(messages.iter().map(ToString::to_string).collect())
+        Ok(messages.into_iter().map(|message| self.text(message)).collect())
     }
 }
 
 /// Each order as it stands after these changes, and each execution once.
-fn update(updates: &[OrderUpdate], after: u64, seq: u64, app: &App) -> String {
+fn update(updates: &[OrderUpdate], after: u64, seq: u64, app: &App) -> Value {
     let (mut orders, mut executions) = (BTreeMap::new(), BTreeMap::new());
     for update in updates {
         if update.has_order() {
@@ -123,5 +133,4 @@ fn update(updates: &[OrderUpdate], after: u64, seq: u64, app: &App) -> String {
     let orders = app.show(&Vec::from_iter(orders.into_values()), order);
     let executions = app.show(&Vec::from_iter(executions.into_values()), fill);
     json!({ "channel": "orders", "after": after, "seq": seq, "orders": orders, "executions": executions })
-        .to_string()
 }

@@ -1,10 +1,9 @@
 //! The channel `postings`: every change in the accounts of a participant. Its updates are read from the participant's
 //! log, so a client can go on from any position, however long it was away.
 
-use crate::api::wallet::answers::posting_views;
+use crate::api::wallet::answers::entry_views;
 use crate::app::App;
-use crate::history::LogKey;
-use crate::wallet::postings_after;
+use crate::wallet::Statement;
 use serde_json::json;
 use std::io;
 use wire::{Outbound, ParticipantId};
@@ -25,20 +24,24 @@ pub(super) struct PostingUpdate {
 ///
 /// # Errors
 /// The log cannot be read.
-pub(super) fn next_update(app: &App, owner: ParticipantId, seen: Option<u64>) -> io::Result<PostingUpdate> {
-    let (log, last) = {
+pub(super) fn next_update(
+    app: &App,
+    (owner, has_all): (ParticipantId, bool),
+    seen: Option<u64>,
+) -> io::Result<PostingUpdate> {
+    let (statement, last) = {
         let state = app.state();
-        (state.history.log(LogKey::Postings(owner)), state.place.outbound.0)
+        (Statement::of(&state.history, owner, has_all), state.place.outbound.0)
     };
     let Some(seen) = seen else {
         let text = json!({ "channel": "postings", "seq": last, "postings": [] }).to_string();
         return Ok(PostingUpdate { text: Some(text), seen: last, has_more: false });
     };
-    let found = postings_after(&log, Outbound(seen), MAX_POSTINGS)?;
-    let Some(newest) = found.postings.last().map(|posting| { posting.event }.0) else {
+    let found = statement.after(Outbound(seen), MAX_POSTINGS)?;
+    if found.postings.is_empty() && found.further.is_empty() && !found.has_more {
         return Ok(PostingUpdate { text: None, seen, has_more: false });
-    };
-    let postings = posting_views(app, &found.postings)?;
+    }
+    let (newest, postings) = (found.last.0, entry_views(app, &found)?);
     let text =
         json!({ "channel": "postings", "after": seen, "seq": newest, "postings": postings }).to_string();
     Ok(PostingUpdate { text: Some(text), seen: newest, has_more: found.has_more })

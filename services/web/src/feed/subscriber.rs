@@ -8,8 +8,9 @@ use super::postings::{self, PostingUpdate};
 use super::{Channels, Topic};
 use crate::answered::{AnsweredOrders, wait_for};
 use crate::api::fields::Fields;
-use crate::api::{Code, Problem, Trader, history_unavailable, instrument};
+use crate::api::{Code, Problem, Trader, history_unavailable, includes_all, instrument};
 use crate::app::App;
+use crate::history::Owner;
 use crate::intervals::Interval;
 use crate::rate_limit::Client;
 use axum::extract::ws::{Message, Utf8Bytes};
@@ -48,12 +49,14 @@ struct Subscription {
     orders: Option<OrderCursor>,
     /// The key of a private channel.
     trader: Option<Trader>,
+    /// The channel `postings` includes all changes of money.
+    has_all: bool,
 }
 
 /// A request of a client.
 #[derive(Clone, Copy)]
 enum ClientRequest {
-    Subscribe(Topic, Option<u64>, Option<Trader>),
+    Subscribe(Topic, Option<u64>, Option<Trader>, bool),
     Unsubscribe(Topic),
     /// A request about the exchange while its present state is unknown here, so that even its symbols cannot
     /// be checked.
@@ -205,7 +208,7 @@ impl Subscriber {
         owner: ParticipantId,
     ) -> Result<(), Disconnected> {
         let subscription = &mut self.subscriptions[at];
-        match postings::next_update(app, owner, subscription.seen) {
+        match postings::next_update(app, (owner, subscription.has_all), subscription.seen) {
             Ok(PostingUpdate { text, seen, has_more }) => {
                 subscription.seen = Some(seen);
                 if has_more {
@@ -242,7 +245,7 @@ impl Subscriber {
         // A subscription includes what was answered before. If that does not arrive, the state is outdated.
         AnsweredOrders::arrived(app).await;
         let request = parse_request(app, text);
-        if let Ok(ClientRequest::Subscribe(Topic::Orders(_), Some(seen), _)) = request {
+        if let Ok(ClientRequest::Subscribe(Topic::Orders(_), Some(seen), ..)) = request {
             // The client may come from a node that is some milliseconds ahead.
             wait_for(app, |state| (state.place.outbound.0 >= seen).then_some(())).await;
         }
@@ -261,19 +264,19 @@ impl Subscriber {
     }
 
     fn change_subscriptions(&mut self, request: ClientRequest, channels: &Channels) -> Result<(), Problem> {
-        let (topic, seen, trader) = match request {
+        let (topic, seen, trader, has_all) = match request {
             ClientRequest::Unsubscribe(topic) => {
                 let left = self.subscriptions.extract_if(.., |subscription| subscription.topic == topic);
                 left.for_each(|subscription| subscription.channel.unsubscribe(&self.wakeup));
                 return Ok(());
             }
-            ClientRequest::Subscribe(topic, seen, trader) => (topic, seen, trader),
+            ClientRequest::Subscribe(topic, seen, trader, has_all) => (topic, seen, trader, has_all),
             ClientRequest::NotCurrent => return Ok(()),
         };
         let orders =
-            if let Topic::Orders(session) = topic { Some(OrderCursor::new(session, seen)) } else { None };
+            if let Topic::Orders(owner) = topic { Some(OrderCursor::new(owner, seen)) } else { None };
         if let Some(known) = self.subscriptions.iter_mut().find(|subscription| subscription.topic == topic) {
-            (known.seen, known.orders, known.trader) = (seen, orders, trader);
+            (known.seen, known.orders, known.trader, known.has_all) = (seen, orders, trader, has_all);
             return Ok(());
         }
         if self.subscriptions.len() == MAX_SUBSCRIPTIONS {
@@ -281,7 +284,7 @@ impl Subscriber {
         }
         let channel = channels.channel(topic);
         channel.subscribe(&self.wakeup);
-        self.subscriptions.push(Subscription { topic, channel, seen, orders, trader });
+        self.subscriptions.push(Subscription { topic, channel, seen, orders, trader, has_all });
         Ok(())
     }
 }
@@ -315,7 +318,7 @@ fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
     // Only a rejection repeats it.
     fields.text("request")?;
     let seen = fields.number("after", 0..=u64::MAX)?;
-    let mut trader = None;
+    let (mut trader, mut has_all) = (None, false);
     let topic = match channel {
         "cluster" => Topic::Cluster,
         "happenings" => Topic::ClusterEvents,
@@ -324,9 +327,13 @@ fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
         "orders" | "postings" => {
             let token = Fields::required("token", fields.text("token")?)?;
             let session = trader.insert(Trader::of(app, &token, Scopes::READ)?).session;
-            match channel {
-                "orders" => Topic::Orders(session),
-                _ => Topic::Postings(app.state().ledger.participant_of(session).unwrap_or_default()),
+            if channel == "postings" {
+                has_all = includes_all(&mut fields)?;
+                Topic::Postings(app.state().ledger.participant_of(session).unwrap_or_default())
+            } else if fields.word("scope", &[("key", false), ("participant", true)])? == Some(true) {
+                Topic::Orders(app.state().whole_owner(session))
+            } else {
+                Topic::Orders(Owner::Key(session))
             }
         }
         _ => {
@@ -345,7 +352,7 @@ fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
     };
     fields.finish()?;
     Ok(if listens.is_some() {
-        ClientRequest::Subscribe(topic, seen, trader)
+        ClientRequest::Subscribe(topic, seen, trader, has_all)
     } else {
         ClientRequest::Unsubscribe(topic)
     })

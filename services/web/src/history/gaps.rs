@@ -11,6 +11,9 @@ use wire::Outbound;
 /// The bytes at the end of a file of release 0.2 whose hash its checkpoint has.
 const TAIL_LEN: usize = 256;
 
+/// The number of lacking records where that is not known.
+pub(super) const UNKNOWN_GAP: u64 = 1;
+
 /// Whether a file has the records from this offset on that the checkpoint counts on. Damage in them is found when they are read.
 fn is_present(file: &CheckedFile, begin: u64, tail: Option<u64>) -> bool {
     let (path, end) = (&file.path, file.checksums.end);
@@ -68,6 +71,12 @@ impl History {
                 self.due.insert(key);
             }
         }
+    }
+
+    /// A log is kept only from the checkpoint of this event on, and may lack earlier records.
+    pub(crate) fn begin_late(&mut self, key: LogKey, checkpoint: Outbound) {
+        self.logs.entry(key).or_insert_with(|| RecordLog::starting_at(key, UNKNOWN_GAP));
+        self.missing_until = checkpoint;
     }
 
     pub(crate) fn is_damaged(&self) -> bool {

@@ -13,8 +13,9 @@ mod view;
 pub(crate) use checksums::{CheckedFile, Checksums, Damaged, DamagedFiles, move_file};
 pub(crate) use records::{
     AccountMovement, FinishedOrder, HistoricExecution, HistoricTrade, MovementKind, OrderUpdate, Record,
+    Retention,
 };
-pub(crate) use view::{LogView, MAX_SEARCHED, MissingHistory, Page, RECORDS_PER_READ};
+pub(crate) use view::{LogView, MAX_SEARCHED, MissingHistory, Page, RECORDS_PER_READ, RemovedHistory};
 
 use market::archived;
 use market::{ClosedCandle, DerivedFile, Resolution};
@@ -28,6 +29,24 @@ const BATCH_LEN: usize = 4 << 10;
 /// Bytes of a log that are kept without a directory. Beyond that the older half is dropped.
 const MAX_MEMORY_LEN: usize = 256 << 10;
 
+/// Whose orders these are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Owner {
+    /// An API key, by its session.
+    Key(SessionId),
+    /// All keys and sessions of a participant.
+    Participant(ParticipantId),
+}
+
+impl std::fmt::Display for Owner {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Key(session) => write!(f, "{session}"),
+            Self::Participant(participant) => write!(f, "p{participant}"),
+        }
+    }
+}
+
 /// What a log holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum LogKey {
@@ -35,17 +54,18 @@ pub(crate) enum LogKey {
     Trades(InstrumentId),
     /// Its candles that are no longer in memory.
     Candles(InstrumentId, Resolution),
-    /// The finished orders of a session.
-    Orders(SessionId),
-    /// The executions of a session.
-    Executions(SessionId),
-    /// Every change of the orders of a session, for the channel `orders`.
-    OrderUpdates(SessionId),
-    /// The movements in the accounts of a participant.
+    /// Finished orders.
+    Orders(Owner),
+    Executions(Owner),
+    /// Every change of an order, for the channel `orders`.
+    OrderUpdates(Owner),
+    /// The movements in the numbered accounts of a participant. Clients have their numbers as ids, so they keep a log of their own.
     Movements(ParticipantId),
     /// The postings in its accounts of the ledger.
     Postings(ParticipantId),
-    /// The same in the shorter layout of release 0.1. They are converted when a checkpoint of that release is read.
+    /// All changes of its accounts that are no postings; see [`Statement`](crate::wallet::Statement).
+    FurtherEntries(ParticipantId),
+    /// Postings in the shorter layout of release 0.1. They are converted when a checkpoint of that release is read.
     ShortPostings(ParticipantId),
     /// The bytes that postings refer to, such as metadata.
     Details,
@@ -62,11 +82,12 @@ impl LogKey {
             // Names on some file systems do not distinguish 1m and 1M.
             Self::Candles(instrument, Resolution::Month) => format!("candles-{instrument}-month"),
             Self::Candles(instrument, resolution) => format!("candles-{instrument}-{resolution}"),
-            Self::Orders(session) => format!("orders-{session}"),
-            Self::Executions(session) => format!("executions-{session}"),
-            Self::OrderUpdates(session) => format!("updates-{session}"),
+            Self::Orders(owner) => format!("orders-{owner}"),
+            Self::Executions(owner) => format!("executions-{owner}"),
+            Self::OrderUpdates(owner) => format!("updates-{owner}"),
             Self::Movements(participant) => format!("movements-{participant}"),
             Self::Postings(participant) => format!("ledger-{participant}"),
+            Self::FurtherEntries(participant) => format!("entries-{participant}"),
             Self::ShortPostings(participant) => format!("postings-{participant}"),
             Self::Details => "details".to_owned(),
             Self::Audit => "audit".to_owned(),
@@ -114,6 +135,8 @@ pub(crate) struct History {
     pub(crate) tails: BTreeMap<LogKey, u64>,
     /// The event of the last checkpoint whose files were lacking.
     pub(crate) missing_until: Outbound,
+    /// Whether `[archive] postings` may remove old ones.
+    pub(crate) trims_postings: bool,
     damaged: DamagedFiles,
 }
 
@@ -224,7 +247,8 @@ impl History {
     pub(crate) fn file(&self, key: LogKey) -> Option<CheckedFile> {
         let (log, name) = (self.logs.get(&key).filter(|log| log.written > 0)?, key.file_name());
         Some(CheckedFile {
-            has_retention: LogKey::records_of(&name).is_some(),
+            has_retention: LogKey::records_of(&name)
+                .is_some_and(|(kept, _)| kept == Retention::History || self.trims_postings),
             path: self.directory.as_ref()?.join(name),
             checksums: log.checksums,
             damaged: self.damaged.clone(),
@@ -242,6 +266,7 @@ impl History {
             missing_until: if self.directory.is_some() { self.missing_until } else { Outbound(u64::MAX) },
             file: self.file(key),
             records_read: 0.into(),
+            last_read: Default::default(),
             written,
             recent: recent.chunks_exact(size_of::<R>()).filter_map(view::read).collect(),
         }
@@ -252,11 +277,13 @@ impl History {
 ///
 /// # Errors
 /// A file cannot be read or changed, or the archive is not there.
-pub(crate) fn remove_before(directory: &Path, time: Nanos) -> io::Result<()> {
+pub(crate) fn remove_before(directory: &Path, retention: Retention, time: Nanos) -> io::Result<()> {
     for entry in std::fs::read_dir(directory)? {
         let entry = entry?;
         let name = entry.file_name();
-        if let Some(records) = name.to_str().and_then(LogKey::records_of) {
+        if let Some((_, records)) =
+            name.to_str().and_then(LogKey::records_of).filter(|(kept, _)| *kept == retention)
+        {
             archived::remove_records(&entry.path(), records, time)?;
         }
     }
@@ -350,7 +377,13 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         for _restart in 0..2 {
             let history = filled(Some(dir.path().into()), 20_000);
-            remove_before(dir.path(), Nanos(100_000)).unwrap();
+            // An index of transfers has sorted hashes, which would pass for times.
+            let (index, hashes) = (dir.path().join("ids-0"), vec![1; 1 << 18]);
+            std::fs::write(&index, &hashes).unwrap();
+            remove_before(dir.path(), Retention::Postings, Nanos(u64::MAX)).unwrap();
+            remove_before(dir.path(), Retention::History, Nanos(100_000)).unwrap();
+            assert_eq!(LogKey::records_of("ids-0"), None);
+            assert!(std::fs::read(&index).unwrap() == hashes);
             assert_eq!(newest(&history, 10_003, 3), [10_002, 10_001, 10_000]);
             let kept = newest(&history, u64::MAX, usize::MAX).len();
             assert!((10_000..12_000).contains(&kept), "{kept}");

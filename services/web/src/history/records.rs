@@ -2,7 +2,7 @@
 
 use super::LogKey;
 use crate::order_ids::EnteredId;
-use crate::wallet::{Posting, ShortPosting};
+use crate::wallet::{FurtherEntry, Posting, ShortPosting};
 use market::Candle;
 use market::archived::TimedRecords;
 use std::mem::offset_of;
@@ -91,20 +91,32 @@ impl Record for u8 {
     fn set_at(&mut self, _: Nanos) {}
 }
 
+/// The key of `[archive]` that limits how long records are kept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Retention {
+    History,
+    Postings,
+}
+
 impl LogKey {
-    /// The records in a file of this name.
-    pub(super) fn records_of(name: &str) -> Option<TimedRecords> {
-        let (len, time_at) = match name.split_once('-')?.0 {
+    /// The records in a file of this name, if old ones may be removed.
+    pub(super) fn records_of(name: &str) -> Option<(Retention, TimedRecords)> {
+        let (kind, owner) = name.split_once('-')?;
+        let (len, time_at) = match kind {
             "trades" => (size_of::<HistoricTrade>(), offset_of!(HistoricTrade, at)),
             "candles" => (size_of::<Candle>(), offset_of!(Candle, begin)),
             "orders" => (size_of::<FinishedOrder>(), offset_of!(FinishedOrder, ended)),
             "executions" => (size_of::<HistoricExecution>(), offset_of!(HistoricExecution, at)),
             "updates" => (size_of::<OrderUpdate>(), offset_of!(OrderUpdate, at)),
-            "ids" => (size_of::<EnteredId>(), offset_of!(EnteredId, at)),
+            // The others are files of the index of transfers.
+            "ids" if owner == "orders" => (size_of::<EnteredId>(), offset_of!(EnteredId, at)),
             "movements" => (size_of::<AccountMovement>(), offset_of!(AccountMovement, at)),
+            "entries" => (size_of::<FurtherEntry>(), offset_of!(FurtherEntry, movement.at)),
+            "ledger" => (size_of::<Posting>(), offset_of!(Posting, at)),
             _ => return None,
         };
-        Some(TimedRecords { len: len as u64, time_at: time_at as u64 })
+        let retention = if kind == "ledger" { Retention::Postings } else { Retention::History };
+        Some((retention, TimedRecords { len: len as u64, time_at: time_at as u64 }))
     }
 
     /// Bytes of a record.
@@ -117,6 +129,7 @@ impl LogKey {
             Self::OrderUpdates(_) => size_of::<OrderUpdate>(),
             Self::Movements(_) => size_of::<AccountMovement>(),
             Self::Postings(_) => size_of::<Posting>(),
+            Self::FurtherEntries(_) => size_of::<FurtherEntry>(),
             Self::ShortPostings(_) => size_of::<ShortPosting>(),
             Self::Details => 1,
             Self::OrderIds => size_of::<EnteredId>(),

@@ -6,14 +6,15 @@ use market::archived;
 use std::io;
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, PoisonError};
 use wire::{Nanos, Outbound};
 
 /// Records that are looked at for a page. If more do not fit, the page is shorter and another one follows.
 pub(crate) const MAX_SEARCHED: usize = 100_000;
 /// Records that are read at once.
 pub(crate) const RECORDS_PER_READ: u64 = 256;
-/// A read of fewer records takes as long.
-const MIN_RECORDS_COUNTED: u64 = 16;
+/// A short read of a file takes as long as so many records of a long one.
+const RECORDS_PER_ACCESS: u64 = 16;
 
 /// The answer depends on records that this node does not have.
 #[derive(Debug, thiserror::Error)]
@@ -25,6 +26,17 @@ impl MissingHistory {
         io::Error::other(Self)
     }
 
+    pub(crate) fn is_cause_of(error: &io::Error) -> bool {
+        error.get_ref().is_some_and(|cause| cause.is::<Self>())
+    }
+}
+
+/// The answer depends on records that `[archive]` has had removed.
+#[derive(Debug, thiserror::Error)]
+#[error("this web node no longer keeps that part of the history")]
+pub(crate) struct RemovedHistory;
+
+impl RemovedHistory {
     pub(crate) fn is_cause_of(error: &io::Error) -> bool {
         error.get_ref().is_some_and(|cause| cause.is::<Self>())
     }
@@ -55,6 +67,8 @@ pub(crate) struct LogView<R> {
     /// See [`super::History::resets`].
     pub(super) resets: Vec<(u64, Nanos)>,
     pub(super) records_read: AtomicU64,
+    /// The records in the blocks that the last short read has checked, and the number of the first one. The next read is often near.
+    pub(super) last_read: Mutex<(u64, Vec<R>)>,
 }
 
 impl<R: Record> LogView<R> {
@@ -80,6 +94,28 @@ impl<R: Record> LogView<R> {
         self.first > 0 && self.begin() == self.first
     }
 
+    /// The last event of which the node may lack records, if it lacks any.
+    pub(crate) fn missing_until(&self) -> Option<Outbound> {
+        self.has_gap().then_some(self.missing_until)
+    }
+
+    /// Whether its records will get other numbers; see [`History::begin_late`](super::History::begin_late).
+    pub(crate) fn has_provisional_numbers(&self) -> bool {
+        self.first == super::gaps::UNKNOWN_GAP
+    }
+
+    /// Fails if records after this event were removed, or may have been.
+    pub(crate) fn check_not_removed(
+        &self,
+        after: Outbound,
+        event_of: &dyn Fn(&R) -> Outbound,
+    ) -> io::Result<()> {
+        let begin = self.begin();
+        let is_kept =
+            begin == self.first || self.get(begin)?.is_some_and(|oldest| event_of(&oldest) <= after);
+        if is_kept { Ok(()) } else { Err(io::Error::other(RemovedHistory)) }
+    }
+
     fn check_kept(&self, number: u64) -> io::Result<()> {
         if number < self.first && self.has_gap() { Err(MissingHistory::error()) } else { Ok(()) }
     }
@@ -89,7 +125,18 @@ impl<R: Record> LogView<R> {
     /// # Errors
     /// The node lacks it, or the file cannot be read.
     pub(crate) fn require(&self, number: u64) -> io::Result<R> {
-        self.get(number)?.ok_or_else(MissingHistory::error)
+        let is_removed = || number < self.begin() && !self.has_gap();
+        self.get(number)?.ok_or_else(|| {
+            if is_removed() { io::Error::other(RemovedHistory) } else { MissingHistory::error() }
+        })
+    }
+
+    /// The same; `None` if it was removed.
+    pub(crate) fn unless_removed(&self, number: u64) -> io::Result<Option<R>> {
+        match self.require(number) {
+            Err(error) if RemovedHistory::is_cause_of(&error) => Ok(None),
+            found => found.map(Some),
+        }
     }
 
     /// The number of the first record from an event after this one.
@@ -124,9 +171,11 @@ impl<R: Record> LogView<R> {
 
     /// The records with these numbers.
     fn records(&self, begin: u64, end: u64) -> io::Result<Vec<R>> {
-        self.records_read.fetch_add((end - begin).max(MIN_RECORDS_COUNTED), Ordering::Relaxed);
+        self.records_read.fetch_add(end - begin, Ordering::Relaxed);
         let mut records = match &self.file {
-            Some(file) if begin < end.min(self.written) => read_records(file, begin, end.min(self.written))?,
+            Some(file) if begin < end.min(self.written) => {
+                self.read_file(file, begin, end.min(self.written))?
+            }
             _ => Vec::new(),
         };
         let index = |number: u64| usize::try_from(number.saturating_sub(self.written)).unwrap_or(usize::MAX);
@@ -136,6 +185,21 @@ impl<R: Record> LogView<R> {
             earlier.for_each(|(_, record)| record.set_at(*time));
         }
         Ok(records)
+    }
+
+    fn read_file(&self, file: &CheckedFile, begin: u64, end: u64) -> io::Result<Vec<R>> {
+        let len = size_of::<R>() as u64;
+        if (end - begin) * len > BLOCK_LEN {
+            return read_records(file, begin, end);
+        }
+        let mut last_read = self.last_read.lock().unwrap_or_else(PoisonError::into_inner);
+        if begin < last_read.0 || end > last_read.0 + last_read.1.len() as u64 {
+            self.records_read.fetch_add(RECORDS_PER_ACCESS, Ordering::Relaxed);
+            let first = (begin * len / BLOCK_LEN * BLOCK_LEN).div_ceil(len).max(self.first).min(begin);
+            let last = ((end * len).next_multiple_of(BLOCK_LEN) / len).min(self.written);
+            *last_read = (first, read_records(file, first, last)?);
+        }
+        Ok(last_read.1[(begin - last_read.0) as usize..(end - last_read.0) as usize].to_vec())
     }
 
     /// Passes on the records before number `below`, the newest first, until `visit` ends it.

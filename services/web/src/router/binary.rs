@@ -8,7 +8,7 @@ use super::{OwnedOperation, REQUEST_TIMEOUT, RequestError, SessionConfig};
 use crate::pending::{AveragePrice, OrderReport, PendingRequests, RequestOutcome};
 use client::{
     Answer, CancelOrder, Client, Config, Connector, Error, ExecutionKind, ExecutionReport, MassCancel,
-    NewOrder, OperationResult, Outcome, RejectCode, ReplaceOrder, Report, Request, Stream,
+    NewOrder, OperationResult, Operations, Outcome, RejectCode, ReplaceOrder, Report, Request, Stream,
 };
 use std::io;
 use std::sync::Arc;
@@ -212,18 +212,20 @@ fn message(
 }
 
 /// Sends operations in their order, for a key of the log or for the session, and returns the outcome of each. `code_of` gives the codes of currencies.
+/// See [`Operations::in_order`].
 pub(crate) async fn request_operations(
     client: &Client,
     key: Option<SessionId>,
-    operations: &[OwnedOperation],
+    (operations, in_order): (&[OwnedOperation], bool),
     code_of: impl Fn(CurrencyId) -> Option<CurrencyCode>,
 ) -> Vec<Result<LedgerOutcome, RequestError>> {
     let for_key =
         |key| operations.iter().map(move |it| it.clone().with(&ActsFor { key, is_over_quota: 0 })).collect();
     let acted: Option<Vec<_>> = key.map(for_key);
     let sent = acted.as_deref().unwrap_or(operations).iter().enumerate();
-    let sent = sent.map(|(at, operation)| Operation { begins_request: at == 0, ..operation.get() }).collect();
-    let results = client.send_operations(sent).await;
+    let sent = sent.map(|(at, operation)| Operation { begins_request: at == 0, ..operation.get() });
+    let results =
+        client.send_operations(if in_order { Operations::in_order(sent) } else { sent.collect() }).await;
     // Most operations of a request have the same currency.
     let mut last = (CurrencyId(0), None);
     let outcome = |result: Result<OperationResult, Error>| match result {

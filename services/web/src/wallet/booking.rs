@@ -197,6 +197,17 @@ impl<'a> Booking<'a> {
         }
     }
 
+    /// Records the outcome of the transfer that this event settles, if it is a repair's debit or return.
+    fn mark_repaired(&mut self, id: ClOrdId, amount: Money, has_arrived: bool) {
+        if let Some(settled) =
+            transit::Remittance::settled_by(self.attachments).filter(|settled| settled.id != id)
+        {
+            self.wallet
+                .repaired
+                .insert((settled.participant, settled.id), (settled.to_account, amount, has_arrived));
+        }
+    }
+
     fn money_moved(&mut self, body: &MoneyMoved) {
         // The movements of trading accounts have a log of their own.
         let Some(owner) = self.wallet.accounts.owner_of(body.account) else { return };
@@ -237,6 +248,7 @@ impl<'a> Booking<'a> {
         let place = self.push_debit(posting);
         self.remember(place, IdKind::Request, body.id);
         self.mark_reversed(posting.requester);
+        self.mark_repaired(body.id, amount, false);
         if !is_hold {
             self.credit(posting, amount, body.credit_available);
         }
@@ -259,6 +271,7 @@ impl<'a> Booking<'a> {
         };
         let place = self.push_to_owner(posting);
         self.remember(place, IdKind::Request, body.id);
+        self.mark_repaired(body.id, body.amount, true);
     }
 
     /// Writes the other side of a posting.
@@ -372,8 +385,20 @@ impl<'a> Booking<'a> {
         let leg = if self.step.is_some() { body.leg } else { 0 };
         let (id, reason, detail) =
             (body.id, body.reason as u8, body.detail().map_or(0, |detail| detail as u8));
-        let posting =
-            Posting { kind: PostingKind::Refused, id, reason, leg, detail, ..self.begin(Some(requester)) };
+        // A request that names itself only uses up its id.
+        let hold = match Action::of_event(self.attachments) {
+            Some(Action::Resolve(asked)) if asked.hold != id => asked.hold,
+            _ => ClOrdId::default(),
+        };
+        let posting = Posting {
+            kind: PostingKind::Refused,
+            id,
+            hold,
+            reason,
+            leg,
+            detail,
+            ..self.begin(Some(requester))
+        };
         let place = self.push(requester, posting);
         self.remember(Some(place), IdKind::Request, id);
     }

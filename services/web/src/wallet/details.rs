@@ -8,7 +8,7 @@ use wire::{AttachmentBuffer, AttachmentKind, Attachments};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 /// The attachments that are stored.
-const STORED: [AttachmentKind; 10] = [
+const STORED: [AttachmentKind; 11] = [
     AttachmentKind::Strings,
     AttachmentKind::Metadata,
     AttachmentKind::ValueDate,
@@ -19,6 +19,7 @@ const STORED: [AttachmentKind; 10] = [
     AttachmentKind::Origin,
     AttachmentKind::Original,
     AttachmentKind::HistoryId,
+    AttachmentKind::Reference,
 ];
 
 /// Where the details of a posting are in the log. Most have none.
@@ -63,6 +64,11 @@ impl Details {
         if let Some(string) = key.and_then(|key| self.attachments().attached_string(key)) {
             string.clone_into(shown);
         }
+    }
+
+    /// The text behind the request's reference.
+    pub(crate) fn reference(&self) -> Option<&str> {
+        str::from_utf8(self.attachments().get(AttachmentKind::Reference)?).ok()
     }
 
     pub(crate) fn attachments(&self) -> Attachments<'_> {

@@ -8,6 +8,8 @@
 //! | `trades` | the postings of trades |
 //! | `details` | metadata and other attachments of requests |
 //! | `transfers` | where the request with an id stands in these logs |
+//! | `references` | the postings with a reference |
+//! | `statement` | the postings together with all other changes of a participant's accounts |
 //! | `holds` | the open holds |
 //! | `sent_money` | money that is on its way to other clusters |
 //! | `upgrade` | the conversion of released postings |
@@ -24,7 +26,9 @@ mod holds;
 mod positions;
 mod postings;
 mod recent_ids;
+mod references;
 mod sent_money;
+mod statement;
 #[cfg(test)]
 mod tests;
 mod trades;
@@ -33,8 +37,9 @@ mod upgrade;
 
 pub(crate) use accounts::{Accounts, Funds};
 pub(crate) use details::{Details, DetailsLog};
-pub(crate) use postings::{AccountPast, Posting, PostingKind, postings_after, search_postings};
+pub(crate) use postings::{AccountPast, Positioned, Posting, PostingKind, postings_after};
 pub(crate) use sent_money::OpenTransfer;
+pub(crate) use statement::{Cursor, Entries, FurtherEntry, Statement};
 pub(crate) use transfers::{IdKind, TransferIndex};
 pub(crate) use upgrade::ShortPosting;
 
@@ -47,19 +52,22 @@ use positions::Positions;
 use sent_money::SentMoney;
 use smol_str::{SmolStr, ToSmolStr};
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::Path;
 use wire::event::Event;
-use wire::{AccountId, AccountName, ClOrdId, ParticipantId};
+use wire::{AccountId, AccountName, ClOrdId, Money, Outbound, ParticipantId};
 
 /// The ledger up to one event.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(crate) struct Wallet {
     pub(crate) accounts: Accounts,
     pub(crate) transfers: TransferIndex,
+    pub(crate) references: TransferIndex,
     pub(crate) holds: OpenHolds,
     pub(crate) sent: SentMoney,
     /// The requests that were reversed.
     pub(crate) reversed: BTreeSet<(ParticipantId, ClOrdId)>,
+    /// The cross-cluster transfers that a repair has settled under another id: their receivers and amounts, and whether the money has arrived there.
+    pub(crate) repaired: BTreeMap<(ParticipantId, ClOrdId), (AccountName, Money, bool)>,
     /// The participants that may pay from the accounts of others.
     pub(crate) custodians: BTreeSet<ParticipantId>,
     /// The names of accounts that 20 bytes cannot hold.
@@ -68,15 +76,46 @@ pub(crate) struct Wallet {
     pub(crate) is_partial: bool,
     positions: Positions,
     last_request: LastRequest,
+    /// The owner, position and reference that were last entered into the index.
+    last_reference: (ParticipantId, Outbound, [u8; 16]),
     /// The owners of the accounts that the last event has changed.
     changed: Vec<ParticipantId>,
 }
 
+impl Default for Wallet {
+    fn default() -> Self {
+        Self {
+            accounts: Accounts::default(),
+            transfers: TransferIndex::new(transfers::Keys::Ids),
+            references: TransferIndex::new(transfers::Keys::References),
+            holds: OpenHolds::default(),
+            sent: SentMoney::default(),
+            reversed: BTreeSet::new(),
+            repaired: BTreeMap::new(),
+            custodians: BTreeSet::new(),
+            long_names: BTreeMap::new(),
+            is_partial: false,
+            positions: Positions::default(),
+            last_request: LastRequest::default(),
+            last_reference: Default::default(),
+            changed: Vec::new(),
+        }
+    }
+}
+
 impl Wallet {
+    pub(crate) fn indexes(&self) -> [&TransferIndex; 2] {
+        [&self.transfers, &self.references]
+    }
+
+    pub(crate) fn indexes_mut(&mut self) -> [&mut TransferIndex; 2] {
+        [&mut self.transfers, &mut self.references]
+    }
+
     /// Sets a number that no client knows, so that none can choose names or ids that are slow to find.
     pub(crate) fn set_seed(&mut self, seed: u64) {
         self.accounts.set_seed(seed);
-        self.transfers.set_seed(seed);
+        self.indexes_mut().into_iter().for_each(|index| index.set_seed(seed));
     }
 
     /// Sets the name of this cluster, by which others know it.
@@ -85,8 +124,8 @@ impl Wallet {
     }
 
     /// Keeps in this directory what does not fit in memory. It must exist.
-    pub(crate) fn use_directory(&mut self, directory: PathBuf) {
-        self.transfers.use_directory(directory);
+    pub(crate) fn use_directory(&mut self, directory: &Path) {
+        self.indexes_mut().into_iter().for_each(|index| index.use_directory(directory.into()));
     }
 
     /// Applies the next event. `ledger` has applied it already.
@@ -107,7 +146,21 @@ impl Wallet {
         if [owner, ParticipantId(0)].contains(&{ posting.requester }) {
             self.holds.open(owner, number, &posting);
         }
+        self.index_reference((owner, number), &posting);
         history.push(LogKey::Postings(owner), &posting);
+    }
+
+    /// Keeps a change that is no posting.
+    pub(crate) fn append_further(
+        &mut self,
+        history: &mut History,
+        owner: ParticipantId,
+        entry: &FurtherEntry,
+    ) {
+        history.push(LogKey::FurtherEntries(owner), entry);
+        if !self.changed.contains(&owner) {
+            self.changed.push(owner);
+        }
     }
 
     /// The id of the transfer that has reversed the request of a posting. A posted hold may be named by either of its ids.
@@ -121,6 +174,13 @@ impl Wallet {
         };
         let original = ids.into_iter().find(|id| self.reversed.contains(&(posting.requester, *id)))?;
         Some(ClOrdId::of_reversal(original))
+    }
+
+    /// Whether the money of a cross-cluster transfer has arrived, if a repair has decided that.
+    pub(crate) fn repair_of(&self, sent: &Posting) -> Option<bool> {
+        let (receiver, amount, has_arrived) = *self.repaired.get(&(sent.requester, sent.id))?;
+        // After a loss, the id may have been used for another transfer.
+        (sent.account_there() == Some(receiver) && { sent.amount }.0 == -amount.0).then_some(has_arrived)
     }
 
     /// The owners of the accounts that the last event has changed.

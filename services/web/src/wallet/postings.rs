@@ -4,9 +4,9 @@
 
 use super::accounts::{Funds, PostingChain};
 use super::details::DetailsRange;
-use crate::history::{LogView, MAX_SEARCHED, RECORDS_PER_READ, Record};
+use crate::history::{LogView, MAX_SEARCHED, MissingHistory, RECORDS_PER_READ, Record, RemovedHistory};
 use std::io;
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
 use wire::batch::RefusalDetail;
 use wire::{AccountId, AccountName, ClOrdId, CurrencyId, Money, Nanos, Outbound, ParticipantId};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
@@ -110,6 +110,17 @@ impl Record for Posting {
 
     fn set_at(&mut self, at: Nanos) {
         self.at = at;
+    }
+}
+
+/// A record with a position in the log. Positions never decrease.
+pub(crate) trait Positioned: Record {
+    fn position(&self) -> Outbound;
+}
+
+impl Positioned for Posting {
+    fn position(&self) -> Outbound {
+        self.event
     }
 }
 
@@ -252,7 +263,10 @@ impl AccountPast {
     ) -> io::Result<Vec<(u64, Posting)>> {
         let mut heads = Vec::new();
         for chain in &self.chains {
-            heads.extend(self.last_before(chain, is_behind)?);
+            match self.last_before(chain, is_behind) {
+                Err(error) if RemovedHistory::is_cause_of(&error) => {}
+                head => heads.extend(head?),
+            }
         }
         let mut found = Vec::new();
         while found.len() < limit
@@ -266,7 +280,10 @@ impl AccountPast {
             match newest.1.previous {
                 _ if found.len() == limit => {}
                 0 => _ = heads.swap_remove(at),
-                previous => heads[at] = (previous - 1, self.log.require(previous - 1)?),
+                previous => match self.log.unless_removed(previous - 1)? {
+                    Some(posting) => heads[at] = (previous - 1, posting),
+                    None => _ = heads.swap_remove(at),
+                },
             }
         }
         Ok(found)
@@ -275,8 +292,8 @@ impl AccountPast {
 
 /// Postings in the order of the log.
 #[derive(Debug)]
-pub(crate) struct PostingPage {
-    pub(crate) postings: Vec<Posting>,
+pub(crate) struct PostingPage<R = Posting> {
+    pub(crate) postings: Vec<R>,
     /// The last position that was searched. The next page begins after it.
     pub(crate) last: Outbound,
     /// Whether the log continues after that.
@@ -299,33 +316,79 @@ pub(crate) fn postings_after(
 ///
 /// # Errors
 /// The node lacks some of them, or the file cannot be read.
-pub(crate) fn search_postings(
-    log: &LogView<Posting>,
+pub(crate) fn search_postings<R: Positioned>(
+    log: &LogView<R>,
     after: Outbound,
     period: &Range<Nanos>,
     limit: usize,
-    matches: &dyn Fn(&Posting) -> bool,
-) -> io::Result<PostingPage> {
-    let mut first = log.first_after(after, &|posting| posting.event)?;
-    if period.start > Nanos(0) {
-        first = first.max(log.partition_point(&|posting| { posting.at } >= period.start)?);
-    }
+    matches: &dyn Fn(&R) -> bool,
+) -> io::Result<PostingPage<R>> {
+    let first = first_searched(log, after, period)?;
     let mut page = PostingPage { postings: Vec::new(), last: after, has_more: false };
     let mut number = first;
     while number < log.end() {
         for posting in log.range(number, RECORDS_PER_READ)? {
-            if { posting.at } >= period.end {
+            if posting.at() >= period.end {
                 return Ok(page);
             }
             let is_full = page.postings.len() >= limit || number - first >= MAX_SEARCHED as u64;
-            if is_full && { posting.event } != page.last {
+            if is_full && posting.position() != page.last {
                 return Ok(PostingPage { has_more: true, ..page });
             }
             if matches(&posting) {
                 page.postings.push(posting);
             }
-            (page.last, number) = (posting.event, number + 1);
+            (page.last, number) = (posting.position(), number + 1);
         }
     }
     Ok(page)
+}
+
+/// The number of the first record after a position, and not before a period.
+pub(super) fn first_searched<R: Positioned>(
+    log: &LogView<R>,
+    after: Outbound,
+    period: &Range<Nanos>,
+) -> io::Result<u64> {
+    let first = log.first_after(after, &R::position)?;
+    if period.start == Nanos(0) {
+        return Ok(first);
+    }
+    Ok(first.max(log.partition_point(&|posting| posting.at() >= period.start)?))
+}
+
+/// [`search_postings`] backwards: the last ones before a position, in the order of the log. The page ends where the node lacks records.
+///
+/// # Errors
+/// The node lacks the first of them, or the file cannot be read.
+pub(super) fn search_earlier<R: Positioned>(
+    log: &LogView<R>,
+    before: Outbound,
+    period: &Range<Nanos>,
+    limit: usize,
+    matches: &dyn Fn(&R) -> bool,
+) -> io::Result<PostingPage<R>> {
+    let complete_from = log.missing_until().map(|until| Outbound(until.0.saturating_add(1)));
+    if complete_from.is_some_and(|from| before <= from) {
+        return Err(MissingHistory::error());
+    }
+    let below = log.partition_point(&|posting| posting.position() >= before || posting.at() >= period.end)?;
+    let mut page = PostingPage { postings: Vec::new(), last: before, has_more: false };
+    let mut gap = complete_from;
+    log.visit_newest(below, &mut |number, posting| {
+        let is_full = page.postings.len() >= limit || below - number > MAX_SEARCHED as u64;
+        page.has_more = posting.at() >= period.start && is_full && posting.position() != page.last;
+        if page.has_more || posting.at() < period.start {
+            gap = gap.filter(|from| posting.position() < *from && posting.at() >= period.start);
+            return ControlFlow::Break(());
+        }
+        page.postings.extend(matches(posting).then_some(*posting));
+        page.last = posting.position();
+        ControlFlow::Continue(())
+    })?;
+    page.postings.reverse();
+    Ok(match gap {
+        Some(last) => PostingPage { last, has_more: true, ..page },
+        None => page,
+    })
 }

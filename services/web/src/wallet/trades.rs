@@ -15,6 +15,7 @@ fn subject(data: &EventData<'_>) -> Option<(AccountId, InstrumentId)> {
         EventData::Cancelled(body) => body.order,
         EventData::Replaced(body) => body.order,
         EventData::Restated(body) => body.order,
+        EventData::Triggered(body) => body.order,
         EventData::TradeBusted(body) => return Some((body.trade.account, body.trade.instrument)),
         EventData::TradeCorrected(body) => return Some((body.trade.account, body.trade.instrument)),
         _ => return None,

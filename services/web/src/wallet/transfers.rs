@@ -1,4 +1,4 @@
-//! Finds the posting of a request by its id. The last ids are in memory; older ones stand in files of a million each,
+//! Finds the posting of a request by its id, or postings by their reference. The last ids are in memory; older ones stand in files of a million each,
 //! sorted by their hash, so a search reads one piece of each file. The files belong to this process alone.
 
 use super::Posting;
@@ -13,14 +13,16 @@ use std::sync::Arc;
 use twox_hash::XxHash3_64;
 use wire::batch::MAX_OPERATIONS;
 use wire::{ClOrdId, ParticipantId};
-use zerocopy::IntoBytes;
+use zerocopy::{IntoBytes, transmute};
 
 /// Ids in one file.
 const RUN_LEN: usize = 1 << 20;
 /// Bytes of an entry: the hash of its id, and the number of the posting.
 const ENTRY_LEN: u64 = 16;
-/// Entries that are read at once. The place of a hash is known to some hundred entries.
-const WINDOW: u64 = 1 << 12;
+/// Entries that are read at once: those with one checksum.
+const BLOCK: u64 = 256;
+/// After so many guesses at the place of a hash, the rest of a file is halved. Only a reference that is used very often makes them fail.
+const GUESSES: usize = 4;
 
 /// What an id is searched for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,6 +31,8 @@ pub(crate) enum IdKind {
     Request = 1,
     /// The end of the hold with this id.
     Resolution = 2,
+    /// The postings with this reference.
+    Reference = 3,
 }
 
 /// Of a file that an earlier release has written.
@@ -37,8 +41,21 @@ const UNCHECKED: Checksums = Checksums::starting_at(u64::MAX);
 /// More files than any index has.
 const MAX_RUNS: usize = 1 << 20;
 
-fn run_name(number: usize) -> String {
-    format!("ids-{number}")
+/// What an index has. References have their own, so that one which is used very often slows down no search for an id.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) enum Keys {
+    #[default]
+    Ids,
+    References,
+}
+
+impl Keys {
+    fn run_name(self, number: usize) -> String {
+        match self {
+            Self::Ids => format!("ids-{number}"),
+            Self::References => format!("references-{number}"),
+        }
+    }
 }
 
 /// The first hash of a complete file.
@@ -52,6 +69,7 @@ fn read_head(path: &Path) -> io::Result<u64> {
 /// The index of one web node.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TransferIndex {
+    keys: Keys,
     seed: u64,
     directory: Option<PathBuf>,
     recent: RecentIds,
@@ -74,12 +92,18 @@ pub(crate) struct Run {
 
 /// A search that goes on without a lock.
 #[derive(Debug)]
-pub(crate) struct TransferSearch {
+pub(crate) struct IndexSearch {
     hash: u64,
-    kind: IdKind,
-    id: ClOrdId,
     recent: Vec<u64>,
     runs: Vec<Arc<Run>>,
+}
+
+/// The same for an id.
+#[derive(Debug)]
+pub(crate) struct TransferSearch {
+    index: IndexSearch,
+    kind: IdKind,
+    id: ClOrdId,
     is_incomplete: bool,
 }
 
@@ -95,8 +119,9 @@ impl persist::Persist for TransferIndex {
         let (seed, runs, is_incomplete): (u64, usize, bool) = from.read()?;
         let (full, recent): (Vec<Entry>, Vec<Entry>) = from.read()?;
         let damaged = DamagedFiles::default();
-        let run = |number| Arc::new(Run::new(run_name(number).into(), UNCHECKED, &damaged));
+        let run = |_| Arc::new(Run::new(PathBuf::new(), UNCHECKED, &damaged));
         Ok(Self {
+            keys: Keys::Ids,
             seed,
             directory: None,
             recent: recent.into_iter().collect(),
@@ -109,9 +134,18 @@ impl persist::Persist for TransferIndex {
 }
 
 impl TransferIndex {
+    pub(super) fn new(keys: Keys) -> Self {
+        Self { keys, ..Self::default() }
+    }
+
+    /// It lacks what came before the checkpoint.
+    pub(crate) fn begin_late(&mut self) {
+        self.is_incomplete = true;
+    }
+
     /// Reads an index whose files are in the same directory. [`TransferIndex::check_files`] must follow.
     pub(crate) fn restore(&mut self, from: &mut persist::Reader<'_>) -> Result<(), persist::Malformed> {
-        *self = Self { directory: self.directory.take(), ..from.read()? };
+        *self = Self { keys: self.keys, directory: self.directory.take(), ..from.read()? };
         Ok(())
     }
 
@@ -123,7 +157,7 @@ impl TransferIndex {
     /// The index is incomplete if a file is missing, or does not have this first hash.
     pub(crate) fn check_files(&mut self, heads: &[Option<u64>]) {
         for (number, run) in self.runs.iter_mut().enumerate() {
-            let path = self.directory.clone().unwrap_or_default().join(run_name(number));
+            let path = self.directory.clone().unwrap_or_default().join(self.keys.run_name(number));
             let found = self.directory.as_ref().and_then(|_| read_head(&path).ok());
             let head = heads.get(number).copied().flatten().or(found);
             self.is_incomplete |= found.is_none() || found != head;
@@ -166,7 +200,7 @@ impl TransferIndex {
     /// A file cannot be moved.
     pub(crate) fn move_to(&mut self, directory: &Path) -> io::Result<()> {
         for (number, run) in self.runs.iter_mut().enumerate() {
-            let path = directory.join(run_name(number));
+            let path = directory.join(self.keys.run_name(number));
             move_file(&run.file.path, &path)?;
             Arc::make_mut(run).file.path = path;
         }
@@ -186,24 +220,28 @@ impl TransferIndex {
         self.directory = Some(directory);
     }
 
-    fn hash(&self, owner: ParticipantId, kind: IdKind, id: ClOrdId) -> u64 {
+    fn hash(&self, owner: ParticipantId, kind: IdKind, key: [u8; 20]) -> u64 {
         let mut bytes = [0; 25];
         bytes[..4].copy_from_slice(&owner.0.to_le_bytes());
         bytes[4] = kind as u8;
-        bytes[5..].copy_from_slice(IntoBytes::as_bytes(&id));
+        bytes[5..].copy_from_slice(&key);
         XxHash3_64::oneshot_with_seed(self.seed, &bytes)
     }
 
     /// Starts to load what [`TransferIndex::insert`] writes for these requests.
     pub(super) fn prefetch(&self, owner: ParticipantId, ids: impl Iterator<Item = ClOrdId>) {
         let mut hashes = SmallVec::<[u64; MAX_OPERATIONS]>::new();
-        hashes.extend(ids.map(|id| self.hash(owner, IdKind::Request, id)));
+        hashes.extend(ids.map(|id| self.hash(owner, IdKind::Request, transmute!(id))));
         self.recent.prefetch(&hashes);
     }
 
     /// The request with this id, or the end of this hold, has this number in the log of the participant.
     pub(super) fn insert(&mut self, owner: ParticipantId, kind: IdKind, id: ClOrdId, number: u64) {
-        self.recent.insert((self.hash(owner, kind, id), number));
+        self.insert_key(owner, kind, transmute!(id), number);
+    }
+
+    pub(super) fn insert_key(&mut self, owner: ParticipantId, kind: IdKind, key: [u8; 20], number: u64) {
+        self.recent.insert((self.hash(owner, kind, key), number));
         if self.recent.len() < RUN_LEN {
             return;
         }
@@ -215,6 +253,11 @@ impl TransferIndex {
         self.full = Some(Arc::new(std::mem::take(&mut self.recent)));
     }
 
+    /// Whether a file is to be written.
+    pub(crate) fn is_due(&self) -> bool {
+        self.directory.is_some() && self.full.is_some()
+    }
+
     /// The next file to write, if one is due. [`TransferIndex::handle_written`] must follow.
     pub(crate) fn pending_run(&self) -> Option<Run> {
         let directory = self.directory.as_ref()?;
@@ -223,7 +266,11 @@ impl TransferIndex {
         Some(Run {
             entries,
             head,
-            ..Run::new(directory.join(run_name(self.runs.len())), Checksums::default(), &self.damaged)
+            ..Run::new(
+                directory.join(self.keys.run_name(self.runs.len())),
+                Checksums::default(),
+                &self.damaged,
+            )
         })
     }
 
@@ -242,13 +289,42 @@ impl TransferIndex {
 
     /// Begins to search for an id.
     pub(crate) fn search(&self, owner: ParticipantId, kind: IdKind, id: ClOrdId) -> TransferSearch {
-        let hash = self.hash(owner, kind, id);
-        let recent = [&self.recent]
+        TransferSearch {
+            index: self.search_key(owner, kind, transmute!(id)),
+            kind,
+            id,
+            is_incomplete: self.is_incomplete,
+        }
+    }
+
+    pub(super) fn search_key(&self, owner: ParticipantId, kind: IdKind, key: [u8; 20]) -> IndexSearch {
+        let hash = self.hash(owner, kind, key);
+        let recent = self
+            .full
+            .as_deref()
             .into_iter()
-            .chain(self.full.as_deref())
+            .chain([&self.recent])
             .flat_map(|ids| ids.numbers(hash))
             .collect();
-        TransferSearch { hash, kind, id, recent, runs: self.runs.clone(), is_incomplete: self.is_incomplete }
+        IndexSearch { hash, recent, runs: self.runs.clone() }
+    }
+}
+
+impl IndexSearch {
+    /// The first postings with the key from this number on, at most `limit`.
+    ///
+    /// # Errors
+    /// A file cannot be read.
+    pub(super) fn numbers(&self, from: u64, limit: usize) -> io::Result<Vec<u64>> {
+        let mut found = Vec::new();
+        for run in &self.runs {
+            if found.len() < limit {
+                found.extend(run.numbers((self.hash, from), limit)?);
+            }
+        }
+        found.extend(self.recent.iter().filter(|number| **number >= from).take(limit));
+        found.truncate(limit);
+        Ok(found)
     }
 }
 
@@ -270,24 +346,43 @@ impl Run {
         Ok(())
     }
 
-    /// The postings with this hash. Hashes are spread evenly, so their place is known but for some hundred entries.
-    fn numbers(&self, hash: u64) -> io::Result<Vec<u64>> {
+    /// The postings with the hash of this entry, from its number on, about `limit` of them. Hashes are spread evenly, so the second
+    /// guess at their place is usually right.
+    fn numbers(&self, from: Entry, limit: usize) -> io::Result<Vec<u64>> {
         let CheckedFile { path, checksums, .. } = &self.file;
         let len = if *checksums == UNCHECKED { path.metadata()?.len() } else { checksums.end } / ENTRY_LEN;
-        let place = u64::try_from((u128::from(hash) * u128::from(len)) >> 64).unwrap_or_default();
-        let mut window = WINDOW;
-        loop {
-            let (begin, end) = (place.saturating_sub(window / 2), (place + window / 2).min(len));
-            let bytes = self.file.read(begin * ENTRY_LEN..end * ENTRY_LEN)?;
-            let number = |bytes: &[u8]| u64::from_le_bytes(bytes.try_into().expect("eight bytes"));
-            let entries = bytes.chunks_exact(16).map(|entry| (number(&entry[..8]), number(&entry[8..])));
-            let covers_begin = begin == 0 || entries.clone().next().is_some_and(|(first, _)| first < hash);
-            let covers_end = end == len || entries.clone().next_back().is_some_and(|(last, _)| last > hash);
-            if covers_begin && covers_end {
-                return Ok(entries.filter(|(found, _)| *found == hash).map(|(_, number)| number).collect());
+        let read = |block: u64| -> io::Result<Vec<Entry>> {
+            let bytes =
+                self.file.read(block * BLOCK * ENTRY_LEN..((block + 1) * BLOCK).min(len) * ENTRY_LEN)?;
+            let words = bytes.as_chunks().0.as_chunks().0.iter();
+            Ok(words.map(|[hash, number]| (u64::from_le_bytes(*hash), u64::from_le_bytes(*number))).collect())
+        };
+        // All entries before block `low` are smaller, and none from `high` on is. With each stands a hash from there.
+        let (mut low, mut high, mut entries) = ((0, 0), (len.div_ceil(BLOCK), u64::MAX), None);
+        for step in 0.. {
+            if low.0 == high.0 {
+                break;
             }
-            window *= 2;
+            let share =
+                u128::from(from.0 - low.1) * u128::from(high.0 - low.0) / (u128::from(high.1 - low.1) + 1);
+            let block = if step < GUESSES { low.0 + share as u64 } else { low.0.midpoint(high.0) };
+            match &read(block)?[..] {
+                [.., last] if *last < from => low = (block + 1, last.0),
+                [first, ..] if *first >= from && block > low.0 => high = (block, first.0),
+                found => (low.0, high.0, entries) = (block, block, Some(found.to_vec())),
+            }
         }
+        let mut numbers = Vec::new();
+        for block in low.0..len.div_ceil(BLOCK) {
+            let entries = entries.take().map_or_else(|| read(block), Ok)?;
+            numbers.extend(
+                entries.iter().filter(|entry| entry.0 == from.0 && entry.1 >= from.1).map(|entry| entry.1),
+            );
+            if numbers.len() >= limit || entries.last().is_none_or(|last| last.0 > from.0) {
+                break;
+            }
+        }
+        Ok(numbers)
     }
 }
 
@@ -298,19 +393,22 @@ impl TransferSearch {
     /// The files cannot be read, or the id may be one that could not be kept.
     pub(crate) fn find(&self, log: &LogView<Posting>) -> io::Result<Option<(u64, Posting)>> {
         let is_meant = |posting: &Posting| match self.kind {
-            IdKind::Request => posting.id == self.id,
             IdKind::Resolution => posting.hold == self.id,
+            _ => posting.id == self.id,
         };
         let meant = |number: u64| {
             log.require(number).map(|posting| is_meant(&posting).then_some((number, posting))).transpose()
         };
-        if let Some(found) = self.recent.iter().find_map(|number| meant(*number)) {
+        if let Some(found) = self.index.recent.iter().rev().find_map(|number| meant(*number)) {
             return found.map(Some);
         }
         // A file that cannot be read matters only if no other one has the id.
         let mut failure = self.is_incomplete.then(MissingHistory::error);
-        for run in self.runs.iter().rev() {
-            match run.numbers(self.hash).map(|numbers| numbers.into_iter().find_map(meant)) {
+        for run in self.index.runs.iter().rev() {
+            match run
+                .numbers((self.index.hash, 0), usize::MAX)
+                .map(|numbers| numbers.into_iter().find_map(meant))
+            {
                 Ok(Some(found)) => return found.map(Some),
                 Ok(None) => {}
                 Err(error) => _ = failure.get_or_insert(error),
@@ -323,6 +421,27 @@ impl TransferSearch {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_key_with_most_entries_of_a_file_is_read_page_by_page_and_hides_no_other() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let hash_of = |number: u64| {
+            if number.is_multiple_of(10) { number.wrapping_mul(0x9E37_79B9_7F4A_7C15) } else { 1 << 60 }
+        };
+        let mut run =
+            Run::new(directory.path().join("references-0"), Checksums::default(), &DamagedFiles::default());
+        run.entries = Arc::new((0..20_001).map(|number| (hash_of(number), number)).collect());
+        run.write().expect("room");
+        let search = |hash| IndexSearch { hash, recent: Vec::new(), runs: vec![Arc::new(run.clone())] };
+        for number in (0..20_001).step_by(70) {
+            assert_eq!(search(hash_of(number)).numbers(0, 9).expect("readable"), [number]);
+            assert_eq!(search(hash_of(number) + 1).numbers(0, 9).expect("readable"), [0; 0]);
+            let expected: Vec<_> =
+                (number..20_001).filter(|later| !later.is_multiple_of(10)).take(300).collect();
+            assert_eq!(search(1 << 60).numbers(number, 300).expect("readable"), expected);
+        }
+        assert_eq!(search(u64::MAX).numbers(0, 9).expect("readable"), [0; 0]);
+    }
 
     #[test]
     fn every_id_is_found_in_memory_and_in_files() {
@@ -340,22 +459,21 @@ mod tests {
         }
         assert_eq!((index.runs.len(), index.recent.len()), (1, 1_000));
         let numbers = |owner, kind, number| {
-            let search = index.search(owner, kind, id(number));
-            let in_files = search.runs.iter().flat_map(|run| run.numbers(search.hash).expect("readable"));
-            in_files.chain(search.recent.iter().copied()).collect::<Vec<_>>()
+            index.search(owner, kind, id(number)).index.numbers(0, 9).expect("readable")
         };
         for number in (0..count).step_by(4_999) {
             assert_eq!(numbers(owner, IdKind::Request, number), [number]);
             assert_eq!(numbers(owner, IdKind::Resolution, number), [0; 0]);
             assert_eq!(numbers(ParticipantId(4), IdKind::Request, number), [0; 0]);
         }
-        let (hash, path) = (index.hash(owner, IdKind::Request, id(7)), directory.path().join(run_name(0)));
+        let (hash, path) =
+            (index.hash(owner, IdKind::Request, transmute!(id(7))), directory.path().join("ids-0"));
         let mut bytes = std::fs::read(&path).expect("it was written");
         let at = bytes.chunks(16).position(|entry| entry[..8] == hash.to_le_bytes()).expect("it is there");
         bytes[16 * at] ^= 1;
         std::fs::write(&path, bytes).expect("room");
         assert!(
-            index.runs[0].numbers(hash).is_err() && index.is_damaged(),
+            index.runs[0].numbers((hash, 0), 9).is_err() && index.is_damaged(),
             "the id must not count as unused"
         );
         let is_incomplete = |heads: &[Option<u64>]| {
@@ -365,7 +483,7 @@ mod tests {
         };
         assert!(!is_incomplete(&index.heads()) && !is_incomplete(&[]));
         assert!(is_incomplete(&[Some(0)]), "the file is that of a node with another seed");
-        std::fs::remove_file(directory.path().join(run_name(0))).expect("it was written");
+        std::fs::remove_file(directory.path().join("ids-0")).expect("it was written");
         assert!(is_incomplete(&[]));
     }
 }

@@ -1,7 +1,7 @@
 //! The last position that a receiver has confirmed. Its file is not synced: an older or lost cursor only causes duplicates.
 
 use crate::history::LogView;
-use crate::wallet::Posting;
+use crate::wallet::{Positioned, Statement};
 use std::io;
 use std::path::Path;
 use wire::{Nanos, Outbound};
@@ -27,13 +27,17 @@ impl Cursor {
         std::fs::rename(new, path)
     }
 
-    /// The position after which the receiver lacks postings of this log: the cursor's own, or the last one before a loss of history.
-    pub(super) fn resume_in(self, log: &LogView<Posting>) -> io::Result<Outbound> {
+    /// The position after which the receiver lacks entries: the cursor's own, or the last one before a loss of history.
+    pub(super) fn resume_in(self, statement: &Statement) -> io::Result<Outbound> {
+        Ok(self.resume_in_log(&statement.postings)?.max(self.resume_in_log(&statement.further)?))
+    }
+
+    fn resume_in_log<R: Positioned>(self, log: &LogView<R>) -> io::Result<Outbound> {
         let confirmed =
-            log.partition_point(&|posting| { posting.event } > self.position || { posting.at } > self.at)?;
+            log.partition_point(&|entry| entry.position() > self.position || entry.at() > self.at)?;
         let Some(last) = confirmed.checked_sub(1) else { return Ok(Outbound(0)) };
         // An error while the node is still fetching that part of its history. What retention has removed is none.
         log.range(last, 0)?;
-        Ok(log.get(last)?.map_or(self.position, |posting| posting.event))
+        Ok(log.get(last)?.map_or(self.position, |entry| entry.position()))
     }
 }

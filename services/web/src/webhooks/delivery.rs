@@ -2,13 +2,13 @@
 
 use super::cursor::Cursor;
 use super::receivers::Receiver;
-use crate::api::wallet::answers::{PostingView, posting_views};
+use crate::api::wallet::answers::{PostingView, entry_views};
 use crate::app::App;
 use crate::feed::Topic;
-use crate::history::{LogKey, LogView};
-use crate::wallet::{Posting, postings_after};
+use crate::wallet::Statement;
 use http_common::client::HttpClient;
 use serde_json::json;
+use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -54,8 +54,8 @@ impl Delivery {
         }
     }
 
-    fn log(&self) -> LogView<Posting> {
-        self.app.state().history.log(LogKey::Postings(self.receiver.participant))
+    fn statement(&self) -> Statement {
+        Statement::of(&self.app.state().history, self.receiver.participant, self.receiver.has_all)
     }
 
     /// Sends the next postings, and advances `after`, which is unknown at first. Returns whether there were any.
@@ -64,25 +64,30 @@ impl Delivery {
             Some(after) => after,
             unknown => {
                 let resumed =
-                    Cursor::read(&self.path).map(|cursor| cursor.resume_in(&self.log())).transpose()?;
+                    Cursor::read(&self.path).map(|cursor| cursor.resume_in(&self.statement())).transpose()?;
                 unknown.insert(resumed.unwrap_or(self.receiver.after))
             }
         };
-        let page = postings_after(&self.log(), *after, PAGE_LEN)?;
-        let mut confirmed = None;
-        for postings in page.postings.chunk_by(|one, next| { one.event } == { next.event }) {
-            let cursor = Cursor { position: postings[0].event, at: postings[0].at };
+        let page = self.statement().after(*after, PAGE_LEN)?;
+        let of_postings = page.postings.iter().map(|posting| (posting.event, posting.at));
+        let times: BTreeMap<_, _> =
+            of_postings.chain(page.further.iter().map(|entry| (entry.event, entry.movement.at))).collect();
+        let (views, mut confirmed) = (entry_views(&self.app, &page)?, None);
+        let mut rest = &views[..];
+        for (&position, &at) in &times {
+            let cursor = Cursor { position, at };
             // Refusals are in the log too, and have no view.
-            let views = posting_views(&self.app, postings)?;
+            let (views, later) = rest.split_at(rest.partition_point(|view| view.seq == position.0));
             if !views.is_empty() {
-                self.deliver(cursor, &views, &mut confirmed).await;
+                self.deliver(cursor, views, &mut confirmed).await;
             }
-            (*after, confirmed) = (cursor.position, Some(cursor));
+            (rest, confirmed) = (later, Some(cursor));
         }
+        *after = page.last;
         self.store(&mut confirmed);
         // Other receivers share this thread, and a page of refusals awaits nothing.
         tokio::task::yield_now().await;
-        Ok(!page.postings.is_empty())
+        Ok(page.has_more || !times.is_empty())
     }
 
     /// Sends the postings of one position until the receiver confirms them. `unstored` is the cursor before them.

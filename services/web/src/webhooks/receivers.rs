@@ -21,6 +21,8 @@ pub(super) struct Receiver {
     pub(super) signer: Signer,
     /// Postings up to this position are not sent by a node without a cursor.
     pub(super) after: Outbound,
+    /// It also gets the deposits and trades of numbered accounts.
+    pub(super) has_all: bool,
 }
 
 #[derive(Deserialize)]
@@ -33,6 +35,13 @@ struct Entry {
     after: u64,
     #[serde(default)]
     loopback: bool,
+    include: Option<Include>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Include {
+    All,
 }
 
 pub(super) fn parse(text: &str, configuration: &Configuration) -> anyhow::Result<Vec<Receiver>> {
@@ -41,7 +50,7 @@ pub(super) fn parse(text: &str, configuration: &Configuration) -> anyhow::Result
         let line = text.bytes().take(error.span().map_or(0, |span| span.start)).filter(|byte| *byte == b'\n').count() + 1;
         anyhow!(
             "line {line}: a webhook is a table [NAME] with participant = NUMBER, url = \"URL\", secrets = [\"SECRET\"], and optionally \
-             after = POSITION and loopback = true"
+             after = POSITION, include = \"all\" and loopback = true"
         )
     })?;
     ensure!(
@@ -62,7 +71,14 @@ pub(super) fn parse(text: &str, configuration: &Configuration) -> anyhow::Result
         );
         check_url(&entry.url, entry.loopback).map_err(|reason| anyhow!("webhook {name:?}: url {reason}"))?;
         let signer = Signer::new(&entry.secrets).map_err(|reason| anyhow!("webhook {name:?} {reason}"))?;
-        Ok(Receiver { name, participant, url: entry.url, signer, after: Outbound(entry.after) })
+        Ok(Receiver {
+            name,
+            participant,
+            url: entry.url,
+            signer,
+            after: Outbound(entry.after),
+            has_all: entry.include.is_some(),
+        })
     };
     entries.into_iter().map(receiver).collect()
 }

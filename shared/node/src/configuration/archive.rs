@@ -10,7 +10,9 @@ const MIN_KEPT: Nanos = Nanos(48 * 3_600 * Nanos::SECOND.0);
 
 pub(super) fn archive(source: &SourceFile<'_>, file: &File) -> Result<Archive, ConfigurationError> {
     let raw = &file.archive;
-    for (key, Kept(kept)) in [("feed", raw.feed), ("history", raw.history), ("reports", raw.reports)] {
+    for (key, Kept(kept)) in
+        [("feed", raw.feed), ("history", raw.history), ("postings", raw.postings), ("reports", raw.reports)]
+    {
         if kept.is_some_and(|kept| kept < MIN_KEPT) {
             let reason = format!("{key} must be \"all\" or at least 2d");
             return Err(source.error_in("archive", key, reason));

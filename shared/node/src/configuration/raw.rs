@@ -239,12 +239,14 @@ section! {
     /// `[archive]`: see [Disk space](../runbook.md#disk-space).
     Archive {
         /// An existing directory for what nodes no longer keep on their own disk. Without it a logger's archive stays beside its log, and
-        /// what the next three keys limit is deleted.
+        /// what the next four keys limit is deleted.
         directory: Option<PathBuf>,
         /// How long publishers keep their feed and candles, as in `"30d"` (2d or more).
         feed: Kept = "all",
         /// How long web nodes keep the history of trades, candles, orders and accounts.
         history: Kept = "all",
+        /// How long web nodes keep the postings of the ledger. A request whose postings are gone is still executed only once.
+        postings: Kept = "all",
         /// How long reporters keep reports in a directory.
         reports: Kept = "all",
     }

@@ -3,10 +3,10 @@
 use crate::api::account;
 use crate::api::problem::Code;
 use crate::app::App;
-use crate::history::LogKey;
+use crate::history::{AccountMovement, LogKey, MovementKind};
 use crate::json::{amount, millis};
 use crate::state::ExchangeState;
-use crate::wallet::{Details, DetailsLog, Funds, Posting, PostingKind};
+use crate::wallet::{Details, DetailsLog, Entries, Funds, FurtherEntry, Posting, PostingKind};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::io;
@@ -265,19 +265,30 @@ pub(crate) fn posting_views(app: &App, postings: &[Posting]) -> io::Result<Vec<P
         let keys = [&mut view.transaction_id, &mut view.hold_id, &mut view.other_account];
         keys.into_iter().flatten().for_each(|key| details.expand(key));
         let is_requester = is_owned(state, posting.account, posting.requester);
-        of_hold.iter().chain([details]).for_each(|details| view.annotations.add(details, is_requester));
+        for details in of_hold.iter().chain([details]) {
+            view.annotations.add(details, is_requester);
+            view.reference = details.reference().map(str::to_owned).or(view.reference);
+        }
         Some(view)
     };
     let all: Vec<_> = postings.iter().zip(details).zip(of_holds).collect();
     Ok(app.show(&all, view).into_iter().flatten().collect())
 }
 
+/// The same for the entries of a statement, in the order of the log.
+pub(crate) fn entry_views(app: &App, entries: &Entries) -> io::Result<Vec<PostingView>> {
+    let mut views = posting_views(app, &entries.postings)?;
+    views.extend(app.show(&entries.further, PostingView::of_further));
+    views.sort_by_key(|view| view.seq);
+    Ok(views)
+}
+
 /// What was attached to the hold that a posting ends.
-fn details_of_hold(app: &App, details: &DetailsLog, end: &Posting) -> io::Result<Option<Details>> {
+pub(super) fn details_of_hold(app: &App, details: &DetailsLog, end: &Posting) -> io::Result<Option<Details>> {
     let is_end = matches!(end.kind, PostingKind::Post | PostingKind::Void | PostingKind::Expire);
     let Some(number) = { end.held }.checked_sub(1).filter(|_| is_end) else { return Ok(None) };
     let log = app.state().history.log::<Posting>(LogKey::Postings(end.requester));
-    details.read(&log.require(number)?).map(Some)
+    log.unless_removed(number)?.map(|hold| details.read(&hold)).transpose()
 }
 
 /// A change of an account's balance.
@@ -296,10 +307,15 @@ pub(crate) struct PostingView {
     pub(crate) currency: String,
     /// What the account has received; below zero: what it has paid, or what was reserved.
     pub(crate) amount: String,
-    /// What can be spent afterwards.
-    pub(crate) available: String,
-    /// What is reserved afterwards.
-    pub(crate) withheld: String,
+    /// What can be spent afterwards. Absent in what only `include=all` adds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) available: Option<String>,
+    /// What is reserved afterwards. Absent there too.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) withheld: Option<String>,
+    /// There only: both together.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) balance: Option<String>,
     /// The account on the other side, if there is one. Of type `send`: the one in the other cluster.
     pub(crate) other_account: Option<String>,
     /// Id of the request, if there was one.
@@ -308,7 +324,7 @@ pub(crate) struct PostingView {
     pub(crate) hold_id: Option<String>,
     /// The caller's own number.
     pub(crate) code: Option<u16>,
-    /// The caller's own bytes.
+    /// The caller's own text, or its bytes in hexadecimal digits.
     pub(crate) reference: Option<String>,
     /// The cluster that is to receive the money, if it is another one.
     pub(crate) to_cluster: Option<String>,
@@ -343,6 +359,36 @@ impl PostingView {
         "trade_id",
     ];
 
+    fn of_further(&FurtherEntry { event, movement }: &FurtherEntry, state: &ExchangeState) -> Self {
+        let AccountMovement { at, account, currency, kind, amount, balance, trade, .. } = movement;
+        Self {
+            seq: event.0,
+            time: millis(at),
+            account: state.wallet.name(account),
+            kind: match kind {
+                MovementKind::Deposit => PostingType::Deposit,
+                MovementKind::Withdrawal => PostingType::Withdrawal,
+                MovementKind::Trade => PostingType::Trade,
+                MovementKind::Fee => PostingType::Fee,
+                MovementKind::Correction => PostingType::Correction,
+                MovementKind::Transfer => PostingType::Transfer,
+            },
+            currency: code(state, currency),
+            amount: amount_of(state, currency, Money(amount)),
+            available: None,
+            withheld: None,
+            balance: Some(amount_of(state, currency, Money(balance))),
+            other_account: None,
+            transaction_id: None,
+            hold_id: None,
+            code: None,
+            reference: None,
+            to_cluster: None,
+            trade_id: (trade.0 != 0).then(|| trade.to_string()),
+            annotations: Annotations::default(),
+        }
+    }
+
     /// `None` for a record that changes no account of its log's owner.
     pub(crate) fn of(posting: &Posting, state: &ExchangeState) -> Option<Self> {
         let kind = match posting.kind {
@@ -368,8 +414,9 @@ impl PostingView {
             kind,
             currency: code(state, currency),
             amount: money(posting.amount),
-            available: money(posting.available),
-            withheld: money(posting.withheld),
+            available: Some(money(posting.available)),
+            withheld: Some(money(posting.withheld)),
+            balance: None,
             other_account: posting
                 .account_there()
                 .map(|name| name.to_string())
@@ -479,7 +526,7 @@ pub(crate) struct TransferView {
     pub(crate) resolved_by: Option<String>,
     /// The caller's own number.
     pub(crate) code: Option<u16>,
-    /// The caller's own bytes.
+    /// The caller's own text, or its bytes in hexadecimal digits.
     pub(crate) reference: Option<String>,
     /// Why it was rejected, here or by the other cluster, for programs.
     pub(crate) refusal: Option<Code>,
@@ -502,6 +549,7 @@ impl TransferView {
     /// Adds what the request has attached.
     pub(super) fn with_details(mut self, details: &Details) -> Self {
         self.annotations.add(details, true);
+        self.reference = details.reference().map(str::to_owned).or(self.reference);
         let accounts = self.legs.iter_mut().map(|leg| &mut leg.account);
         accounts
             .chain(&mut self.hold_id)
@@ -532,7 +580,10 @@ impl TransferView {
                 vec![leg(first.account, first.amount), credit]
             }
         };
+        let has_arrived = state.wallet.repair_of(first);
         let status = match (first.kind, end.map(|end| end.kind)) {
+            _ if has_arrived == Some(true) => TransferStatus::Success,
+            _ if has_arrived == Some(false) => TransferStatus::Failed,
             (PostingKind::Refused, _) => TransferStatus::Refused,
             (PostingKind::Sent, None) => TransferStatus::Pending,
             (PostingKind::Sent, Some(PostingKind::Post)) => TransferStatus::Success,
@@ -543,15 +594,19 @@ impl TransferView {
             (PostingKind::Hold, Some(_)) => TransferStatus::Voided,
             _ => TransferStatus::Done,
         };
-        let posted = end.filter(|end| end.kind == PostingKind::Post);
+        let posted = end.filter(|end| end.kind == PostingKind::Post && has_arrived != Some(false));
         let reason = end.map_or(first.reason, |end| end.reason);
         // A group was answered with the reason of the operation at fault.
         let detail = first.refusal_detail().filter(|detail| *detail != RefusalDetail::LinkedFailed);
-        let problem =
-            RejectReason::try_read_from_bytes(&[reason]).ok().map(|reason| match (reason, detail) {
-                (RejectReason::UnknownHold, None) => super::problems::cancelled(),
-                (reason, detail) => super::problems::with_detail(reason, detail),
-            });
+        let problem = match (has_arrived, RejectReason::try_read_from_bytes(&[reason]), detail) {
+            (Some(false), ..) => Some(super::problems::returned()),
+            (Some(true), ..) | (_, Err(_), _) => None,
+            (_, Ok(reason), _) if first.kind == PostingKind::Sent => {
+                Some(super::problems::of_other_cluster(reason))
+            }
+            (_, Ok(RejectReason::UnknownHold), None) => Some(super::problems::cancelled()),
+            (_, Ok(reason), detail) => Some(super::problems::with_detail(reason, detail)),
+        };
         Some(Self {
             transaction_id: { first.id }.to_string(),
             status,

@@ -57,6 +57,10 @@ impl Ledger for Owned<'_> {
         self.position().history
     }
 
+    fn has_text_references(&self) -> bool {
+        self.0.rules.has_text_references()
+    }
+
     fn currency(&self, code: CurrencyCode) -> Option<(CurrencyId, u8)> {
         self.0.ledger.find_currency(code.as_bytes()).map(|(id, currency)| (id, currency.decimals))
     }
@@ -228,7 +232,7 @@ pub(in crate::api) async fn steps(
         steps.iter().map(|step| step.operation(&owned).and_then(|bytes| operation_of(&bytes))).collect()
     };
     let operations: Vec<_> = prepared.iter().flatten().cloned().collect();
-    let mut reports = submit(&app, trader, &operations).await.into_iter();
+    let mut reports = submit(&app, trader, &operations, super::submit::Order::Independent).await.into_iter();
     let (mut results, mut late) = (Vec::with_capacity(steps.len()), None);
     for (step, operation) in steps.iter().zip(prepared) {
         let result = match operation {
@@ -377,8 +381,10 @@ pub(in crate::api) async fn entries(
         };
         (via, owned.position(), state.history.log(LogKey::Postings(owned.1)), DetailsLog::of(&state.history))
     };
-    let page =
-        postings_after(&log, Outbound(after), PAGE_LEN).map_err(|error| history_unavailable(&error))?;
+    let page = log
+        .check_not_removed(Outbound(after), &|posting: &Posting| posting.event)
+        .and_then(|()| postings_after(&log, Outbound(after), PAGE_LEN))
+        .map_err(|error| history_unavailable(&error))?;
     let (mut entries, mut logs) = (Vec::new(), BTreeMap::new());
     for posting in page.postings.iter().filter(|posting| { posting.account } == via) {
         if is_paid(posting) {

@@ -1,13 +1,14 @@
 //! Turns requests into operations. Posts and reversals need an earlier request for that.
 
-use super::lookup::find_transfer;
-use super::requests::{self, HoldEnd, Request, Reversal};
+use super::lookup::{KnownTransfer, find_transfer};
+use super::requests::{self, HoldEnd, Reference, Request, Reversal};
 use super::{problems, submit};
 use crate::api::guard::Trader;
+use crate::api::history_unavailable;
 use crate::api::problem::{Code, Problem};
 use crate::app::App;
 use crate::router::OwnedOperation;
-use crate::wallet::{Posting, PostingKind};
+use crate::wallet::{DetailsLog, Posting, PostingKind};
 use axum::http::StatusCode;
 use wire::batch::{self, Action, Leg, Reverses};
 use wire::event::RejectReason;
@@ -34,18 +35,19 @@ pub(super) fn may_be_outdated(problem: &Problem) -> bool {
     matches!(problem.code, Code::UnknownTransfer | Code::NotReversible)
 }
 
-/// The posting of a hold, and that of its end.
+/// The posting of a hold, and its end.
 pub(super) fn find_hold(
     app: &App,
     trader: Trader,
     id: ClOrdId,
-) -> Result<(Posting, Option<Posting>), Problem> {
-    let known = find_transfer(app, trader, id)?.ok_or_else(problems::unknown_transfer)?;
+) -> Result<(Posting, Option<KnownTransfer>), Problem> {
+    let mut known = find_transfer(app, trader, id)?.ok_or_else(problems::unknown_transfer)?;
     let Some(held) = known.postings.first().filter(|posting| posting.kind == PostingKind::Hold) else {
         let detail = "this transaction_id is that of no hold";
         return Err(Problem::new(StatusCode::CONFLICT, Code::HoldFinished, detail));
     };
-    Ok((*held, known.end))
+    let held = *held;
+    Ok((held, known.end.take().map(|end| KnownTransfer { postings: vec![end], ..known })))
 }
 
 /// The engine knows every open hold, so this node needs it only for the currency of an amount.
@@ -78,19 +80,20 @@ fn end_hold(
     Ok(OwnedOperation::new(&batch::Resolve { id, hold, amount, action, reserved: [0; 7] }))
 }
 
-/// The posting that has ended a hold, if it did what this operation asks for. `None` while the hold is open here.
+/// The request that has ended a hold, if it did what this operation asks for. `None` while the hold is open here.
 pub(super) fn same_end(
     app: &App,
     trader: Trader,
     asked: &batch::Resolve,
-) -> Result<Option<Posting>, Problem> {
-    let (held, Some(end)) = find_hold(app, trader, asked.hold)? else { return Ok(None) };
+) -> Result<Option<KnownTransfer>, Problem> {
+    let (held, Some(known)) = find_hold(app, trader, asked.hold)? else { return Ok(None) };
+    let end = known.postings[0];
     let paid = if { asked.amount } == Money(0) { held.amount } else { Money(-{ asked.amount }.0) };
     let is_same = match asked.action {
         HoldAction::Post => (end.kind, end.amount) == (PostingKind::Post, paid),
         _ => end.kind == PostingKind::Void,
     };
-    if is_same { Ok(Some(end)) } else { Err(problems::unknown_hold()) }
+    if is_same { Ok(Some(known)) } else { Err(problems::unknown_hold()) }
 }
 
 /// Fails if a post or void was refused before its hold was placed. Its id keeps that refusal, whatever has become of the hold.
@@ -101,9 +104,7 @@ pub(super) fn check_not_overtaken(app: &App, trader: Trader, asked: &batch::Reso
         )
     };
     if position(asked.id)?.zip(position(asked.hold)?).is_some_and(|(refused, held)| refused < held) {
-        let detail =
-            "this request came before its hold, and was rejected for good: send it with a new transaction_id";
-        return Err(problems::unknown_transfer().saying(detail));
+        return Err(problems::overtook_its_hold());
     }
     Ok(())
 }
@@ -113,14 +114,22 @@ fn reverse(app: &App, trader: Trader, reversal: &Reversal) -> Result<OwnedOperat
     let known = find_transfer(app, trader, reversal.original)?.ok_or_else(problems::unknown_transfer)?;
     let first = known.postings.first().ok_or_else(problems::unknown_transfer)?;
     let posted = known.end.filter(|end| end.kind == PostingKind::Post);
+    let mut details = reversal.details.clone();
+    if details.reference.is_none() {
+        let log = DetailsLog::of(&app.state().history);
+        let stored = log.read(first).map_err(|error| history_unavailable(&error))?;
+        details.reference = Some(Reference {
+            bytes: first.reference,
+            text: stored.reference().unwrap_or_default().to_owned(),
+        });
+    }
     let state = app.state();
     let name = |account: AccountId| -> Result<AccountName, Problem> {
         let name = state.wallet.accounts.name(account);
         name.map_or_else(|| requests::account("account", &account.to_string()), Ok)
     };
     let (id, currency) = (ClOrdId::of_reversal(reversal.original), first.currency);
-    let (code, reference) =
-        (reversal.code.unwrap_or(first.code), reversal.reference.unwrap_or(first.reference));
+    let (code, reference) = (reversal.code.unwrap_or(first.code), details.reference_bytes());
     let transfer = |debit: &Posting| {
         Ok::<_, Problem>(OwnedOperation::new(&batch::Transfer {
             id,
@@ -156,5 +165,5 @@ fn reverse(app: &App, trader: Trader, reversal: &Reversal) -> Result<OwnedOperat
         }
         _ => return refuse("this request has moved no money, so there is nothing to reverse"),
     };
-    Ok(reversal.details.attach(operation.with(&Reverses { original: reversal.original })))
+    Ok(details.attach(operation.with(&Reverses { original: reversal.original })))
 }

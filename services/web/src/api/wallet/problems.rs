@@ -112,7 +112,7 @@ pub(super) fn with_detail(reason: RejectReason, detail: Option<RefusalDetail>) -
             "this key may not do that: paying another owner needs the scope withdraw, and the key must be valid. Nothing was done",
         ),
         Some(D::OverQuota) => {
-            let text = "this key's owner has sent too much: nothing was done, try again later";
+            let text = "this key's owner has sent too much, or an earlier request of its batch was turned away: nothing was done, try again later";
             return Problem::new(S::TOO_MANY_REQUESTS, Code::TooManyRequests, text).later(Nanos::SECOND);
         }
         _ => return of(reason),
@@ -239,6 +239,31 @@ pub(super) fn unknown_hold() -> Problem {
 pub(super) fn cancelled() -> Problem {
     let detail = "it was cancelled before it could be executed, or named a hold that was not open";
     Problem::new(StatusCode::CONFLICT, Code::HoldFinished, detail)
+}
+
+/// A post or void that has used its id before there was such a hold.
+pub(super) fn overtook_its_hold() -> Problem {
+    let detail =
+        "this request came before its hold, and was rejected for good: send it with a new transaction_id";
+    unknown_transfer().saying(detail)
+}
+
+/// Why another cluster has rejected a credit. A void has room for the reason only, but a credit can meet few details.
+pub(super) fn of_other_cluster(reason: RejectReason) -> Problem {
+    match reason {
+        RejectReason::OutOfRange => with_detail(reason, Some(RefusalDetail::UpperBound)),
+        RejectReason::AccountNotPermitted => with_detail(reason, Some(RefusalDetail::TransitAccount)),
+        RejectReason::OffLot => of(RejectReason::OutOfRange)
+            .saying("the amount does not fit the decimals of the currency in the other cluster"),
+        RejectReason::UnknownHold => cancelled(),
+        _ => of(reason),
+    }
+}
+
+/// A repair has returned the money of a cross-cluster transfer.
+pub(super) fn returned() -> Problem {
+    let detail = "the other cluster has lost the credit, and rejected it when it was sent again: the money was returned";
+    Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, detail)
 }
 
 /// No money with this id is on its way to another cluster.

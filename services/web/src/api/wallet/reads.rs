@@ -1,7 +1,7 @@
 //! Reads of the ledger: accounts, their past, postings and transfers.
 
 use super::answers::{
-    Holds, PostingView, Postings, TransferView, WalletAccount, WalletAccounts, posting_views,
+    Holds, PostingView, Postings, TransferView, WalletAccount, WalletAccounts, entry_views, posting_views,
 };
 use super::lookup::find_with_position;
 use super::position::{Freshness, catch_up, stamped, wait_for_position, wait_for_time};
@@ -10,11 +10,11 @@ use crate::api::fields::{Fields, Time};
 use crate::api::guard::Trader;
 use crate::api::problem::{Code, Problem};
 use crate::api::reads::charge_search;
-use crate::api::{Format, PageSize, csv, history_unavailable, json};
+use crate::api::{Format, PageSize, csv, history_unavailable, includes_all, json};
 use crate::app::App;
 use crate::history::{LogKey, MAX_SEARCHED, MissingHistory};
 use crate::state::ExchangeState;
-use crate::wallet::{AccountPast, DetailsLog, Posting, PostingKind, search_postings};
+use crate::wallet::{AccountPast, DetailsLog, Posting, PostingKind, Statement};
 use axum::extract::{Path, RawQuery, State};
 use axum::response::Response;
 use std::io;
@@ -91,6 +91,7 @@ fn own_account(state: &ExchangeState, trader: Trader, name: &str) -> Result<Acco
 #[utoipa::path(
     get, path = "/v1/wallet/accounts", tag = "wallet", operation_id = "listWalletAccounts",
     params(
+        ("prefix" = Option<String>, Query, description = "only those whose name begins so. A page can then be short or empty: continue while there is a `next`"),
         ("limit" = Option<u64>, Query, description = "how many at the most", minimum = 1, maximum = 1000),
         ("before" = Option<String>, Query, description = "the `next` of the page before", pattern = "^[0-9]{1,19}$"),
         ("at" = Option<Time>, Query, description = "the balances at the end of this millisecond"),
@@ -115,28 +116,60 @@ pub(in crate::api) async fn accounts(
     let mut fields = Fields::of_query(query.as_deref())?;
     let limit = PageSize::limit(&mut fields)?;
     let before = fields.id("before")?.unwrap_or(u64::MAX);
+    let prefix = fields.text("prefix")?.unwrap_or_default();
     let (moment, freshness) = (Moment::read(&mut fields)?, Freshness::read(&mut fields)?);
     fields.finish()?;
     freshness.wait(&app, trader).await?;
     if let Some(moment) = moment {
         moment.wait(&app, trader).await?;
     }
-    let (page, next, moment) = {
-        let state = app.state();
-        let mut owned = state.wallet.accounts.owned_by(owner_of(&state, trader), before);
-        let (numbers, page): (Vec<_>, Vec<_>) = owned.by_ref().take(limit).unzip();
-        let next = owned.next().and(numbers.last()).map(u64::to_string);
-        let Some(moment) = moment else {
-            let accounts = page.iter().map(|account| WalletAccount::of(&state, *account)).collect();
-            let position = state.place.outbound;
-            drop(owned);
-            drop(state);
-            return Ok(stamped(json(&WalletAccounts { accounts, next }), position));
-        };
-        (page, next, moment)
+    let (page, next) = find_accounts(&app, trader, &prefix, before, limit).await;
+    let (accounts, position) = match moment {
+        Some(moment) => moment.accounts(&app, &page).await?,
+        None => {
+            let state = app.state();
+            (page.iter().map(|account| WalletAccount::of(&state, *account)).collect(), state.place.outbound)
+        }
     };
-    let (accounts, position) = moment.accounts(&app, &page).await?;
-    Ok(stamped(json(&WalletAccounts { accounts, next }), position))
+    Ok(stamped(json(&WalletAccounts { accounts, next: next.map(|next| next.to_string()) }), position))
+}
+
+/// The newest accounts before a cursor whose names have a prefix, and the next cursor. Names have no index: a million take some
+/// milliseconds, and an index would add a third to the memory of every account.
+async fn find_accounts(
+    app: &App,
+    trader: Trader,
+    prefix: &str,
+    mut before: u64,
+    limit: usize,
+) -> (Vec<AccountId>, Option<u64>) {
+    const AT_ONCE: usize = 4_096;
+    const MAX_NAMES: usize = 1 << 20;
+    let mut page = Vec::new();
+    for _ in 0..MAX_NAMES / AT_ONCE {
+        {
+            let state = app.state();
+            let mut searched = 0;
+            for (number, account) in
+                state.wallet.accounts.owned_by(owner_of(&state, trader), before).take(AT_ONCE)
+            {
+                if state.wallet.short_name(account).starts_with(prefix) {
+                    if page.len() == limit {
+                        return (page, Some(before));
+                    }
+                    page.push(account);
+                }
+                (before, searched) = (number, searched + 1);
+            }
+            if searched < AT_ONCE {
+                return (page, None);
+            }
+        }
+        // A name is compared in a fraction of the time in which a record is read.
+        charge_search(app, trader, AT_ONCE as u64 / 8);
+        tokio::task::yield_now().await;
+    }
+    (page, Some(before))
 }
 
 /// Shows an account, at present or at a past moment.
@@ -240,7 +273,7 @@ pub(in crate::api) async fn history(
     let (postings, next) = read_files(move || {
         let is_behind = |number: u64, posting: &Posting| number >= before || { posting.at } >= period.end;
         let found = past.newest(&is_behind, period.start, limit + 1)?;
-        charge_search(&app, trader, &past.log);
+        charge_search(&app, trader, past.log.records_read());
         let next = (found.len() > limit).then(|| found[limit - 1].0.to_string());
         let page: Vec<_> = found.into_iter().take(limit).map(|(_, posting)| posting).collect();
         Ok((posting_views(&app, &page)?, next))
@@ -262,7 +295,8 @@ pub(in crate::api) async fn history(
         ("endTime" = Option<Time>, Query, description = "none at this time or later"),
         ("account" = Option<String>, Query, description = "only those of this account"),
         ("code" = Option<u16>, Query, description = "only those with this code", maximum = 65535),
-        ("reference" = Option<String>, Query, description = "only those with this reference", pattern = "^([0-9a-fA-F]{32}|[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12})$"),
+        ("reference" = Option<String>, Query, description = "only those with this reference", pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$"),
+        ("include" = Option<String>, Query, description = "`all` adds the deposits, withdrawals and trades of numbered accounts", pattern = "^all$"),
         ("limit" = Option<u64>, Query, description = "about how many; those of one moment are never divided", minimum = 1, maximum = 1000),
         Freshness,
     ),
@@ -286,26 +320,34 @@ pub(in crate::api) async fn postings(
     let after = Outbound(requests::position(&mut fields, "after")?.unwrap_or(0));
     let (limit, period) = (PageSize::limit(&mut fields)?, fields.period()?);
     let code = fields.number("code", 0..=u16::MAX.into())?;
-    let reference = requests::reference(&mut fields)?;
+    let reference = requests::reference(&mut fields)?.map(|reference| reference.bytes);
+    let has_all = includes_all(&mut fields)? && code.is_none() && reference.is_none();
     let (name, freshness) = (fields.text("account")?, Freshness::read(&mut fields)?);
     fields.finish()?;
     freshness.wait(&app, trader).await?;
-    let (log, account, position) = {
+    let (statement, index, account, position) = {
         let state = app.state();
-        let account = name.map(|name| own_account(&state, trader, &name)).transpose()?;
-        (state.history.log(LogKey::Postings(owner_of(&state, trader))), account, state.place.outbound)
+        let (owner, account) =
+            (owner_of(&state, trader), name.map(|name| own_account(&state, trader, &name)).transpose()?);
+        let index = reference.and_then(|reference| state.wallet.search_reference(owner, reference));
+        (Statement::of(&state.history, owner, has_all), index, account, state.place.outbound)
     };
+    let is_of_account = move |of: AccountId| account.is_none_or(|account| of == account);
     let matches = move |posting: &Posting| {
         posting.changes_account()
             && code.is_none_or(|code| u64::from(posting.code) == code)
             && reference.is_none_or(|reference| posting.reference == reference)
-            && account.is_none_or(|account| { posting.account } == account)
+            && is_of_account(posting.account)
     };
     let page = read_files(move || {
-        let found = search_postings(&log, after, &period, limit, &matches)?;
-        charge_search(&app, trader, &log);
+        let found = match index {
+            Some(index) => index.page(&statement.postings, after, &period, limit, &matches)?.into(),
+            None => statement
+                .search(after, &period, limit, &matches, &|movement| is_of_account(movement.account))?,
+        };
+        charge_search(&app, trader, statement.records_read());
         let next = found.has_more.then(|| found.last.to_string());
-        Ok(Postings { postings: posting_views(&app, &found.postings)?, next, moved_to: None })
+        Ok(Postings { postings: entry_views(&app, &found)?, next, moved_to: None })
     });
     Ok(stamped(json(&page.await?), position))
 }

@@ -1,17 +1,14 @@
 //! A request that comes again: whether it equals the first one with its id, and what that one's answer was.
 
 use super::lookup::KnownTransfer;
-use super::owner_of;
-use crate::api::guard::Trader;
 use crate::app::App;
-use crate::history::LogKey;
 use crate::router::{LedgerReport, LedgerResult, ReportedBalance};
 use crate::state::ExchangeState;
-use crate::wallet::{Posting, PostingKind, postings_after};
+use crate::wallet::{Posting, PostingKind};
 use wire::batch::{self, Action, Leg, Operation};
 use wire::event::RejectReason;
 use wire::terms::{AmountRule, HoldAction, TransferMode};
-use wire::{AttachmentKind, Money, Nanos, Outbound};
+use wire::{AttachmentKind, Money, Nanos};
 use zerocopy::TryFromBytes;
 
 /// Whether an operation with this fingerprint is the request that has used its id. `known` is what the complete history has of that one.
@@ -101,7 +98,8 @@ fn is_amount(terms: &batch::Transfer, paid: Money, available: Money) -> bool {
 }
 
 /// Makes a report say what the postings of the first request say.
-pub(super) fn fill(app: &App, trader: Trader, postings: &[Posting], report: &mut LedgerReport) {
+pub(super) fn fill(app: &App, known: &KnownTransfer, report: &mut LedgerReport) {
+    let postings = &known.postings;
     let Some((first, last)) = postings.first().zip(postings.last()) else { return };
     (report.position, report.result, report.detail) = (last.event, LedgerResult::Repeated, None);
     if first.kind == PostingKind::Refused {
@@ -126,24 +124,13 @@ pub(super) fn fill(app: &App, trader: Trader, postings: &[Posting], report: &mut
         withheld: Some(posting.withheld),
     });
     (report.currency, report.amount) = (Some(currency.code), Some(Money(amount)));
-    report.balances = own.chain(receiver(app, trader, first)).collect();
-}
-
-/// The balance of the receiver after the payer's posting, if it is an own account.
-fn receiver(app: &App, trader: Trader, debit: &Posting) -> Option<ReportedBalance> {
-    if !matches!(debit.kind, PostingKind::Transfer | PostingKind::Post) {
-        return None;
-    }
-    let log = {
-        let state = app.state();
-        state.history.log(LogKey::Postings(owner_of(&state, trader)))
-    };
-    let at_position = postings_after(&log, Outbound({ debit.event }.0.saturating_sub(1)), 1).ok()?.postings;
-    let is_credit = |posting: &&Posting| {
-        (posting.account, posting.id, posting.hold) == (debit.other, debit.id, debit.hold)
-    };
-    let credit = at_position.iter().find(is_credit)?;
-    Some(ReportedBalance { account: credit.account, available: credit.available, withheld: None })
+    let receiver = known.credit.filter(|_| matches!(first.kind, PostingKind::Transfer | PostingKind::Post));
+    let receiver = receiver.map(|credit| ReportedBalance {
+        account: credit.account,
+        available: credit.available,
+        withheld: None,
+    });
+    report.balances = own.chain(receiver).collect();
 }
 
 #[cfg(test)]

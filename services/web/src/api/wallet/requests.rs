@@ -12,7 +12,9 @@ use axum::http::HeaderMap;
 use fix::decimal::DecimalError;
 use smallvec::SmallVec;
 use smol_str::SmolStr;
-use wire::batch::{self, Leg, MAX_BATCH_LEGS, MAX_METADATA_LEN, NO_HIGHEST, NO_LOWEST, ValueDate};
+use wire::batch::{
+    self, Leg, MAX_BATCH_LEGS, MAX_METADATA_LEN, MAX_REFERENCE_LEN, NO_HIGHEST, NO_LOWEST, ValueDate,
+};
 use wire::terms::{AccountStatus, AmountRule, HoldAction, TransferMode};
 use wire::{AccountName, AttachmentBuffer, AttachmentKind, ClOrdId, Money, Nanos};
 use zerocopy::IntoBytes;
@@ -94,24 +96,40 @@ pub(super) struct HoldEnd {
 pub(super) struct Reversal {
     pub(super) original: ClOrdId,
     pub(super) code: Option<u16>,
-    pub(super) reference: Option<[u8; 16]>,
     pub(super) details: Details,
     pub(super) strings: AttachmentBuffer,
 }
 
 /// What a client attaches to a transfer.
+#[derive(Clone)]
 pub(super) struct Details {
+    pub(super) reference: Option<Reference>,
     metadata: Vec<u8>,
     value_date: Option<Nanos>,
 }
 
 impl Details {
-    fn read(fields: &mut Fields) -> Result<Self, Problem> {
-        Ok(Self { metadata: metadata(fields)?, value_date: fields.time("value_date")? })
+    fn read(state: &ExchangeState, fields: &mut Fields) -> Result<Self, Problem> {
+        let reference = reference(fields)?;
+        if reference.as_ref().is_some_and(|reference| !reference.text.is_empty())
+            && !state.rules.has_text_references()
+        {
+            let detail = "reference must be a UUID, or 32 hexadecimal digits, until `lockstep rules 7`";
+            return Err(Problem::field("reference", detail));
+        }
+        Ok(Self { reference, metadata: metadata(fields)?, value_date: fields.time("value_date")? })
+    }
+
+    /// The bytes of the reference; zeros without one.
+    pub(super) fn reference_bytes(&self) -> [u8; 16] {
+        self.reference.as_ref().map(|reference| reference.bytes).unwrap_or_default()
     }
 
     pub(super) fn attach(&self, operation: OwnedOperation) -> OwnedOperation {
-        let operation = operation.with_bytes(AttachmentKind::Metadata, &self.metadata);
+        let text = self.reference.as_ref().map_or("", |reference| &reference.text);
+        let operation = operation
+            .with_bytes(AttachmentKind::Metadata, &self.metadata)
+            .with_bytes(AttachmentKind::Reference, text.as_bytes());
         self.value_date.into_iter().fold(operation, |operation, at| operation.with(&ValueDate { at }))
     }
 }
@@ -216,7 +234,7 @@ impl Unread {
             Kind::Legs => return legs(&app.state(), required()?, fields).map(Request::Ready),
             Kind::Post => return hold_end(id, own.is_some(), HoldAction::Post, fields),
             Kind::Void => return hold_end(id, own.is_some(), HoldAction::Void, fields),
-            Kind::Reverse => return reversal(fields).map(Request::Reverse),
+            Kind::Reverse => return reversal(&app.state(), fields).map(Request::Reverse),
             Kind::Status => status(id, &mut fields)?,
             Kind::Limits => limits(&app.state(), id, &mut fields)?,
             Kind::Metadata => {
@@ -314,12 +332,26 @@ pub(super) fn code(fields: &mut Fields) -> Result<Option<u16>, Problem> {
     Ok(fields.number("code", 0..=u64::from(u16::MAX))?.and_then(|code| u16::try_from(code).ok()))
 }
 
-pub(super) fn reference(fields: &mut Fields) -> Result<Option<[u8; 16]>, Problem> {
-    let wrong = || Problem::field("reference", "reference must be a UUID, or 32 hexadecimal digits");
-    fields
-        .text("reference")?
-        .map(|text| wire::hexadecimal(&text.replace('-', "")).ok_or_else(wrong))
-        .transpose()
+/// The caller's own name for a transfer.
+#[derive(Clone, Default)]
+pub(super) struct Reference {
+    pub(super) bytes: [u8; 16],
+    /// Empty for a UUID, whose bytes these are.
+    pub(super) text: String,
+}
+
+pub(super) fn reference(fields: &mut Fields) -> Result<Option<Reference>, Problem> {
+    let Some(text) = fields.text("reference")? else { return Ok(None) };
+    if let Some(bytes) = wire::hexadecimal(&text.replace('-', "")) {
+        return Ok(Some(Reference { bytes, text: String::new() }));
+    }
+    if !(1..=MAX_REFERENCE_LEN).contains(&text.len()) || text.contains(char::is_control) {
+        let detail = format!(
+            "reference must be a UUID, or a text of 1 to {MAX_REFERENCE_LEN} bytes without control characters"
+        );
+        return Err(Problem::field("reference", detail));
+    }
+    Ok(Some(Reference { bytes: batch::reference_of(&text), text }))
 }
 
 /// Reads a transfer between two accounts, of which the second may be in another cluster.
@@ -361,12 +393,13 @@ fn transfer(
     let text = Fields::required("amount", fields.short_text("amount")?)?;
     let currency = currency(state, &mut fields)?;
     let rule = if fields.flag("up_to_available")? { AmountRule::UpToAvailable } else { AmountRule::Exact };
-    let (code, reference) = (code(&mut fields)?.unwrap_or(0), reference(&mut fields)?.unwrap_or_default());
+    let code = code(&mut fields)?.unwrap_or(0);
     let timeout = match mode {
         TransferMode::Hold => fields.number("timeout", 1..=u64::from(u32::MAX))?.unwrap_or(0),
         TransferMode::Immediate => 0,
     };
-    let details = Details::read(&mut fields)?;
+    let details = Details::read(state, &mut fields)?;
+    let reference = details.reference_bytes();
     fields.finish()?;
     let terms = batch::Transfer {
         id,
@@ -388,8 +421,9 @@ fn transfer(
 fn legs(state: &ExchangeState, id: ClOrdId, mut fields: Fields) -> Result<OwnedOperation, Problem> {
     let currency = currency(state, &mut fields)?;
     let items = fields.objects("legs", &(2..=MAX_BATCH_LEGS))?;
-    let (code, reference) = (code(&mut fields)?.unwrap_or(0), reference(&mut fields)?.unwrap_or_default());
-    let details = Details::read(&mut fields)?;
+    let code = code(&mut fields)?.unwrap_or(0);
+    let details = Details::read(state, &mut fields)?;
+    let reference = details.reference_bytes();
     fields.finish()?;
     let leg = |mut item: Fields| {
         let account = required_account(&mut item, "account")?;
@@ -428,12 +462,11 @@ fn hold_end(
     }))
 }
 
-fn reversal(mut fields: Fields) -> Result<Reversal, Problem> {
+fn reversal(state: &ExchangeState, mut fields: Fields) -> Result<Reversal, Problem> {
     let original = earlier_id(&mut fields, TRANSACTION_ID);
-    let (code, reference, details) =
-        (code(&mut fields)?, reference(&mut fields)?, Details::read(&mut fields)?);
+    let (code, details) = (code(&mut fields)?, Details::read(state, &mut fields)?);
     fields.finish()?;
-    Ok(Reversal { original: original?, code, reference, details, strings: AttachmentBuffer::default() })
+    Ok(Reversal { original: original?, code, details, strings: AttachmentBuffer::default() })
 }
 
 fn status(id: ClOrdId, fields: &mut Fields) -> Result<OwnedOperation, Problem> {

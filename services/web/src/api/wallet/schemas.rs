@@ -48,8 +48,8 @@ pub(crate) struct BalanceTransfer {
     /// A number for the client's own use.
     #[schema(maximum = 65535)]
     code: Option<u16>,
-    /// 16 bytes for the client's own use, as a UUID or in hexadecimal digits.
-    #[schema(pattern = "^([0-9a-fA-F]{32}|[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12})$")]
+    /// For the client's own use: a UUID or 32 hexadecimal digits, or from rules 7 any text of up to 128 bytes.
+    #[schema(pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")]
     reference: Option<String>,
     /// Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased. Rules 6.
     metadata: Option<BTreeMap<String, String>>,
@@ -82,8 +82,8 @@ pub(crate) struct NewHold {
     /// A number for the client's own use.
     #[schema(maximum = 65535)]
     code: Option<u16>,
-    /// 16 bytes for the client's own use, as a UUID or in hexadecimal digits.
-    #[schema(pattern = "^([0-9a-fA-F]{32}|[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12})$")]
+    /// For the client's own use: a UUID or 32 hexadecimal digits, or from rules 7 any text of up to 128 bytes.
+    #[schema(pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")]
     reference: Option<String>,
     /// Seconds after which the money is released; never without it.
     #[schema(minimum = 1)]
@@ -111,8 +111,8 @@ pub(crate) struct LegsTransfer {
     /// A number for the client's own use.
     #[schema(maximum = 65535)]
     code: Option<u16>,
-    /// 16 bytes for the client's own use, as a UUID or in hexadecimal digits.
-    #[schema(pattern = "^([0-9a-fA-F]{32}|[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12})$")]
+    /// For the client's own use: a UUID or 32 hexadecimal digits, or from rules 7 any text of up to 128 bytes.
+    #[schema(pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")]
     reference: Option<String>,
     /// Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased. Rules 6.
     metadata: Option<BTreeMap<String, String>>,
@@ -188,8 +188,8 @@ pub(crate) struct NewReversal {
     /// A number for the client's own use.
     #[schema(maximum = 65535)]
     code: Option<u16>,
-    /// 16 bytes for the client's own use, as a UUID or in hexadecimal digits.
-    #[schema(pattern = "^([0-9a-fA-F]{32}|[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12})$")]
+    /// For the client's own use: a UUID or 32 hexadecimal digits, or from rules 7 any text of up to 128 bytes.
+    #[schema(pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")]
     reference: Option<String>,
     /// Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased. Rules 6.
     metadata: Option<BTreeMap<String, String>>,
@@ -208,8 +208,8 @@ pub(crate) struct ReversalOf {
     /// A number for the client's own use.
     #[schema(maximum = 65535)]
     code: Option<u16>,
-    /// 16 bytes for the client's own use, as a UUID or in hexadecimal digits.
-    #[schema(pattern = "^([0-9a-fA-F]{32}|[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12})$")]
+    /// For the client's own use: a UUID or 32 hexadecimal digits, or from rules 7 any text of up to 128 bytes.
+    #[schema(pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")]
     reference: Option<String>,
     /// Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased. Rules 6.
     metadata: Option<BTreeMap<String, String>>,

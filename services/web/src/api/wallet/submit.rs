@@ -1,6 +1,6 @@
 //! Sends operations to the exchange, and turns their reports into results.
 
-use super::lookup::find_transfer;
+use super::lookup::{Repetitions, find_transfer};
 use super::{problems, repeats};
 use crate::answered::AnsweredOrders;
 use crate::api::guard::Trader;
@@ -13,16 +13,27 @@ use crate::router::{
 };
 use crate::state::ExchangeState;
 use axum::http::StatusCode;
+use std::cell::OnceCell;
 use std::slice;
 use wire::batch::{Action, RefusalDetail};
 use wire::event::RejectReason;
 use wire::{CurrencyId, Nanos};
+
+/// What becomes of the operations behind one that is turned away for the moment.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Order {
+    /// They are executed.
+    Independent,
+    /// They are turned away too, from rules 7 on.
+    Kept,
+}
 
 /// Sends operations in their order, and returns the report of each. A refusal by the engine is a report.
 pub(super) async fn submit(
     app: &App,
     trader: Trader,
     operations: &[OwnedOperation],
+    order: Order,
 ) -> Vec<Result<LedgerReport, Problem>> {
     let Some(router) = &app.router else {
         let detail = "no transfers are taken here";
@@ -30,10 +41,12 @@ pub(super) async fn submit(
         return vec![Err(problem); operations.len()];
     };
     let has_batches = app.state().has_rules_6();
+    let in_order =
+        order == Order::Kept && operations.len() > 1 && app.state().rules.keeps_order_of_operations();
     let outcomes = match router.route(trader.session, has_batches).await {
         Ok(Route::Binary(client)) => {
             let key = Some(trader.session).filter(|session| session.is_key());
-            request_operations(&client, key, operations, |id| {
+            request_operations(&client, key, (operations, in_order), |id| {
                 currency(&app.state(), id).map(|found| found.code)
             })
             .await
@@ -130,7 +143,10 @@ pub(in crate::api) async fn send(
     trader: Trader,
     operation: &OwnedOperation,
 ) -> Result<LedgerReport, Problem> {
-    submit(app, trader, slice::from_ref(operation)).await.pop().expect("one result for each operation")
+    submit(app, trader, slice::from_ref(operation), Order::Independent)
+        .await
+        .pop()
+        .expect("one result for each operation")
 }
 
 /// Executes one operation. A refusal is an error.
@@ -168,12 +184,12 @@ impl From<Problem> for Fault {
 }
 
 /// Completes reports from this node's state.
-#[derive(Clone, Copy)]
 pub(super) struct Checker<'a> {
     pub(super) app: &'a App,
     pub(super) trader: Trader,
     /// The state has the events of the reports.
     has_events: bool,
+    repetitions: OnceCell<Repetitions>,
 }
 
 impl<'a> Checker<'a> {
@@ -187,11 +203,12 @@ impl<'a> Checker<'a> {
             let state = app.state();
             reports.into_iter().any(|(operation, report)| reads_state(&state, operation, report))
         };
-        Self { app, trader, has_events: reads_state && AnsweredOrders::arrived(app).await }
+        let has_events = reads_state && AnsweredOrders::arrived(app).await;
+        Self { app, trader, has_events, repetitions: OnceCell::new() }
     }
 
     /// Fails unless the state has every request up to the reported ones. Before that, a missing one proves nothing.
-    pub(super) fn require_events(self) -> Result<(), Problem> {
+    pub(super) fn require_events(&self) -> Result<(), Problem> {
         if self.has_events {
             return Ok(());
         }
@@ -200,7 +217,7 @@ impl<'a> Checker<'a> {
     }
 
     /// Completes the reports of a chain. Fails unless it was executed, now or before.
-    pub(super) fn check(self, chain: &[OwnedOperation], reports: &mut [LedgerReport]) -> Result<(), Fault> {
+    pub(super) fn check(&self, chain: &[OwnedOperation], reports: &mut [LedgerReport]) -> Result<(), Fault> {
         for (operation, report) in chain.iter().zip(&mut *reports) {
             self.recall(operation, report)?;
         }
@@ -215,21 +232,21 @@ impl<'a> Checker<'a> {
     }
 
     /// Replaces the report of a used id by what the postings say of its first use.
-    fn recall(self, operation: &OwnedOperation, report: &mut LedgerReport) -> Result<(), Problem> {
-        let find = || find_transfer(self.app, self.trader, operation.id());
+    fn recall(&self, operation: &OwnedOperation, report: &mut LedgerReport) -> Result<(), Problem> {
         match report.result {
-            // The engine has compared the requests, so the answer is right without the postings too.
+            // The engine has compared the requests, so the outcome is right also when the postings were removed.
             LedgerResult::Repeated => {
                 let currency = named_currency(operation).and_then(|id| currency(&self.app.state(), id));
                 report.currency = currency.map(|currency| currency.code);
-                if let Ok(Some(known)) = find() {
-                    repeats::fill(self.app, self.trader, &known.postings, report);
+                let repetitions = self.repetitions.get_or_init(|| Repetitions::new(self.app, self.trader));
+                if let Some(known) = repetitions.find(self.app, operation.id(), report.fingerprint)? {
+                    repeats::fill(self.app, &known, report);
                 }
             }
-            // The engine has forgotten what it did with the id.
+            // The engine has forgotten what it did with the id, and no gateway can tell it: before rules 7, or for ids from before then.
             LedgerResult::Rejected { reason: RejectReason::DuplicateClOrdId, .. } => {
                 self.require_events()?;
-                let known = find()?;
+                let known = find_transfer(self.app, self.trader, operation.id())?;
                 if known.is_none() && report.detail == Some(RefusalDetail::LinkedFailed) {
                     // The used id is that of another operation of the chain.
                 } else if !repeats::is_same(
@@ -241,7 +258,7 @@ impl<'a> Checker<'a> {
                     report.result = LedgerResult::Rejected { reason: RejectReason::IdReused, leg: 0 };
                     report.detail = None;
                 } else if let Some(known) = known {
-                    repeats::fill(self.app, self.trader, &known.postings, report);
+                    repeats::fill(self.app, &known, report);
                 } else {
                     (report.result, report.detail) = (LedgerResult::Repeated, None);
                 }

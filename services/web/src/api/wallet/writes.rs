@@ -5,7 +5,7 @@ use super::executed::{Executed, ExecutedGroup, OpenedAccount};
 use super::lookup::find_transfer;
 use super::position::catch_up;
 use super::requests::Request;
-use super::submit::{Checker, Fault, submit};
+use super::submit::{Checker, Fault, Order, submit};
 use super::{clusters, find_own_account, prepare, problems, repeats};
 use crate::answered::AnsweredOrders;
 use crate::api::guard::Trader;
@@ -93,10 +93,13 @@ pub(super) async fn execute_in_order(
     // Clients choose the ids, so the hash has a seed that they do not know.
     let seed = FxSeededState::with_seed(app.state().wallet.transfers.seed() as usize);
     let ids = HashSet::with_capacity_and_hasher(writes.len(), seed);
-    let mut run = Run { app, trader, answers, queued, operations, ids, has_caught_up: false };
+    let mut run =
+        Run { app, trader, answers, queued, operations, ids, has_caught_up: false, is_stopped: false };
     let until = app.clock.now().saturating_add(SEND_WITHIN);
     for (place, write) in writes.iter().enumerate().take_while(|_| app.clock.now() < until) {
-        if let Ok(write) = write {
+        if let Ok(write) = write
+            && !run.is_stopped
+        {
             run.add(place, write).await;
         }
     }
@@ -105,8 +108,9 @@ pub(super) async fn execute_in_order(
 }
 
 fn not_sent() -> Problem {
-    let detail = "the requests before it in the batch have taken too long; this one was not sent";
-    Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail)
+    let detail =
+        "a request before it in the batch was turned away, or has taken too long; this one was not sent";
+    Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail).later(Nanos::SECOND)
 }
 
 /// Writes that are being executed.
@@ -121,6 +125,8 @@ struct Run<'a> {
     ids: HashSet<ClOrdId, FxSeededState>,
     /// The state has what other web nodes had acknowledged when the run began.
     has_caught_up: bool,
+    /// A write is to be sent again. Later ones may depend on it, so they are not sent.
+    is_stopped: bool,
 }
 
 impl<'a> Run<'a> {
@@ -143,6 +149,7 @@ impl<'a> Run<'a> {
             chain = self.catch_up().await.map_err(Fault::from).and_then(|()| self.chain(write));
         }
         match chain {
+            _ if self.is_stopped => {}
             Ok(chain) => match self.ended_before(write, &chain) {
                 Some(answer) => self.answers[place] = Some(answer),
                 None => {
@@ -151,8 +158,13 @@ impl<'a> Run<'a> {
                     self.operations.extend(chain);
                 }
             },
-            Err(fault) => self.answers[place] = Some(Err(write.problem(fault))),
+            Err(fault) => self.set_answer(place, Err(write.problem(fault))),
         }
+    }
+
+    fn set_answer(&mut self, place: usize, answer: Result<Answer, Problem>) {
+        self.is_stopped |= answer.as_ref().is_err_and(|problem| matches!(problem.status, 429 | 503 | 504));
+        self.answers[place] = Some(answer);
     }
 
     async fn catch_up(&mut self) -> Result<(), Problem> {
@@ -188,9 +200,9 @@ impl<'a> Run<'a> {
         let Action::Resolve(asked) = operation.get().action else { return None };
         match prepare::same_end(self.app, self.trader, asked) {
             _ if end.has_own_id => None,
-            Ok(posting) => {
+            Ok(known) => {
                 let mut report = LedgerReport::default();
-                repeats::fill(self.app, self.trader, &[posting?], &mut report);
+                repeats::fill(self.app, &known?, &mut report);
                 Some(Ok(Answer::Executed(Executed::of(
                     &self.app.state(),
                     write.requests()[0].shown_string(),
@@ -205,7 +217,7 @@ impl<'a> Run<'a> {
     async fn flush(&mut self) {
         let (queued, operations) = (std::mem::take(&mut self.queued), std::mem::take(&mut self.operations));
         self.ids.clear();
-        let results = submit(self.app, self.trader, &operations).await;
+        let results = submit(self.app, self.trader, &operations, Order::Kept).await;
         let reported = operations.iter().zip(&results);
         let reported: Vec<_> =
             reported.filter_map(|(sent, result)| Some((sent, result.as_ref().ok()?))).collect();
@@ -221,14 +233,14 @@ impl<'a> Run<'a> {
                     Err(problem) => _ = failure.get_or_insert(problem),
                 }
             }
-            self.answers[place] =
-                Some(failure.map_or_else(|| self.answer(checker, write, chain, &mut reports), Err));
+            let answer = failure.map_or_else(|| self.answer(&checker, write, chain, &mut reports), Err);
+            self.set_answer(place, answer);
         }
     }
 
     fn answer(
         &self,
-        checker: Checker<'_>,
+        checker: &Checker<'_>,
         write: &Write,
         chain: &[OwnedOperation],
         reports: &mut [LedgerReport],
@@ -280,7 +292,7 @@ impl<'a> Run<'a> {
     /// The account after the request to open it. That its owner has it already is no error.
     fn opened(
         &self,
-        checker: Checker<'_>,
+        checker: &Checker<'_>,
         name: AccountName,
         refusal: Option<Problem>,
     ) -> Result<WalletAccount, Problem> {

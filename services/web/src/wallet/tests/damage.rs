@@ -79,3 +79,24 @@ fn damage_gives_errors_in_its_range_only_and_is_found_and_repaired() {
     }
     assert!(repairs >= 20, "{repairs}");
 }
+
+#[test]
+fn postings_are_removed_only_by_their_own_limit_and_then_are_neither_denied_nor_damage() {
+    use crate::history::{RemovedHistory, Retention, remove_before};
+    let events = events();
+    let (mut state, directory) = replayed(&events);
+    let all = postings(&state, OWNERS[0]).unwrap();
+    let (first, last) = (all[0], all[all.len() - 1]);
+    remove_before(directory.path(), Retention::History, last.at).unwrap();
+    assert_eq!(postings(&state, OWNERS[0]).unwrap(), all);
+
+    state.history.trims_postings = true;
+    remove_before(directory.path(), Retention::Postings, last.at).unwrap();
+    let log = state.history.log::<Posting>(LogKey::Postings(OWNERS[0]));
+    let found = state.wallet.transfers.search(OWNERS[0], IdKind::Request, first.id).find(&log);
+    assert!(found.as_ref().is_err_and(RemovedHistory::is_cause_of), "{found:?}");
+    assert_eq!(log.require(all.len() as u64 - 1).unwrap(), last);
+    let state = RwLock::new(state);
+    crate::scrubber::check_all(&state, &mut |_| true);
+    assert!(!state.into_inner().unwrap().needs_rebuild());
+}

@@ -43,7 +43,19 @@ fn blank(cluster: &str, history: &Path) -> ExchangeState {
 
 fn assert_same(restored: &ExchangeState, replayed: &ExchangeState) {
     assert_eq!(restored.place, replayed.place);
-    assert!(!restored.lacks_history() && !restored.wallet.is_partial);
+    assert!(!super::restarts::lacks_ledger(restored));
+    // What no release has kept is fetched in the background.
+    use crate::history::Owner::Participant;
+    use LogKey::{Executions, FurtherEntries, OrderUpdates, Orders};
+    for (key, _) in restored.history.logs.iter().filter(|(_, log)| log.first > 0) {
+        assert!(
+            matches!(
+                key,
+                FurtherEntries(_) | OrderUpdates(_) | Orders(Participant(_)) | Executions(Participant(_))
+            ),
+            "{key:?}"
+        );
+    }
     for owner in OWNERS.map(|owner| ParticipantId(owner.into())) {
         let [found, expected] = [restored, replayed].map(|state| postings(state, owner).unwrap());
         assert_eq!(found.len(), expected.len());

@@ -91,12 +91,17 @@ pub(super) fn postings(state: &ExchangeState, owner: ParticipantId) -> std::io::
         .map(|page| page.postings)
 }
 
+/// Whether it lacks a part of what releases keep of the ledger.
+pub(super) fn lacks_ledger(state: &ExchangeState) -> bool {
+    state.wallet.is_partial || state.wallet.transfers.is_incomplete()
+}
+
 /// What a reader can learn of the ledger.
 pub(super) fn contents(state: &ExchangeState) -> impl PartialEq + std::fmt::Debug {
     let funds: Vec<_> =
         (FIRST..=FOREIGN).map(|account| state.wallet.accounts.funds(AccountId(account))).collect();
     let holds: Vec<_> = state.wallet.holds.before(OWNERS[0], u64::MAX).map(|(_, hold)| *hold).collect();
-    (OWNERS.map(|owner| postings(state, owner).unwrap()), funds, holds, state.lacks_history())
+    (OWNERS.map(|owner| postings(state, owner).unwrap()), funds, holds, lacks_ledger(state))
 }
 
 /// A checkpoint in the layout of release 0.1 after these events, for positions that the files in `released.rs` do not have. Its history

@@ -1,0 +1,87 @@
+//! Finds postings by their reference. The index has the first such posting of each position.
+
+use super::postings::{PostingPage, first_searched};
+use super::transfers::IndexSearch;
+use super::{IdKind, Posting, Wallet};
+use crate::history::{LogView, MAX_SEARCHED};
+use std::io;
+use std::ops::Range;
+use wire::{Nanos, Outbound, ParticipantId};
+
+/// Entries of the index that are read for one page.
+const MAX_POSITIONS: usize = 2_048;
+
+/// The key of a reference in the index.
+fn key(reference: [u8; 16]) -> [u8; 20] {
+    std::array::from_fn(|at| reference.get(at).copied().unwrap_or(0))
+}
+
+impl Wallet {
+    /// Takes a posting that gets this number in its owner's log.
+    pub(super) fn index_reference(&mut self, (owner, number): (ParticipantId, u64), posting: &Posting) {
+        let entry = (owner, posting.event, posting.reference);
+        if posting.reference != [0; 16] && std::mem::replace(&mut self.last_reference, entry) != entry {
+            self.references.insert_key(owner, IdKind::Reference, key(posting.reference), number);
+        }
+    }
+
+    /// Begins a search; `None` if the index cannot tell.
+    pub(crate) fn search_reference(
+        &self,
+        owner: ParticipantId,
+        reference: [u8; 16],
+    ) -> Option<ReferenceSearch> {
+        let is_indexed = reference != [0; 16] && !self.references.is_incomplete();
+        is_indexed
+            .then(|| ReferenceSearch(self.references.search_key(owner, IdKind::Reference, key(reference))))
+    }
+}
+
+/// A search that goes on without a lock.
+#[derive(Debug)]
+pub(crate) struct ReferenceSearch(IndexSearch);
+
+impl ReferenceSearch {
+    /// As [`search_postings`](super::postings::search_postings), where only postings with the reference match.
+    ///
+    /// # Errors
+    /// The node lacks some of them, or a file cannot be read.
+    pub(crate) fn page(
+        &self,
+        log: &LogView<Posting>,
+        after: Outbound,
+        period: &Range<Nanos>,
+        limit: usize,
+        matches: &dyn Fn(&Posting) -> bool,
+    ) -> io::Result<PostingPage> {
+        // Without a bound, the search of the log would cost more than that of the index.
+        let is_bounded = after != Outbound(0) || period.start != Nanos(0) || log.begin() > 0;
+        let mut unread = if is_bounded { first_searched(log, after, period)? } else { 0 };
+        if log.missing_until().is_some() && unread < log.begin() {
+            unread = 0;
+        }
+        let numbers = self.0.numbers(unread, MAX_POSITIONS)?;
+        let mut page =
+            PostingPage { postings: Vec::new(), last: after, has_more: numbers.len() == MAX_POSITIONS };
+        for number in numbers {
+            if number < unread {
+                continue;
+            }
+            let first = log.require(number)?;
+            if { first.at } >= period.end {
+                return Ok(PostingPage { has_more: false, ..page });
+            }
+            if page.postings.len() >= limit || log.records_read() >= MAX_SEARCHED as u64 {
+                return Ok(PostingPage { has_more: true, ..page });
+            }
+            unread = number;
+            while let Some(posting) = log.get(unread)?.filter(|posting| { posting.event } == { first.event })
+            {
+                page.postings.extend((matches(&posting) && { posting.event } > after).then_some(posting));
+                unread += 1;
+            }
+            page.last = page.last.max(first.event);
+        }
+        Ok(page)
+    }
+}

@@ -1,0 +1,239 @@
+//! All changes of a participant's accounts, of whichever kind, in the order of the log.
+//!
+//! They stand in two logs that have no record in common: the postings, and what those lack. The numbers of postings are cursors that
+//! clients have, so the others cannot go between them.
+
+use super::postings::{Positioned, PostingPage, search_earlier, search_postings};
+use super::{Posting, PostingKind};
+use crate::history::{AccountMovement, History, LogKey, LogView, MAX_SEARCHED, MovementKind, Page, Record};
+use std::io;
+use std::ops::Range;
+use wire::{InstrumentId, Nanos, Outbound, ParticipantId, TradeId};
+use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
+
+/// The id of a movement is so many times its position, plus its place there. A position is one batch at the most, with 256 postings.
+const IDS_PER_POSITION: u64 = 1_000;
+
+/// A change that is no posting: shares, and the deposits, withdrawals and trades of a numbered account.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
+#[repr(C, packed)]
+pub(crate) struct FurtherEntry {
+    pub(crate) event: Outbound,
+    pub(crate) movement: AccountMovement,
+}
+
+impl Record for FurtherEntry {
+    fn at(&self) -> Nanos {
+        self.movement.at
+    }
+
+    fn set_at(&mut self, at: Nanos) {
+        self.movement.at = at;
+    }
+}
+
+impl Positioned for FurtherEntry {
+    fn position(&self) -> Outbound {
+        self.event
+    }
+}
+
+impl Posting {
+    /// What it has changed of the account's whole balance; `None` if it only reserves or releases money.
+    fn movement(&self) -> Option<AccountMovement> {
+        let kind = match self.kind {
+            _ if !self.changes_account() => return None,
+            PostingKind::Deposit => MovementKind::Deposit,
+            PostingKind::Withdrawal => MovementKind::Withdrawal,
+            PostingKind::Transfer | PostingKind::Leg | PostingKind::Post => MovementKind::Transfer,
+            PostingKind::Trade => MovementKind::Trade,
+            PostingKind::Fee => MovementKind::Fee,
+            PostingKind::Correction => MovementKind::Correction,
+            _ => return None,
+        };
+        Some(AccountMovement {
+            at: self.at,
+            account: self.account,
+            instrument: InstrumentId(0),
+            currency: self.currency,
+            kind,
+            reserved: [0; 5],
+            amount: { self.amount }.0,
+            balance: { self.available }.0 + { self.withheld }.0,
+            trade: TradeId(self.trade().unwrap_or(0)),
+        })
+    }
+}
+
+/// Where a page begins, and in which direction it is read.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Cursor {
+    /// The newest record first.
+    Before(u64),
+    /// The oldest record first.
+    After(u64),
+}
+
+/// The entries of whole positions.
+#[derive(Debug)]
+pub(crate) struct Entries {
+    pub(crate) postings: Vec<Posting>,
+    pub(crate) further: Vec<FurtherEntry>,
+    /// The last position that was searched, and whether there are others behind it.
+    pub(crate) last: Outbound,
+    pub(crate) has_more: bool,
+}
+
+impl From<PostingPage> for Entries {
+    fn from(PostingPage { postings, last, has_more }: PostingPage) -> Self {
+        Self { postings, further: Vec::new(), last, has_more }
+    }
+}
+
+impl Entries {
+    /// The positions that both pages cover.
+    fn of(postings: PostingPage, further: PostingPage<FurtherEntry>, is_forward: bool) -> Self {
+        let ends = [(postings.last, postings.has_more), (further.last, further.has_more)];
+        let progress = |position: Outbound| if is_forward { position.0 } else { !position.0 };
+        let cut = ends.iter().filter(|(_, has_more)| *has_more).min_by_key(|(last, _)| progress(*last));
+        let (last, has_more) =
+            *cut.or(ends.iter().max_by_key(|(last, _)| progress(*last))).unwrap_or(&ends[0]);
+        let (mut postings, mut further) = (postings.postings, further.postings);
+        postings.retain(|posting| progress(posting.event) <= progress(last));
+        further.retain(|entry| progress(entry.event) <= progress(last));
+        Self { postings, further, last, has_more }
+    }
+
+    /// The movements with their ids, the oldest first.
+    fn movements(&self) -> Vec<(u64, AccountMovement)> {
+        let of_postings =
+            self.postings.iter().filter_map(|posting| Some(({ posting.event }.0, posting.movement()?)));
+        let mut all: Vec<_> =
+            of_postings.chain(self.further.iter().map(|entry| ({ entry.event }.0, entry.movement))).collect();
+        all.sort_by_key(|(position, _)| *position);
+        for at_position in all.chunk_by_mut(|one, next| one.0 == next.0) {
+            (0..).zip(at_position).for_each(|(place, (id, _))| *id = *id * IDS_PER_POSITION + place);
+        }
+        all
+    }
+}
+
+/// The history of one participant. Reading from it needs no lock.
+#[derive(Debug)]
+pub(crate) struct Statement {
+    pub(crate) postings: LogView<Posting>,
+    /// Empty unless they are asked for.
+    pub(crate) further: LogView<FurtherEntry>,
+}
+
+impl Statement {
+    /// `has_all`: with what is no posting.
+    pub(crate) fn of(history: &History, owner: ParticipantId, has_all: bool) -> Self {
+        let key = LogKey::FurtherEntries(owner);
+        let further = if has_all { history.log(key) } else { History::default().log(key) };
+        Self { postings: history.log(LogKey::Postings(owner)), further }
+    }
+
+    /// The work of all reads, in records.
+    pub(crate) fn records_read(&self) -> u64 {
+        self.postings.records_read() + self.further.records_read()
+    }
+
+    /// The first changes of money after a position, about `limit` of them.
+    ///
+    /// # Errors
+    /// The node lacks some of them, or a file cannot be read.
+    pub(crate) fn after(&self, after: Outbound, limit: usize) -> io::Result<Entries> {
+        self.search(after, &(Nanos(0)..Nanos(u64::MAX)), limit, &|_| true, &|_| true)
+    }
+
+    /// The same for those of a period that match.
+    pub(crate) fn search(
+        &self,
+        after: Outbound,
+        period: &Range<Nanos>,
+        limit: usize,
+        posting_matches: &dyn Fn(&Posting) -> bool,
+        further_matches: &dyn Fn(&AccountMovement) -> bool,
+    ) -> io::Result<Entries> {
+        let is_asked = |entry: &FurtherEntry| { entry.movement.instrument } == InstrumentId(0) && further_matches(&entry.movement);
+        let postings = search_postings(&self.postings, after, period, limit, posting_matches)?;
+        Ok(Entries::of(postings, search_postings(&self.further, after, period, limit, &is_asked)?, true))
+    }
+
+    /// A page of the movements of money and shares, with their ids. It may be short if few are of this kind.
+    ///
+    /// # Errors
+    /// The node lacks some of them, or a file cannot be read.
+    pub(crate) fn movements(
+        &self,
+        mut cursor: Cursor,
+        period: &Range<Nanos>,
+        limit: usize,
+        kind: Option<MovementKind>,
+    ) -> io::Result<Page<AccountMovement>> {
+        let (mut records, wanted) = (Vec::new(), limit + 1);
+        loop {
+            let (found, has_more) = self.next_movements(&mut cursor, period, wanted)?;
+            records.extend(
+                found.into_iter().filter(|(_, movement)| kind.is_none_or(|kind| movement.kind == kind)),
+            );
+            if records.len() >= wanted {
+                records.truncate(limit);
+                return Ok(Page { next: records.last().map(|(id, _)| *id), records });
+            }
+            let (Cursor::Before(next) | Cursor::After(next)) = cursor;
+            let ends_at_gap =
+                matches!(cursor, Cursor::Before(_)) && self.reaches_gap(next / IDS_PER_POSITION);
+            if !has_more || ends_at_gap || self.records_read() >= MAX_SEARCHED as u64 {
+                return Ok(Page { records, next: has_more.then_some(next) });
+            }
+        }
+    }
+
+    /// Whether the node may lack entries just before this position.
+    fn reaches_gap(&self, position: u64) -> bool {
+        self.postings
+            .missing_until()
+            .max(self.further.missing_until())
+            .is_some_and(|until| position.saturating_sub(1) <= until.0)
+    }
+
+    /// About `count` movements behind the cursor, which is advanced, and whether more may follow.
+    fn next_movements(
+        &self,
+        cursor: &mut Cursor,
+        period: &Range<Nanos>,
+        count: usize,
+    ) -> io::Result<(Vec<(u64, AccountMovement)>, bool)> {
+        let moves = |posting: &Posting| posting.movement().is_some();
+        Ok(match cursor {
+            Cursor::After(id) => {
+                let (from, after) =
+                    (*id, Outbound((id.saturating_add(1) / IDS_PER_POSITION).saturating_sub(1)));
+                let postings = search_postings(&self.postings, after, period, count, &moves)?;
+                let entries = Entries::of(
+                    postings,
+                    search_postings(&self.further, after, period, count, &|_| true)?,
+                    true,
+                );
+                *id = entries.last.0.saturating_mul(IDS_PER_POSITION).saturating_add(IDS_PER_POSITION - 1);
+                (entries.movements().into_iter().filter(|(id, _)| *id > from).collect(), entries.has_more)
+            }
+            Cursor::Before(id) => {
+                let (below, before) = (*id, Outbound(id.div_ceil(IDS_PER_POSITION)));
+                let postings = search_earlier(&self.postings, before, period, count, &moves)?;
+                let entries = Entries::of(
+                    postings,
+                    search_earlier(&self.further, before, period, count, &|_| true)?,
+                    false,
+                );
+                *id = entries.last.0.saturating_mul(IDS_PER_POSITION);
+                (
+                    entries.movements().into_iter().rev().filter(|(id, _)| *id < below).collect(),
+                    entries.has_more,
+                )
+            }
+        })
+    }
+}

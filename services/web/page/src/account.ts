@@ -1,4 +1,4 @@
-// The orders, fills and holdings of the token's owner, as the exchange reports them.
+// The orders, fills and holdings of the token's participant, whichever key has entered them, as the exchange reports them.
 
 import { request, RequestError, signIn, type Fill, type Holdings, type Order } from './api';
 import type { Message, Stream } from './stream';
@@ -60,7 +60,7 @@ export class Account {
     this.unsubscribe();
     this.unsubscribe = () => {};
     if (token) {
-      this.unsubscribe = this.stream.subscribe<OrderUpdate>({ subscribe: 'orders', token }, (update) => this.update(update));
+      this.unsubscribe = this.stream.subscribe<OrderUpdate>({ subscribe: 'orders', token, scope: 'participant' }, (update) => this.update(update));
       void this.load();
     }
     this.onChange();
@@ -102,7 +102,7 @@ export class Account {
 
   /** Requests the orders that were closed before, or while there was no connection. */
   private async loadClosed() {
-    const result = await request<{ orders: Order[] }>('GET', `/v1/order?status=closed&limit=${KEPT}`).catch(() => undefined);
+    const result = await request<{ orders: Order[] }>('GET', `/v1/participant/order?status=closed&limit=${KEPT}`).catch(() => undefined);
     for (const order of result?.orders ?? []) this.orders.set(order.id, order);
     this.onChange();
   }

@@ -1,8 +1,9 @@
 // The order book as a price ladder and as a depth chart.
 
+import Big from 'big.js';
 import type { Instrument } from './api';
 import { find, make, oncePerFrame } from './dom';
-import { exact, price, quantity } from './format';
+import { price, quantity, shortQuantity } from './format';
 import type { Message } from './stream';
 
 type Level = [price: string, quantity: string];
@@ -20,9 +21,10 @@ const HEIGHT = 240;
 /** A price level, with the quantity at it and the sum up to it. */
 export interface Row {
   price: string;
+  /** The price as a number, for sorting and drawing. */
   value: number;
-  quantity: number;
-  sum: number;
+  quantity: Big;
+  sum: Big;
 }
 
 /** Both sides, the best price first. */
@@ -30,6 +32,8 @@ export interface Sides {
   bids: Row[];
   asks: Row[];
 }
+
+const sumOf = (row: Row | undefined) => row?.sum.toNumber() ?? 0;
 
 const makeRows = (kind: string) =>
   Array.from({ length: SHOWN }, () => {
@@ -39,7 +43,7 @@ const makeRows = (kind: string) =>
 
 export class Book {
   private instrument?: Instrument;
-  private readonly sides = { bids: new Map<string, number>(), asks: new Map<string, number>() };
+  private readonly sides = { bids: new Map<string, Big>(), asks: new Map<string, Big>() };
   /** From the middle on. Rows keep their place and change their text, so that a click hits the intended price. */
   private readonly buttons = { bids: makeRows('bid'), asks: makeRows('ask') };
   private readonly draw = oncePerFrame(() => this.render());
@@ -69,7 +73,7 @@ export class Book {
     for (const side of ['bids', 'asks'] as const) {
       for (const [price, quantity] of change[side]) {
         if (quantity === '0') this.sides[side].delete(price);
-        else this.sides[side].set(price, Number(quantity));
+        else this.sides[side].set(price, Big(quantity));
       }
     }
     this.draw();
@@ -83,10 +87,10 @@ export class Book {
   /** Best first, each with the sum up to it. */
   private rows(side: 'bids' | 'asks'): Row[] {
     const sign = side === 'bids' ? -1 : 1;
-    const rows = [...this.sides[side]].map(([price, quantity]) => ({ price, value: Number(price), quantity, sum: 0 }));
+    const rows = [...this.sides[side]].map(([price, quantity]) => ({ price, value: Number(price), quantity, sum: quantity }));
     rows.sort((one, other) => sign * (one.value - other.value));
-    let sum = 0;
-    for (const row of rows) row.sum = sum = exact(sum + row.quantity);
+    let sum = Big(0);
+    for (const row of rows) row.sum = sum = sum.plus(row.quantity);
     return rows;
   }
 
@@ -95,18 +99,19 @@ export class Book {
     if (!instrument) return;
     const [bids, asks] = [this.rows('bids'), this.rows('asks')];
     const [top, bottom] = [asks.slice(0, SHOWN), bids.slice(0, SHOWN)];
-    const max = Math.max(top.at(-1)?.sum ?? 0, bottom.at(-1)?.sum ?? 0) || 1;
+    const max = Math.max(sumOf(top.at(-1)), sumOf(bottom.at(-1))) || 1;
     const write = (button: HTMLButtonElement, row: Row | undefined) => {
       button.disabled = !row;
       button.dataset.price = row ? price(row.price, instrument).replace(/,/g, '') : '';
-      button.style.setProperty('--share', `${((100 * (row?.sum ?? 0)) / max).toFixed(1)}%`);
-      const texts = row ? [price(row.price, instrument), quantity(row.quantity), quantity(row.sum)] : ['', '', ''];
+      button.style.setProperty('--share', `${((100 * sumOf(row)) / max).toFixed(1)}%`);
+      const texts = row ? [price(row.price, instrument), shortQuantity(row.quantity), shortQuantity(row.sum)] : ['', '', ''];
+      button.title = row ? `${quantity(row.quantity)}, in all ${quantity(row.sum)}` : '';
       texts.forEach((text, at) => (button.children[at]!.textContent = text));
     };
     this.buttons.asks.forEach((button, at) => write(button, top[at]));
     this.buttons.bids.forEach((button, at) => write(button, bottom[at]));
     const [bid, ask] = [bids[0], asks[0]];
-    const spread = bid && ask ? (ask.value - bid.value).toFixed(instrument.priceDecimals) : undefined;
+    const spread = bid && ask ? Big(ask.price).minus(bid.price).toFixed(instrument.priceDecimals) : undefined;
     find('#spread').textContent = spread === undefined ? 'one-sided' : `spread ${price(spread, instrument)}`;
     this.drawDepth(bids, asks, instrument);
     this.onChange({ bids, asks });
@@ -126,14 +131,14 @@ export class Book {
     const reach = Math.min(middle - (bids.at(-1)?.value ?? 0), (asks.at(-1)?.value ?? 0) - middle) || middle / 1000;
     const within = (rows: Row[]) => rows.filter((row) => Math.abs(row.value - middle) <= reach);
     const [left, right] = [within(bids), within(asks)];
-    const max = Math.max(left.at(-1)?.sum ?? 1, right.at(-1)?.sum ?? 1);
+    const max = Math.max(sumOf(left.at(-1)), sumOf(right.at(-1))) || 1;
     const x = (value: number) => ((value - middle + reach) / (2 * reach)) * WIDTH;
     const y = (sum: number) => HEIGHT - (sum / max) * (HEIGHT - 12);
     const steps = (rows: Row[], end: number) => {
       const first = rows[0];
       if (!first) return '';
       let path = `M${x(first.value).toFixed(1)} ${HEIGHT}`;
-      for (const row of rows) path += `H${x(row.value).toFixed(1)}V${y(row.sum).toFixed(1)}`;
+      for (const row of rows) path += `H${x(row.value).toFixed(1)}V${y(sumOf(row)).toFixed(1)}`;
       return `${path}H${end}`;
     };
     const shapes = [
@@ -146,6 +151,6 @@ export class Book {
       .join('');
     const at = (value: number) => price(value.toFixed(instrument.priceDecimals), instrument);
     find('#depth-axis').replaceChildren(...[middle - reach, middle, middle + reach].map((value) => make('span', {}, at(value))));
-    find('#depth-note').textContent = `${quantity(left.at(-1)?.sum ?? 0)} bid, ${quantity(right.at(-1)?.sum ?? 0)} offered`;
+    find('#depth-note').textContent = `${shortQuantity(left.at(-1)?.sum ?? Big(0))} bid, ${shortQuantity(right.at(-1)?.sum ?? Big(0))} offered`;
   }
 }

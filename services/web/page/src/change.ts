@@ -50,7 +50,10 @@ export class ChangeDialog {
     const button = find<HTMLButtonElement>('#change-submit');
     button.disabled = true;
     const error = await showOutcome(find('#change-answer'), async () => {
-      await requestUntilAnswered<Order>('PUT', `/v1/order/${order.id}`, body);
+      await requestUntilAnswered<Order>('PUT', `/v1/order/${order.id}`, body).catch((error: unknown) => {
+        if (!(error instanceof RequestError) || error.status !== 404) throw error;
+        throw new RequestError('this order was entered with another key: cancel it, and enter a new one', 404);
+      });
       return 'Changed.';
     });
     button.disabled = false;

@@ -1,11 +1,7 @@
 // Formats numbers and times for people. Prices arrive as texts with more digits than their ticks need.
 
+import Big from 'big.js';
 import type { Instrument } from './api';
-
-const grouped = new Intl.NumberFormat('en-US', { maximumFractionDigits: 12 });
-const cents = new Intl.NumberFormat('en-US', { minimumFractionDigits: 2, maximumFractionDigits: 2 });
-/** Fees of small orders are less than a cent. */
-const fractions = new Intl.NumberFormat('en-US', { minimumFractionDigits: 2, maximumFractionDigits: 4 });
 
 /** Digits behind the point that prices of this instrument need. */
 export const digits = ({ ticks }: Instrument) => Math.max(...ticks.map(({ tick }) => (tick.split('.')[1] ?? '').replace(/0+$/, '').length));
@@ -29,10 +25,21 @@ export function movePoint(text: string, places: number): string {
   return sign + `${all.slice(0, point)}.${all.slice(point)}`.replace(/^0+(?=\d)/, '').replace(/\.?0*$/, '');
 }
 
-/** A sum of quantities without the error of binary fractions. Quantities have 12 decimals at the most. */
-export const exact = (sum: number) => Number(sum.toFixed(12));
+export const quantity = (value: Big.BigSource) => decimal(Big(value).toFixed(), 0);
 
-export const quantity = (value: string | number) => grouped.format(Number(value));
+const MAGNITUDES = [[12, 'T'], [9, 'B'], [6, 'M']] as const;
+
+/** A quantity in at most `width` characters, for narrow columns: `12.34B`, or with fewer decimals. It is never more than there is. */
+export function shortQuantity(value: Big, width = 9): string {
+  const whole = quantity(value);
+  if (whole.length <= width) return whole;
+  const [zeros, letter] = MAGNITUDES.find(([zeros]) => value.e >= zeros) ?? [];
+  if (zeros) return `${quantity(value.div(10 ** zeros).round(2, Big.roundDown))}${letter}`;
+  return quantity(value.prec(Math.max(value.e + 1, 6), Big.roundDown));
+}
+
+/** The number in a text, if it is one. */
+export const parsed = (text: string) => (/^\d+(\.\d+)?$/.test(text) ? Big(text) : undefined);
 
 const hasDecimalComma = (0.5).toLocaleString().includes(',');
 
@@ -46,8 +53,11 @@ export function typedDecimal(typed: string): string {
   return text.replace(/^(\d*)[.,](\d*)$/, (_, whole: string, fraction: string) => `${whole || '0'}${fraction && `.${fraction}`}`);
 }
 
-export const money = (value: string | number, currency: string | null) =>
-  `${(Math.abs(Number(value)) < 1 ? fractions : cents).format(Number(value))} ${currency ?? ''}`.trim();
+/** Rounded to cents; amounts below 1, such as the fees of small orders, to four decimals. */
+export function money(value: Big.BigSource, currency: string | null): string {
+  const amount = Big(value);
+  return `${decimal(amount.toFixed(amount.abs().lt(1) ? 4 : 2))} ${currency ?? ''}`.trim();
+}
 
 export const exactMoney = (text: string, currency: string) => `${decimal(text)} ${currency}`;
 

@@ -1,5 +1,6 @@
 // The view "Account": what the user holds, its deposits and withdrawals, and its API keys.
 
+import Big from 'big.js';
 import type { Account } from './account';
 import { errorText, request, type Holdings, type Instrument } from './api';
 import { ask, secret, type Values } from './form';
@@ -10,16 +11,16 @@ import { button, note, panel, table } from './parts';
 
 function holdingRows({ id, balances, positions }: Holdings, instruments: Instrument[]) {
   /** At the last price, in the first market that has one. */
-  const value = (amount: number, isMarket: (instrument: Instrument) => boolean) => {
+  const value = (amount: Big, isMarket: (instrument: Instrument) => boolean) => {
     const market = instruments.find((instrument) => instrument.lastPrice && isMarket(instrument));
-    return market && amount !== 0 ? `≈ ${money(amount * Number(market.lastPrice), market.currency)}` : undefined;
+    return market?.lastPrice && !amount.eq(0) ? `≈ ${money(amount.times(market.lastPrice), market.currency)}` : undefined;
   };
   const assets = balances.map(({ currency, available, withheld }) => {
-    return [currency, id, decimal(available), decimal(withheld), value(Number(available) + Number(withheld), ({ base }) => base === currency)];
+    return [currency, id, decimal(available), decimal(withheld), value(Big(available).plus(withheld), ({ base }) => base === currency)];
   });
   const shares = positions.map(({ symbol, quantity, withheld }) => {
-    const available = (Number(quantity) - Number(withheld)).toFixed(quantity.split('.')[1]?.length ?? 0);
-    return [symbol, id, decimal(available), decimal(withheld), value(Number(quantity), (instrument) => instrument.symbol === symbol)];
+    const available = Big(quantity).minus(withheld).toFixed(quantity.split('.')[1]?.length ?? 0);
+    return [symbol, id, decimal(available), decimal(withheld), value(Big(quantity), (instrument) => instrument.symbol === symbol)];
   });
   return [...assets, ...shares];
 }

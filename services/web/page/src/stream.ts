@@ -13,6 +13,7 @@ export interface Subscription {
   symbol?: string;
   resolution?: string;
   token?: string;
+  scope?: 'participant';
 }
 
 interface Channel {

@@ -1,11 +1,12 @@
 // Order entry.
 
+import Big from 'big.js';
 import type { Account } from './account';
 import { requestUntilAnswered, RequestError, showOutcome, type Instrument, type Order, type OrderType, type Side } from './api';
 import type { Sides } from './book';
 import { find, make, oncePerFrame } from './dom';
 import { affordable, available, estimate, FAR, inTier, type Draft } from './estimate';
-import { digits, money, price, quantity, TIMES_IN_FORCE, typedDecimal } from './format';
+import { digits, money, parsed, price, quantity, TIMES_IN_FORCE, typedDecimal } from './format';
 import { phaseRejection } from './phases';
 
 /** The buttons for a share of what can be spent or sold. */
@@ -131,10 +132,11 @@ export class Ticket {
   step(field: HTMLInputElement, ticks: number) {
     const { instrument } = this;
     if (!instrument) return;
-    const from = Number(typedDecimal(field.value) || instrument.lastPrice || 0);
+    const from = parsed(typedDecimal(field.value)) ?? Big(instrument.lastPrice ?? 0);
     // A step down from the start of a band is one of the band below.
-    const band = instrument.ticks.findLast((band) => (ticks < 0 ? Number(band.from) < from : Number(band.from) <= from)) ?? instrument;
-    field.value = Math.max(from + ticks * Number(band.tick), 0).toFixed(digits(instrument));
+    const band = instrument.ticks.findLast((band) => (ticks < 0 ? from.gt(band.from) : from.gte(band.from))) ?? instrument;
+    const to = from.plus(Big(band.tick).times(ticks));
+    field.value = (to.gt(0) ? to : Big(0)).toFixed(digits(instrument));
     this.draw();
   }
 
@@ -155,9 +157,9 @@ export class Ticket {
   }
 
   private drafted(): Draft {
-    const { side, type, price, stopPrice, quantity } = this.input();
-    const at = price || stopPrice;
-    return { side, orderType: type, price: type === 'market' ? undefined : Number(at), quantity: Number(quantity) };
+    const { side, type, price, stopPrice, quantity, timeInForce } = this.input();
+    const isForAuction = this.phase !== 'continuous' || timeInForce === 'atTheOpen' || timeInForce === 'atTheClose';
+    return { side, orderType: type, price: parsed(price || stopPrice), quantity: parsed(quantity), isForAuction };
   }
 
   /** Shows the fields of the order's type, with the usual time in force. */
@@ -179,7 +181,7 @@ export class Ticket {
     const { instrument, account } = this;
     if (!instrument) return;
     const amount = affordable(this.drafted(), share, available(account.holdings, instrument), this.sides, inTier(instrument, account.feeTier));
-    this.field('quantity').value = quantity(amount).replaceAll(',', '');
+    this.field('quantity').value = amount.toFixed();
     this.draw();
   }
 
@@ -214,8 +216,8 @@ export class Ticket {
     find('#fee').textContent = found ? `≈ ${money(found.fee, instrument.currency)}` : '–';
     let warning = '';
     if (this.obstacle()) warning = this.obstacle();
-    else if (found && this.account.holdings && draft.side === 'buy' && found.value + found.fee > spendable) warning = 'This costs more than you can spend.';
-    else if (found && this.account.holdings && draft.side === 'sell' && draft.quantity > shares) warning = 'This is more than you hold.';
+    else if (found && this.account.holdings && draft.side === 'buy' && found.value.plus(found.fee).gt(spendable)) warning = 'This costs more than you can spend.';
+    else if (found && this.account.holdings && draft.side === 'sell' && draft.quantity?.gt(shares)) warning = 'This is more than you hold.';
     else if (found && found.beyond > FAR) warning = `This price is ${(100 * found.beyond).toFixed(0)} % ${draft.side === 'buy' ? 'above' : 'below'} the market.`;
     find('#warning').textContent = warning;
   }

@@ -1,8 +1,9 @@
 // The recent trades, newest first.
 
+import Big from 'big.js';
 import type { Instrument } from './api';
 import { find, make, oncePerFrame } from './dom';
-import { clock, price, quantity } from './format';
+import { clock, price, quantity, shortQuantity } from './format';
 import type { Message } from './stream';
 
 export interface Trade {
@@ -47,7 +48,7 @@ export class RecentTrades {
           'li',
           { class: `${trade.taker ?? ''} ${trade.state}` },
           make('span', {}, price(trade.price, instrument)),
-          make('span', {}, quantity(trade.quantity)),
+          make('span', { title: quantity(trade.quantity) }, shortQuantity(Big(trade.quantity))),
           make('time', {}, clock(trade.time)),
         ),
       ),

@@ -90,3 +90,44 @@ test('a customer deposits, buys BTC for USD, loses its web node, sells for EUR a
   await expect(operator.getByRole('list', { name: 'Alerts' })).toContainText('web-2');
   await checkLook(operator, 'overview');
 });
+
+test('a cheap coin is readable and sold to its last digit, and every key and the operator see the orders', async ({ page, context, exchange }) => {
+  const { nodes: [{ api, admin: operatorsPage }], keys, admin } = exchange;
+  await admin('trust', {});
+  for (const [code, decimals] of [['USD', 12], ['SHIB', 1]]) await admin('assets', { code, decimals });
+  await admin('instruments', { symbol: 'SHIB-USD', base: 'SHIB', quote: 'USD', tick: '0.00000001', lot: '0.1', feeTiers: [{ makerFee: '0.001', takerFee: '0.002' }] });
+  const create = async (account: string, holdings: string[][]) => {
+    const { secret } = await admin('participants', { account, verification: 'verified', scopes: ['read', 'trade', 'keys'] });
+    for (const [asset, amount] of holdings) await admin('movements', { type: 'deposit', account, asset, amount, id: `${account}-${asset}` });
+    return secret as string;
+  };
+  const [maker, own] = [await create('maker', [['USD', '90000000'], ['SHIB', '900000000000']]), await create('users:1', [['SHIB', '123456.7'], ['USD', '100']])];
+  const place = (token: string, side: string, price: string, quantity: string) => call(`${api}/v1/order`, token, { symbol: 'SHIB-USD', side, price, quantity });
+  await place(maker, 'buy', '0.00001234', '45678901234.5');
+  await place(maker, 'sell', '0.00001235', '1000000');
+  await place(maker, 'sell', '0.00001300', '98765432109.8');
+  await place(own, 'buy', '0.00001000', '1000');
+
+  const { token } = await call(`${api}/v1/keys`, own, { scopes: ['read', 'trade'] });
+  await page.goto(`${api}/#token=${token}`);
+  await expect(page.locator('#ladder .bid').first()).toHaveText('0.0000123445.67B45.67B');
+  await checkLook(page, 'cheap-coin');
+  await page.getByRole('button', { name: /^Cancel Buy 1,000 SHIB-USD/ }).click();
+  await expect(page.locator('#mine-answer')).toHaveText('Cancelled: Buy 1,000 SHIB-USD.');
+  await expect(page.locator('#holdings')).toContainText('100.00 USD');
+  for (const [side, filled] of [['Sell', /^123,456\.7 filled at/], ['Buy', /^7,843,674\.8 filled at/]] as const) {
+    await page.getByRole('radio', { name: side, exact: true }).check();
+    await page.getByRole('button', { name: '100 %' }).click();
+    await page.locator('#place').click();
+    await expect(page.locator('#answer')).toHaveText(filled);
+    await expect(page.locator('#holdings')).toContainText(side === 'Sell' ? 'To sell0 SHIB' : 'To spend0.00 USD');
+  }
+
+  const operator = await context.newPage();
+  await signIn(operator, operatorsPage, keys[0]);
+  await go(operator, 'Participants');
+  await row(operator, 'Participants', 'users:1').getByRole('link').click();
+  await expect(row(operator, 'Closed orders')).toHaveText([/buy, market.*filled/, /sell, market.*123,456\.7.*filled/, /buy, limit.*cancelled/]);
+  await expect(row(operator, 'Statement', 'deposit')).toHaveCount(2);
+  await checkLook(operator, 'customer-activity');
+});

@@ -32,7 +32,7 @@ async function content(state: Overview): Promise<Node[]> {
   const { name, id, query } = route();
   if (name === 'market') return market();
   if (name === 'assets') return assets();
-  if (name === 'participants') return id ? participant(id) : participants(query);
+  if (name === 'participants') return id ? participant(id, query) : participants(query);
   if (name === 'trades') return trades(query);
   if (name === 'approvals') return approvals(state.operator, state.needsTwo);
   if (name === 'audit') return audit(query);

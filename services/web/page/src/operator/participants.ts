@@ -6,6 +6,7 @@ import type { Field, Values } from '../form';
 import { decimal, quantity, words } from '../format';
 import { keyFields, keyTable, REVOKING, SCOPES, type Key } from '../keys';
 import { actions, badge, lines, note, panel, table } from '../parts';
+import { activity } from './activity';
 import { action, admin, instruct, pages } from './admin';
 import { loadAssets, movement } from './assets';
 import { loadInstruments } from './market';
@@ -138,7 +139,7 @@ function sessions({ id: participant, sessions: all }: Details) {
   return panel('Sessions', [create], table(['CompID', 'FIX version', 'State', ''], rows, 'There are no sessions.'));
 }
 
-export async function participant(id: string) {
+export async function participant(id: string, query: URLSearchParams) {
   const [details, assets, instruments] = await Promise.all([admin<Details>('GET', `participants/${encodeURIComponent(id)}`), loadAssets(), loadInstruments()]);
   const [codes, symbols] = [assets.map(({ code }) => code), instruments.map(({ symbol }) => symbol)];
   const shares = instruments.filter(({ base }) => !base).map(({ symbol }) => symbol);
@@ -154,5 +155,6 @@ export async function participant(id: string) {
     ...(details.terms ? [termsPanel('Its shares', details.terms, details.id)] : []),
     sessions(details),
     panel('API keys', [action('New key', undefined, { submit: 'Create', path: 'keys', body, fields: keyFields(SCOPES, ['read']) })], keyTable(details.keys, revoke)),
+    ...(await activity(id, query)),
   ];
 }

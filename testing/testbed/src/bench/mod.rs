@@ -9,6 +9,7 @@ mod customers;
 mod failover;
 mod followers;
 mod gateway;
+mod history;
 mod hour;
 mod latency;
 mod machine;
@@ -68,6 +69,8 @@ pub enum Bench {
     Customers(customers::CustomersArgs),
     /// What a customer at its limits costs another one that trades, at each endpoint and channel.
     Neighbours(neighbours::NeighboursArgs),
+    /// A search by reference among few and many postings, and repeated transfers beside new ones.
+    History(history::HistoryArgs),
     /// Deposits that a second operator approves, and how long a halt takes meanwhile.
     Approvals(approvals::ApprovalsArgs),
     /// New payments over HTTP, beside requests that the same server rejects at once; and again with ten times as many payments stored.
@@ -170,6 +173,7 @@ pub fn run(bench: &Bench) -> anyhow::Result<()> {
         Bench::Web(args) => web::run(args, &mut out, &shutdown),
         Bench::Customers(args) => customers::run(args, &mut out, &shutdown),
         Bench::Neighbours(ref args) => neighbours::run(args, &mut out, &shutdown),
+        Bench::History(args) => history::run(args, &mut out, &shutdown),
         Bench::Approvals(args) => approvals::run(args, &mut out, &shutdown),
         Bench::Payments(args) => payments::run(args, &mut out, &shutdown),
         Bench::Transfers(ref args) => transfers::run(args, &mut out, &shutdown),

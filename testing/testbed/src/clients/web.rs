@@ -203,25 +203,28 @@ impl WebSocketListeners {
     fn receive(&mut self, timeout: Duration, on_receive: &mut dyn FnMut(usize)) -> anyhow::Result<()> {
         let mut events = Events::with_capacity(1_024);
         self.poll.poll(&mut events, Some(timeout))?;
+        let mut result = Ok(());
         for event in &events {
             let Token(index) = event.token();
             let mut has_data = false;
             loop {
                 match self.streams[index].read(&mut self.buffer) {
-                    Ok(0) => anyhow::bail!("listener {index} has lost its connection"),
+                    Err(error) if error.kind() == ErrorKind::WouldBlock => break,
+                    Ok(0) | Err(_) => {
+                        result = Err(anyhow::anyhow!("listener {index} has lost its connection"));
+                        break;
+                    }
                     Ok(read) => {
                         has_data = true;
                         self.has_error |=
                             self.buffer[..read.min(64)].windows(7).any(|part| part == b"\"error\"");
                     }
-                    Err(error) if error.kind() == ErrorKind::WouldBlock => break,
-                    Err(error) => return Err(error.into()),
                 }
             }
             if has_data {
                 on_receive(index);
             }
         }
-        Ok(())
+        result
     }
 }

@@ -18,6 +18,9 @@ use wire::Nanos;
 /// Each accepted request is answered within this time, however slow the engines are.
 const ANSWER_TIMEOUT: Nanos = Nanos(60 * Nanos::SECOND.0);
 
+/// Engines get their full speed back this long after the burst. On a slow machine they would otherwise miss `ANSWER_TIMEOUT`.
+const SLOWED_AFTER_BURST: Duration = Duration::from_secs(10);
+
 /// The offered load, and how much of the time the engines run.
 #[derive(Clone, Copy, Debug)]
 pub struct Burst {
@@ -81,8 +84,9 @@ impl Burst {
         };
         // The thread that stops the engines must not wait for them.
         let priority = if self.priority == 0 { 0 } else { self.priority + 1 };
-        let throttled =
-            ThrottledProcesses::start(cluster.processes_of(Role::Engine), self.engines, priority)?;
+        let (engines, longest) =
+            (cluster.processes_of(Role::Engine), Duration::from_nanos(self.duration.0) + SLOWED_AFTER_BURST);
+        let throttled = ThrottledProcesses::start(engines, self.engines, longest, priority)?;
         let (burst, measured) = std::thread::scope(|scope| {
             let burst = scope.spawn(|| drive(others, self.rate, 0, &records[0]));
             let measured =
@@ -153,7 +157,7 @@ impl DutyCycle {
     }
 }
 
-/// Processes that are slowed until this is dropped.
+/// Processes that are slowed for a time, or until this is dropped.
 #[derive(Debug)]
 pub struct ThrottledProcesses {
     stop: Arc<AtomicBool>,
@@ -162,7 +166,13 @@ pub struct ThrottledProcesses {
 
 impl ThrottledProcesses {
     /// All of them run, and stand still, at the same time. The thread that stops them needs a higher priority than theirs.
-    pub fn start(processes: Vec<Pid>, cycle: DutyCycle, priority: u8) -> anyhow::Result<Self> {
+    pub fn start(
+        processes: Vec<Pid>,
+        cycle: DutyCycle,
+        longest: Duration,
+        priority: u8,
+    ) -> anyhow::Result<Self> {
+        let cycles = longest.as_nanos() / (cycle.on + cycle.off).as_nanos().max(1);
         let stop = Arc::new(AtomicBool::new(false));
         let signal = move |processes: &[Pid], signal| {
             for process in processes {
@@ -174,7 +184,7 @@ impl ThrottledProcesses {
             let stop = Arc::clone(&stop);
             move || {
                 thread_with_priority(priority).apply();
-                while !stop.load(Ordering::Relaxed) {
+                for _ in (0..=cycles).take_while(|_| !stop.load(Ordering::Relaxed)) {
                     signal(&processes, Signal::STOP);
                     std::thread::park_timeout(cycle.off);
                     signal(&processes, Signal::CONT);

@@ -8,7 +8,10 @@ use crate::support::web::HttpClient;
 use cluster::Role;
 use launcher::LocalPlan;
 use node::{Configuration, NodeEntry, Shutdown};
+use rand::rngs::SmallRng;
+use rand::{Rng, SeedableRng};
 use std::collections::BTreeSet;
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use testbed::load::{self, Pace, Plan, RunLength, fix_addresses};
 use testing::wait;
@@ -99,8 +102,8 @@ impl Followers {
     }
 }
 
-/// The paths of all reports below a directory.
-fn reports(directory: &Path) -> BTreeSet<PathBuf> {
+/// The paths of all files below a directory.
+fn files_below(directory: &Path) -> BTreeSet<PathBuf> {
     let mut found = BTreeSet::new();
     let mut left = vec![directory.to_owned()];
     while let Some(next) = left.pop() {
@@ -185,5 +188,54 @@ fn a_start_with_a_checkpoint_leads_to_the_same_feeds_answers_and_files() {
         .map(|node| test.configuration().data_of(node).join("reports"))
         .collect();
     let _kept = test.cluster.stop_and_leave();
-    assert_eq!(reports(&stores[0]), reports(&stores[1]));
+    assert_eq!(files_below(&stores[0]), files_below(&stores[1]));
+}
+
+/// Flips a bit of a file or zeroes one of its pages, in place.
+fn damage(path: &Path, intact: &[u8], random: &mut SmallRng) {
+    const PAGE: usize = 4_096;
+    let at = random.random_range(0..intact.len());
+    let page = at / PAGE * PAGE;
+    let (at, bytes) = if random.random() {
+        (at, vec![intact[at] ^ 1 << random.random_range(0..8)])
+    } else {
+        (page, vec![0; PAGE.min(intact.len() - page)])
+    };
+    std::fs::File::options().write(true).open(path).unwrap().write_all_at(&bytes, at as u64).unwrap();
+}
+
+#[test]
+fn a_publisher_and_a_web_node_repair_themselves_when_each_of_their_files_is_damaged() {
+    let plan = LocalPlan { publishers: 2, webs: 2, ..LocalPlan::of(launcher::Shape::Development) };
+    let mut test = Followers { cluster: Cluster::start(&plan), plan };
+    test.settle();
+    test.trade(6_000);
+    test.settle();
+    let (names, mut random) = (["publisher-1", "web-1"], SmallRng::seed_from_u64(1));
+    for _ in 0..3 {
+        let mut files = Vec::new();
+        for (name, derived) in names.into_iter().zip(["feed.itch", "history"]) {
+            test.cluster.cluster.stop_node(name).unwrap();
+            let found = files_below(&test.data(name)).into_iter().filter(|path| path.starts_with(derived));
+            let before = files.len();
+            files.extend(
+                found
+                    .map(|path| test.data(name).join(path))
+                    .map(|path| (std::fs::read(&path).unwrap(), path)),
+            );
+            files.retain(|(bytes, _)| !bytes.is_empty());
+            assert!(files.len() > before, "{name} has no files");
+        }
+        files.iter().for_each(|(intact, path)| damage(path, intact, &mut random));
+        let before = test.log("web-1").len();
+        test.start(names);
+        let (intact, feed) = &files[0];
+        wait::until("the feed is repaired", || std::fs::read(feed).unwrap().starts_with(intact));
+        wait::until("the history is replaced", || {
+            test.log("web-1")[before..].contains("the history is complete")
+        });
+        test.check_feeds();
+        test.check_answers();
+    }
+    test.cluster.stop();
 }

@@ -19,6 +19,7 @@ mod client_order_ids;
 mod clients;
 #[path = "../../../../services/publisher/tests/suite/consumer/mod.rs"]
 mod consumer;
+mod customer_views;
 mod deployment;
 mod end_to_end;
 #[cfg(lockstep_planted)]
@@ -42,6 +43,7 @@ mod market_data;
 mod market_fix;
 mod market_lines;
 mod neighbours;
+mod one_answer;
 mod operator_mistakes;
 mod operators;
 mod page;

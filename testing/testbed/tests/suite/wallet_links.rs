@@ -183,16 +183,41 @@ fn restored_clusters_stop_their_transfers_until_one_command_has_repaired_them() 
     assert_eq!(history["postings"][0]["account"], receiver, "{history}");
     assert_eq!(history["postings"][0]["amount"].as_str().unwrap().parse(), Ok(3.0), "{history}");
 
+    // So does a text as a reference.
+    let with_text = json!({
+        "transaction_id": "with a text", "from_account": TREASURY, "to_account": receiver, "amount": "1", "currency": "USD",
+        "reference": "INV-2026-0001", "to_cluster": names[1],
+    });
+    london.request(&token_of(1), "POST", "/balance_transfer", &with_text.to_string());
+    london.wait_until_carried();
+    assert_eq!(paris.get("/postings?reference=INV-2026-0001")["postings"][0]["reference"], "INV-2026-0001");
+
     // A restart without a loss needs nothing.
+    let keys = paris.configuration.path.with_file_name("web-1.keys");
+    let managing = std::fs::read_to_string(&keys)
+        .unwrap()
+        .replace("\n[coordinators]", "manage_accounts = true\n[coordinators]");
+    std::fs::write(keys, managing).unwrap();
     paris.restart(false);
+    paris.open(&token_of(1), "full");
+    paris.request(
+        &token_of(1),
+        "POST",
+        "/accounts/full/limits",
+        r#"{"currency": "USD", "max_balance": "1"}"#,
+    );
+    london.pay("too-much", [TREASURY, "full"], 2, Some(&paris));
     london.pay("refused", ["alice", "nobody"], 5, Some(&paris));
     london.console(&[&["move-account", "bob", &names[1]], &OPERATOR[..]].concat());
     london.wait_until_carried();
     assert_eq!(london.get("/transfers/refused")["refusal"], "unknownAccount");
+    assert_eq!(london.get("/transfers/too-much")["refusal"], "maxBalanceExceeded");
 
     // A credit is lost.
     paris.back_up();
     london.pay("lost", ["alice", "o'brien"], 100, Some(&paris));
+    paris.open(&token_of(1), "lost too");
+    london.pay("returned", ["alice", "lost too"], 7, Some(&paris));
     london.wait_until_carried();
     paris.restart(true);
     wait_for_stop(&names[1]);
@@ -206,6 +231,10 @@ fn restored_clusters_stop_their_transfers_until_one_command_has_repaired_them() 
     coordinate("--repair", true, &[lost, "0 still differ"]);
     london.wait_until_carried();
     assert_eq!(paris.balance("o'brien"), 126.0);
+    assert_eq!(
+        ["lost", "returned"].map(|id| london.get(&format!("/transfers/{id}"))["status"].take()),
+        ["success", "failed"]
+    );
 
     // Debits are lost: one is repeated before the repair, two after it, and one id is used for something else.
     london.back_up();

@@ -122,10 +122,11 @@ impl BusyCustomer<'_> {
     ) -> anyhow::Result<()> {
         let (mut due, interval) = (self.clock.now(), Nanos(Nanos::SECOND.0 / u64::from(rate)));
         for (number, text) in texts.iter().enumerate().cycle().take_while(|_| !progress.is_over()) {
-            sockets.send(number, text)?;
+            let sent = sockets.send(number, text);
             if !self.case.steps.is_empty() {
-                sockets.discard_received()?;
-            } else if number + 1 == texts.len() {
+                // The web node closes the connections that cannot read what they ask for. The others go on.
+                let _ = sockets.discard_received();
+            } else if sent.map(|()| number + 1 == texts.len())? {
                 // Orders wait for their answers, as those over HTTP do.
                 sockets.wait_for_all(self.clock, &mut |_| {
                     progress.accepted.fetch_add(1, Ordering::Relaxed);

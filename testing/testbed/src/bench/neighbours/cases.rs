@@ -20,7 +20,7 @@ pub(super) const PAYMENT: &str =
 /// Endpoints that need the payment service, or another cluster.
 const LEFT_OUT: [&str; 3] = ["/v1/funding", "/v1/wallet/links/", "/v1/wallet/sent"];
 
-const READS: [&str; 26] = [
+const READS: [&str; 28] = [
     "account",
     "execution?limit=1000",
     "execution?format=csv",
@@ -38,7 +38,9 @@ const READS: [&str; 26] = [
     "order?format=csv",
     "order?status=closed&limit=1000",
     "order?status=closed&format=csv",
+    "participant/execution?limit=1000",
     "participant/order?limit=1000",
+    "wallet/accounts?prefix=nobody",
     "wallet/accounts?limit=1000",
     "wallet/accounts/$me",
     "wallet/accounts/$me?consistent=true",

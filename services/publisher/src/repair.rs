@@ -155,7 +155,7 @@ mod tests {
         for &candle in &candles {
             store
                 .keep_and(ClosedCandle { instrument, resolution, candle }, |path, at, bytes| {
-                    checksums.append(path, at, bytes)
+                    checksums.append(path, at, bytes);
                 })
                 .unwrap();
         }

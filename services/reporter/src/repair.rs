@@ -114,7 +114,7 @@ impl Scrubber {
                 match self.rewrite(&damaged, writer, records) {
                     Ok(()) => tracing::info!(file = damaged.path, "the report is repaired"),
                     Err(error) => {
-                        tracing::error!(file = damaged.path, "the report cannot be repaired now: {error:#}")
+                        tracing::error!(file = damaged.path, "the report cannot be repaired now: {error:#}");
                     }
                 }
             }

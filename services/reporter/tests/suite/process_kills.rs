@@ -59,9 +59,13 @@ fn end_the_day(configuration: &Configuration, reporter: &NodeEntry) {
     let mut follower = Follower::new(loggers, EventPosition::default());
     while follower.receive(&mut node).unwrap() != Received::Quiet {}
     let tomorrow = Nanos(started.clock.now().0 + 86_400 * Nanos::SECOND.0);
-    node.rest(tomorrow, Received::Quiet).unwrap();
-
     let reports = configuration.data_of(reporter).join("reports");
+    // Each call writes for a limited time.
+    testing::wait::until("the end of the day is written", || {
+        node.rest(tomorrow, Received::Quiet).unwrap();
+        reports.join("positions").exists()
+    });
+
     let mut held = BTreeMap::<(String, String), i64>::new();
     for_each_row(&reports.join("positions"), &mut |row| {
         held.insert((row["account"].clone(), row["symbol"].clone()), row["position"].parse().unwrap());

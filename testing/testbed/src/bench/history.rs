@@ -1,7 +1,7 @@
 //! `lockstep bench history`: what a long history costs a search by reference, and a transfer that is sent again.
 
 use super::venue::{PATIENCE, insist};
-use super::{Pairs, median, micros, temporary_directory};
+use super::{Pairs, micros, temporary_directory};
 use crate::clients::web::HttpConnection;
 use crate::goals::{Goals, Weight};
 use anyhow::{Context, bail, ensure};
@@ -64,19 +64,22 @@ impl Payer {
         Ok(micros(self.clock.now().since(began).0))
     }
 
-    /// The median time of a search for a random reference, in microseconds.
-    fn search(&mut self) -> anyhow::Result<f64> {
-        let search = |_| {
-            let (path, began) = (
-                format!("/v1/wallet/postings?reference=INV-{}", rand::random_range(0..self.sent)),
-                self.clock.now(),
-            );
-            let found = insist(&mut self.connection, "GET", &path, "")?;
-            let is_whole = found["postings"].as_array().map(Vec::len) == Some(2) && found["next"].is_null();
-            ensure!(is_whole, "{path} needs more than one request: {found}");
-            Ok(micros(self.clock.now().since(began).0))
-        };
-        Ok(median((0..SEARCHES).map(search).collect::<anyhow::Result<Vec<_>>>()?))
+    /// Searches for random references twice each. The second time the blocks are in the page cache, whatever the machine keeps there.
+    fn search(&mut self) -> anyhow::Result<Pairs> {
+        let mut pairs = Pairs::default();
+        for _ in 0..SEARCHES {
+            let path = format!("/v1/wallet/postings?reference=INV-{}", rand::random_range(0..self.sent));
+            let mut search = || {
+                let began = self.clock.now();
+                let found = insist(&mut self.connection, "GET", &path, "")?;
+                let is_whole =
+                    found["postings"].as_array().map(Vec::len) == Some(2) && found["next"].is_null();
+                ensure!(is_whole, "{path} needs more than one request: {found}");
+                Ok(micros(self.clock.now().since(began).0))
+            };
+            pairs.0.push((search()?, search()?));
+        }
+        Ok(pairs)
     }
 }
 
@@ -101,13 +104,19 @@ pub(super) fn run(args: HistoryArgs, out: &mut dyn Write, shutdown: &Shutdown) -
             payer.send_new()?;
         }
         let took = payer.search()?;
-        writeln!(out, "a search among {postings} postings: {took:.0} us, in one request")?;
-        searches.push(took);
+        let (first, cached) = (took.measured(), took.baseline());
+        writeln!(
+            out,
+            "a search among {postings} postings: {first:.0} us in one request, {cached:.0} us from the page cache"
+        )?;
+        searches.push([first, cached]);
     }
 
     let mut goals = Goals::default();
-    let ratio = searches[1] / searches[0];
-    goals.add(Weight::Speed, "search_ratio", format!("{ratio:.2}"), SEARCH_GOAL, ratio <= SEARCH_GOAL);
+    for (at, name) in ["search_ratio", "cached_search_ratio"].into_iter().enumerate() {
+        let ratio = searches[1][at] / searches[0][at];
+        goals.add(Weight::Speed, name, format!("{ratio:.2}"), SEARCH_GOAL, ratio <= SEARCH_GOAL);
+    }
     writeln!(
         out,
         "batches of {BULK}, repeated from the first half of {} transfers; engines remember {remembered} ids",

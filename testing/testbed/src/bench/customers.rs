@@ -82,7 +82,7 @@ pub(super) fn run(args: CustomersArgs, out: &mut dyn Write, shutdown: &Shutdown)
         .rev()
         .take(room)
         .map(|token| json!({ "subscribe": "orders", "token": token }).to_string());
-    let mut listeners = WebSocketListeners::connect_each(full.api, subscriptions)?;
+    let mut listeners = WebSocketListeners::connect_each(full.api, [127, 0, 1, 1].into(), subscriptions)?;
     listeners.wait_for_all(clock, &mut |_| {})?;
     ensure!(!listeners.has_error(), "a customer's subscription was rejected");
     let web_node =

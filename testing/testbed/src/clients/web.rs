@@ -119,24 +119,27 @@ impl WebSocketListeners {
     /// # Errors
     /// A connection is refused.
     pub fn connect(address: SocketAddrV4, count: usize, subscription: &str) -> anyhow::Result<Self> {
-        Self::connect_each(address, std::iter::repeat_n(subscription.to_owned(), count))
+        Self::connect_each(
+            address,
+            Ipv4Addr::new(127, 0, 1, 1),
+            std::iter::repeat_n(subscription.to_owned(), count),
+        )
     }
 
-    /// Connects a client for each subscription.
+    /// Connects a client for each subscription, from `first` and as many further addresses as they need.
     ///
     /// # Errors
     /// A connection is refused.
     pub fn connect_each(
         address: SocketAddrV4,
+        first: Ipv4Addr,
         subscriptions: impl Iterator<Item = String>,
     ) -> anyhow::Result<Self> {
         let poll = Poll::new()?;
         let mut streams = Vec::new();
         let mut buffer = vec![0; 64 << 10];
         for (index, subscription) in subscriptions.enumerate() {
-            let from = Ipv4Addr::from(
-                u32::from(Ipv4Addr::new(127, 0, 1, 1)) + u32::try_from(index / MAX_PER_ADDRESS)?,
-            );
+            let from = Ipv4Addr::from(u32::from(first) + u32::try_from(index / MAX_PER_ADDRESS)?);
             let socket = socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::STREAM, None)?;
             socket.bind(&SocketAddr::from((from, 0)).into())?;
             socket.connect(&SocketAddr::V4(address).into())?;

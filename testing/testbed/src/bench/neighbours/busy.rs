@@ -6,6 +6,7 @@ use crate::bench::venue::{PATIENCE, wait_until};
 use crate::clients::web::WebSocketListeners;
 use anyhow::{anyhow, bail, ensure};
 use node::{Clock, Configuration};
+use std::net::Ipv4Addr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use wire::Nanos;
 
@@ -112,7 +113,9 @@ impl BusyCustomer<'_> {
             wait_until(self.clock, began.saturating_add(Nanos(number * interval)), || false);
             text.clone()
         });
-        Ok((WebSocketListeners::connect_each(self.customer.api, paced)?, texts, rate))
+        // Closed connections count against their address until their subscriptions have had their turn.
+        let first = Ipv4Addr::new(127, rand::random_range(1..255), rand::random(), 1);
+        Ok((WebSocketListeners::connect_each(self.customer.api, first, paced)?, texts, rate))
     }
 
     fn repeat_messages(

@@ -183,7 +183,7 @@ pub trait Ledger {
     fn coordinators(&self) -> ParticipantId;
     /// The present history.
     fn history(&self) -> Token;
-    /// Whether the engines take texts as references.
+    /// Whether the engines accept strings as references.
     fn has_text_references(&self) -> bool {
         false
     }

@@ -37,7 +37,7 @@ impl Wallet {
     }
 }
 
-/// A search that goes on without a lock.
+/// A search that continues without the lock of the state.
 #[derive(Debug)]
 pub(crate) struct ReferenceSearch(IndexSearch);
 

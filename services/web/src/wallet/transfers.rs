@@ -90,7 +90,7 @@ pub(crate) struct Run {
     head: Option<u64>,
 }
 
-/// A search that goes on without a lock.
+/// A search that continues without the lock of the state.
 #[derive(Debug)]
 pub(crate) struct IndexSearch {
     hash: u64,

@@ -127,7 +127,7 @@ impl BusyCustomer<'_> {
         for (number, text) in texts.iter().enumerate().cycle().take_while(|_| !progress.is_over()) {
             let sent = sockets.send(number, text);
             if !self.case.steps.is_empty() {
-                // The web node closes the connections that cannot read what they ask for. The others go on.
+                // The web node closes the connections that cannot read what they ask for. The others continue.
                 let _ = sockets.discard_received();
             } else if sent.map(|()| number + 1 == texts.len())? {
                 // Orders wait for their answers, as those over HTTP do.

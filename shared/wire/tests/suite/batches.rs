@@ -49,7 +49,10 @@ proptest! {
         bytes.truncate(cut);
         if let Ok(operations) = Operations::read(&bytes) {
             let mut again = Vec::new();
-            operations.iter().for_each(|operation| operation.write(&mut again));
+            let in_order = operations.in_order().map_or(0, |marks| marks.places);
+            for (place, operation) in operations.iter().enumerate() {
+                if in_order >> place & 1 == 1 { operation.write_in_order(&mut again) } else { operation.write(&mut again) }
+            }
             prop_assert_eq!(again, bytes);
         }
     }

@@ -113,6 +113,7 @@
    <field name='SecurityReqID' required='Y'/>
    <field name='SecurityRequestType' required='Y'/>
    <field name='Symbol' required='N'/>
+   <field name='FullTerms' required='N'/>
   </message>
   <message name='TradingSessionStatusRequest' msgtype='g' msgcat='app'>
    <field name='TradSesReqID' required='Y'/>
@@ -130,6 +131,11 @@
    <field name='ProtectionWindow' required='N'/>
    <field name='ProtectionReset' required='N'/>
    <field name='QuotePostOnly' required='N'/>
+   <field name='ProtectionQty' required='N'/>
+   <field name='ProtectionNetQty' required='N'/>
+   <field name='ProtectionGroup' required='N'/>
+   <field name='PullAtHalt' required='N'/>
+   <field name='PullOnDisconnect' required='N'/>
    <group name='NoQuoteSets' required='Y'>
     <field name='QuoteSetID' required='Y'/>
     <field name='UnderlyingSymbol' required='N'/>
@@ -275,6 +281,17 @@
    <field name='SecurityDesc' required='N'/>
    <field name='Currency' required='N'/>
    <field name='Text' required='N'/>
+   <field name='LowLimitPrice' required='N'/>
+   <field name='HighLimitPrice' required='N'/>
+   <field name='PriceCollar' required='N'/>
+   <field name='StaticCorridor' required='N'/>
+   <field name='DynamicCorridor' required='N'/>
+   <field name='AuctionCorridor' required='N'/>
+   <field name='MinimumValue' required='N'/>
+   <group name='NoTickRules' required='N'>
+    <field name='StartTickPriceRange' required='Y'/>
+    <field name='TickIncrement' required='N'/>
+   </group>
   </message>
   <message name='TradingSessionStatus' msgtype='h' msgcat='app'>
    <field name='TradingSessionID' required='Y'/>
@@ -556,6 +573,11 @@
   </field>
   <field number='439' name='ClearingFirm' type='STRING'/>
   <field number='440' name='ClearingAccount' type='STRING'/>
+  <field number='1148' name='LowLimitPrice' type='FLOAT'/>
+  <field number='1149' name='HighLimitPrice' type='FLOAT'/>
+  <field number='1205' name='NoTickRules' type='INT'/>
+  <field number='1206' name='StartTickPriceRange' type='FLOAT'/>
+  <field number='1208' name='TickIncrement' type='FLOAT'/>
   <field number='2964' name='SelfMatchPreventionInstruction' type='CHAR'>
    <value enum='0' description='NONE'/>
    <value enum='1' description='CANCEL_AGGRESSIVE'/>
@@ -616,6 +638,17 @@
   <field number='5038' name='ProtectionWindow' type='INT'/>
   <field number='5039' name='ProtectionReset' type='BOOLEAN'/>
   <field number='5040' name='QuotePostOnly' type='BOOLEAN'/>
+  <field number='5043' name='ProtectionQty' type='FLOAT'/>
+  <field number='5044' name='ProtectionNetQty' type='FLOAT'/>
+  <field number='5045' name='ProtectionGroup' type='INT'/>
+  <field number='5046' name='PullAtHalt' type='BOOLEAN'/>
+  <field number='5047' name='PullOnDisconnect' type='BOOLEAN'/>
+  <field number='5048' name='FullTerms' type='BOOLEAN'/>
+  <field number='5049' name='PriceCollar' type='FLOAT'/>
+  <field number='5050' name='StaticCorridor' type='FLOAT'/>
+  <field number='5051' name='DynamicCorridor' type='FLOAT'/>
+  <field number='5052' name='AuctionCorridor' type='FLOAT'/>
+  <field number='5053' name='MinimumValue' type='FLOAT'/>
   <field number='35002' name='CancelOnDisconnectType' type='INT'>
    <value enum='0' description='NEVER'/>
    <value enum='1' description='DISCONNECT'/>

@@ -202,8 +202,7 @@ impl Exchange {
         }
         if was_owned {
             // The gateway logs the client out without another command, so cancel on disconnect is decided here.
-            self.disconnects.log_out(session, LogoutReason::Gateway, context.timestamp);
-            self.cancel_disconnected(context);
+            self.end_connection(session, LogoutReason::Gateway, context);
         }
     }
 

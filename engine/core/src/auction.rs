@@ -2,16 +2,55 @@
 
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::{Instrument, MatchingTerms};
+use crate::market_orders::further_funds;
 use crate::matching::{Match, MatchSide};
 use book::Slot;
 use book::auction::{Auction, MarketOrders, Uncrossing};
+use std::collections::BTreeMap;
 use wire::command::Side;
-use wire::event::{AuctionUncrossed, Liquidity};
-use wire::{InstrumentId, OrderId, Price, Qty};
+use wire::event::{AuctionUncrossed, CancelReason, Liquidity};
+use wire::{AccountId, ClOrdId, InstrumentId, OrderId, Price, Qty};
+
+/// What an auction would do now.
+#[derive(Debug, Default)]
+pub(crate) struct AuctionOutcome {
+    pub(crate) found: Option<Uncrossing>,
+    /// The market buys that it leaves out because they cannot pay, by number, and their quantity.
+    left_out: BTreeMap<OrderId, Slot>,
+    pub(crate) unfunded: Qty,
+}
 
 impl Exchange {
-    /// What the auction would trade now.
-    pub(crate) fn uncrossing(&self, instrument: &Instrument) -> Option<Uncrossing> {
+    /// Extensions, market data and the uncrossing all go by this.
+    pub(crate) fn auction_outcome(&self, instrument: &Instrument) -> AuctionOutcome {
+        let (market, mut outcome) = (&instrument.market, AuctionOutcome::default());
+        let buys = self.market_buys(market).filter(|_| self.rules.leaves_out_unfunded_buys());
+        // Each further round has fewer orders.
+        loop {
+            outcome.found = self.uncrossing(instrument, outcome.unfunded);
+            let Some((found, buys)) = outcome.found.zip(buys) else { return outcome };
+            let (before, mut reserved) = (outcome.unfunded, BTreeMap::<AccountId, i128>::new());
+            for slot in self.orders.queue(buys) {
+                let order = self.orders.order(slot);
+                if order.funded_at >= found.price || outcome.left_out.contains_key(&order.id()) {
+                    continue;
+                }
+                let more = further_funds(&order, found.price, market);
+                let reserved = reserved.entry(order.view.account).or_default();
+                if *reserved + more <= self.available(order.view.account, market) {
+                    *reserved += more;
+                } else {
+                    outcome.left_out.insert(order.id(), slot);
+                    outcome.unfunded.0 += order.leaves().0;
+                }
+            }
+            if outcome.unfunded == before {
+                return outcome;
+            }
+        }
+    }
+
+    fn uncrossing(&self, instrument: &Instrument, unfunded: Qty) -> Option<Uncrossing> {
         let (market, reference) = (&instrument.market, instrument.reference);
         let market_orders = self.rules.market_orders_name_no_price().then(|| MarketOrders {
             ladder: market.at_close(),
@@ -19,22 +58,21 @@ impl Exchange {
             lowest: instrument.protection(Side::Sell, reference),
         });
         let (bids, offers) = (market.book(Side::Buy), market.book(Side::Sell));
-        self.orders.uncrossing(&Auction {
-            bids,
-            offers,
-            tick: instrument.terms.tick,
-            reference,
-            market_orders,
-        })
+        let auction = Auction { bids, offers, tick: instrument.terms.tick, reference, market_orders };
+        self.orders.uncrossing_without(&auction, unfunded)
     }
 
     /// Matches the crossing orders of the book at one price.
     pub(crate) fn uncross(&mut self, id: InstrumentId, context: &mut CommandContext<'_>) {
         let instrument = *self.instruments.existing(id);
         let market = &instrument.market;
-        // Each further round has fewer orders.
+        // Only before rules 7 can the funding still cancel orders, and so make another round necessary.
         let (price, qty) = loop {
-            let Some(found) = self.uncrossing(&instrument) else { return };
+            let AuctionOutcome { found, left_out, .. } = self.auction_outcome(&instrument);
+            for slot in left_out.into_values() {
+                self.cancel_resting(slot, CancelReason::NoLiquidity, ClOrdId::default(), context);
+            }
+            let Some(found) = found else { return };
             if !self.fund_market_buys(found.price, market, context) {
                 break (found.price, found.matched());
             }

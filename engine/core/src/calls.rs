@@ -1,5 +1,6 @@
 //! Calls that end by themselves: after a volatility interruption, at a random moment, or after extensions. Rules 6.
 
+use crate::auction::AuctionOutcome;
 use crate::exchange::{CommandContext, Exchange};
 use wire::auction::{Call, CallReason};
 use wire::command::{OperatorAction, Phase, Side};
@@ -20,7 +21,7 @@ pub(crate) fn phase_after(call: Phase) -> Phase {
 }
 
 /// What the exchange does by itself.
-fn own_action(why: &str) -> OperatorAction {
+pub(crate) fn own_action(why: &str) -> OperatorAction {
     OperatorAction {
         by: OperatorName::new(b"exchange").expect("eight printable characters"),
         why: ReasonText::new(why.as_bytes()).expect("the callers' reasons are short and printable"),
@@ -53,6 +54,7 @@ impl Exchange {
     #[cold]
     pub(crate) fn end_due_calls(&mut self, context: &mut CommandContext<'_>) {
         self.next_call_end = Nanos(u64::MAX);
+        self.check_due_calls(context);
         for id in self.instruments.numbers() {
             match self.instruments.get(id).and_then(|instrument| instrument.prices.call) {
                 Some(call) if call.ends <= context.timestamp => {
@@ -83,14 +85,15 @@ impl Exchange {
 
     fn reason_to_extend(&self, id: InstrumentId) -> Option<CallReason> {
         let instrument = self.instruments.get(id)?;
-        let found = self.uncrossing(instrument);
+        let AuctionOutcome { found, unfunded, .. } = self.auction_outcome(instrument);
         let (low, high) = { instrument.prices.controls.auction_corridor }.around(instrument.reference);
         if found.is_some_and(|found| found.price < low || found.price > high) {
             return Some(CallReason::PriceExtension);
         }
         let matched = found.map_or(Qty(0), |found| found.matched());
-        let is_unfilled = |side| self.orders.market_quantity(instrument.market.at_close(), side) > matched;
-        (is_unfilled(Side::Buy) || is_unfilled(Side::Sell)).then_some(CallReason::MarketOrderExtension)
+        let quantity = |side| self.orders.market_quantity(instrument.market.at_close(), side).0;
+        let most = quantity(Side::Sell).max(quantity(Side::Buy) - unfunded.0);
+        (most > matched.0).then_some(CallReason::MarketOrderExtension)
     }
 
     /// The call lasts `length_ms` more, and a random time. It begins if the instrument is in continuous trading.
@@ -117,6 +120,7 @@ impl Exchange {
 
     /// The time goes back to `now`. No call lasts longer from here on than its settings allow.
     pub(crate) fn reset_call_times(&mut self, now: Nanos) {
+        self.schedule_market_buys(now);
         for instrument in self.instruments.iter_mut() {
             let controls = instrument.prices.controls;
             let longest_ms = controls.interruption_ms.max(controls.extension_ms) + controls.random_end_ms;

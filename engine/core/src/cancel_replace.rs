@@ -10,7 +10,7 @@ use crate::forgetting::{ClOrdIdUse, KnownOrder};
 use crate::ledger::FIRST_ACCOUNT;
 use crate::market_orders::{Taker, Valuation};
 use crate::new_order::Arrival;
-use crate::orders::{LadderKind, Order};
+use crate::orders::{LadderKind, Order, QuoteKey};
 use crate::settlement::{notional_value, required_funds};
 use book::Slot;
 use wire::attachment::NamedOrder;
@@ -55,7 +55,12 @@ impl Exchange {
         let (session, request) = (command.session, command.cl_ord_id);
         let key = self.cl_ord_ids.key(session, request);
         self.cl_ord_ids.prefetch(key.hash());
-        let target = self.find_target(session, command.client_seq, command.orig_cl_ord_id, context);
+        let target = self.find_target(
+            (session, command.instrument, command.side),
+            command.client_seq,
+            command.orig_cl_ord_id,
+            context,
+        );
         let found = match refused {
             Some(refused) => Err(refused.reason),
             None => self.check_target(&target, &key, command.instrument, command.side, context).or_else(
@@ -106,7 +111,12 @@ impl Exchange {
         let instrument = { command.terms }.instrument;
         let key = self.cl_ord_ids.key(session, request);
         self.cl_ord_ids.prefetch(key.hash());
-        let target = self.find_target(session, command.client_seq, orig_cl_ord_id, context);
+        let target = self.find_target(
+            (session, instrument, command.terms.side),
+            command.client_seq,
+            orig_cl_ord_id,
+            context,
+        );
         let found = match refused {
             Some(refused) => Err(refused.reason),
             None => {
@@ -215,7 +225,7 @@ impl Exchange {
     #[inline(always)]
     fn find_target(
         &mut self,
-        session: SessionId,
+        described @ (session, ..): QuoteKey,
         client_seq: u32,
         orig: ClOrdId,
         context: &CommandContext<'_>,
@@ -237,12 +247,25 @@ impl Exchange {
         } else {
             Target::unknown(RejectReason::NotLoggedOn)
         };
-        let target = match context.attachments.value() {
-            Some(NamedOrder(order)) => self.numbered_target(session, (orig, target), order),
+        let target = match context.attachments.value().map(|NamedOrder(order)| order) {
+            Some(order) if order.is_quote() && self.rules.finds_quotes_by_entry() => {
+                let quote = self.session_orders.quote(described);
+                let quote = self.quote_target(quote.filter(|slot| self.orders.record(*slot).id() == order));
+                quote.unwrap_or_else(|| self.numbered_target(session, (orig, target), order))
+            }
+            Some(order) => self.numbered_target(session, (orig, target), order),
+            None if target.order == OrderId(0) => {
+                self.quote_target(self.find_quote(described, orig)).unwrap_or(target)
+            }
             None => target,
         };
         let slot = if is_owner { target.slot } else { Err(RejectReason::NotLoggedOn) };
         Target { slot, ..target }
+    }
+
+    /// A rejection repeats the id of the request: the engine's own id of a quote means nothing to its client.
+    fn quote_target(&self, quote: Option<Slot>) -> Option<Target> {
+        quote.map(|slot| Target { cl_ord_id: None, ..self.target(KnownOrder::Open(slot)) })
     }
 
     /// The order of a request that has its number too. Both must name the same one, unless the ClOrdID is the usual word for none.

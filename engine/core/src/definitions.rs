@@ -2,6 +2,7 @@
 //! events.
 
 use crate::exchange::Exchange;
+use wire::auction::PriceControls;
 use wire::command::{DropCopy, EngineLimit, OperatorAction, Permission, RiskLimits, Verification};
 use wire::event::{
     AccountDefined, CurrencyDefined, DropCopyChanged, EventMetadata, InstrumentDefined, LimitRaised,
@@ -79,6 +80,9 @@ impl Exchange {
                 .get(&found.market.id)
                 .into_iter()
                 .for_each(|market| market.write(&mut attached));
+            if found.price_controls() != PriceControls::default() {
+                attached.add(&found.price_controls());
+            }
             write_attached(&mut to, metadata, &InstrumentDefined { terms: found.terms }, attached.get());
         }
         if has_settings {

@@ -76,7 +76,7 @@ impl Disconnects {
         }
     }
 
-    pub(crate) fn log_out(&mut self, session: SessionId, reason: LogoutReason, now: Nanos) {
+    fn log_out(&mut self, session: SessionId, reason: LogoutReason, now: Nanos) {
         let Some(state) = self.states.get_mut(session.0 as usize) else { return };
         let CancelOnDisconnectState { rule, due } = *state;
         let cancels = match reason {
@@ -194,12 +194,32 @@ impl Exchange {
         self.disconnects.clear_due(now);
     }
 
+    /// The owner of a session has ended it.
+    pub(crate) fn end_connection(
+        &mut self,
+        session: SessionId,
+        reason: LogoutReason,
+        context: &mut CommandContext<'_>,
+    ) {
+        self.disconnects.log_out(session, reason, context.timestamp);
+        self.pull_on_disconnect(session, context);
+        self.cancel_disconnected(context);
+    }
+
+    /// The clients of these gateway instances have lost their connection.
+    fn lose_connections(&mut self, context: &mut CommandContext<'_>, lost: impl Fn(&Owner) -> bool) {
+        self.disconnects.lose_connections(&self.sessions, context.timestamp, &lost);
+        for session in self.protections.on_disconnect.clone() {
+            if self.sessions.get(session).is_some_and(|known| known.owner.as_ref().is_some_and(&lost)) {
+                self.pull_on_disconnect(session, context);
+            }
+        }
+    }
+
     /// A gateway has restarted: clients that were logged on through its earlier instances have lost their connection.
     pub(crate) fn lose_earlier_incarnations(&mut self, context: &mut CommandContext<'_>) {
         let Owner { gateway, incarnation } = context.sender;
-        self.disconnects.lose_connections(&self.sessions, context.timestamp, |owner| {
-            owner.gateway == gateway && owner.incarnation < incarnation
-        });
+        self.lose_connections(context, |owner| owner.gateway == gateway && owner.incarnation < incarnation);
         self.cancel_disconnected(context);
     }
 
@@ -212,7 +232,7 @@ impl Exchange {
         let GatewayPresence { gateway, presence, incarnation, .. } = *command;
         match presence {
             Presence::Silent => {
-                self.disconnects.lose_connections(&self.sessions, context.timestamp, |owner| {
+                self.lose_connections(context, |owner| {
                     owner.gateway == gateway && owner.incarnation <= incarnation
                 });
             }

@@ -18,10 +18,11 @@ use crate::orders::{LadderKind, Order, SessionOrders};
 use crate::phases::{refuse_command, refuse_extra};
 use crate::proposals::Proposals;
 use crate::protection::Protections;
-use crate::sessions::{Owner, Sessions};
+use crate::sessions::{Owner, Sessions, has_fix_number};
 use crate::sink::EventSink;
 use crate::snapshot::{SNAPSHOT_VERSION, SnapshotError};
 use crate::trades::Trades;
+use crate::unfunded_buys::WatchedBuys;
 use book::auction::MarketOrders;
 use book::{LadderId, Room, Slot};
 use std::collections::BTreeSet;
@@ -42,8 +43,8 @@ use wire::keys::Agent;
 use wire::operators::Balance;
 use wire::{
     AnyCommand, AttachmentBuffer, AttachmentKind, Attachments, Chain, ClOrdId, Command, CommandExtension,
-    CommandKind, Epoch, EventBody, ExtraCommand, ExtraCommandBody, Nanos, OrderId, Price, Qty, Rules, Seq,
-    SessionId,
+    CommandKind, Epoch, EventBody, ExtraCommand, ExtraCommandBody, InstrumentId, Nanos, OrderId, Price, Qty,
+    Rules, Seq, SessionId,
 };
 
 /// The latest version of the rulebook (docs/internals/matching.md) that this build knows. It executes all older ones too.
@@ -79,7 +80,8 @@ pub struct Exchange {
     pub(crate) name_prefixes: NamePrefixes,
     /// The balances that a bust or correction has left below zero. Some may be paid since.
     pub(crate) debts: BTreeSet<Balance>,
-    /// No call ends by itself before this time. It may be too early: then the check finds nothing. Not part of the state.
+    pub(crate) watched_buys: WatchedBuys,
+    /// No call ends by itself, or is checked, before this time. It may be too early: then the check finds nothing. Not part of the state.
     pub(crate) next_call_end: Nanos,
     pub(crate) scratch: Scratch,
     /// An index may have entries in a smaller table, since a limit was raised. Not part of the state.
@@ -101,6 +103,8 @@ pub(crate) struct Scratch {
     pub(crate) selected: Vec<(OrderId, Slot)>,
     /// The sessions and keys whose orders it searches.
     pub(crate) owners: Vec<SessionId>,
+    /// The corridors of the instruments that a mass quote has quoted so far.
+    pub(crate) corridors: Vec<(InstrumentId, (Price, Price))>,
     /// Attachments that are being put together.
     pub(crate) attached: AttachmentBuffer,
 }
@@ -191,6 +195,7 @@ impl Exchange {
             customers: CustomerSettings::default(),
             name_prefixes: NamePrefixes::new(),
             debts: BTreeSet::new(),
+            watched_buys: WatchedBuys::default(),
             next_call_end: Nanos(u64::MAX),
             scratch: Scratch {
                 allocations: Vec::with_capacity(1024),
@@ -268,6 +273,9 @@ impl Exchange {
         self.orders.change(slot, |order| order.ladder = to);
         let (ladder, key) = self.place(&self.orders.order(slot), market);
         self.orders.join(slot, ladder, key);
+        if ladder == market.at_close() {
+            self.watch_market_buys(market.id);
+        }
     }
 
     /// Puts an order on its ladder, behind all others of its price.
@@ -283,6 +291,9 @@ impl Exchange {
         self.orders.prefetch_vacant();
         self.session_orders.insert(slot, &mut self.orders);
         self.orders.join(slot, ladder, key);
+        if ladder == market.at_close() {
+            self.watch_market_buys(market.id);
+        }
         if at != Nanos(0) {
             let expiry = Expiry { at, order: id, slot };
             let orders = &mut self.orders;
@@ -320,6 +331,7 @@ impl Exchange {
         let (session, owner) = (command.session, context.sender);
         // The gateway will refuse the logon, so the client does not count as connected.
         let too_low = command.reset == ResetSeqNums::No
+            && has_fix_number(command, self.rules)
             && self.sessions.get(session).is_some_and(|known| command.client_seq < known.next_client_seq);
         if command.reset == ResetSeqNums::Yes && context.attachments.value::<Renumber>().is_some() {
             self.sessions.renumber(session);
@@ -352,8 +364,7 @@ impl Exchange {
         let body = SessionClosed { gateway: sender.gateway, reason: command.reason, reserved: [0; 5] };
         self.report(context, session, &body);
         if was_owner {
-            self.disconnects.log_out(session, command.reason, context.timestamp);
-            self.cancel_disconnected(context);
+            self.end_connection(session, command.reason, context);
         }
     }
 
@@ -425,6 +436,7 @@ impl Exchange {
             _ => self.execute_other(input, ledger_id, context),
         }
         self.sessions.act_for(None);
+        self.check_changed_calls(context);
     }
 
     /// Executes a command that is not about one order. Those are most, and have their own code close together.
@@ -491,6 +503,7 @@ impl Exchange {
                 context.events.announce(&RulesActivated { rules: version.rules, reserved: [0; 4] });
                 if self.rules.isolates_customers() && !before.isolates_customers() {
                     self.find_customers(context);
+                    self.instruments.numbers().for_each(|id| self.watch_market_buys(id));
                 }
             }
             Command::DefineInstrument(command) => self.define_instrument(command, context),
@@ -689,6 +702,7 @@ impl StateMachine for Exchange {
             _ => {}
         }
         self.return_receipt(context);
+        self.check_changed_calls(context);
     }
 
     fn skip_extra(

@@ -68,6 +68,7 @@ pub mod snapshot;
 #[cfg(lockstep_planted)]
 pub mod misreading;
 
+mod account_status;
 mod accounts;
 mod administration;
 mod auction;
@@ -108,6 +109,7 @@ mod plain;
 mod prices;
 mod proposals;
 mod protection;
+mod pulled_quotes;
 mod quarantine;
 mod quotes;
 mod raised_limits;
@@ -117,6 +119,7 @@ mod settlement;
 mod status;
 mod supervision;
 mod trades;
+mod unfunded_buys;
 mod view;
 
 pub use accounts::{Cash, Holding};

@@ -52,6 +52,12 @@ pub(crate) fn cost(fees: Fees, value: i128) -> i128 {
     value + fee(value, fees.taker)
 }
 
+/// What must be withheld for a market buy at this price, beyond what is.
+pub(crate) fn further_funds(order: &Order, price: Price, market: &MatchingTerms) -> i128 {
+    required_funds(market, order.fees, price, order.leaves())
+        - required_funds(market, order.fees, order.funded_at, order.leaves())
+}
+
 /// How many whole lots there are in a quantity, which may be beyond any order's.
 fn down_to_lot(qty: i128, market: &MatchingTerms) -> u64 {
     let qty = u64::try_from(qty.max(0)).unwrap_or(u64::MAX);
@@ -201,6 +207,11 @@ impl Exchange {
         Qty(low * market.lot)
     }
 
+    /// The market buys that wait for an auction, if they have to pay.
+    pub(crate) fn market_buys(&self, market: &MatchingTerms) -> Option<&Level> {
+        self.orders.level_at(market.at_close(), MarketOrders::key(Side::Buy)).filter(|_| market.is_funded())
+    }
+
     /// Withholds for the market buys of an auction what they cost at its price, and cancels those that cannot pay. Returns whether
     /// there were such.
     pub(crate) fn fund_market_buys(
@@ -209,8 +220,7 @@ impl Exchange {
         market: &MatchingTerms,
         context: &mut CommandContext<'_>,
     ) -> bool {
-        let level = self.orders.level_at(market.at_close(), MarketOrders::key(Side::Buy));
-        let mut next = level.filter(|_| market.is_funded()).map_or(Slot::NONE, Level::first);
+        let mut next = self.market_buys(market).map_or(Slot::NONE, Level::first);
         let mut has_cancelled = false;
         while next != Slot::NONE {
             let slot = next;
@@ -219,9 +229,7 @@ impl Exchange {
             if order.funded_at >= price {
                 continue;
             }
-            let more = required_funds(market, order.fees, price, order.leaves())
-                - required_funds(market, order.fees, order.funded_at, order.leaves());
-            if more <= self.available(order.view.account, market) {
+            if further_funds(&order, price, market) <= self.available(order.view.account, market) {
                 self.orders.change(slot, |order| self.accounts.fund_at(order, price, market));
             } else {
                 self.cancel_resting(slot, CancelReason::NoLiquidity, ClOrdId::default(), context);

@@ -183,7 +183,10 @@ impl Exchange {
                 break;
             }
             if price < low || price > high {
-                end = SweepEnd::Corridor;
+                match self.reach_corridor(taker, market, context) {
+                    Some(reason) => end = reason,
+                    None => continue,
+                }
                 break;
             }
             let slot = level.first();
@@ -248,6 +251,27 @@ impl Exchange {
             }
         }
         end
+    }
+
+    /// The best price lies outside the corridor. That interrupts trading only if the order would trade there, so self-trade prevention
+    /// acts first. `None` if it has, and the order continues.
+    #[cold]
+    fn reach_corridor(
+        &mut self,
+        taker: &mut Order,
+        market: &MatchingTerms,
+        context: &mut CommandContext<'_>,
+    ) -> Option<SweepEnd> {
+        let prevents = self.rules.prevents_self_trades_first()
+            && self.self_trade_of(taker.participant, taker.terms().self_trade) != SelfTrade::Allow;
+        let level = self.orders.best(market.book(taker.side().opposite())).filter(|_| prevents);
+        let met = if market.algorithm == Algorithm::PriceTime { 1 } else { usize::MAX };
+        let own = level.and_then(|level| {
+            self.orders.queue(level).take(met).find(|slot| self.is_same_participant(taker, *slot))
+        });
+        let Some(own) = own else { return Some(SweepEnd::Corridor) };
+        (self.prevent_self_trade(taker, own, market, context) == SelfTradeAction::CancelIncoming)
+            .then_some(SweepEnd::SelfTrade)
     }
 
     /// Matches the best level by an algorithm that shares the incoming quantity among its orders. They are filled in the order of time.
@@ -349,8 +373,10 @@ impl Exchange {
             taker.subject(),
             &fill_report(taker, &matched, &side, fee),
         );
-        for party in [&maker, &taken].into_iter().filter(|party| party.order.is_quote()) {
-            self.count_quote_fill(party.session, context.timestamp);
+        for (party, side) in [(&maker, taker.side().opposite()), (&taken, taker.side())] {
+            if party.order.is_quote() {
+                self.count_quote_fill((party.session, market.id, side), qty, context.timestamp);
+            }
         }
 
         let (buyer, seller) = match taker.side() {

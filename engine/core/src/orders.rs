@@ -317,11 +317,13 @@ impl SessionOrders {
 
     /// The session's quote in its lowest instrument.
     pub(crate) fn first_quote(&self, session: SessionId) -> Option<Slot> {
-        self.quotes
-            .range((session, InstrumentId(0), Side::Buy)..)
-            .next()
-            .filter(|(key, _)| key.0 == session)
-            .map(|(_, slot)| *slot)
+        self.quotes_of(session).next().map(|(_, slot)| slot)
+    }
+
+    /// The session's quotes, by instrument and side.
+    pub(crate) fn quotes_of(&self, session: SessionId) -> impl Iterator<Item = (QuoteKey, Slot)> {
+        let from_first = self.quotes.range((session, InstrumentId(0), Side::Buy)..);
+        from_first.map(|(key, slot)| (*key, *slot)).take_while(move |(key, _)| key.0 == session)
     }
 
     /// The lowest session above this one that has a quote.

@@ -76,6 +76,7 @@ impl Exchange {
         act: OperatorAction,
         context: &mut CommandContext<'_>,
     ) {
+        self.check_market_buys(id, context);
         let instrument = self.instruments.existing(id);
         let before = std::mem::replace(&mut instrument.market.phase, phase);
         instrument.terms.phase = phase;
@@ -90,14 +91,19 @@ impl Exchange {
                 self.trigger_stops(&instrument.market, context);
             }
             Phase::ClosingAuction => self.join_closing_auction(id),
-            Phase::Halted if before == Phase::ClosingAuction => self.leave_closing_auction(id),
+            Phase::Halted => {
+                self.pull_at_halt(id, context);
+                if before == Phase::ClosingAuction {
+                    self.leave_closing_auction(id);
+                }
+            }
             Phase::Closed => {
                 if before == Phase::ClosingAuction {
                     self.uncross(id, context);
                 }
                 self.cancel_after_close(id, context);
             }
-            Phase::Halted | Phase::PreOpen | Phase::OpeningAuction => {}
+            Phase::PreOpen | Phase::OpeningAuction => {}
         }
     }
 

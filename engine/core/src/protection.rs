@@ -1,15 +1,27 @@
-//! Market-maker protection: it counts the fills of a participant's quotes, and pulls all of them when there are too many in a window.
+//! Market-maker protection: it counts the fills of a participant's quotes, and their quantity in an instrument or group. What reaches a
+//! limit within a window is due to be [pulled](crate::pulled_quotes).
 
-use crate::exchange::{CommandContext, Exchange};
-use std::collections::BTreeMap;
-use wire::event::CancelReason;
-use wire::quotes::{Protection, QuoteAnswer, QuoteStatus};
-use wire::{AttachmentBuffer, ClOrdId, Nanos, ParticipantId, SessionId};
+use crate::exchange::Exchange;
+use crate::orders::QuoteKey;
+use std::collections::{BTreeMap, BTreeSet};
+use wire::command::Side;
+use wire::extra::MassQuote;
+use wire::quotes::{
+    Protection, PullAtHalt, PullCause, PullOnDisconnect, PullReason, QuantityProtection, QuoteEntry,
+};
+use wire::{Attachments, InstrumentId, Nanos, ParticipantId, Qty, SessionId};
+use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// A participant, or a session that has none. The other one is 0.
 pub(crate) type MarketMaker = (ParticipantId, SessionId);
 
-/// The protection of one market maker.
+/// A group of instruments, or an instrument that counts by itself. The other one is 0.
+pub(crate) type GroupKey = (MarketMaker, u16, InstrumentId);
+
+/// The most decimals of a quantity. Groups count in this unit, since their instruments can have different ones.
+const COMMON_DECIMALS: u8 = 12;
+
+/// The count of one market maker's fills.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ProtectionState {
     pub(crate) limit: Protection,
@@ -19,11 +31,76 @@ pub(crate) struct ProtectionState {
     pub(crate) is_suspended: bool,
 }
 
+/// The count of its quantities in one group.
+#[derive(Clone, Copy, Debug, Default, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
+#[repr(C, packed)]
+pub(crate) struct GroupState {
+    limit: QuantityProtection,
+    window_began: Nanos,
+    bought: u128,
+    sold: u128,
+    is_suspended: bool,
+}
+
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Protections {
     pub(crate) makers: BTreeMap<MarketMaker, ProtectionState>,
+    /// The number of each protected instrument's group.
+    pub(crate) members: BTreeMap<(MarketMaker, InstrumentId), u16>,
+    pub(crate) groups: BTreeMap<GroupKey, GroupState>,
+    /// The sessions whose quotes a halt cancels, and those whose quotes the end of their connection does.
+    pub(crate) at_halt: BTreeSet<SessionId>,
+    pub(crate) on_disconnect: BTreeSet<SessionId>,
     /// The sessions whose fills have reached a limit, while the incoming order is still matched. Empty between commands.
-    due: Vec<SessionId>,
+    pub(crate) due: Vec<(SessionId, PullCause)>,
+}
+
+fn group_key(maker: MarketMaker, group: u16, instrument: InstrumentId) -> GroupKey {
+    (maker, group, if group == 0 { instrument } else { InstrumentId(0) })
+}
+
+fn in_common_units(qty: Qty, decimals: u8) -> u128 {
+    u128::from(qty.0) * 10_u128.pow(COMMON_DECIMALS.saturating_sub(decimals).into())
+}
+
+/// The time of the log can be reset to before the window.
+fn is_within(began: Nanos, window_ms: u32, now: Nanos) -> bool {
+    (began..began.saturating_add(Nanos::from_millis(window_ms.into()))).contains(&now)
+}
+
+impl ProtectionState {
+    /// Returns whether this fill reaches the limit.
+    fn count(&mut self, now: Nanos) -> bool {
+        if self.fills == 0 || !is_within(self.window_began, self.limit.window_ms, now) {
+            (self.window_began, self.fills) = (now, 0);
+        }
+        self.fills = self.fills.saturating_add(1);
+        self.fills >= self.limit.fills && !std::mem::replace(&mut self.is_suspended, true)
+    }
+}
+
+impl GroupState {
+    /// Returns the limit that this fill reaches.
+    fn count(&mut self, side: Side, qty: u128, now: Nanos) -> Option<PullReason> {
+        let Self { limit, window_began, mut bought, mut sold, is_suspended } = *self;
+        if (bought, sold) == (0, 0) || !is_within(window_began, limit.window_ms, now) {
+            (self.window_began, bought, sold) = (now, 0, 0);
+        }
+        let sum = if side == Side::Buy { &mut bought } else { &mut sold };
+        *sum = sum.saturating_add(qty);
+        (self.bought, self.sold) = (bought, sold);
+        let reaches = |sum, most| most != Qty(0) && sum >= in_common_units(most, limit.decimals);
+        let reason = match (
+            reaches(bought.saturating_add(sold), limit.qty),
+            reaches(bought.abs_diff(sold), limit.net_qty),
+        ) {
+            (true, _) => PullReason::Quantity,
+            (_, true) => PullReason::NetQuantity,
+            _ => return None,
+        };
+        self.is_suspended = true;
+        (!is_suspended).then_some(reason)
+    }
 }
 
 impl Protections {
@@ -31,71 +108,117 @@ impl Protections {
     pub(crate) fn has_due(&self) -> bool {
         !self.due.is_empty()
     }
+
+    pub(crate) fn group_of(&self, maker: MarketMaker, instrument: InstrumentId) -> Option<GroupKey> {
+        self.members.get(&(maker, instrument)).map(|group| group_key(maker, *group, instrument))
+    }
+
+    /// The groups of a market maker, once for each of their instruments.
+    fn groups_of(&self, maker: MarketMaker) -> impl Iterator<Item = GroupKey> {
+        let members = self.members.range((maker, InstrumentId(0))..=(maker, InstrumentId::ALL));
+        members.map(move |((_, instrument), group)| group_key(maker, *group, *instrument))
+    }
+
+    /// Stating the limits again leaves the count as it is.
+    fn set_limits(&mut self, maker: MarketMaker, instrument: InstrumentId, limit: QuantityProtection) {
+        let (before, key) = (self.group_of(maker, instrument), group_key(maker, limit.group, instrument));
+        let has_limit = (limit.qty, limit.net_qty) != (Qty(0), Qty(0));
+        if has_limit {
+            self.members.insert((maker, instrument), limit.group);
+            self.groups.entry(key).or_default().limit = limit;
+        } else {
+            self.members.remove(&(maker, instrument));
+        }
+        if let Some(left) = before.filter(|before| *before != key || !has_limit)
+            && self.groups_of(maker).all(|other| other != left)
+        {
+            self.groups.remove(&left);
+        }
+    }
+
+    fn reset_group(&mut self, key: GroupKey) {
+        if let Some(state) = self.groups.get_mut(&key) {
+            *state = GroupState { limit: state.limit, ..GroupState::default() };
+        }
+    }
 }
 
 impl Exchange {
-    fn market_maker(&self, session: SessionId) -> MarketMaker {
+    pub(crate) fn market_maker(&self, session: SessionId) -> MarketMaker {
         match self.sessions.participant(session) {
             ParticipantId(0) => (ParticipantId(0), session),
             participant => (participant, SessionId(0)),
         }
     }
 
+    /// Whether the number of fills keeps the session from quoting anywhere.
     pub(crate) fn is_suspended(&self, session: SessionId) -> bool {
         self.protections.makers.get(&self.market_maker(session)).is_some_and(|state| state.is_suspended)
     }
 
-    /// Stating the limit again leaves the count as it is, so that a client can do so in every mass quote.
-    pub(crate) fn set_protection(&mut self, session: SessionId, limit: Protection, resets: bool) {
-        let state = self.protections.makers.entry(self.market_maker(session)).or_default();
-        if limit.window_ms != 0 {
-            state.limit = limit;
+    /// Whether any limit keeps it from quoting this instrument.
+    pub(crate) fn is_suspended_in(&self, session: SessionId, instrument: InstrumentId) -> bool {
+        let group = self.protections.group_of(self.market_maker(session), instrument);
+        self.is_suspended(session)
+            || group.and_then(|key| self.protections.groups.get(&key)).is_some_and(|state| state.is_suspended)
+    }
+
+    /// Stating a limit again leaves the count as it is, so that a client can do so in every mass quote.
+    pub(crate) fn set_protection(
+        &mut self,
+        command: &MassQuote,
+        entries: &[QuoteEntry],
+        attached: Attachments<'_>,
+    ) {
+        let (session, maker) = (command.session, self.market_maker(command.session));
+        let Self { protections, instruments, rules, .. } = self;
+        let state = protections.makers.entry(maker).or_default();
+        if command.protection.window_ms != 0 {
+            state.limit = command.protection;
         }
-        if resets {
+        if command.resets_protection {
             *state = ProtectionState { limit: state.limit, ..ProtectionState::default() };
+        }
+        if !rules.protects_quantities() {
+            return;
+        }
+        let named = entries.iter().map(|entry| entry.name.instrument);
+        if let Some(limit) = attached.value() {
+            let known = named.clone().filter(|id| instruments.get(*id).is_some());
+            known.for_each(|id| protections.set_limits(maker, id, limit));
+        }
+        if command.resets_protection {
+            let groups: Vec<_> = if entries.is_empty() {
+                protections.groups_of(maker).collect()
+            } else {
+                named.filter_map(|id| protections.group_of(maker, id)).collect()
+            };
+            groups.into_iter().for_each(|key| protections.reset_group(key));
+        }
+        for (sessions, setting) in [
+            (&mut protections.at_halt, attached.value().map(|PullAtHalt(pulls)| pulls)),
+            (&mut protections.on_disconnect, attached.value().map(|PullOnDisconnect(pulls)| pulls)),
+        ] {
+            match setting {
+                None => {}
+                Some(0) => _ = sessions.remove(&session),
+                Some(_) => _ = sessions.insert(session),
+            }
         }
     }
 
     #[inline(never)]
-    pub(crate) fn count_quote_fill(&mut self, session: SessionId, now: Nanos) {
+    pub(crate) fn count_quote_fill(&mut self, (session, instrument, side): QuoteKey, qty: Qty, now: Nanos) {
         let maker = self.market_maker(session);
-        let Some(state) = self.protections.makers.get_mut(&maker).filter(|state| state.limit.fills != 0)
-        else {
-            return;
-        };
-        let ends = state.window_began.saturating_add(Nanos::from_millis(state.limit.window_ms.into()));
-        // The time of the log can be reset to before the window.
-        if state.fills == 0 || !(state.window_began..ends).contains(&now) {
-            (state.window_began, state.fills) = (now, 0);
+        let Self { protections, instruments, .. } = self;
+        if protections.makers.get_mut(&maker).is_some_and(|state| state.limit.fills != 0 && state.count(now))
+        {
+            protections.due.push((session, PullCause { reason: PullReason::Fills, group: 0, instrument }));
         }
-        state.fills = state.fills.saturating_add(1);
-        if state.fills >= state.limit.fills && !std::mem::replace(&mut state.is_suspended, true) {
-            self.protections.due.push(session);
-        }
-    }
-
-    /// Cancels the quotes of those who have reached their limits. Each session that had quotes, or the last fill, gets a notice.
-    #[cold]
-    pub(crate) fn pull_quotes(&mut self, context: &mut CommandContext<'_>) {
-        for filled in std::mem::take(&mut self.protections.due) {
-            let next = |after: &SessionId| self.session_orders.next_quoting_session(*after);
-            let quoting = std::iter::successors(next(&SessionId(0)), next);
-            let others = quoting.filter(|session| {
-                *session != filled && self.market_maker(*session) == self.market_maker(filled)
-            });
-            for session in std::iter::once(filled).chain(others).collect::<Vec<_>>() {
-                let mut count = 0;
-                while let Some(slot) = self.session_orders.first_quote(session) {
-                    self.cancel_resting(slot, CancelReason::MassCancel, ClOrdId::default(), context);
-                    count += 1;
-                }
-                let notice = AttachmentBuffer::of(&QuoteAnswer {
-                    status: QuoteStatus::Pulled,
-                    reason: 0,
-                    is_unwanted: false,
-                });
-                self.report_quotes(context, (session, ClOrdId::default()), count, notice.get());
-            }
+        let Some(key @ (_, group, _)) = protections.group_of(maker, instrument) else { return };
+        let qty = in_common_units(qty, instruments.existing(instrument).terms.quantity_decimals());
+        if let Some(reason) = protections.groups.get_mut(&key).and_then(|state| state.count(side, qty, now)) {
+            protections.due.push((session, PullCause { reason, group, instrument }));
         }
     }
 }

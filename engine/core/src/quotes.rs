@@ -2,15 +2,18 @@
 
 use crate::echoes::EchoId;
 use crate::exchange::{CommandContext, Exchange};
+use crate::instruments::MatchingTerms;
 use crate::new_order::{Arrival, new_view};
+use crate::orders::QuoteKey;
 use book::Slot;
+use wire::attachment::Attachment;
 use wire::command::{MassScope, Side, Terms};
 use wire::event::{Accepted, CancelReason, MassCancelled, RejectReason};
 use wire::extra::MassQuote;
 use wire::quotes::{
     QuoteAction, QuoteAnswer, QuoteEntry, QuoteId, QuoteSide, QuoteStatus, RejectedEntry, Requoted,
 };
-use wire::{AttachmentKind, Attachments, ClOrdId, OrderId, Qty, SessionId};
+use wire::{AttachmentKind, Attachments, ClOrdId, InstrumentId, OrderId, Price, Qty, SessionId};
 use zerocopy::IntoBytes;
 
 const SIDES: [Side; 2] = [Side::Buy, Side::Sell];
@@ -81,37 +84,45 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) -> QuoteStatus {
         let session = command.session;
-        self.set_protection(session, command.protection, command.resets_protection);
+        self.set_protection(command, entries, context.attachments);
         if command.action == QuoteAction::CancelAll {
             while let Some(slot) = self.session_orders.first_quote(session) {
                 self.withdraw_quote(slot, outcome, context);
             }
             return QuoteStatus::CancelledAll;
         }
+        if command.action == QuoteAction::Protect && self.rules.protects_quantities() {
+            let unknown =
+                entries.iter().filter(|entry| self.instruments.get(entry.name.instrument).is_none());
+            let reasons = [RejectReason::UnknownInstrument as u8; 2];
+            outcome.rejected.extend(unknown.map(|entry| RejectedEntry { name: entry.name, reasons }));
+            return QuoteStatus::Accepted;
+        }
         let quotes = command.action == QuoteAction::Quote;
-        if quotes && self.is_suspended(session) {
+        let is_protected = |entry: &QuoteEntry| self.is_suspended_in(session, entry.name.instrument);
+        if quotes && (self.is_suspended(session) || !entries.is_empty() && entries.iter().all(is_protected)) {
             return QuoteStatus::Suspended;
         }
         for entry in entries {
             let entry =
                 if quotes { *entry } else { QuoteEntry { name: entry.name, ..QuoteEntry::default() } };
             let reasons = self.execute_entry(command, &entry, outcome, context);
-            if reasons != [None; 2] {
-                let reasons = reasons.map(|reason| reason.map_or(0, |reason| reason as u8));
+            if reasons != [0; 2] {
                 outcome.rejected.push(RejectedEntry { name: entry.name, reasons });
             }
         }
+        self.scratch.corridors.clear();
         if quotes { QuoteStatus::Accepted } else { QuoteStatus::Cancelled }
     }
 
-    /// Returns why the bid and the offer are rejected.
+    /// Returns the [`RejectedEntry::reasons`].
     fn execute_entry(
         &mut self,
         command: &MassQuote,
         entry: &QuoteEntry,
         outcome: &mut Outcome,
         context: &mut CommandContext<'_>,
-    ) -> [Option<RejectReason>; 2] {
+    ) -> [u8; 2] {
         let is_known = self.instruments.get(entry.name.instrument).is_some();
         let problem = if is_known { entry.problem() } else { Some(RejectReason::UnknownInstrument) };
         // Both old quotes go first: a new one could trade with them, or need their money. They go even if the new ones are rejected.
@@ -126,8 +137,18 @@ impl Exchange {
             stays
         });
         std::array::from_fn(|at| {
-            let is_new = !stays[at] && { entry.side(SIDES[at]).qty } != Qty(0);
-            problem.or_else(|| is_new.then(|| self.enter_quote(command, entry, SIDES[at], context).err())?)
+            match problem {
+                Some(reason) => reason as u8,
+                None if stays[at] || { entry.side(SIDES[at]).qty } == Qty(0) => 0,
+                // The trades of an earlier entry may have reached the limit.
+                None if self.is_suspended_in(command.session, entry.name.instrument) => {
+                    let is_named = self.rules.protects_quantities();
+                    if is_named { RejectedEntry::PROTECTED } else { RejectReason::ParticipantStopped as u8 }
+                }
+                None => {
+                    self.enter_quote(command, entry, SIDES[at], context).map_or_else(|why| why as u8, |()| 0)
+                }
+            }
         })
     }
 
@@ -160,8 +181,7 @@ impl Exchange {
     }
 
     fn withdraw_quote(&mut self, slot: Slot, outcome: &mut Outcome, context: &mut CommandContext<'_>) {
-        let unreported = self.unreported(self.orders.record(slot).echo);
-        self.echoes.release(std::mem::replace(&mut self.orders.record_mut(slot).echo, unreported));
+        self.attach_to_order(slot, &Requoted(1));
         self.cancel_resting(slot, CancelReason::MassCancel, ClOrdId::default(), context);
         outcome.cancelled += 1;
     }
@@ -174,10 +194,6 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) -> Result<(), RejectReason> {
         let MassQuote { session, account, self_trade, post_only, .. } = *command;
-        // The trades of an earlier entry have reached the limit.
-        if self.is_suspended(session) {
-            return Err(RejectReason::ParticipantStopped);
-        }
         // Each quote uses a ClOrdID, as a command does.
         self.forget_cl_ord_ids();
         let accepted = context.events.outbound();
@@ -197,8 +213,48 @@ impl Exchange {
         let unreported = self.unreported(echo);
         self.report_change(context, (session, unreported), order.subject(), &Accepted { order: view });
         self.echoes.release(unreported);
+        if self.rules.quotes_share_corridors() {
+            context.corridor = self.first_corridor(&admission.market, side, context);
+        }
         self.route_order(&mut order, &admission.market, Arrival::New, context);
         Ok(())
+    }
+
+    /// The corridor that the instrument had at its first quote of this command. `None` while it has no price to go by.
+    fn first_corridor(
+        &mut self,
+        market: &MatchingTerms,
+        side: Side,
+        context: &mut CommandContext<'_>,
+    ) -> Option<(Price, Price)> {
+        if !market.has_corridor || self.instruments.existing(market.id).reference == Price(0) {
+            return None;
+        }
+        if let Some((_, corridor)) = self.scratch.corridors.iter().find(|(id, _)| *id == market.id) {
+            return Some(*corridor);
+        }
+        context.corridor = None;
+        let corridor = self.corridor(market, side, context);
+        self.scratch.corridors.push((market.id, corridor));
+        Some(corridor)
+    }
+
+    /// The open quote that its reports show under this id. Several can have the same one: then that on this side comes first, and that
+    /// of the lowest instrument.
+    #[cold]
+    pub(crate) fn find_quote(&self, (session, instrument, side): QuoteKey, id: ClOrdId) -> Option<Slot> {
+        let has_id = |slot| self.echoes.get(self.orders.record(slot).echo).value() == Some(QuoteId(id));
+        let quotes = self.session_orders.quotes_of(session).filter(|_| self.rules.finds_quotes_by_entry());
+        quotes
+            .filter(|(key, slot)| [key.1, InstrumentId::ALL].contains(&instrument) && has_id(*slot))
+            .min_by_key(|(key, _)| key.2 != side)
+            .map(|(_, slot)| slot)
+    }
+
+    /// Adds a value to the next events of an order.
+    pub(crate) fn attach_to_order(&mut self, slot: Slot, value: &impl Attachment) {
+        let all = self.echoes.with_value(self.orders.record(slot).echo, value);
+        self.echoes.release(std::mem::replace(&mut self.orders.record_mut(slot).echo, all));
     }
 
     /// Keeps what the events of an entry's quote repeat.

@@ -63,6 +63,14 @@ pub struct Session {
     pub comp_id: CompId,
 }
 
+/// In [`DeliveryState::orphaned_below`]: all messages before the next logon that has a number.
+const UNTIL_NEXT_LOGON: u32 = u32::MAX;
+
+/// A logon of the binary protocol has none, and leaves the numbers of FIX as they are.
+pub(crate) fn has_fix_number(logon: &SessionLogon, rules: Rules) -> bool {
+    logon.client_seq != 0 || !rules.keeps_fix_numbers()
+}
+
 impl Session {
     /// A gateway begins to send events to the client. `taken_over`: another instance owned the session until now, and has not
     /// reported its last number, so as many numbers are skipped as it can have used. The client's messages between `expected` and
@@ -70,19 +78,22 @@ impl Session {
     /// a number.
     fn begin_delivery(
         &mut self,
-        reset: ResetSeqNums,
+        (logon, rules): (&SessionLogon, Rules),
         taken_over: bool,
-        client_seq: u32,
         expected: u32,
     ) -> DeliveryState {
-        let last = self.last_report;
+        let (last, SessionLogon { reset, client_seq, .. }) = (self.last_report, *logon);
+        let sent_below = if has_fix_number(logon, rules) { client_seq } else { UNTIL_NEXT_LOGON };
         // What was sent before this was recorded is not known. It is not sent again.
         let unknown =
             DeliveryState { report: last, marked: 0, numbered: 0, doubtful: last, orphaned_below: 0 };
         let mut delivery = self.told.unwrap_or(unknown);
+        if delivery.orphaned_below == UNTIL_NEXT_LOGON && rules.keeps_fix_numbers() {
+            delivery.orphaned_below = sent_below;
+        }
         // Without a mark since then, the last owner has not reported the outcome of the client's messages.
         if taken_over || delivery.numbered > delivery.marked {
-            delivery.orphaned_below = delivery.orphaned_below.max(client_seq);
+            delivery.orphaned_below = delivery.orphaned_below.max(sent_below);
         }
         if taken_over {
             delivery.numbered += u64::from(last.0 - delivery.report.0) + MOST_UNMARKED;
@@ -269,7 +280,7 @@ impl Sessions {
         // The gateway will request the messages in between again.
         entry.next_client_seq = if client_seq == expected { next } else { expected };
         let taken_over = before.is_some_and(|before| before != owner);
-        let mut delivery = entry.begin_delivery(reset, taken_over, client_seq, expected);
+        let mut delivery = entry.begin_delivery((command, rules), taken_over, expected);
         // The client has not reset its numbers with ours: a message that it resends from before must not count as new.
         if now.is_some() && entry.numbers_began != Nanos(0) && expected == 1 && client_seq > 1 {
             delivery.orphaned_below = delivery.orphaned_below.max(client_seq);

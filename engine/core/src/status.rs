@@ -34,7 +34,13 @@ impl Exchange {
         if !self.sessions.accept_message(session, context.sender, client_seq) {
             return self.report(context, session, &rejected(RejectReason::NotLoggedOn));
         }
-        match self.look_up(&self.cl_ord_ids.key(session, asked), context.own_id()) {
+        let used = match self.look_up(&self.cl_ord_ids.key(session, asked), context.own_id()) {
+            unknown @ (ClOrdIdUse::Unused | ClOrdIdUse::Unchecked) => self
+                .find_quote((session, instrument, side), asked)
+                .map_or(unknown, |slot| ClOrdIdUse::Order(KnownOrder::Open(slot))),
+            used => used,
+        };
+        match used {
             ClOrdIdUse::Order(order) => {
                 let query = StatusQuery { session, name: asked, request, instrument, side, resent: false };
                 self.report_order_status(order, &query, context);
@@ -110,6 +116,9 @@ impl Exchange {
     ) {
         let MassStatusRequest { session, client_seq, scope, instrument, account, request, .. } = *command;
         let own = OwnOrders { session, scope, instrument, account };
+        if let Some(first) = context.attachments.value().filter(|_| self.rules.reports_holdings()) {
+            return self.report_holdings(command, first, context);
+        }
         let mut nth = 0;
         let count = self.check_mass_request(&own, client_seq, context).map(|()| {
             if scope == MassScope::Participant {

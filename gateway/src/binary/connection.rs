@@ -158,8 +158,10 @@ impl BinaryConnection {
         // A client that has more reports than the log knows a history that was lost.
         let named = u32::try_from(self.last_report).ok().map(ReportSeq).filter(|named| *named < opened);
         let after = named.filter(|named| named.0 > 0).unwrap_or(delivered);
+        // A client that names no report may have lost any that was sent. A session's first logon has two events.
+        let complete = named.is_some_and(|named| named.0 > 0 || delivered.0 == 0 || opened.0 <= 2);
         self.state = State::Active;
-        self.synchronized = Some(Synchronized { last_report: opened.0.into(), complete: named.is_some() });
+        self.synchronized = Some(Synchronized { last_report: opened.0.into(), complete });
         self.send(now, &LogonAccepted { last_report: after.0.into() });
         Some(after)
     }

@@ -1,8 +1,14 @@
 //! Reads messages of the binary protocol as requests. The engine checks their terms; what a command cannot hold is refused here.
 
+use super::details;
 use crate::exchange::reference_data::DefaultAccounts;
-use crate::fix::requests::{BatchRequest, LedgerRequest, MAX_CANCEL_AFTER_MS, QuoteRequest, Request};
+use crate::fix::requests::{
+    BatchRequest, DefinitionsRequest, LedgerRequest, MAX_CANCEL_AFTER_MS, QuoteRequest, Request,
+};
+use sbe::details::{DetailedOrder, DetailedReplace};
 use sbe::ledger::{Operation, OperationKind};
+use sbe::orders::OrderTerms;
+use sbe::quotes::QuoteProtection;
 use sbe::session::{Logon, RejectCode};
 use sbe::{ClientMessage, Text};
 use wire::attachment::{Amount, CancelAfter, KillSwitch, NamedOrder, OwnSwitch};
@@ -15,15 +21,20 @@ use wire::command::{
     TransferMode,
 };
 use wire::extra::{LedgerBatch, MassQuote};
+use wire::holdings::FirstHolding;
 use wire::keys::{ActsFor, Agent};
-use wire::quotes::{EntryName, MAX_QUOTES, Protection, QuoteAction, QuoteEntry, QuoteSide};
+use wire::quotes::{
+    EntryName, MAX_QUOTES, Protection, PullAtHalt, PullOnDisconnect, QuantityProtection, QuoteAction,
+    QuoteEntry, QuoteSide,
+};
+use wire::terms::{CancelWhen, MAX_QUANTITY_DECIMALS};
 use wire::{
     AccountId, AccountName, AttachmentBuffer, AttachmentKind, ClOrdId, InstrumentId, Money, Nanos, OrderId,
     Price, Qty, Rules, SessionId,
 };
 use zerocopy::IntoBytes;
 
-/// Binary messages have no number in the log: it keeps those of FIX, which a binary logon resets.
+/// Binary messages have no number in the log: it keeps those of FIX.
 pub(crate) const CLIENT_SEQ: u32 = 0;
 
 /// Why a message does not become a command.
@@ -62,21 +73,19 @@ impl RequestReader<'_> {
         let (session, client_seq) = (self.session, CLIENT_SEQ);
         Ok(match message {
             ClientMessage::NewOrder(order) => {
-                let terms = self.terms(order.terms)?;
-                if order.amount != Money(0) {
-                    if order.amount < Money(0) || { terms.qty } != Qty(0) {
-                        return Err("amount must be above 0, and goes with a quantity of 0".into());
-                    }
-                    self.attached.add(&Amount(order.amount));
-                }
-                let account = self.account(order.account);
-                Request::New(NewOrder {
-                    session,
-                    client_seq,
-                    terms,
-                    cl_ord_id: self.id("requestId", &order.request_id)?,
-                    account,
-                })
+                self.new_order(order.terms, (order.account, order.amount), &order.request_id)?
+            }
+            ClientMessage::DetailedOrder(DetailedOrder {
+                terms,
+                account,
+                amount,
+                short_sale,
+                parties,
+                request_id,
+                ..
+            }) => {
+                details::attach((terms.side, *short_sale), parties, self.attached)?;
+                self.new_order(*terms, (*account, *amount), request_id)?
             }
             ClientMessage::CancelOrder(cancel) => Request::Cancel(CancelOrder {
                 session,
@@ -87,13 +96,21 @@ impl RequestReader<'_> {
                 cl_ord_id: self.id("requestId", &cancel.request_id)?,
                 orig_cl_ord_id: self.original(cancel.order_id, &cancel.original_id)?,
             }),
-            ClientMessage::ReplaceOrder(replace) => Request::Replace(ReplaceOrder {
-                session,
-                client_seq,
-                terms: self.terms(replace.terms)?,
-                cl_ord_id: self.id("requestId", &replace.request_id)?,
-                orig_cl_ord_id: self.original(replace.order_id, &replace.original_id)?,
-            }),
+            ClientMessage::ReplaceOrder(replace) => {
+                self.replace(replace.terms, (replace.order_id, &replace.original_id), &replace.request_id)?
+            }
+            ClientMessage::DetailedReplace(DetailedReplace {
+                terms,
+                order_id,
+                short_sale,
+                parties,
+                request_id,
+                original_id,
+                ..
+            }) => {
+                details::attach((terms.side, *short_sale), parties, self.attached)?;
+                self.replace(*terms, (*order_id, original_id), request_id)?
+            }
             ClientMessage::MassCancel(cancel) => {
                 let (scope, (instrument, account)) = (cancel.scope, subject(cancel.scope, cancel.subject)?);
                 match (cancel.delayed, cancel.delay_ms) {
@@ -128,7 +145,31 @@ impl RequestReader<'_> {
                     cl_ord_id,
                 })
             }
+            ClientMessage::MassQuote(quote) if quote.action == QuoteAction::Protect => {
+                return Err("the action Protect is that of a QuoteProtection: send that message".into());
+            }
             ClientMessage::MassQuote(quote) => self.mass_quote(quote)?,
+            ClientMessage::QuoteProtection(protection) if self.rules.protects_quantities() => {
+                self.protection(protection)?
+            }
+            ClientMessage::AccountRequest(query) if self.rules.reports_holdings() => {
+                self.attached.add(&FirstHolding(query.first_entry));
+                Request::MassStatus(MassStatusRequest {
+                    session,
+                    client_seq,
+                    scope: MassScope::Account,
+                    reserved: [0; 3],
+                    instrument: InstrumentId(0),
+                    account: self.account(query.account),
+                    request: self.id("requestId", &query.request_id)?,
+                })
+            }
+            ClientMessage::QuoteProtection(_) | ClientMessage::AccountRequest(_) => {
+                return Err(
+                    "this message begins with rules 7: an operator activates them with `lockstep rules 7`"
+                        .into(),
+                );
+            }
             ClientMessage::OrderStatusRequest(query) => Request::Status(StatusRequest {
                 session,
                 client_seq,
@@ -151,7 +192,15 @@ impl RequestReader<'_> {
                     request,
                 })
             }
-            ClientMessage::ReferenceDataRequest(request) => Request::Definitions(request.first_instrument),
+            ClientMessage::ReferenceDataRequest(request) => {
+                Request::Definitions(DefinitionsRequest::Numbers(request.first_instrument))
+            }
+            ClientMessage::MarketsRequest(request) => {
+                Request::Definitions(DefinitionsRequest::Markets(request.first_instrument))
+            }
+            ClientMessage::PhaseSubscription(request) => {
+                Request::Definitions(DefinitionsRequest::Phases(request.subscribe))
+            }
             ClientMessage::LedgerBatch(batch) => {
                 self.batch(batch.token, &encode_operations(&batch.operations)?)?
             }
@@ -160,8 +209,42 @@ impl RequestReader<'_> {
         })
     }
 
+    #[inline(always)]
+    fn new_order(
+        &mut self,
+        terms: OrderTerms,
+        (account, amount): (AccountId, Money),
+        id: &Text,
+    ) -> Result<Request, Invalid> {
+        let terms = self.terms(terms)?;
+        if amount != Money(0) {
+            if amount < Money(0) || { terms.qty } != Qty(0) {
+                return Err("amount must be above 0, and goes with a quantity of 0".into());
+            }
+            self.attached.add(&Amount(amount));
+        }
+        let (session, account, cl_ord_id) = (self.session, self.account(account), self.id("requestId", id)?);
+        Ok(Request::New(NewOrder { session, client_seq: CLIENT_SEQ, terms, cl_ord_id, account }))
+    }
+
+    #[inline(always)]
+    fn replace(
+        &mut self,
+        terms: OrderTerms,
+        (order, original): (OrderId, &Text),
+        id: &Text,
+    ) -> Result<Request, Invalid> {
+        Ok(Request::Replace(ReplaceOrder {
+            session: self.session,
+            client_seq: CLIENT_SEQ,
+            terms: self.terms(terms)?,
+            cl_ord_id: self.id("requestId", id)?,
+            orig_cl_ord_id: self.original(order, original)?,
+        }))
+    }
+
     /// The engine ignores a value that the order's type does not use. The order would do something else than its client expects.
-    fn terms(&self, terms: sbe::orders::OrderTerms) -> Result<Terms, Invalid> {
+    fn terms(&self, terms: OrderTerms) -> Result<Terms, Invalid> {
         let has_limit = matches!(terms.order_type, OrderType::Limit | OrderType::StopLimit);
         let has_stop = matches!(terms.order_type, OrderType::Stop | OrderType::StopLimit);
         if !has_limit && terms.price != Price(0) {
@@ -201,7 +284,7 @@ impl RequestReader<'_> {
     fn mass_quote(&mut self, message: &sbe::quotes::MassQuote) -> Result<Request, Invalid> {
         if message.quotes.len() > MAX_QUOTES {
             let text = format!(
-                "quotes has {} entries, and {MAX_QUOTES} are the limit: divide it",
+                "the message has {} entries, and {MAX_QUOTES} are the limit: divide it",
                 message.quotes.len()
             );
             return Err(Invalid { code: RejectCode::TooLong, text });
@@ -239,6 +322,40 @@ impl RequestReader<'_> {
         Ok(Request::Quote(QuoteRequest::attach(command, &entries, self.attached)))
     }
 
+    fn protection(&mut self, message: &QuoteProtection) -> Result<Request, Invalid> {
+        let QuoteProtection {
+            group_number: group,
+            window_ms,
+            quantity_decimals: decimals,
+            quantity: qty,
+            net_quantity: net_qty,
+            ..
+        } = *message;
+        if window_ms == 0 && (group, qty, net_qty) != (0, Qty(0), Qty(0)) {
+            return Err("groupNumber, quantity and netQuantity need a windowMs above 0".into());
+        } else if window_ms != 0 && message.instruments.is_empty() {
+            return Err("instruments is empty: name those that the limits are for".into());
+        } else if decimals > MAX_QUANTITY_DECIMALS {
+            return Err(format!("quantityDecimals is at most {MAX_QUANTITY_DECIMALS}").into());
+        } else if window_ms != 0 {
+            self.attached.add(&QuantityProtection { group, window_ms, decimals, qty, net_qty });
+        }
+        message.pull_at_halt.into_iter().for_each(|pulls| self.attached.add(&PullAtHalt(pulls.into())));
+        message
+            .pull_on_disconnect
+            .into_iter()
+            .for_each(|pulls| self.attached.add(&PullOnDisconnect(pulls.into())));
+        let quotes = message
+            .instruments
+            .iter()
+            .map(|named| sbe::quotes::Quote { instrument: named.instrument, ..Default::default() });
+        self.mass_quote(&sbe::quotes::MassQuote {
+            action: QuoteAction::Protect,
+            reset_protection: message.reset_protection,
+            ..sbe::quotes::MassQuote::new(message.request_id.clone(), quotes.collect())
+        })
+    }
+
     fn batch(&mut self, token: u64, operations: &[u8]) -> Result<Request, Invalid> {
         if token == 0 {
             return Err("token must be above 0".into());
@@ -267,6 +384,8 @@ impl RequestReader<'_> {
 pub(crate) fn on_behalf_of(message: &ClientMessage) -> SessionId {
     match message {
         ClientMessage::NewOrder(request) => request.on_behalf_of,
+        ClientMessage::DetailedOrder(request) => request.on_behalf_of,
+        ClientMessage::DetailedReplace(request) => request.on_behalf_of,
         ClientMessage::CancelOrder(request) => request.on_behalf_of,
         ClientMessage::ReplaceOrder(request) => request.on_behalf_of,
         ClientMessage::MassCancel(request) => request.on_behalf_of,
@@ -433,7 +552,8 @@ pub(crate) fn read_logon(
         return Err(format!("heartbeatSeconds must be {least} to {most}"));
     }
     match (logon.cancel_when, logon.cancel_after_ms) {
-        (None, 0) => Ok(configured),
+        // Generated encoders leave a field at 0, which is Never.
+        (None, 0) | (Some(CancelWhen::Never), _) => Ok(configured),
         (Some(when), after_ms @ ..=CancelOnDisconnect::MOST_AFTER_MS) => {
             Ok(CancelOnDisconnect { when, reserved: 0, after_ms })
         }

@@ -7,7 +7,6 @@ use archive::SnapshotMetadata;
 use cluster::{EpochInfo, StreamState};
 use node::configuration::Definitions;
 use wire::keys::Trusted;
-use wire::market::MarketTerms;
 use wire::{Attachments, Event, EventData, Nanos, NodeId, Outbound, Position, prelude};
 
 /// The state after all frames and events up to a snapshot's position.
@@ -76,7 +75,13 @@ pub(crate) fn apply_definition(
 ) {
     match data {
         EventData::RulesActivated(activated) => instruments.rules = activated.rules,
-        EventData::InstrumentDefined(defined) => instruments.define(defined),
+        EventData::InstrumentDefined(defined) => {
+            instruments.define(defined);
+            instruments.change_terms(defined.terms.instrument, defined.terms.bands, attached);
+        }
+        EventData::BandsChanged(changed) => {
+            instruments.change_terms(changed.instrument, changed.bands, attached);
+        }
         EventData::CurrencyDefined(defined) => instruments.define_currency(defined),
         EventData::PhaseChanged(changed) => instruments.change_phase(changed),
         EventData::AccountDefined(defined) => accounts.define_account(defined),
@@ -89,9 +94,6 @@ pub(crate) fn apply_definition(
             accounts.created.extend(attached.value().map(|login| (named.session, (named.comp_id, login))));
         }
         _ => {}
-    }
-    if let Some((id, terms)) = MarketTerms::of_event(data, attached) {
-        instruments.change_terms(id, &terms);
     }
 }
 

@@ -5,14 +5,15 @@ use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use std::collections::BTreeMap;
 use wire::CompId;
+use wire::auction::PriceControls;
 use wire::customers::SessionLogin;
 use wire::event::{AccountDefined, CurrencyDefined, InstrumentDefined, PhaseChanged, SessionAssigned};
 use wire::keys::TokenHash;
 use wire::market::MarketTerms;
-use wire::terms::{Phase, Purpose};
+use wire::terms::{Bands, Phase, Purpose};
 use wire::{
-    AccountId, CurrencyCode, CurrencyId, InstrumentId, Nanos, ParticipantId, Price, Qty, Rules, SessionId,
-    Symbol,
+    AccountId, Attachments, CurrencyCode, CurrencyId, InstrumentId, Nanos, ParticipantId, Price, Rules,
+    SessionId, Symbol,
 };
 
 /// A currency.
@@ -30,7 +31,7 @@ pub(crate) struct Decimals {
     pub(crate) qty: u8,
 }
 
-/// An instrument, as far as messages need it. The engine checks tick and lot size.
+/// An instrument, as far as messages need it. The engine checks its terms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Instrument {
     pub(crate) id: InstrumentId,
@@ -38,14 +39,21 @@ pub(crate) struct Instrument {
     pub(crate) decimals: Decimals,
     /// The settlement currency; `None` where trades are not settled here.
     pub(crate) currency: Option<Currency>,
-    pub(crate) tick: Price,
-    pub(crate) lot: Qty,
+    pub(crate) currency_id: CurrencyId,
+    pub(crate) market: MarketTerms,
+    /// Without the reference price, which changes with every trade.
+    pub(crate) bands: Bands,
+    pub(crate) controls: PriceControls,
     pub(crate) phase: Phase,
     pub(crate) purpose: Purpose,
-    pub(crate) is_delisted: bool,
 }
 
 impl Instrument {
+    /// The code of its currency, if an order or quote names another one.
+    pub(crate) fn paid_otherwise(&self, named: &[u8]) -> Option<CurrencyCode> {
+        self.currency.map(|currency| currency.code).filter(|code| code.as_bytes() != named)
+    }
+
     /// The decimals of an order's amount: those of the currency, or of a price times a quantity where there is none.
     pub(crate) fn amount_decimals(&self) -> u8 {
         self.currency.map_or(self.decimals.price + self.decimals.qty, |currency| currency.decimals)
@@ -73,11 +81,12 @@ impl Instruments {
             symbol: terms.symbol,
             decimals: Decimals { price: terms.price_decimals, qty: terms.quantity_decimals() },
             currency: self.currencies.get(&{ terms.currency }).copied(),
-            tick: terms.tick,
-            lot: terms.lot,
+            currency_id: terms.currency,
+            market: MarketTerms::of(&terms),
+            bands: Bands { reference: Price(0), ..terms.bands },
+            controls: PriceControls::default(),
             phase: terms.phase,
             purpose: terms.purpose,
-            is_delisted: false,
         };
         self.by_symbol.insert(instrument.symbol, instrument.id);
         self.by_id.insert(instrument.id, instrument);
@@ -101,11 +110,12 @@ impl Instruments {
         self.currencies().find(|(_, currency)| currency.code.as_bytes() == code)
     }
 
-    /// The tick of an instrument with a tick table is that of its lowest prices.
-    pub(crate) fn change_terms(&mut self, id: InstrumentId, terms: &MarketTerms) {
+    /// Takes what an event says of an instrument's terms.
+    pub(crate) fn change_terms(&mut self, id: InstrumentId, bands: Bands, attached: Attachments<'_>) {
         if let Some(instrument) = self.by_id.get_mut(&id) {
-            (instrument.tick, instrument.lot) = (terms.tick_at(Price(0)), terms.lot);
-            instrument.is_delisted = terms.is_delisted;
+            instrument.bands = Bands { reference: Price(0), ..bands };
+            instrument.market = MarketTerms::read(attached).unwrap_or(instrument.market);
+            instrument.controls = attached.value().unwrap_or(instrument.controls);
         }
     }
 

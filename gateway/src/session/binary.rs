@@ -1,77 +1,127 @@
-//! What a client sends in the binary protocol. Its requests continue in [`super::requests`] like those of FIX.
+//! A session's part in the binary protocol, and what a client sends in it. Its requests continue in [`super::requests`].
 
-use crate::binary::connection::Input;
+use crate::binary::connection::{BinaryConnection, Input};
+use crate::binary::reports::markets;
 use crate::binary::requests::{self, CLIENT_SEQ, Invalid, RequestReader};
-use crate::exchange::used_ids::RequestIds;
-use crate::session::requests::Resubmission;
+use crate::fix::requests::DefinitionsRequest;
+use crate::session::client::ClientSession;
 use crate::session::{ClientSessions, Out, SessionOutput};
 use sbe::ClientMessage;
+use sbe::session::Logon;
 use wire::keys::TokenHash;
-use wire::{Nanos, Rules};
+use wire::{Nanos, Rules, SessionId};
+
+pub(crate) struct BinarySession {
+    /// The present connection, if it is of this protocol.
+    pub(super) connection: Option<Box<BinaryConnection>>,
+    /// Messages that earlier ones have received.
+    earlier_messages: u64,
+    /// The token that the present one has shown.
+    pub(super) token: TokenHash,
+    /// The session or API key for which the last request was sent.
+    pub(super) request_owner: SessionId,
+}
+
+impl BinarySession {
+    pub(super) fn new(session: SessionId) -> Self {
+        Self { connection: None, earlier_messages: 0, token: TokenHash::NONE, request_owner: session }
+    }
+
+    pub(super) fn connected(&mut self, now: Nanos) {
+        (self.connection, self.token) = (Some(Box::new(BinaryConnection::new(now))), TokenHash::NONE);
+    }
+
+    pub(super) fn disconnected(&mut self) {
+        (self.earlier_messages, self.connection) = (self.received(), None);
+    }
+
+    /// Messages since the first connection.
+    pub(super) fn received(&self) -> u64 {
+        self.earlier_messages + self.connection.as_ref().map_or(0, |connection| connection.received())
+    }
+}
 
 impl ClientSessions {
     /// Whether a session may act for API keys over its present connection. The engine decides that too; here it decides whose quota counts.
     #[inline]
     pub(super) fn is_trusted(&self, index: usize) -> bool {
         let client = &self.clients[index];
-        client.binary.is_some() && self.accounts.trusted_token(client.id) == Some(client.token)
+        client.is_binary()
+            && self.exchange.accounts.trusted_token(client.core.id) == Some(client.binary.token)
     }
 
     /// Handles the messages that have arrived, and writes those that wait.
     pub(super) fn process_binary(&mut self, now: Nanos, index: usize, out: Out<'_>) {
-        while let client = &mut self.clients[index]
-            && client.held.is_none()
-            && let Some(input) = client.binary.as_mut().and_then(|binary| binary.poll(now))
+        while let ClientSession { core, binary, .. } = &mut self.clients[index]
+            && core.held.is_none()
+            && let Some(input) = binary.connection.as_mut().and_then(|binary| binary.poll(now))
         {
             match input {
                 Input::Request(message) => self.handle_binary_request(now, index, &message, out),
-                Input::Logon(logon) => {
-                    client.token = TokenHash::of_proof(&logon.token_proof);
-                    match requests::read_logon(
-                        &logon,
-                        client.fix.config().heartbeat_limits_secs,
-                        client.cancel_on_disconnect,
-                    ) {
-                        Ok(_) if self.is_open && !self.instruments.rules.has_attachments() => {
-                            let rules = Rules::ATTACHMENTS_SINCE;
-                            let text = format!(
-                                "the binary protocol begins with rules {rules}: an operator activates them with `lockstep rules {rules}`"
-                            );
-                            client.refuse_logon(now, &text);
-                        }
-                        Ok(cancel) => self.request_logon(now, index, (CLIENT_SEQ.into(), true), cancel, out),
-                        Err(text) => client.refuse_logon(now, &text),
-                    }
-                }
-                Input::LoggedOut => client.handle_logout(now, self.commands.instance),
+                Input::Logon(logon) => self.handle_binary_logon(now, index, &logon, out),
+                Input::LoggedOut => core.ownership.handle_logout(now, self.commands.instance),
             }
         }
         let client = &mut self.clients[index];
-        let (Some(binary), Some(connection)) = (&mut client.binary, client.connection) else { return };
+        let (Some(binary), Some(connection)) = (&mut client.binary.connection, client.core.connection_id())
+        else {
+            return;
+        };
         binary.flush(now, |bytes| out(SessionOutput::Transmit(connection, bytes)));
         if let Some(why) = binary.closing() {
-            tracing::info!(client = client.comp_id, ?why, "closing the binary connection");
+            tracing::info!(client = client.core.comp_id, ?why, "closing the binary connection");
             client.disconnected(now);
             self.close(now, index, why, out);
         }
     }
 
-    fn handle_binary_request(&mut self, now: Nanos, index: usize, message: &ClientMessage, out: Out<'_>) {
-        let client = &mut self.clients[index];
-        let (session, self_trade, accounts) = (client.id, client.self_trade, &self.accounts);
-        client.request_owner =
-            Some(requests::on_behalf_of(message)).filter(|owner| owner.0 != 0).unwrap_or(session);
-        let (compact_events, attached) = (self.config.compact_events, &mut client.attached);
-        let rules = self.instruments.rules;
-        match (RequestReader { session, self_trade, compact_events, rules, accounts, attached }).read(message)
+    fn handle_binary_logon(&mut self, now: Nanos, index: usize, logon: &Logon, out: Out<'_>) {
+        let (client, rules) = (&mut self.clients[index], self.exchange.instruments.rules);
+        client.binary.token = TokenHash::of_proof(&logon.token_proof);
+        match requests::read_logon(logon, self.config.heartbeat_limits_secs, client.core.cancel_on_disconnect)
         {
-            Ok(request) => match self.used_ids.check(&request, rules, accounts, &mut client.attached) {
-                RequestIds::Loading => self.hold(now, index, request),
-                ids => self.handle_message(now, index, Ok(request), Resubmission::No, ids, out),
-            },
-            Err(Invalid { code, text }) => {
-                client.binary.iter_mut().for_each(|binary| binary.reject(now, code, &text));
+            Ok(_) if self.exchange.is_open && !rules.has_attachments() => {
+                let rules = Rules::ATTACHMENTS_SINCE;
+                let text = format!(
+                    "the binary protocol begins with rules {rules}: an operator activates them with `lockstep rules {rules}`"
+                );
+                client.refuse_logon(now, &text);
             }
+            Ok(cancel) => {
+                // Report numbers begin again only together with those of FIX.
+                let resets =
+                    !rules.keeps_fix_numbers() || client.core.delivery.latest() >= self.config.max_report;
+                self.request_logon(now, index, (CLIENT_SEQ.into(), resets), cancel, out);
+            }
+            Err(text) => client.refuse_logon(now, &text),
+        }
+    }
+
+    fn handle_binary_request(&mut self, now: Nanos, index: usize, message: &ClientMessage, out: Out<'_>) {
+        let ClientSession { core, binary, .. } = &mut self.clients[index];
+        binary.request_owner =
+            Some(requests::on_behalf_of(message)).filter(|owner| owner.0 != 0).unwrap_or(core.id);
+        let reader = RequestReader {
+            session: core.id,
+            self_trade: core.self_trade,
+            compact_events: self.config.compact_events,
+            rules: self.exchange.instruments.rules,
+            accounts: &self.exchange.accounts,
+            attached: &mut core.attached,
+        };
+        match reader.read(message) {
+            Ok(request) => self.check_ids(now, index, request, out),
+            Err(Invalid { code, text }) => {
+                binary.connection.iter_mut().for_each(|binary| binary.reject(now, code, &text));
+            }
+        }
+    }
+
+    pub(super) fn answer_definitions(&mut self, now: Nanos, index: usize, request: DefinitionsRequest) {
+        let Some(connection) = &mut self.clients[index].binary.connection else { return };
+        markets::answer(connection, now, request, &self.exchange.instruments);
+        if let DefinitionsRequest::Phases(subscribes) = request {
+            self.subscriptions.set_for_all(index, subscribes);
         }
     }
 }

@@ -1,52 +1,62 @@
 //! Sessions that operators have created while the exchange runs. The log has their CompIDs and the hashes of their passwords.
 
+use crate::session::binary::BinarySession;
 use crate::session::client::ClientSession;
-use crate::session::{ClientConfig, ClientSessions, SessionsConfig};
+use crate::session::core::SessionCore;
+use crate::session::fix::FixSession;
+use crate::session::{ClientConfig, ClientSessions};
 use calendar::ResetPolicy;
 use fix::{Config, MemoryOutbox, Version};
 use wire::command::{CancelOnDisconnect, SelfTrade};
 use wire::customers::FixVersion;
-use wire::{Nanos, SessionId};
-
-impl SessionsConfig {
-    /// The session of a client, before its first logon.
-    pub(super) fn session_of(&self, client: &ClientConfig, self_trade: Option<SelfTrade>) -> ClientSession {
-        let fix = Config {
-            version: client.version,
-            heartbeat_limits_secs: self.heartbeat_limits_secs,
-            logon_timeout: self.pending_logons.logon_timeout,
-            reset_on_logon: client.schedule.reset == ResetPolicy::Logon,
-            resends_in_pieces: true,
-            ..Config::acceptor(&self.comp_id, &client.comp_id)
-        };
-        let outbox = MemoryOutbox::new(self.resend_bytes, self.resend_messages);
-        ClientSession::new(client, fix, outbox, self_trade.unwrap_or(SelfTrade::Allow))
-    }
-}
+use wire::{Nanos, ParticipantId, SessionId};
 
 impl ClientSessions {
+    /// Adds a session of the configuration or of the log. It gets the next index.
+    pub(super) fn add_session(&mut self, client: &ClientConfig, participant: Option<ParticipantId>) {
+        let config = &self.config;
+        let fix = Config {
+            version: client.version,
+            heartbeat_limits_secs: config.heartbeat_limits_secs,
+            logon_timeout: config.pending_logons.logon_timeout,
+            reset_on_logon: client.schedule.reset == ResetPolicy::Logon,
+            resends_in_pieces: true,
+            ..Config::acceptor(&config.comp_id, &client.comp_id)
+        };
+        let self_trade =
+            participant.and_then(|owner| config.cluster.as_ref()?.extensions.self_trade.get(&owner).copied());
+        self.clients.add(ClientSession {
+            core: SessionCore::new(client, self_trade.unwrap_or(SelfTrade::Allow)),
+            fix: FixSession::new(fix, MemoryOutbox::new(config.resend_bytes, config.resend_messages)),
+            binary: BinarySession::new(client.session),
+        });
+        self.quotas.add(client.limits);
+        self.work.add_session();
+        self.exchange.comp_ids.insert(client.session, client.comp_id.clone());
+    }
+
     /// Adds a session if an operator has created it, or takes its new password.
     pub(super) fn handle_created(&mut self, now: Nanos, session: SessionId) {
         let Some((&(comp_id, login), cluster)) =
-            self.accounts.created.get(&session).zip(self.cluster.as_ref())
+            self.exchange.accounts.created.get(&session).zip(self.config.cluster.as_ref())
         else {
             return;
         };
         let comp_id = comp_id.to_string();
-        match self.by_comp_id.get(comp_id.as_bytes()).copied() {
-            Some(index) if self.clients[index].id != session => {
+        match self.clients.by_comp_id.get(comp_id.as_bytes()).copied() {
+            Some(index) if self.clients[index].core.id != session => {
                 return tracing::warn!(
                     comp_id,
                     "an operator has created a session with the CompID of a [[session]]: rename that one"
                 );
             }
             Some(index) => {
-                if self.clients[index].connection.is_some() {
+                if self.clients[index].core.connection.is_some() {
                     self.clients[index].logout(
                         now,
                         format_args!("the exchange has changed or revoked the password of this session"),
                     );
-                    self.enqueue(index);
+                    self.work.enqueue(index);
                 }
             }
             None => {
@@ -62,16 +72,9 @@ impl ClientSessions {
                     cancel_on_disconnect,
                     schedule,
                 };
-                let participant = self.accounts.participant(session);
-                let self_trade =
-                    participant.and_then(|owner| cluster.extensions.self_trade.get(&owner).copied());
-                let index = self.quotas.add(limits);
-                self.clients.push(self.config.session_of(&client, self_trade));
-                self.by_comp_id.insert(comp_id.clone().into_bytes(), index);
-                self.by_session.insert(session, index);
-                self.comp_ids.insert(session, comp_id.clone());
+                self.add_session(&client, self.exchange.accounts.participant(session));
             }
         }
-        self.pending_logons.set_password(comp_id.into_bytes(), login.password);
+        self.logons.pending.set_password(comp_id.into_bytes(), login.password);
     }
 }

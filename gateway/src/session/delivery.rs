@@ -11,7 +11,7 @@
 use archive::ReportRange;
 use wire::command::{MOST_UNMARKED, SessionMark};
 use wire::event::SessionNumbers;
-use wire::{ReportSeq, Seq, SessionId};
+use wire::{Event, FrameError, ReportSeq, Seq, SessionId, prelude};
 
 /// Bytes of events that wait during a fetch. Events beyond are fetched later.
 const MAX_HELD_BYTES: usize = 1 << 20;
@@ -178,6 +178,25 @@ impl ReportDelivery {
     pub(crate) fn skip_to(&mut self, upto: ReportSeq) {
         self.delivered = self.delivered.max(upto);
     }
+}
+
+/// Splits bytes into events, which stand back to back.
+pub(super) fn events(mut bytes: &[u8]) -> impl Iterator<Item = Result<Event<'_>, FrameError>> {
+    std::iter::from_fn(move || {
+        if bytes.is_empty() {
+            return None;
+        }
+        let length = match prelude::peek(bytes) {
+            Ok(prelude) => usize::from(prelude.length).min(bytes.len()),
+            Err(error) => {
+                bytes = &[];
+                return Some(Err(error));
+            }
+        };
+        let (event, rest) = bytes.split_at(length);
+        bytes = rest;
+        Some(Event::read(event))
+    })
 }
 
 /// One step of a session writes fewer messages than this: 16 KiB of them.

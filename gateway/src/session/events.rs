@@ -1,18 +1,52 @@
 //! What the committed log tells the sessions: which commands are committed, and the events, which become
 //! reports.
 
+use crate::binary::reports::markets;
 use crate::exchange::admission::Superseded;
 use crate::exchange::beginning::{RestoredState, apply_definition};
+use crate::exchange::reference_data::{DefaultAccounts, Instruments};
 use crate::fix::reports::{self, ReportContext};
 use crate::session::{ClientSessions, CommandId, Out, SessionsConfig};
 use archive::FetchedReports;
 use cluster::GatewayInstance;
+use hashbrown::HashMap;
+use node::configuration::Definitions;
+use rustc_hash::FxBuildHasher;
 use wire::auction::Call;
 use wire::command::{GatewayOpen, OperatorAction};
 use wire::event::compact;
 use wire::{
-    Event, EventData, EventKind, FrameError, Incarnation, InstrumentId, Nanos, NodeId, ReportSeq, Rules, Seq,
+    Event, EventData, EventKind, FrameError, Incarnation, InstrumentId, Nanos, NodeId, Outbound, ReportSeq,
+    Rules, Seq, SessionId,
 };
+
+/// What a gateway knows of the exchange.
+#[derive(Default)]
+pub(super) struct ExchangeView {
+    pub(super) instruments: Instruments,
+    pub(super) accounts: DefaultAccounts,
+    pub(super) definitions: Definitions,
+    /// CompIDs by session, for copies of reports.
+    pub(super) comp_ids: HashMap<SessionId, String, FxBuildHasher>,
+    /// Start of the present trading day; 0 if it is not known.
+    pub(super) day_began: Nanos,
+    /// The engine has the ids of all requests since then.
+    pub(super) ids_known_since: Nanos,
+    /// The last event that was taken.
+    pub(super) last_event: Outbound,
+    /// The latest incarnation of this gateway in the committed log.
+    latest_incarnation: Incarnation,
+    /// The `GatewayOpen` of this incarnation has come back from the exchange.
+    pub(super) is_open: bool,
+    /// Engines differ: new orders and replaces are refused.
+    pub(super) is_halted: bool,
+}
+
+impl ExchangeView {
+    fn context(&self) -> ReportContext<'_> {
+        ReportContext { instruments: &self.instruments, comp_ids: &self.comp_ids }
+    }
+}
 
 impl ClientSessions {
     // -- this gateway's instance ----------------------------------------------------------------------------
@@ -27,8 +61,8 @@ impl ClientSessions {
             "a process has one incarnation, and this one's is {}",
             self.incarnation()
         );
-        if incarnation <= self.latest_incarnation {
-            return Err(Superseded { own: incarnation, later: self.latest_incarnation });
+        if incarnation <= self.exchange.latest_incarnation {
+            return Err(Superseded { own: incarnation, later: self.exchange.latest_incarnation });
         }
         self.commands.instance.incarnation = incarnation;
         let version = u32::from(wire::prelude::VERSION);
@@ -44,7 +78,7 @@ impl ClientSessions {
     pub fn handle_committed(&mut self, command: CommandId) -> Result<(), Superseded> {
         let own = self.incarnation();
         let CommandId { incarnation, number } = command;
-        self.latest_incarnation = self.latest_incarnation.max(incarnation);
+        self.exchange.latest_incarnation = self.exchange.latest_incarnation.max(incarnation);
         if !self.has_incarnation() || incarnation < own {
             return Ok(());
         }
@@ -71,14 +105,17 @@ impl ClientSessions {
             timestamp: stamp,
             ..
         } = known;
-        (self.last_event, self.instruments, self.accounts) = (outbound, instruments, accounts);
+        (self.exchange.last_event, self.exchange.instruments, self.exchange.accounts) =
+            (outbound, instruments, accounts);
         self.used_ids.set_known_owners(at.seq);
-        for session in self.accounts.created.keys().copied().collect::<Vec<_>>() {
+        for session in self.exchange.accounts.created.keys().copied().collect::<Vec<_>>() {
             self.handle_created(stamp, session);
         }
-        (self.definitions, self.day_began) = (definitions, self.instruments.day_began);
+        (self.exchange.definitions, self.exchange.day_began) =
+            (definitions, self.exchange.instruments.day_began);
         // Under rules 1 the snapshot does not tell when a day ended: that may have been just before it.
-        self.ids_known_since = if self.day_began == Nanos(0) { stamp } else { self.day_began };
+        self.exchange.ids_known_since =
+            if self.exchange.day_began == Nanos(0) { stamp } else { self.exchange.day_began };
         let Some(last) = last else { return Ok(()) };
         self.handle_committed(last)?;
         // The first command of an incarnation opens it.
@@ -96,8 +133,7 @@ impl ClientSessions {
         self.handle_shutdown(now, out);
         let former = std::mem::replace(self, Self::new(config));
         // Connections that have not logged on do not depend on the exchange yet.
-        (self.pending_logons, self.duplicate_logons) = (former.pending_logons, former.duplicate_logons);
-        (self.live_gateways, self.closed_text) = (former.live_gateways, former.closed_text);
+        self.logons = former.logons;
         (self.shed, self.own_reports) = (former.shed, former.own_reports);
         self.used_ids = former.used_ids;
         self.used_ids.set_known_owners(Seq(0));
@@ -105,10 +141,10 @@ impl ClientSessions {
 
     fn handle_gateway_opened(&mut self, instance: GatewayInstance) {
         if instance == self.commands.instance && self.has_incarnation() {
-            self.is_open = true;
+            self.exchange.is_open = true;
             tracing::info!(incarnation = %instance.incarnation, "the exchange has opened this gateway's incarnation");
             // Sessions that contradict the log are logged now, and not only when their clients come.
-            (0..self.clients.len()).for_each(|index| _ = self.contradicts_log(index));
+            self.clients.indexes().for_each(|index| _ = self.contradicts_log(index));
         }
     }
 
@@ -121,11 +157,11 @@ impl ClientSessions {
     /// The event cannot be read.
     pub fn handle_event(&mut self, now: Nanos, event: &Event<'_>) -> Result<(), FrameError> {
         let header = event.header();
-        self.last_event = header.outbound;
+        self.exchange.last_event = header.outbound;
         self.used_ids.handle_event(event)?;
-        let index = self.by_session.get(&header.recipient()).copied();
+        let index = self.clients.by_session.get(&header.recipient()).copied();
         if let Some(index) = index {
-            self.clients[index].note_event(event);
+            self.clients[index].core.delivery.note_event(event.cause().seq, header.report);
         }
         // Most events are about the orders and transfers of other gateways' clients.
         let is_only_report = header.kind == compact::KIND
@@ -139,23 +175,19 @@ impl ClientSessions {
                         | EventKind::MoneyTransferred
                 )
             );
-        if is_only_report && index.is_none_or(|index| !self.clients[index].is_owned) {
+        if is_only_report && index.is_none_or(|index| !self.clients[index].core.ownership.is_owned) {
             return Ok(());
         }
         if !is_only_report {
             self.handle_change(now, event, index)?;
         }
         let Some(index) = index else { return Ok(()) };
-        let context = ReportContext {
-            instruments: &self.instruments,
-            comp_ids: &self.comp_ids,
-            instance: self.commands.instance,
-        };
+        let context = self.exchange.context();
         let missing = self.clients[index].handle_event(now, event, context)?;
-        self.missing_events.extend(missing.map(|reports| (reports, header.outbound)));
+        self.work.missing_events.extend(missing.map(|reports| (reports, header.outbound)));
         self.enforce_report_limit(now, index);
         self.refuse_unknown_poss_dups(now, index);
-        self.enqueue(index);
+        self.work.enqueue(index);
         Ok(())
     }
 
@@ -166,7 +198,7 @@ impl ClientSessions {
 
     /// The active rules, as far as the events tell.
     pub(crate) fn rules(&self) -> Rules {
-        self.instruments.rules
+        self.exchange.instruments.rules
     }
 
     /// Takes an event that may change what the gateway knows. `index` is that of its recipient.
@@ -178,8 +210,13 @@ impl ClientSessions {
         index: Option<usize>,
     ) -> Result<(), FrameError> {
         let (header, data) = (*event.header(), event.data()?);
-        apply_definition(&data, event.attachments(), &mut self.instruments, &mut self.accounts);
-        self.definitions.handle_attached(&data, event.attachments());
+        apply_definition(
+            &data,
+            event.attachments(),
+            &mut self.exchange.instruments,
+            &mut self.exchange.accounts,
+        );
+        self.exchange.definitions.handle_attached(&data, event.attachments());
         match data {
             EventData::GatewayOpened(opened) => self.handle_gateway_opened(GatewayInstance {
                 gateway: opened.gateway,
@@ -189,28 +226,30 @@ impl ClientSessions {
                 self.report_phase(now, changed.instrument, event.attachments().value());
             }
             EventData::SessionNamed(named) => self.handle_created(now, named.session),
-            EventData::DayEnded(_) => self.day_began = header.timestamp,
+            EventData::DayEnded(_) => self.exchange.day_began = header.timestamp,
             _ => {}
         }
-        self.day_began = self.day_began.max(self.instruments.day_began);
-        self.ids_known_since = self.ids_known_since.max(self.day_began);
+        self.exchange.day_began = self.exchange.day_began.max(self.exchange.instruments.day_began);
+        self.exchange.ids_known_since = self.exchange.ids_known_since.max(self.exchange.day_began);
         let Some(index) = index else { return Ok(()) };
         match data {
             EventData::SessionNumbers(numbers) => {
-                self.clients[index].handle_numbers(header.report, numbers);
+                self.clients[index].core.ownership.handle_numbers(header.report, numbers);
             }
             EventData::SessionOpened(opened) => {
                 let owner = GatewayInstance { gateway: opened.gateway, incarnation: opened.incarnation };
                 self.handle_session_opened(now, index, owner, header.report);
-                self.clients[index].handle_opened(owner);
+                self.clients[index].core.ownership.handle_opened(owner);
             }
             EventData::SessionReset(reset) => self.handle_session_reset(now, index, &reset.act),
-            EventData::SessionClosed(closed) => self.clients[index].handle_closed(closed.gateway),
+            EventData::SessionClosed(closed) => {
+                self.clients[index].core.ownership.handle_closed(closed.gateway);
+            }
             EventData::MassStatusReported(reported) if reported.nth == 1 => {
                 self.quotas.handle_order_list(now, index, reported.total);
                 self.customers.handle_order_list(
                     now,
-                    self.accounts.participant(header.session),
+                    self.exchange.accounts.participant(header.session),
                     reported.total,
                 );
             }
@@ -229,33 +268,33 @@ impl ClientSessions {
     /// # Errors
     /// An event cannot be read.
     pub fn handle_fetched(&mut self, now: Nanos, fetched: &FetchedReports) -> Result<(), FrameError> {
-        let Some(&index) = self.by_session.get(&fetched.wanted.session) else { return Ok(()) };
-        let context = ReportContext {
-            instruments: &self.instruments,
-            comp_ids: &self.comp_ids,
-            instance: self.commands.instance,
-        };
+        let Some(&index) = self.clients.by_session.get(&fetched.wanted.session) else { return Ok(()) };
+        let context = self.exchange.context();
         let missing = self.clients[index].handle_fetched(now, &fetched.wanted, &fetched.events, context)?;
-        self.missing_events.extend(missing.map(|reports| (reports, self.last_event)));
+        self.work.missing_events.extend(missing.map(|reports| (reports, self.exchange.last_event)));
         self.enforce_report_limit(now, index);
         self.refuse_unknown_poss_dups(now, index);
-        self.enqueue(index);
+        self.work.enqueue(index);
         Ok(())
     }
 
     /// Reports the new trading phase of an instrument to its subscribers.
     fn report_phase(&mut self, now: Nanos, instrument: InstrumentId, call: Option<Call>) {
-        let Some(instrument) = self.instruments.get(instrument).copied() else { return };
+        let Some(instrument) = self.exchange.instruments.get(instrument) else { return };
         for (index, request) in self.subscriptions.subscribers(instrument.id) {
-            reports::report_phase(
-                &mut self.clients[index].fix,
-                now,
-                request,
-                &instrument,
-                true,
-                call.map(|call| call.reason),
-            );
-            self.enqueue(index);
+            let client = &mut self.clients[index];
+            match &mut client.binary.connection {
+                Some(connection) => markets::report_phase(connection, now, instrument, call),
+                None => reports::report_phase(
+                    &mut client.fix.session,
+                    now,
+                    request,
+                    instrument,
+                    true,
+                    call.map(|call| call.reason),
+                ),
+            }
+            self.work.enqueue(index);
         }
     }
 
@@ -267,24 +306,23 @@ impl ClientSessions {
         if owner == self.commands.instance {
             // This holds even if the client is gone already: no other gateway numbers its messages from here
             // on.
-            client.take_ownership();
-            if client.poss_dup.has_queued() {
-                self.queued_poss_dups.insert(index);
+            client.take_ownership(report);
+            if client.fix.has_questions() {
+                self.work.poss_dups.insert(index);
             }
-            client.logons_in_flight = client.logons_in_flight.saturating_sub(1);
-            if client.logons_in_flight == 0
-                && client.queued_logon.is_none()
-                && client.logon_requested_at.take().is_some()
+            client.core.ownership.logons_in_flight = client.core.ownership.logons_in_flight.saturating_sub(1);
+            if client.core.ownership.logons_in_flight == 0
+                && client.core.ownership.queued_logon.is_none()
+                && client.core.ownership.logon_requested_at.take().is_some()
             {
                 client.accept_logon(now, report);
-                self.enqueue(index);
+                self.work.enqueue(index);
             }
-        } else if client.is_owned {
+        } else if client.core.ownership.is_owned {
             client.release_ownership();
-            client.is_open_at_exchange = client.logon_requested_at.is_some();
-            tracing::warn!(client = client.comp_id, gateway = %owner.gateway, "the session was taken over through another gateway");
+            tracing::warn!(client = client.core.comp_id, gateway = %owner.gateway, "the session was taken over through another gateway");
             client.logout(now, format_args!("logged on through another gateway"));
-            self.enqueue(index);
+            self.work.enqueue(index);
         }
     }
 
@@ -302,9 +340,9 @@ impl ClientSessions {
         } else {
             format!("the exchange has reset the numbers of this session ({by}: {why})")
         };
-        tracing::warn!(client = client.comp_id, text, "logging the client out");
-        let remedy = if client.binary.is_some() { "log on again" } else { "log on with MsgSeqNum(34)=1" };
+        tracing::warn!(client = client.core.comp_id, text, "logging the client out");
+        let remedy = if client.is_binary() { "log on again" } else { "log on with MsgSeqNum(34)=1" };
         client.logout(now, format_args!("{text}: {remedy}"));
-        self.enqueue(index);
+        self.work.enqueue(index);
     }
 }

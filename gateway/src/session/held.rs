@@ -3,7 +3,6 @@
 
 use crate::exchange::used_ids::RequestIds;
 use crate::fix::requests::{LedgerRequest, Request};
-use crate::session::requests::Resubmission;
 use crate::session::{ClientSessions, Out};
 use wire::Nanos;
 
@@ -41,41 +40,46 @@ impl ClientSessions {
     pub(super) fn hold(&mut self, now: Nanos, index: usize, request: Request) {
         let is_batch = matches!(request, Request::Ledger(LedgerRequest::Batch(_)));
         let until = now.saturating_add(if is_batch { BATCH_HOLD_TIMEOUT } else { HOLD_TIMEOUT });
-        self.clients[index].held = Some(HeldRequest { request, until });
-        self.held.indexes.push(index);
-        self.held.retry_at = now.saturating_add(RETRY_INTERVAL);
+        self.clients[index].core.held = Some(HeldRequest { request, until });
+        self.work.held.indexes.push(index);
+        self.work.held.retry_at = now.saturating_add(RETRY_INTERVAL);
     }
 
     /// Looks the ids of held requests up again. Returns how many of these went on.
     pub(super) fn continue_held(&mut self, now: Nanos, out: Out<'_>) -> usize {
-        if self.held.next_deadline().is_none_or(|due| now < due) {
+        if self.work.held.next_deadline().is_none_or(|due| now < due) {
             return 0;
         }
         let mut work = 0;
-        for index in std::mem::take(&mut self.held.indexes) {
+        for index in std::mem::take(&mut self.work.held.indexes) {
             let client = &mut self.clients[index];
-            let Some(HeldRequest { request, until }) = &client.held else { continue };
+            let Some(HeldRequest { request, until }) = &client.core.held else { continue };
             let ids = if now < *until && self.used_ids.must_wait(request) {
                 RequestIds::Loading
             } else {
-                self.used_ids.check(request, self.instruments.rules, &self.accounts, &mut client.attached)
+                self.used_ids.check(
+                    request,
+                    self.exchange.instruments.rules,
+                    &self.exchange.accounts,
+                    &mut client.core.attached,
+                )
             };
             if ids == RequestIds::Loading && now < *until {
-                self.held.indexes.push(index);
+                self.work.held.indexes.push(index);
                 continue;
             }
             self.release_held(now, index, ids, out);
             self.process_outputs(now, index, out);
             work += 1;
         }
-        self.held.retry_at = now.saturating_add(RETRY_INTERVAL);
+        self.work.held.retry_at = now.saturating_add(RETRY_INTERVAL);
         work
     }
 
     /// Has the session's held request go on, if there is one.
     pub(super) fn release_held(&mut self, now: Nanos, index: usize, ids: RequestIds, out: Out<'_>) {
-        if let Some(HeldRequest { request, .. }) = self.clients[index].held.take() {
-            self.handle_message(now, index, Ok(request), Resubmission::No, ids, out);
+        if let Some(HeldRequest { request, .. }) = self.clients[index].core.held.take() {
+            self.handle_request(now, index, &Ok(request), ids, out);
         }
     }
 }

@@ -1,6 +1,7 @@
 //! How a session ends: its connection is closed, its client is logged out, and the exchange is told.
 
 use crate::exchange::used_ids::RequestIds;
+use crate::session::core::PendingLogout;
 use crate::session::{ClientSessions, ConnectionId, Out, SessionOutput};
 use fix::DisconnectReason;
 use wire::Nanos;
@@ -27,24 +28,36 @@ impl ClientSessions {
     /// Logs a client out whose report numbers would soon overflow in the engines. They begin again only if it has all reports.
     #[inline]
     pub(super) fn enforce_report_limit(&mut self, now: Nanos, index: usize) {
-        let client = &mut self.clients[index];
-        if client.latest_report() >= self.max_report
-            && client.has_all_reports()
-            && client.is_logged_on()
-            && client.pending_logout.is_none()
-        {
-            tracing::warn!(client = client.comp_id, "{NUMBERS_USED_UP}");
-            client.pending_logout = Some((NUMBERS_USED_UP, now.saturating_add(ANSWER_TIMEOUT)));
-            self.pending_logouts.insert(index);
+        let delivery = &self.clients[index].core.delivery;
+        if delivery.latest() >= self.config.max_report && delivery.delivered() >= delivery.latest() {
+            self.begin_logout(now, index, NUMBERS_USED_UP);
         }
+    }
+
+    /// Logs a client out for a limit, once its requests are answered.
+    pub(super) fn begin_logout(&mut self, now: Nanos, index: usize, text: &'static str) {
+        let core = &self.clients[index].core;
+        if core.logout_deadline().is_none() && self.clients[index].is_logged_on() {
+            tracing::warn!(client = core.comp_id, "{text}");
+            self.set_pending_logout(now, index, text);
+        }
+    }
+
+    fn set_pending_logout(&mut self, now: Nanos, index: usize, text: &'static str) {
+        let Some(connection) = &mut self.clients[index].core.connection else { return };
+        let unprocessed =
+            connection.pending_logout.take().map(|pending| pending.unprocessed).unwrap_or_default();
+        connection.pending_logout =
+            Some(PendingLogout { text, deadline: now.saturating_add(ANSWER_TIMEOUT), unprocessed });
+        self.work.pending_logouts.insert(index);
     }
 
     // -- connections ----------------------------------------------------------------------------------------
 
     pub(super) fn handle_disconnected(&mut self, now: Nanos, connection: ConnectionId, out: Out<'_>) {
-        self.pending_logons.handle_disconnected(connection);
-        self.duplicate_logons.remove(connection);
-        if let Some(index) = self.by_connection.remove(&connection) {
+        self.logons.pending.handle_disconnected(connection);
+        self.logons.duplicates.remove(connection);
+        if let Some(index) = self.clients.by_connection.remove(&connection) {
             self.clients[index].disconnected(now);
             self.end_session(now, index, LogoutReason::Disconnected, out);
         }
@@ -52,20 +65,19 @@ impl ClientSessions {
 
     /// Closes the connection of a session. `why` is the reason of its FIX session.
     pub(super) fn close(&mut self, now: Nanos, index: usize, why: DisconnectReason, out: Out<'_>) {
-        if let Some(connection) = self.clients[index].connection {
-            self.by_connection.remove(&connection);
+        if let Some(connection) = self.clients[index].core.connection_id() {
+            self.clients.by_connection.remove(&connection);
             out(SessionOutput::Close(connection));
         }
-        let reason = match why {
-            DisconnectReason::PeerLogout | DisconnectReason::LogoutComplete => LogoutReason::Requested,
-            _ => LogoutReason::Gateway,
-        };
+        // A client that answers the exchange's Logout has not chosen to leave.
+        let reason =
+            if why == DisconnectReason::PeerLogout { LogoutReason::Requested } else { LogoutReason::Gateway };
         self.end_session(now, index, reason, out);
     }
 
     /// Closes the connection of a session without waiting for the client's answer to a Logout.
     fn close_now(&mut self, now: Nanos, index: usize, out: Out<'_>) {
-        if self.clients[index].connection.is_some() {
+        if self.clients[index].core.connection.is_some() {
             self.clients[index].disconnected(now);
             self.close(now, index, DisconnectReason::LogoutTimeout, out);
         }
@@ -75,45 +87,47 @@ impl ClientSessions {
     fn end_session(&mut self, now: Nanos, index: usize, reason: LogoutReason, out: Out<'_>) {
         self.release_held(now, index, RequestIds::Unchecked, out);
         let client = &mut self.clients[index];
-        client.connection = None;
-        client.logon_requested_at = None;
-        client.queued_logon = None;
-        client.pending_logout = None;
-        client.unprocessed = Vec::new();
+        client.core.connection = None;
+        client.core.ownership.logon_requested_at = None;
+        client.core.ownership.queued_logon = None;
         client.stop_reports();
-        self.pending_logouts.remove(&index);
+        self.work.pending_logouts.remove(&index);
         self.subscriptions.remove_client(index);
-        let was_open = std::mem::take(&mut client.is_open_at_exchange);
-        self.update_count(index);
+        let was_open = std::mem::take(&mut client.core.ownership.is_open_at_exchange);
+        self.clients.update_count(index);
         if !was_open {
             return;
         }
         let client = &mut self.clients[index];
         // Orders in the book may still be filled. The client gets those reports when it comes back, through
         // this gateway or another one.
-        tracing::info!(client = client.comp_id, ?reason, "session ended");
-        client.queued_logout = Some(reason);
-        self.queued_logouts.insert(index);
+        tracing::info!(client = client.core.comp_id, ?reason, "session ended");
+        client.core.ownership.queued_logout = Some(reason);
+        self.work.logouts.insert(index);
         self.send_queued_logouts(now, out);
     }
 
     /// Sends logouts as long as there is room for commands.
     pub(super) fn send_queued_logouts(&mut self, now: Nanos, out: Out<'_>) {
-        while let Some(&index) = self.queued_logouts.first() {
+        while let Some(&index) = self.work.logouts.first() {
             // The logout counts refused requests as received. Even a client that logged out itself may not have read their answers.
-            self.record_refusals(now, index, out);
-            let client = &mut self.clients[index];
-            let reason = client.queued_logout.expect("a session in the queue has a logout");
-            if client.has_mark() && !self.commands.try_send(now, &client.mark().to_command(client.id), out) {
+            if !self.record_answers(now, index, false, out) {
                 return;
             }
-            let client_seq = u32::try_from(client.fix.next_in()).unwrap_or(u32::MAX);
-            let logout = SessionLogout { session: client.id, client_seq, reason, reserved: [0; 7] };
+            let client = &mut self.clients[index];
+            let reason = client.core.ownership.queued_logout.expect("a session in the queue has a logout");
+            if client.core.ownership.has_mark() && !client.send_mark(now, &mut self.commands, out) {
+                return;
+            }
+            // Until its logon is sequenced, the gateway has the numbers of an earlier time.
+            let next_in = if client.core.ownership.is_owned { client.fix.session.next_in() } else { 0 };
+            let client_seq = u32::try_from(next_in).unwrap_or(u32::MAX);
+            let logout = SessionLogout { session: client.core.id, client_seq, reason, reserved: [0; 7] };
             if !self.commands.try_send(now, &logout, out) {
                 return;
             }
-            client.queued_logout = None;
-            self.queued_logouts.pop_first();
+            client.core.ownership.queued_logout = None;
+            self.work.logouts.pop_first();
         }
     }
 
@@ -129,7 +143,7 @@ impl ClientSessions {
             return;
         };
         tracing::warn!(
-            client = client.comp_id,
+            client = client.core.comp_id,
             limit,
             "a client sends more messages a second than its hard limit: logging it out"
         );
@@ -149,12 +163,15 @@ impl ClientSessions {
     /// Logs a client out that does not read, or not fast enough. It can log on again and have everything
     /// resent.
     pub(super) fn handle_slow_reader(&mut self, now: Nanos, connection: ConnectionId, out: Out<'_>) {
-        let Some(&index) = self.by_connection.get(&connection) else {
+        let Some(&index) = self.clients.by_connection.get(&connection) else {
             return out(SessionOutput::Close(connection));
         };
         self.release_held(now, index, RequestIds::Unchecked, out);
         let client = &mut self.clients[index];
-        tracing::warn!(client = client.comp_id, "a client does not read what it is told: logging it out");
+        tracing::warn!(
+            client = client.core.comp_id,
+            "a client does not read what it is told: logging it out"
+        );
         client.logout(now, format_args!("{SLOW_READER}"));
         self.process_outputs(now, index, out);
         self.close_now(now, index, out);
@@ -165,7 +182,7 @@ impl ClientSessions {
     pub(super) fn close_unmarked(&mut self, now: Nanos, index: usize, out: Out<'_>) {
         let client = &mut self.clients[index];
         tracing::error!(
-            client = client.comp_id,
+            client = client.core.comp_id,
             "closing the connection: the client got so many messages since the last committed delivery mark that no other gateway could continue its numbers"
         );
         client.disconnected(now);
@@ -177,9 +194,11 @@ impl ClientSessions {
     /// Logs a client out when its schedule ends the session.
     pub(super) fn end_hours(&mut self, now: Nanos, index: usize) {
         let client = &mut self.clients[index];
-        if client.closes_at.is_some_and(|closes| closes <= now) && client.is_logged_on() {
-            client.closes_at = None;
+        let is_logged_on = client.is_logged_on();
+        let connection = client.core.connection.as_mut().filter(|_| is_logged_on);
+        if connection.and_then(|connection| connection.closes_at.take_if(|closes| *closes <= now)).is_some() {
             let text = client
+                .core
                 .closed_text(now)
                 .unwrap_or_else(|| "the session's day is over: log on again".to_owned());
             client.logout(now, format_args!("{text}"));
@@ -189,22 +208,24 @@ impl ClientSessions {
     /// Drains this gateway, or ends that. A drained gateway accepts no clients, and logs out those that it
     /// has once their requests are answered.
     pub fn set_drained(&mut self, now: Nanos, is_drained: bool, out: Out<'_>) {
-        if self.closed_text.is_some() == is_drained || self.closed_text == Some(SHUTDOWN) {
+        if self.logons.closed_text.is_some() == is_drained || self.logons.closed_text == Some(SHUTDOWN) {
             return;
         }
         if is_drained {
             tracing::warn!(
-                clients = self.logged_on,
+                clients = self.clients.logged_on,
                 "an operator drains this gateway: its clients are logged out, and can log on at another one"
             );
             return self.begin_logouts(now, DRAINED);
         }
-        self.closed_text = None;
-        for index in std::mem::take(&mut self.pending_logouts) {
+        self.logons.closed_text = None;
+        for index in std::mem::take(&mut self.work.pending_logouts) {
             let client = &mut self.clients[index];
-            client.pending_logout = None;
-            let unprocessed = std::mem::take(&mut client.unprocessed);
-            client.handle_bytes(now, &unprocessed);
+            client
+                .core
+                .take_pending_logout()
+                .iter()
+                .for_each(|pending| client.handle_bytes(now, &pending.unprocessed));
             self.process_outputs(now, index, out);
         }
         tracing::info!("an operator has ended the drain of this gateway: it accepts clients again");
@@ -217,32 +238,27 @@ impl ClientSessions {
     }
 
     fn begin_logouts(&mut self, now: Nanos, text: &'static str) {
-        self.closed_text = Some(text);
-        let deadline = now.saturating_add(ANSWER_TIMEOUT);
-        for (index, client) in
-            self.clients.iter_mut().enumerate().filter(|(_, client)| client.connection.is_some())
-        {
-            client.pending_logout = Some((text, deadline));
-            self.pending_logouts.insert(index);
-        }
+        self.logons.closed_text = Some(text);
+        self.clients.indexes().for_each(|index| self.set_pending_logout(now, index, text));
     }
 
     /// Logs out the clients with a pending logout whose requests are answered, or whose time is over.
     pub(super) fn log_out_answered(&mut self, now: Nanos, out: Out<'_>) -> usize {
-        let Self { pending_logouts, clients, quotas, .. } = self;
         let is_due = |index: &usize| {
-            let client = &clients[*index];
-            let is_answered =
-                quotas.unanswered_of(*index) == 0 && !client.poss_dup.has_queued() && client.held.is_none();
-            is_answered || client.pending_logout.is_none_or(|(_, deadline)| deadline <= now)
+            let client = &self.clients[*index];
+            let is_answered = self.quotas.unanswered_of(*index) == 0
+                && !client.fix.has_questions()
+                && client.core.held.is_none();
+            is_answered || client.core.logout_deadline().is_none_or(|deadline| deadline <= now)
         };
-        let due: Vec<_> = pending_logouts.iter().copied().filter(is_due).collect();
+        let due: Vec<_> = self.work.pending_logouts.iter().copied().filter(is_due).collect();
         for index in &due {
-            self.pending_logouts.remove(index);
+            self.work.pending_logouts.remove(index);
             let client = &mut self.clients[*index];
-            let Some((text, _)) = client.pending_logout.take() else { continue };
+            let Some(PendingLogout { text, unprocessed, .. }) = client.core.take_pending_logout() else {
+                continue;
+            };
             client.logout(now, format_args!("{text}"));
-            let unprocessed = std::mem::take(&mut client.unprocessed);
             client.handle_bytes(now, &unprocessed);
             self.process_outputs(now, *index, out);
         }
@@ -252,7 +268,7 @@ impl ClientSessions {
     /// Ends every session: clients that are logged on get a Logout, and the exchange is told. The clients'
     /// answers are not waited for.
     pub fn handle_shutdown(&mut self, now: Nanos, out: Out<'_>) {
-        for index in 0..self.clients.len() {
+        for index in self.clients.indexes() {
             self.release_held(now, index, RequestIds::Unchecked, out);
             self.clients[index].logout(now, format_args!("{SHUTDOWN}"));
             self.process_outputs(now, index, out);

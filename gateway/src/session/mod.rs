@@ -3,15 +3,14 @@
 //!
 //! | file | job |
 //! |---|---|
-//! | `requests` | what a client sends: its requests go to the exchange, or are refused |
-//! | `binary`, `protocol` | the same in the binary protocol; what a session does alike in both |
+//! | `client`, `core` | one session, and its part that knows no protocol |
+//! | `fix`, `binary` | its parts in the two protocols, and what a client sends in each |
+//! | `requests` | requests go to the exchange, or are refused |
 //! | `events` | what the exchange answers: events become reports |
 //! | `logons`, `logouts` | how a session begins and ends |
-//! | `client` | the state of one session |
+//! | `directory`, `work` | how sessions are found; which have something to do |
 //! | `created` | sessions that the log has, and the configuration does not |
 //! | `delivery` | which reports a client has got, and which it has missed |
-//! | `poss_dup` | requests that a client sends again |
-//! | `refusal_log` | refusals of this gateway, recorded for the next one |
 //! | `held` | requests that wait for the index of used ids |
 //! | `quotas` | how much a client may ask for |
 //! | `customers` | the same for those whose requests a trusted session sends |
@@ -19,48 +18,45 @@
 
 mod binary;
 mod client;
+mod core;
 mod created;
 mod customers;
 mod delivery;
+mod directory;
 mod events;
+mod fix;
 mod held;
 mod logons;
 mod logouts;
-mod poss_dup;
-mod protocol;
 mod quotas;
-mod refusal_log;
 mod requests;
 mod subscriptions;
+mod work;
 
 pub use self::requests::HALTED_TEXT;
 use crate::exchange::admission::{Admission, CommandSender};
-use crate::exchange::reference_data::{DefaultAccounts, Instruments};
 use crate::exchange::shedding::ShedOrders;
 use crate::exchange::used_ids::{UsedIdIndex, UsedIds};
-use crate::logon::duplicates::DuplicateLogons;
-use crate::logon::pending::{PendingLogonLimits, PendingLogons};
+use crate::logon::pending::PendingLogonLimits;
 use crate::logon::refusals::ConnectionRefusal;
+use ::fix::Version;
 use archive::ReportRange;
 use calendar::SessionSchedule;
-use client::ClientSession;
 use cluster::GatewayInstance;
 use cluster::status::Overload;
 use customers::CustomerQuotas;
-use fix::Version;
-use hashbrown::HashMap;
-use held::HeldSessions;
+use directory::Directory;
+use events::ExchangeView;
+use logons::Logons;
 use node::Configuration;
-use node::configuration::{Definitions, SessionLimits};
+use node::configuration::SessionLimits;
 use quotas::Quotas;
-use rustc_hash::FxBuildHasher;
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::net::IpAddr;
 use std::sync::Arc;
 use subscriptions::PhaseSubscriptions;
 use wire::command::CancelOnDisconnect;
 use wire::{Incarnation, Nanos, NodeId, Outbound, ReportSeq, SessionId};
+use work::WorkQueues;
 
 /// The number of a client's TCP connection. It is never used again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -156,65 +152,20 @@ pub struct SessionsConfig {
     pub compact_events: bool,
 }
 
-/// The sessions of all clients. A session goes by its index in `clients`.
+/// The sessions of all clients.
 pub struct ClientSessions {
-    commands: CommandSender,
     /// Without its clients: for those that are added later.
     config: SessionsConfig,
-    /// The latest incarnation of this gateway in the committed log.
-    latest_incarnation: Incarnation,
-    comp_id: String,
-    /// The `GatewayOpen` of this incarnation has come back from the exchange.
-    is_open: bool,
-    max_report: ReportSeq,
-    instruments: Instruments,
-    accounts: DefaultAccounts,
-    cluster: Option<Arc<Configuration>>,
-    definitions: Definitions,
-    subscriptions: PhaseSubscriptions,
-    clients: Vec<ClientSession>,
+    commands: CommandSender,
+    exchange: ExchangeView,
+    clients: Directory,
+    work: WorkQueues,
+    logons: Logons,
     quotas: Quotas,
     customers: CustomerQuotas,
-    by_comp_id: BTreeMap<Vec<u8>, usize>,
-    by_session: HashMap<SessionId, usize, FxBuildHasher>,
-    by_connection: HashMap<ConnectionId, usize, FxBuildHasher>,
-    /// CompIDs by session, for copies of reports.
-    comp_ids: HashMap<SessionId, String, FxBuildHasher>,
-    pending_logons: PendingLogons,
-    duplicate_logons: DuplicateLogons,
-    /// When each other gateway was last known to be alive.
-    live_gateways: BTreeMap<NodeId, Nanos>,
-    /// Start of the present trading day; 0 if it is not known.
-    day_began: Nanos,
-    /// The engine has the ids of all requests since then.
-    ids_known_since: Nanos,
-    /// Sessions that have outputs.
-    queue: Vec<usize>,
-    /// Sessions that go on with a resend in the next cycle.
-    resend_queue: Vec<usize>,
-    timers: BinaryHeap<Reverse<(Nanos, usize)>>,
-    /// Sessions with a logon that could not be sent yet.
-    queued_logons: BTreeSet<usize>,
-    /// Sessions with a logout that could not be sent yet.
-    queued_logouts: BTreeSet<usize>,
-    /// Sessions that are logged out once their requests are answered.
-    pending_logouts: BTreeSet<usize>,
-    /// Sessions with possible duplicates about which the engine is to be asked.
-    queued_poss_dups: BTreeSet<usize>,
-    /// Number of sessions that are logged on.
-    logged_on: usize,
-    /// The last event that was taken.
-    last_event: Outbound,
-    /// Events that clients have missed and that are to be fetched, each with the last event of the log at
-    /// that time.
-    missing_events: Vec<(ReportRange, Outbound)>,
-    /// Engines differ: new orders and replaces are refused.
-    is_halted: bool,
-    /// Why this gateway accepts no clients, if it does not.
-    closed_text: Option<&'static str>,
-    shed: ShedOrders,
+    subscriptions: PhaseSubscriptions,
     used_ids: UsedIds,
-    held: HeldSessions,
+    shed: ShedOrders,
     /// Number of reports that the gateway made by itself.
     own_reports: u64,
 }
@@ -223,68 +174,30 @@ impl ClientSessions {
     /// Begins without an incarnation: events are taken, and clients are refused.
     #[must_use]
     pub fn new(config: &SessionsConfig) -> Self {
-        let clients: Vec<_> = config
-            .clients
-            .iter()
-            .enumerate()
-            .map(|(index, client)| {
-                let self_trade = config.cluster.as_ref().and_then(|cluster| {
-                    let session = cluster.sessions.get(index)?;
-                    cluster.extensions.self_trade.get(&session.participant).copied()
-                });
-                config.session_of(client, self_trade)
-            })
-            .collect();
-        Self {
+        let mut sessions = Self {
+            config: SessionsConfig { clients: Vec::new(), ..config.clone() },
             commands: CommandSender {
                 instance: GatewayInstance { gateway: config.gateway, incarnation: Incarnation(0) },
                 admission: Admission::new(config.in_flight_limit),
                 attached: Default::default(),
                 long_frame: Vec::new(),
             },
-            config: SessionsConfig { clients: Vec::new(), ..config.clone() },
-            latest_incarnation: Incarnation(0),
-            comp_id: config.comp_id.clone(),
-            is_open: false,
-            max_report: config.max_report,
-            instruments: Instruments::default(),
-            accounts: DefaultAccounts::default(),
-            cluster: config.cluster.clone(),
-            definitions: Definitions::default(),
-            subscriptions: PhaseSubscriptions::default(),
-            by_comp_id: clients
-                .iter()
-                .enumerate()
-                .map(|(index, client)| (client.comp_id.clone().into_bytes(), index))
-                .collect(),
-            by_session: clients.iter().enumerate().map(|(index, client)| (client.id, index)).collect(),
-            by_connection: HashMap::default(),
-            comp_ids: clients.iter().map(|client| (client.id, client.comp_id.clone())).collect(),
-            clients,
-            quotas: Quotas::new(config.clients.iter().map(|client| client.limits)),
+            exchange: ExchangeView::default(),
+            clients: Directory::default(),
+            work: WorkQueues::default(),
+            logons: Logons::new(config.pending_logons),
+            quotas: Quotas::default(),
             customers: CustomerQuotas::default(),
-            pending_logons: PendingLogons::new(config.pending_logons),
-            duplicate_logons: DuplicateLogons::default(),
-            live_gateways: BTreeMap::new(),
-            day_began: Nanos(0),
-            ids_known_since: Nanos(0),
-            queue: Vec::new(),
-            resend_queue: Vec::new(),
-            timers: BinaryHeap::new(),
-            queued_logons: BTreeSet::new(),
-            queued_logouts: BTreeSet::new(),
-            pending_logouts: BTreeSet::new(),
-            queued_poss_dups: BTreeSet::new(),
-            logged_on: 0,
-            last_event: Outbound(0),
-            missing_events: Vec::new(),
-            is_halted: false,
-            closed_text: None,
-            shed: ShedOrders::default(),
+            subscriptions: PhaseSubscriptions::default(),
             used_ids: UsedIds::default(),
-            held: HeldSessions::default(),
+            shed: ShedOrders::default(),
             own_reports: 0,
+        };
+        for (index, client) in config.clients.iter().enumerate() {
+            let session = config.cluster.as_ref().and_then(|cluster| cluster.sessions.get(index));
+            sessions.add_session(client, session.map(|session| session.participant));
         }
+        sessions
     }
 
     /// Looks the ids of requests up in this index.
@@ -307,7 +220,7 @@ impl ClientSessions {
     /// Whether clients can log on.
     #[must_use]
     pub fn is_open(&self) -> bool {
-        self.is_open
+        self.exchange.is_open
     }
 
     /// The commands in flight.
@@ -325,13 +238,13 @@ impl ClientSessions {
     /// Number of sessions that are logged on.
     #[must_use]
     pub fn logged_on(&self) -> usize {
-        self.logged_on
+        self.clients.logged_on
     }
 
     /// Whether new orders and replaces are refused since engines differ.
     #[must_use]
     pub fn is_halted(&self) -> bool {
-        self.is_halted
+        self.exchange.is_halted
     }
 
     /// New orders that were refused since the exchange was overloaded or halted.
@@ -343,7 +256,7 @@ impl ClientSessions {
     /// The last event that was taken.
     #[must_use]
     pub fn last_event(&self) -> Outbound {
-        self.last_event
+        self.exchange.last_event
     }
 
     // -- the state of the exchange, as the link reports it --------------------------------------------------
@@ -356,12 +269,12 @@ impl ClientSessions {
 
     /// Another gateway has reported that it is alive.
     pub fn handle_gateway_alive(&mut self, now: Nanos, gateway: NodeId) {
-        self.live_gateways.insert(gateway, now);
+        self.logons.live_gateways.insert(gateway, now);
     }
 
     /// Halts trading while engines differ and it is not known which one is wrong, or ends the halt.
     pub fn set_halted(&mut self, is_halted: bool) {
-        self.is_halted = is_halted;
+        self.exchange.is_halted = is_halted;
     }
 
     /// Sets why the exchange accepts no new orders, if it does not.
@@ -381,21 +294,22 @@ impl ClientSessions {
     ) {
         match event {
             ClientEvent::Connected(address) => {
-                let crowded_out = self.pending_logons.handle_connected(now, connection, address);
+                let crowded_out = self.logons.pending.handle_connected(now, connection, address);
                 crowded_out.into_iter().for_each(|other| out(SessionOutput::Close(other)));
             }
-            ClientEvent::Certified(comp_ids) => self.pending_logons.handle_certificate(connection, comp_ids),
+            ClientEvent::Certified(comp_ids) => self.logons.pending.handle_certificate(connection, comp_ids),
             ClientEvent::ConnectionLimitExceeded => {
-                let crowded_out = self.pending_logons.make_room(now, ConnectionRefusal::TooManyConnections);
+                let crowded_out = self.logons.pending.make_room(now, ConnectionRefusal::TooManyConnections);
                 crowded_out.into_iter().for_each(|other| out(SessionOutput::Close(other)));
             }
-            ClientEvent::Received(bytes) => match self.by_connection.get(&connection) {
+            ClientEvent::Received(bytes) => match self.clients.by_connection.get(&connection) {
                 Some(&index) => self.handle_bytes(now, index, bytes, out),
                 None => self.handle_logon_bytes(now, connection, bytes, out),
             },
             ClientEvent::SendBlocked(is_blocked) => {
-                if let Some(&index) = self.by_connection.get(&connection) {
-                    self.clients[index].is_send_blocked = is_blocked;
+                if let Some(&index) = self.clients.by_connection.get(&connection) {
+                    let connection = &mut self.clients[index].core.connection;
+                    connection.iter_mut().for_each(|connection| connection.is_send_blocked = is_blocked);
                     self.queue_resend(index);
                 }
             }
@@ -410,27 +324,18 @@ impl ClientSessions {
     /// was done.
     pub fn handle_time(&mut self, now: Nanos, out: Out<'_>) -> usize {
         let mut work = self.continue_held(now, out) + self.continue_resends(now, out);
-        while let Some(index) = self.queue.pop() {
-            self.clients[index].is_queued = false;
+        while let Some(index) = self.work.next_with_outputs() {
             self.process_outputs(now, index, out);
             work += 1;
         }
-        while let Some(&Reverse((due, index))) = self.timers.peek()
-            && due <= now
-        {
-            self.timers.pop();
+        while let Some(index) = self.work.next_due(now) {
             work += 1;
-            if self.clients[index].timer != Some(due) {
-                // The timer was set to an earlier time since, which is in the heap too.
-                continue;
-            }
-            self.clients[index].timer = None;
             self.give_up_logon(now, index);
             self.end_hours(now, index);
             self.clients[index].handle_timeout(now);
             self.process_outputs(now, index, out);
         }
-        while let Some(connection) = self.pending_logons.poll_closed(now) {
+        while let Some(connection) = self.logons.pending.poll_closed(now) {
             out(SessionOutput::Close(connection));
             work += 1;
         }
@@ -444,13 +349,15 @@ impl ClientSessions {
 
     /// Fetches missing events. Those of a client that does not read wait until it does.
     fn fetch_missing_events(&mut self, out: Out<'_>) -> usize {
-        let Self { missing_events, by_session, clients, .. } = self;
+        let clients = &self.clients;
         let is_readable = |(reports, _): &mut (ReportRange, Outbound)| {
-            let client = by_session.get(&reports.session).map(|index| &clients[*index]);
-            !client.is_some_and(|client| client.is_send_blocked && client.connection.is_some())
+            clients
+                .by_session
+                .get(&reports.session)
+                .is_none_or(|index| !clients[*index].core.is_send_blocked())
         };
         let mut work = 0;
-        for (reports, upto) in missing_events.extract_if(.., is_readable) {
+        for (reports, upto) in self.work.missing_events.extract_if(.., is_readable) {
             out(SessionOutput::Fetch(reports, upto));
             work += 1;
         }
@@ -460,75 +367,34 @@ impl ClientSessions {
     /// Whether there is nothing to do now.
     #[must_use]
     pub fn is_idle(&self, now: Nanos) -> bool {
-        let Self {
-            queue,
-            resend_queue,
-            missing_events,
-            pending_logons,
-            duplicate_logons,
-            queued_logons,
-            queued_logouts,
-            pending_logouts,
-            queued_poss_dups,
-            ..
-        } = self;
         self.next_deadline().is_none_or(|deadline| now < deadline)
-            && queue.is_empty()
-            && resend_queue.is_empty()
-            && missing_events.is_empty()
-            && pending_logons.is_empty()
-            && duplicate_logons.is_empty()
-            && queued_logons.is_empty()
-            && queued_logouts.is_empty()
-            && pending_logouts.is_empty()
-            && queued_poss_dups.is_empty()
+            && self.work.is_empty()
+            && self.logons.pending.is_empty()
+            && self.logons.duplicates.is_empty()
     }
 
     /// The next time at which there is something to do.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Nanos> {
-        let timer = self.timers.peek().map(|Reverse((due, _))| *due);
-        let logouts = self
-            .pending_logouts
-            .iter()
-            .filter_map(|index| self.clients[*index].pending_logout.map(|(_, deadline)| deadline));
-        let logons =
-            self.pending_logons.next_deadline().into_iter().chain(self.duplicate_logons.next_deadline());
-        timer.into_iter().chain(logons).chain(logouts).chain(self.held.next_deadline()).min()
+        let logouts =
+            self.work.pending_logouts.iter().map(|index| self.clients[*index].core.logout_deadline());
+        let logons = [self.logons.pending.next_deadline(), self.logons.duplicates.next_deadline()];
+        logouts.chain(logons).chain([self.work.next_deadline()]).flatten().min()
     }
 
-    /// Sets the session's timer if something is due before it. A timer that fires too early only sets itself
-    /// again, so messages need not move it.
     fn set_timer(&mut self, index: usize) {
-        let client = &mut self.clients[index];
-        let logon = client.logon_requested_at.map(|since| since.saturating_add(logons::LOGON_TIMEOUT));
-        let closes = client.closes_at.filter(|_| client.is_logged_on());
-        let Some(due) = client.next_deadline().into_iter().chain(logon).chain(closes).min() else {
-            return;
-        };
-        if client.timer.is_none_or(|set| due < set) {
-            client.timer = Some(due);
-            self.timers.push(Reverse((due, index)));
-        }
-    }
-
-    /// Has the session's outputs processed in this cycle.
-    fn enqueue(&mut self, index: usize) {
-        let client = &mut self.clients[index];
-        if !client.is_queued {
-            client.is_queued = true;
-            self.queue.push(index);
-        }
-    }
-
-    /// Updates the number of sessions that are logged on.
-    fn update_count(&mut self, index: usize) {
-        let client = &mut self.clients[index];
-        let is_logged_on = client.connection.is_some() && client.is_logged_on();
-        match (std::mem::replace(&mut client.is_counted, is_logged_on), is_logged_on) {
-            (false, true) => self.logged_on += 1,
-            (true, false) => self.logged_on -= 1,
-            _ => {}
+        let client = &self.clients[index];
+        let logon =
+            client.core.ownership.logon_requested_at.map(|since| since.saturating_add(logons::LOGON_TIMEOUT));
+        let closes = client.core.connection.as_ref().and_then(|connection| connection.closes_at);
+        let times = [
+            client.next_deadline(),
+            client.record_deadline(),
+            logon,
+            closes.filter(|_| client.is_logged_on()),
+        ];
+        if let Some(due) = times.into_iter().flatten().min() {
+            self.work.set_timer(index, due);
         }
     }
 }

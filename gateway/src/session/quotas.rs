@@ -61,12 +61,6 @@ pub(crate) struct Quotas {
 }
 
 impl Quotas {
-    pub(crate) fn new(limits: impl Iterator<Item = SessionLimits>) -> Self {
-        let sessions: Vec<_> = limits.map(SessionQuota::new).collect();
-        let order_lists = vec![0; sessions.len()];
-        Self { sessions, unanswered: UnansweredRequests::default(), order_lists, answered: 0 }
-    }
-
     /// Adds a quota, and returns its index.
     pub(crate) fn add(&mut self, limits: SessionLimits) -> usize {
         self.sessions.push(SessionQuota::new(limits));

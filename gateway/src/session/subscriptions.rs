@@ -1,5 +1,5 @@
 //! Which clients are told when an instrument changes its trading phase: those that subscribed with a
-//! TradingSessionStatusRequest (g).
+//! TradingSessionStatusRequest (g) or a PhaseSubscription.
 
 use crate::fix::requests::{InstrumentFilter, ReferenceDataRequest, SubscriptionType, Topic};
 use std::collections::BTreeMap;
@@ -36,6 +36,14 @@ impl PhaseSubscriptions {
         }
     }
 
+    /// Begins or ends a subscription without an id.
+    pub(crate) fn set_for_all(&mut self, client: usize, subscribes: bool) {
+        self.remove_client(client);
+        if subscribes {
+            self.by_client.insert(client, [(InstrumentId::ALL, ClOrdId::default())].into());
+        }
+    }
+
     pub(crate) fn remove_client(&mut self, client: usize) {
         self.by_client.remove(&client);
     }
@@ -63,7 +71,10 @@ mod tests {
         id: &str,
     ) {
         let (id, topic) = (ClOrdId::new(id.as_bytes()).expect("short"), Topic::Phase(subscription));
-        subscriptions.handle_request(client, &ReferenceDataRequest { id, topic, instruments });
+        subscriptions.handle_request(
+            client,
+            &ReferenceDataRequest { id, topic, instruments, wants_full_terms: false },
+        );
     }
 
     fn subscribers(subscriptions: &PhaseSubscriptions, instrument: u32) -> Vec<(usize, String)> {

@@ -124,3 +124,67 @@ fn a_logon_with_an_invalid_cancel_on_disconnect_is_refused_with_the_reason() {
         assert!(harness.is_closed(client));
     }
 }
+
+/// Who ends a session, and how.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Ending {
+    ClientLogsOut,
+    ConnectionBreaks,
+    ClientFallsSilent,
+    ExchangeLogsOut { is_answered: bool },
+    GatewayStops,
+    GatewayDies,
+}
+
+/// Each setting with each ending, and whether that cancels the orders. Only a Logout that the client begins is its own.
+pub(crate) fn table() -> impl Iterator<Item = (CancelWhen, Ending, bool)> {
+    let endings = [
+        Ending::ClientLogsOut,
+        Ending::ConnectionBreaks,
+        Ending::ClientFallsSilent,
+        Ending::ExchangeLogsOut { is_answered: true },
+        Ending::ExchangeLogsOut { is_answered: false },
+        Ending::GatewayStops,
+        Ending::GatewayDies,
+    ];
+    let settings = [
+        (CancelWhen::Never, false, false),
+        (CancelWhen::Disconnected, false, true),
+        (CancelWhen::LoggedOut, true, false),
+        (CancelWhen::Gone, true, true),
+    ];
+    settings.into_iter().flat_map(move |(when, at_own, at_other)| {
+        endings.map(|ending| (when, ending, if ending == Ending::ClientLogsOut { at_own } else { at_other }))
+    })
+}
+
+#[test]
+fn who_ends_a_session_and_its_setting_decide_whether_its_orders_are_cancelled() {
+    for (when, ending, is_cancelled) in table() {
+        let cancel = CancelOnDisconnect { when, reserved: 0, after_ms: 0 };
+        let mut harness = Harness::with(HarnessConfig { cancel, ..HarnessConfig::default() });
+        harness.log_on([0]);
+        harness.order(0, "a", 1, 5, "10.00");
+        harness.settle();
+        match ending {
+            Ending::ClientLogsOut => harness.log_out(0),
+            Ending::ConnectionBreaks => harness.disconnect(0),
+            Ending::ClientFallsSilent => {
+                harness.freeze(0);
+                harness.run_seconds(80);
+            }
+            Ending::ExchangeLogsOut { is_answered } => {
+                harness.core.report_drained(1, &[NodeId(10)]);
+                if !is_answered {
+                    harness.freeze(0);
+                    harness.run_seconds(15);
+                }
+            }
+            Ending::GatewayStops => harness.shut_down(0),
+            Ending::GatewayDies => harness.restart(0, false),
+        }
+        harness.settle();
+        assert!(harness.is_closed(harness.connection_of(0)), "{ending:?}");
+        assert_eq!(resting_orders(&harness) == 0, is_cancelled, "{when:?}, {ending:?}");
+    }
+}

@@ -358,7 +358,7 @@ impl Core {
         self.stamp_operator_command(now, cluster::AdminCommand::of(body));
     }
 
-    fn stamp_operator_command(&mut self, now: Nanos, command: cluster::AdminCommand) {
+    pub(crate) fn stamp_operator_command(&mut self, now: Nanos, command: cluster::AdminCommand) {
         let Self { intake, frames, frame_stream, .. } = self;
         let of_operators =
             |frame: &&Vec<u8>| { wire::Frame::read(frame).unwrap().header().source } == wire::OPERATORS;

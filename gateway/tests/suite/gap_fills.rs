@@ -1,6 +1,8 @@
 //! Clients that answer a ResendRequest with a gap fill lose no request that has reached a gateway, and no answer.
 
 use crate::harness::{Harness, HarnessConfig};
+use crate::message::FixMessage;
+use std::collections::BTreeSet;
 
 fn gap_filling_client(config: HarnessConfig) -> Harness {
     let mut harness = Harness::with(HarnessConfig { gateways: 2, ..config });
@@ -82,7 +84,78 @@ fn lose_refusals_for_overload(prefix: &str) {
     reconnect_and_order(&mut harness, "after");
     let answers = answers(&harness);
     assert!(answers.contains(&format!("{prefix}11 8")), "{answers:?}");
-    let names: std::collections::BTreeSet<_> =
-        harness.received(0).iter().map(|report| report.get(11)).collect();
+    let names: BTreeSet<_> = harness.received(0).iter().map(|report| report.get(11)).collect();
     assert_eq!((answers.len(), names.len()), (14, 14), "{answers:?}");
+}
+
+/// How a client comes to another gateway.
+#[derive(Clone, Copy, Debug)]
+enum Change {
+    Disconnect,
+    /// The gateway dies after it has had time for its records.
+    Death,
+    /// The second gateway's messages are lost too, and the client comes back to the first one.
+    Twice,
+}
+
+#[test]
+fn every_answer_of_a_gateway_comes_from_the_next_one_as_it_was() {
+    let limits = node::configuration::SessionLimits { rate: 5, ..crate::harness::UNLIMITED };
+    for change in [Change::Disconnect, Change::Death, Change::Twice] {
+        let mut harness = gap_filling_client(HarnessConfig { limits, ..HarnessConfig::default() });
+        harness.stop_reading(0);
+        for nth in 0..1_000 {
+            harness.order(0, &format!("o{nth}"), 1, 1, "1.00");
+            harness.send(0, "i", &format!("117=q{nth}|296=1|302=s|304=1|295=1|299=e|55=ABC|132=0.05|134=1"));
+            harness.send(0, "UT", &format!("5001=t{nth}|5003=11|5004=21|5005=1|15=USD"));
+            match nth % 100 {
+                0 => harness.send(0, "F", &format!("11=c{nth}|41=unknown|55=ABC|54=1")),
+                1 => harness.send(0, "D", "11=no-side|55=ABC|38=1|40=2|44=1"),
+                _ => continue,
+            }
+            harness.settle();
+        }
+        harness.run_seconds(1);
+        let content = |messages: Vec<FixMessage>| {
+            let answers = messages.into_iter().filter(|message| !matches!(message.get(35), "A" | "4"));
+            answers.map(|message| message.without(&[9, 10, 34, 43, 52, 97, 122])).collect::<BTreeSet<_>>()
+        };
+        let lost = content(harness.take_messages(0));
+        assert_eq!(lost.len(), 3_020);
+        match change {
+            Change::Death => harness.restart(0, false),
+            Change::Disconnect | Change::Twice => harness.disconnect(0),
+        }
+        harness.settle();
+        harness.connect(0, 1);
+        if let Change::Twice = change {
+            harness.stop_reading(0);
+            harness.settle();
+            harness.disconnect(0);
+            harness.connect(0, 0);
+        }
+        harness.settle();
+        let again = content(harness.take_messages(0));
+        assert!(again == lost, "{change:?}: {:?}", again.symmetric_difference(&lost).next());
+    }
+}
+
+#[test]
+fn answers_from_before_a_reset_are_not_sent_under_the_new_numbers() {
+    let limits = node::configuration::SessionLimits { rate: 1, ..crate::harness::UNLIMITED };
+    let mut harness = gap_filling_client(HarnessConfig { limits, ..HarnessConfig::default() });
+    (0..9).for_each(|nth| harness.order(0, &format!("old{nth}"), 1, 1, "1.00"));
+    harness.settle();
+    harness.disconnect(0);
+    harness.connect_with_reset(0, 0);
+    harness.settle();
+    harness.stop_reading(0);
+    harness.order(0, "new", 1, 1, "1.00");
+    harness.run_seconds(1);
+    harness.restart(0, false);
+    harness.settle();
+    harness.connect(0, 1);
+    harness.settle();
+    let refused = harness.take_messages(0).into_iter().filter(|message| message.has("150=8"));
+    assert_eq!(refused.map(|message| message.get(11).to_owned()).collect::<Vec<_>>(), ["new"]);
 }

@@ -49,7 +49,6 @@ fn refusals_that_were_lost_with_a_gateway_are_sent_by_the_next_one() {
     }
 }
 
-/// The client's clock may be wrong, so the exchange cannot know that the requests are not of the former day.
 #[test]
 fn refusals_that_were_lost_just_after_a_day_began_are_answered_too() {
     let limits = node::configuration::SessionLimits { in_flight: 1, ..crate::harness::UNLIMITED };
@@ -67,9 +66,7 @@ fn refusals_that_were_lost_just_after_a_day_began_are_answered_too() {
     harness.connect(0, 1);
     harness.settle();
     assert_eq!(report_types(&harness, "good"), ["0"]);
-    let refused = harness.received(0).iter().filter(|message| message.get(35) == "j");
-    let names: Vec<_> = refused.map(|message| message.get(379).to_owned()).collect();
-    assert_eq!(names, ["bad"]);
+    assert_eq!(report_types(&harness, "bad"), ["8"]);
 }
 
 #[test]
@@ -244,5 +241,29 @@ fn an_order_that_may_have_been_executed_on_a_former_day_is_not_reported_as_refus
     harness.settle();
     assert_eq!(report_types(&harness, "old"), ["0", "F"]);
     harness.expect_later(0, "35=j|372=D|379=old|380=0");
+    assert_eq!(harness.core.engine.machine().resting_orders(), 0);
+}
+
+#[test]
+fn a_mass_quote_or_replace_of_a_former_day_is_refused_and_a_cancel_is_not() {
+    let mut harness = two_gateways();
+    harness.log_on([0]);
+    harness.send(0, "D", "11=kept|55=ABC|54=1|38=1|40=2|44=1|59=1");
+    harness.settle();
+    harness.log_out(0);
+    harness.settle();
+    harness.send(0, "i", "117=quote|296=1|302=s|304=1|295=1|299=e|55=ABC|133=1.05|135=10");
+    harness.send(0, "G", "11=more|41=kept|55=ABC|54=1|38=9|40=2|44=1");
+    harness.send(0, "Z", "117=pull|298=4");
+    harness.send(0, "F", "11=cancel|41=kept|55=ABC|54=1");
+    harness.run_seconds(60);
+    end_day(&mut harness);
+    harness.connect(0, 1);
+    harness.settle();
+    for answer in
+        ["35=j|372=i|379=quote", "35=j|372=G|379=more", "35=b|117=pull|297=4", "11=cancel|150=4|38=1"]
+    {
+        harness.expect_later(0, answer);
+    }
     assert_eq!(harness.core.engine.machine().resting_orders(), 0);
 }

@@ -96,3 +96,75 @@ fn what_cannot_be_carried_out_is_refused_as_a_whole() {
     quote(harness, "117=early", &[entry]);
     harness.expect_message(0, "35=j|58=quotes are not supported before the exchange's rules 6");
 }
+
+#[test]
+fn a_quote_can_be_asked_for_and_cancelled_by_the_ids_of_its_reports() {
+    for order_id in [true, false] {
+        let harness = &mut start(Version::Fix44);
+        quote(harness, "117=q|301=0", &["299=e|55=ABC|132=0.95|133=1.05|134=10|135=10"]);
+        harness.send(0, "H", "11=e|55=ABC|54=2");
+        harness.settle();
+        let status = harness.expect_message(0, "35=8|150=I|11=e|41=|54=2|151=10");
+        let named = if order_id { format!("|37={}", status.get(37)) } else { String::new() };
+        harness.send(0, "F", &format!("11=pull|41=e|55=ABC|54=2{named}"));
+        harness.settle();
+        harness.expect_message(0, "35=8|150=4|11=pull|41=e|54=2");
+        assert_eq!(harness.core.engine.machine().resting_orders(), 1);
+    }
+}
+
+#[test]
+fn an_unknown_symbol_in_a_cancel_and_another_currency_or_security_in_a_quote_are_rejected() {
+    for version in Version::ALL {
+        let harness = &mut start(version);
+        harness.send(0, "Z", "117=z|298=1|295=1|55=ABD");
+        harness.settle();
+        harness.expect_message(0, "35=b|117=z|297=5|300=1");
+        for (field, text) in [("15=EUR", "Currency(15)"), ("48=ABC", "unknown")] {
+            quote(harness, "117=q", &[&format!("299=e|55=FND|{field}|132=0.95|134=10")]);
+            assert!(harness.expect_message(0, "35=b|299=e|368=1").get(58).contains(text));
+        }
+        assert_eq!(harness.core.engine.machine().resting_orders(), 0);
+        quote(harness, "117=q", &["299=e|55=FND|48=FND|132=0.95|134=10|15=USD"]);
+        harness.expect_message(0, "35=b|297=0|296=");
+    }
+}
+
+#[test]
+fn a_limit_on_quantity_pulls_the_quotes_of_its_group_and_says_so() {
+    for version in Version::ALL {
+        let harness = &mut start(version);
+        let entries = ["299=e|55=ABC|132=0.95|134=10", "299=f|55=LOT|132=9|134=100"];
+        quote(harness, "117=q1|301=0|5038=60000|5043=4.5|5045=3", &entries[..1]);
+        harness.order(2, "x", 2, 5, "0.95");
+        harness.settle();
+        harness.expect_later(0, "35=8|11=e|150=4|58=market-maker protection");
+        assert!(
+            harness
+                .expect_message(0, "35=b|297=1")
+                .get(58)
+                .contains("protection has pulled the quotes in group 3")
+        );
+        quote(harness, "117=q2", &entries);
+        harness.expect_message(
+            0,
+            "35=b|297=0|295=1|299=e|368=3|58=rejected; e bid: market-maker protection is in force",
+        );
+        quote(harness, "117=q3|5043=5", &entries);
+        harness.expect_message(0, "35=3|371=5038");
+    }
+    let harness = &mut Harness::under(wire::Rules(6));
+    harness.log_on([0]);
+    quote(harness, "117=early|5047=Y", &["299=e|55=ABC|132=0.95|134=10"]);
+    assert!(harness.expect_message(0, "35=j|379=early").get(58).contains("`lockstep rules 7`"));
+}
+
+#[test]
+fn quotes_alone_are_cancelled_on_disconnect() {
+    let harness = &mut start(Version::Fix44);
+    harness.order(0, "order", 1, 1, "0.50");
+    quote(harness, "117=q|5047=Y", &["299=e|55=ABC|132=0.95|134=10"]);
+    harness.disconnect(0);
+    harness.settle();
+    assert_eq!(harness.core.engine.machine().resting_orders(), 1);
+}

@@ -3,9 +3,11 @@
 use super::tables::reject;
 use std::fmt;
 use wire::Attachments;
+use wire::attachment::UnfundedBuys;
 use wire::extra::MassQuote;
 use wire::quotes::{
-    Protection, QuoteAction, QuoteAnswer, QuoteEntry, QuoteId, QuoteSide, QuoteStatus, RejectedEntry,
+    Protection, PullAtHalt, PullCause, PullOnDisconnect, QuantityProtection, QuoteAction, QuoteAnswer,
+    QuoteEntry, QuoteId, QuoteSide, QuoteStatus, RejectedEntry,
 };
 
 pub(super) fn command(f: &mut fmt::Formatter<'_>, quote: &MassQuote) -> fmt::Result {
@@ -14,6 +16,7 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, quote: &MassQuote) -> fmt::Res
     let action = match quote.action {
         QuoteAction::Cancel => "cancel quotes",
         QuoteAction::CancelAll => "cancel all quotes",
+        QuoteAction::Protect => "protect quotes",
         _ => "mass quote",
     };
     write!(f, "{action} {id:?}: session {session} message {client_seq}, account {account}")?;
@@ -33,6 +36,24 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
         for (side, QuoteSide { price, qty }) in [("bid", entry.bid), ("offer", entry.offer)] {
             write!(f, ", {side} {qty} at {price}")?;
         }
+    }
+    if let Some(QuantityProtection { group, window_ms, decimals, qty, net_qty }) = attached.value() {
+        write!(
+            f,
+            "; protection of group {group} at {qty}, net {net_qty}, with {decimals} decimals, in {window_ms} ms"
+        )?;
+    }
+    if let Some(PullAtHalt(pulls)) = attached.value() {
+        write!(f, "; a halt pulls the quotes: {}", pulls != 0)?;
+    }
+    if let Some(PullOnDisconnect(pulls)) = attached.value() {
+        write!(f, "; a disconnect pulls the quotes: {}", pulls != 0)?;
+    }
+    if let Some(PullCause { reason, group, instrument }) = attached.value() {
+        write!(f, "; pulled for {reason:?} in instrument {instrument}, group {group}")?;
+    }
+    if let Some(UnfundedBuys(qty)) = attached.value() {
+        write!(f, "; the auction would leave out market buys of {qty}")?;
     }
     let Some(answer) = attached.value::<QuoteAnswer>() else { return Ok(()) };
     match (answer.status, answer.reason()) {

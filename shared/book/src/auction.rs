@@ -75,7 +75,13 @@ impl<T> OrderStore<T> {
     /// reference price. `None` if nothing can be executed.
     #[must_use]
     pub fn uncrossing(&self, auction: &Auction) -> Option<Uncrossing> {
-        let mut candidates = self.candidates(auction);
+        self.uncrossing_without(auction, Qty(0))
+    }
+
+    /// The same if this quantity of the market buys does not take part.
+    #[must_use]
+    pub fn uncrossing_without(&self, auction: &Auction, market_buys: Qty) -> Option<Uncrossing> {
+        let mut candidates = self.candidates(auction, market_buys);
         let most = candidates.iter().map(Uncrossing::matched).max().filter(|most| *most > Qty(0))?;
         candidates.retain(|candidate| candidate.matched() == most);
         let least = candidates.iter().map(Uncrossing::surplus).min()?;
@@ -107,18 +113,22 @@ impl<T> OrderStore<T> {
     }
 
     /// The prices at which something may trade, lowest first.
-    fn candidates(&self, auction: &Auction) -> Vec<Uncrossing> {
+    fn candidates(&self, auction: &Auction, left_out: Qty) -> Vec<Uncrossing> {
         let tick = auction.tick.0;
         let (best_bid, best_offer) = (self.best_key(auction.bids), self.best_key(auction.offers));
+        let quantity = |orders: MarketOrders, side| {
+            let all = self.market_quantity(orders.ladder, side).0;
+            all.saturating_sub(if side == Side::Buy { left_out.0 } else { 0 })
+        };
         // The quantity of a side's market orders, and the furthest key at which its orders trade. A market order goes at least as far as
         // any limit order of its side: it is filled before these, so the book could stay crossed otherwise.
         let reach = |side, best: Option<i64>| match auction.market_orders {
-            Some(orders) if self.market_quantity(orders.ladder, side) > Qty(0) => {
+            Some(orders) if quantity(orders, side) > 0 => {
                 let key = match side {
                     Side::Buy => best.into_iter().chain([orders.highest.0 / tick]).max(),
                     Side::Sell => best.into_iter().chain([orders.lowest.0 / tick]).min(),
                 };
-                (self.market_quantity(orders.ladder, side).0, key)
+                (quantity(orders, side), key)
             }
             _ => (0, best),
         };

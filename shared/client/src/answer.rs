@@ -1,11 +1,14 @@
 //! Requests, and what can become of them.
 
+use sbe::accounts::{AccountReport, AccountRequest};
+use sbe::details::{DetailedOrder, DetailedReplace, OrderDetails};
 use sbe::ledger::{HoldEnded, LedgerResult};
+use sbe::markets::{Markets, MarketsRequest, PhaseChange};
 use sbe::orders::{
     CancelOrder, ExecutionReport, MassCancel, MassCancelReport, NewOrder, OpenOrdersRequest,
     OrderStatusRequest, ReplaceOrder, RequestRejected,
 };
-use sbe::quotes::{MassQuote, QuoteReport};
+use sbe::quotes::{MassQuote, ProtectionNotice, QuoteProtection, QuoteReport};
 use sbe::session::{ReferenceData, ReferenceDataRequest, RejectCode};
 use sbe::{Message, Text};
 use std::sync::Arc;
@@ -19,6 +22,8 @@ macro_rules! requests {
             $(#[doc = concat!("See [`", stringify!($name), "`].")] $name($name),)*
             /// See [`ReferenceDataRequest`].
             ReferenceData(ReferenceDataRequest),
+            /// See [`MarketsRequest`].
+            Markets(MarketsRequest),
         }
 
         $(impl From<$name> for Request {
@@ -32,6 +37,7 @@ macro_rules! requests {
                 match self {
                     $(Self::$name(request) => request.encode(to),)*
                     Self::ReferenceData(request) => request.encode(to),
+                    Self::Markets(request) => request.encode(to),
                 }
             }
 
@@ -39,18 +45,37 @@ macro_rules! requests {
             pub(crate) fn id(&self) -> Option<&Text> {
                 match self {
                     $(Self::$name(request) => Some(&request.request_id),)*
-                    Self::ReferenceData(_) => None,
+                    Self::ReferenceData(_) | Self::Markets(_) => None,
                 }
             }
         }
     };
 }
-requests!(NewOrder, CancelOrder, ReplaceOrder, MassCancel, MassQuote, OrderStatusRequest, OpenOrdersRequest,);
+requests!(
+    NewOrder,
+    CancelOrder,
+    ReplaceOrder,
+    MassCancel,
+    MassQuote,
+    OrderStatusRequest,
+    OpenOrdersRequest,
+    DetailedOrder,
+    DetailedReplace,
+    QuoteProtection,
+    AccountRequest,
+);
 
 impl Request {
     /// Whether it changes nothing.
     pub(crate) fn is_query(&self) -> bool {
-        matches!(self, Self::OrderStatusRequest(_) | Self::OpenOrdersRequest(_) | Self::ReferenceData(_))
+        matches!(
+            self,
+            Self::OrderStatusRequest(_)
+                | Self::OpenOrdersRequest(_)
+                | Self::ReferenceData(_)
+                | Self::Markets(_)
+                | Self::AccountRequest(_)
+        )
     }
 }
 
@@ -71,6 +96,10 @@ pub enum Answer {
     OpenOrders(Vec<ExecutionReport>),
     /// The reference data that was asked for.
     ReferenceData(ReferenceData),
+    /// The terms of instruments that were asked for.
+    Markets(Markets),
+    /// The balances and positions that were asked for.
+    Account(AccountReport),
 }
 
 /// The ledger's answer to an operation.
@@ -99,6 +128,12 @@ pub enum Report {
     HoldEnded(HoldEnded),
     /// The exchange no longer has some reports before this point. Ask for the open orders.
     Gap,
+    /// The parties and the mark of the order in the next report.
+    Details(OrderDetails),
+    /// Why the next report about quotes has pulled or rejected some.
+    Protection(ProtectionNotice),
+    /// With [`Config::follows_phases`](crate::Config::follows_phases): the phase of an instrument, after each logon and each change.
+    Phase(PhaseChange),
 }
 
 /// Why a request has no answer from the exchange.

@@ -4,6 +4,7 @@ use crate::session::nanos;
 use crate::{
     Answer, Config, Connector, Error, OperationResult, Operations, Output, Report, Request, Session, Stream,
 };
+use sbe::markets::{Market, MarketsRequest};
 use sbe::session::{ReferenceData, ReferenceDataRequest};
 use std::future::poll_fn;
 use std::io;
@@ -115,6 +116,24 @@ impl Client {
             all.instruments.extend(page.instruments);
             (all.currencies, all.next_instrument) = (page.currencies, page.next_instrument);
             if all.next_instrument == InstrumentId(0) {
+                return Ok(all);
+            }
+        }
+    }
+
+    /// The tick table, bands, corridors and currency of each instrument.
+    ///
+    /// # Errors
+    /// No gateway has answered.
+    pub async fn markets(&self) -> Result<Vec<Market>, Error> {
+        let (mut all, mut request) = (Vec::new(), MarketsRequest::default());
+        loop {
+            let Answer::Markets(page) = self.request(Request::Markets(request)).await? else {
+                return Err(Error::Unknown);
+            };
+            all.extend(page.markets);
+            request.first_instrument = page.next_instrument;
+            if page.next_instrument == InstrumentId(0) {
                 return Ok(all);
             }
         }

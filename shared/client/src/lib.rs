@@ -45,9 +45,14 @@ pub use answer::{Answer, Error, OperationResult, Report, Request};
 pub use driver::Client;
 pub use gateways::{Connector, Gateways, Stream};
 pub use operations::Operations;
+pub use sbe::accounts::{AccountReport, AccountRequest};
+pub use sbe::details::{DetailedOrder, DetailedReplace, OrderDetails, Party, ShortSale};
 pub use sbe::ledger::{HoldEnded, LedgerResult, Leg, Operation, OperationKind, Outcome};
+pub use sbe::markets::{Market, PhaseChange};
 pub use sbe::orders::*;
-pub use sbe::quotes::{MassQuote, Quote, QuoteReport};
+pub use sbe::quotes::{
+    MassQuote, ProtectedInstrument, ProtectionNotice, Quote, QuoteProtection, QuoteReport,
+};
 pub use sbe::session::{ReferenceData, RejectCode};
 pub use session::{Config, Output, Session};
 pub use {sbe, wire};

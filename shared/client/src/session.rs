@@ -2,6 +2,7 @@
 
 use crate::requests::Requests;
 use crate::{Answer, Error, OperationResult, Operations, Report, Request};
+use sbe::markets::PhaseSubscription;
 use sbe::session::{Heartbeat, Logon, Logout, RejectCode};
 use sbe::{Connection, GatewayMessage, Text};
 use std::sync::Arc;
@@ -27,7 +28,7 @@ pub struct Config {
     pub token: Zeroizing<Vec<u8>>,
     /// Seconds between heartbeats, within the exchange's `fix.heartbeat_min` and `fix.heartbeat_max`.
     pub heartbeat_seconds: u16,
-    /// When the session's orders are cancelled, and after how many milliseconds. `None`: as the exchange has configured it.
+    /// When the session's orders are cancelled, and after how many milliseconds. `None` and `Never`: as the exchange has configured it.
     pub cancel_on_disconnect: Option<(CancelWhen, u32)>,
     /// The last report that an earlier process has handled; 0 to continue where the gateways have stopped.
     pub last_report: u64,
@@ -42,6 +43,8 @@ pub struct Config {
     pub max_batches: usize,
     /// Requests without a final answer; later ones are refused.
     pub max_pending: usize,
+    /// Whether trading phases are reported.
+    pub follows_phases: bool,
 }
 
 impl Config {
@@ -59,6 +62,7 @@ impl Config {
             max_in_flight: 256,
             max_batches: 64,
             max_pending: 65_536,
+            follows_phases: false,
         }
     }
 }
@@ -101,6 +105,10 @@ pub struct Session<T> {
     connection: Connection,
     requests: Requests<T>,
     last_report: u64,
+    /// Whether the present Logon has named a report. Without one, none can be missing.
+    has_named_report: bool,
+    /// What has come before its report. If that is lost with the connection, both come again.
+    early: Vec<Report>,
     /// When the gateway last accepted the logon or sent a report.
     progress_at: Nanos,
     probed_at: Option<Nanos>,
@@ -117,6 +125,8 @@ impl<T> Session<T> {
     pub fn new(config: Config, last_token: u64) -> Self {
         Self {
             last_report: config.last_report,
+            has_named_report: false,
+            early: Vec::new(),
             config,
             state: State::Disconnected,
             connection: Connection::default(),
@@ -191,6 +201,8 @@ impl<T> Session<T> {
         self.requests.handle_disconnected();
         (self.state, self.connection) = (State::LoggingOn, Connection::new(now));
         (self.progress_at, self.probed_at, self.busy_since) = (now, None, None);
+        self.has_named_report = self.last_report != 0;
+        self.early.clear();
         let Config { comp_id, password, token, heartbeat_seconds, cancel_on_disconnect: cancel, .. } =
             &self.config;
         let mut logon = Logon {
@@ -275,7 +287,10 @@ impl<T> Session<T> {
             GatewayMessage::Synchronized(synchronized) if self.state == State::LoggingOn => {
                 self.advance(now, synchronized.last_report);
                 (self.state, self.problem) = (State::Ready, "too many requests were before it".into());
-                if !synchronized.complete {
+                if self.config.follows_phases {
+                    self.connection.send(now, &PhaseSubscription { subscribe: true });
+                }
+                if !synchronized.complete && self.has_named_report {
                     self.requests.outputs.push_back(Output::Report(Report::Gap));
                 }
                 self.requests.handle_synchronized(now, synchronized.complete, &mut self.connection);
@@ -300,6 +315,18 @@ impl<T> Session<T> {
             GatewayMessage::ReferenceData(data) => {
                 self.requests.handle_direct_answer(data.message_number, Ok(Answer::ReferenceData(data)));
             }
+            GatewayMessage::Markets(markets) => {
+                self.requests.handle_direct_answer(markets.message_number, Ok(Answer::Markets(markets)));
+            }
+            GatewayMessage::AccountReport(report) => {
+                self.advance(now, report.report);
+                self.answer(&report.request_id, SessionId(0), || Answer::Account(report.clone()));
+            }
+            GatewayMessage::PhaseChange(change) => {
+                self.requests.outputs.push_back(Output::Report(Report::Phase(change)));
+            }
+            GatewayMessage::OrderDetails(details) => self.early.push(Report::Details(details)),
+            GatewayMessage::ProtectionNotice(notice) => self.early.push(Report::Protection(notice)),
             GatewayMessage::LedgerResults(results) => {
                 self.advance(now, results.report);
                 self.requests.handle_results(&results);
@@ -333,7 +360,7 @@ impl<T> Session<T> {
 
     fn report(&mut self, now: Nanos, number: u64, report: Report) {
         self.advance(now, number);
-        self.requests.outputs.push_back(Output::Report(report));
+        self.requests.outputs.extend(self.early.drain(..).chain([report]).map(Output::Report));
     }
 
     fn advance(&mut self, now: Nanos, report: u64) {

@@ -166,7 +166,7 @@ impl Dictionary {
 
     /// Whether a value has the format of a field of the standard.
     #[inline]
-    pub(crate) fn has_format(&self, tag: u32, value: &[u8]) -> bool {
+    pub fn has_format(&self, tag: u32, value: &[u8]) -> bool {
         self.formats
             .get(tag as usize)
             .is_some_and(|format| matches!(format, Format::Text) || format.check(value).is_ok())

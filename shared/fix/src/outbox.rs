@@ -1,4 +1,4 @@
-//! Sent application messages, kept for resends. All other numbers are gap-filled when the peer requests them.
+//! Sent application messages and Rejects, kept for resends. All other numbers are gap-filled when the peer requests them.
 
 use crate::Fields;
 use std::collections::VecDeque;

@@ -202,6 +202,11 @@ tags! {
     LAST_FRAGMENT = 893, "LastFragment";
     TOT_NUM_REPORTS = 911, "TotNumReports";
     LAST_RPT_REQUESTED = 912, "LastRptRequested";
+    LOW_LIMIT_PRICE = 1148, "LowLimitPrice";
+    HIGH_LIMIT_PRICE = 1149, "HighLimitPrice";
+    NO_TICK_RULES = 1205, "NoTickRules";
+    START_TICK_PRICE_RANGE = 1206, "StartTickPriceRange";
+    TICK_INCREMENT = 1208, "TickIncrement";
     SELF_MATCH_PREVENTION_INSTRUCTION = 2964, "SelfMatchPreventionInstruction";
     LEDGER_REQ_ID = 5001, "LedgerReqID";
     LEDGER_ACCOUNT = 5002, "LedgerAccount";
@@ -245,6 +250,17 @@ tags! {
     QUOTE_POST_ONLY = 5040, "QuotePostOnly";
     WHOLE_PARTICIPANT = 5041, "WholeParticipant";
     KILL_SWITCH = 5042, "KillSwitch";
+    PROTECTION_QTY = 5043, "ProtectionQty";
+    PROTECTION_NET_QTY = 5044, "ProtectionNetQty";
+    PROTECTION_GROUP = 5045, "ProtectionGroup";
+    PULL_AT_HALT = 5046, "PullAtHalt";
+    PULL_ON_DISCONNECT = 5047, "PullOnDisconnect";
+    FULL_TERMS = 5048, "FullTerms";
+    PRICE_COLLAR = 5049, "PriceCollar";
+    STATIC_CORRIDOR = 5050, "StaticCorridor";
+    DYNAMIC_CORRIDOR = 5051, "DynamicCorridor";
+    AUCTION_CORRIDOR = 5052, "AuctionCorridor";
+    MINIMUM_VALUE = 5053, "MinimumValue";
     CANCEL_ON_DISCONNECT_TYPE = 35002, "CancelOnDisconnectType";
     COD_TIMEOUT_WINDOW = 35003, "CODTimeoutWindow";
 }

@@ -8,6 +8,8 @@ use book::auction::{Auction, MarketOrders, Uncrossing};
 use book::{Direction, LadderId, Level, OrderStore, Room, Slot};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
+use std::collections::BTreeMap;
+use wire::attachment::UnfundedBuys;
 use wire::event::{
     Cancelled, EventHeader, Filled, Liquidity, OrderView, PhaseChanged, Replaced, Restated, TradeBusted,
     TradeCorrected, Triggered,
@@ -69,6 +71,8 @@ pub struct Books {
     pub(crate) rules: Rules,
     /// The room for open orders that the log has asked for last; 0 if it has not.
     pub(crate) raised_to: u32,
+    /// The quantity of market buys that the auctions would leave out, where there is any.
+    pub(crate) unfunded_buys: BTreeMap<InstrumentId, Qty>,
     /// Buffer for sorting; empty between events.
     sorted: Vec<(OrderId, Slot)>,
 }
@@ -87,6 +91,7 @@ impl Books {
             pending: PendingEvents::default(),
             rules: Rules(0),
             raised_to: 0,
+            unfunded_buys: BTreeMap::new(),
             sorted: Vec::new(),
         }
     }
@@ -187,13 +192,20 @@ impl Books {
             highest: bands.protection(tick, Side::Buy, reference),
             lowest: bands.protection(tick, Side::Sell, reference),
         };
-        self.store.uncrossing(&Auction {
+        let auction = Auction {
             bids: self.ladder(id, OrderQueue::Book, Side::Buy)?,
             offers: self.ladder(id, OrderQueue::Book, Side::Sell)?,
             tick,
             reference,
             market_orders: self.rules.market_orders_name_no_price().then_some(market_orders),
-        })
+        };
+        self.store.uncrossing_without(&auction, self.unfunded_buys.get(&id).copied().unwrap_or_default())
+    }
+
+    /// The active rules; 0 for any before rules 6 if these books were restored.
+    #[must_use]
+    pub fn rules(&self) -> Rules {
+        self.rules
     }
 
     /// Whether rules 6 or later are active: market orders are on no level, and calls can end by themselves. The `RulesActivated`
@@ -325,7 +337,13 @@ impl Books {
                         return Ok(Touched::Nothing);
                     }
                     // A bust can change the reference price, and so the price of an auction.
-                    EventData::BandsChanged(_) if self.market_orders_name_no_price() => {}
+                    EventData::BandsChanged(body) if self.market_orders_name_no_price() => {
+                        match event.attachments().value() {
+                            Some(UnfundedBuys(Qty(0))) => _ = self.unfunded_buys.remove(&{ body.instrument }),
+                            Some(UnfundedBuys(qty)) => _ = self.unfunded_buys.insert(body.instrument, qty),
+                            None => {}
+                        }
+                    }
                     EventData::InstrumentDefined(_) => LADDERS.iter().for_each(|direction| {
                         self.store.open(*direction);
                     }),

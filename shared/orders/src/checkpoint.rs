@@ -114,6 +114,9 @@ impl Books {
         self.sequence.save(to);
         self.instruments.save(to);
         self.pending.save(to);
+        if self.rules.leaves_out_unfunded_buys() {
+            self.unfunded_buys.save(to);
+        }
         self.store.len().save(to);
         let mut on_ladders = 0;
         for ladder in self.ladders() {
@@ -158,6 +161,9 @@ impl Books {
         }
         self.instruments.restore(from)?;
         self.pending = from.read()?;
+        if self.rules.leaves_out_unfunded_buys() {
+            self.unfunded_buys = from.read()?;
+        }
         let ladders = self.ladders().count();
         (0..ladders).for_each(|at| {
             self.store.open(LADDERS[at % LADDERS.len()]);

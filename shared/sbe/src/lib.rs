@@ -3,7 +3,7 @@
 //!
 //! | file | job |
 //! |---|---|
-//! | `session`, `orders`, `quotes`, `ledger` | the messages |
+//! | `session`, `orders`, `details`, `quotes`, `markets`, `accounts`, `ledger` | the messages |
 //! | `record`, `member` | how a table of fields becomes a struct, its codec and its part of the schema |
 //! | `framing` | messages in a byte stream |
 //! | `connection` | what both ends do alike: buffers, message numbers, heartbeats |
@@ -22,9 +22,12 @@
 
 #![forbid(unsafe_code)]
 
+pub mod accounts;
 mod connection;
+pub mod details;
 mod framing;
 pub mod ledger;
+pub mod markets;
 mod member;
 pub mod orders;
 pub mod quotes;
@@ -51,7 +54,13 @@ record::families! {
         orders::MassCancel,
         orders::OrderStatusRequest,
         orders::OpenOrdersRequest,
+        details::DetailedOrder,
+        details::DetailedReplace,
         quotes::MassQuote,
+        quotes::QuoteProtection,
+        markets::MarketsRequest,
+        markets::PhaseSubscription,
+        accounts::AccountRequest,
         ledger::LedgerBatch,
         ledger::EncodedLedgerBatch,
     }
@@ -67,7 +76,12 @@ record::families! {
         orders::ExecutionReport,
         orders::RequestRejected,
         orders::MassCancelReport,
+        details::OrderDetails,
         quotes::QuoteReport,
+        quotes::ProtectionNotice,
+        markets::Markets,
+        markets::PhaseChange,
+        accounts::AccountReport,
         ledger::LedgerResults,
         ledger::HoldEnded,
     }

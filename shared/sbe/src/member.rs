@@ -4,9 +4,10 @@ use crate::record::{DecodeError, Record};
 use crate::schema::{MemberName, Schema};
 use smallvec::SmallVec;
 use std::fmt;
+use wire::auction::{CallReason, Corridor};
 use wire::batch::RefusalDetail;
 use wire::event::{CancelReason, Liquidity, OrderStatus, RejectReason};
-use wire::quotes::{QuoteAction, QuoteStatus};
+use wire::quotes::{PullReason, QuoteAction, QuoteStatus};
 use wire::terms::{
     CancelWhen, HoldAction, MassScope, OrderType, Phase, SelfTrade, Side, TimeInForce, Trading,
 };
@@ -89,8 +90,8 @@ macro_rules! newtypes {
     )*};
 }
 newtypes! {
-    AccountId(u32), CurrencyId(u16), InstrumentId(u32), Money(i128), Nanos(u64), Notional(u128), OrderId(u64), Outbound(u64), Price(i64),
-    Qty(u64), Seq(u64), SessionId(u32), TradeId(u64),
+    AccountId(u32), Corridor(u16), CurrencyId(u16), InstrumentId(u32), Money(i128), Nanos(u64), Notional(u128), OrderId(u64),
+    Outbound(u64), Price(i64), Qty(u64), Seq(u64), SessionId(u32), TradeId(u64),
 }
 
 /// The schema has the lengths 16 and 32.
@@ -187,6 +188,7 @@ pub(crate) use choices;
 
 choices! {
     bool = "BooleanType",
+    CallReason = "CallReason",
     CancelReason = "CancelReason",
     CancelWhen = "CancelWhen",
     HoldAction = "HoldAction",
@@ -195,6 +197,7 @@ choices! {
     OrderStatus = "OrderStatus",
     OrderType = "OrderType",
     Phase = "Phase",
+    PullReason = "PullReason",
     QuoteAction = "QuoteAction",
     QuoteStatus = "QuoteStatus",
     RefusalDetail = "RefusalDetail",

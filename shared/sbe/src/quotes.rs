@@ -3,7 +3,7 @@
 use crate::Text;
 use crate::record::records;
 use wire::event::RejectReason;
-use wire::quotes::{QuoteAction, QuoteStatus};
+use wire::quotes::{PullReason, QuoteAction, QuoteStatus};
 use wire::terms::SelfTrade;
 use wire::{AccountId, InstrumentId, Nanos, Outbound, Price, Qty};
 
@@ -46,6 +46,51 @@ records! {
         offer_quantity: Qty,
         /// The client order id in the reports of both sides. It need not be new.
         entry_id: Text,
+    }
+
+    /// Sets how quotes are protected, and changes no quote. A QuoteReport answers it.
+    #[derive(Default)]
+    QuoteProtection = 17 {
+        /// The instruments join this group, whose fills count together. With 0 each counts by itself.
+        group_number: u16,
+        /// The window of both limits in milliseconds. With 0 the instruments' limits stay as they are.
+        window_ms: u32,
+        /// Both limits are in units of 10^-decimals, at most 12.
+        quantity_decimals: u8,
+        /// The participant's quotes in the group are pulled when they have bought plus sold so much in a window; 0 for never.
+        quantity: Qty,
+        /// The same for the difference between bought and sold.
+        net_quantity: Qty,
+        /// Whether a halt cancels the session's quotes in its instrument; null leaves it as it is.
+        pull_at_halt: Option<bool>,
+        /// Whether the end of its connection cancels all its quotes at once; null leaves it as it is.
+        pull_on_disconnect: Option<bool>,
+        /// The participant may quote again in these instruments, or in all if there are none.
+        reset_protection: bool,
+        /// Up to 80.
+        instruments: Vec<ProtectedInstrument>,
+        /// Comes back in the answer.
+        request_id: Text,
+    }
+
+    /// An instrument that a QuoteProtection is for.
+    #[derive(Copy)]
+    ProtectedInstrument {
+        /// Its number.
+        instrument: InstrumentId,
+    }
+
+    /// Comes right before a QuoteReport. It says why quotes were pulled, or that an entry was rejected because of the protection.
+    #[derive(Copy)]
+    ProtectionNotice = 34 {
+        /// The number of that report.
+        report: u64,
+        /// Null for a rejected entry, whose reason is ParticipantStopped.
+        reason: Option<PullReason>,
+        /// The group that has reached its limit; 0 for none.
+        group_number: u16,
+        /// The instrument of the last fill, of the halt, or of the entry.
+        instrument: InstrumentId,
     }
 
     /// The answer to a MassQuote, or the notice that the protection has pulled the quotes. Reports of fills and of pulled quotes come

@@ -1,7 +1,7 @@
 //! Tables of fields, from which come a struct, its codec and its part of the schema.
 
 use crate::framing;
-use crate::schema::{Schema, camel_case};
+use crate::schema::{Schema, member_name};
 use std::fmt;
 
 /// A message or an entry of a group: a block of fixed fields, then groups, then data.
@@ -81,7 +81,7 @@ impl DecodeError {
 
 impl fmt::Display for DecodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let field = camel_case(self.field);
+        let field = member_name(self.field);
         if self.entry > 0 {
             write!(f, "entry {}: ", self.entry)?;
         }

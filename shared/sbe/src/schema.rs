@@ -115,7 +115,7 @@ impl Schema {
 
     fn member(&mut self, element: &str, (name, description): MemberName, attributes: &str, end: &str) {
         self.last_id += 1;
-        let (name, id, description) = (camel_case(name), self.last_id, escaped(description));
+        let (name, id, description) = (member_name(name), self.last_id, escaped(description));
         self.line(&format!(
             r#"<{element} name="{name}" id="{id}" {attributes} description="{description}"{end}"#
         ));
@@ -130,11 +130,19 @@ impl Schema {
 fn escaped(description: &str) -> String {
     let parts = description.trim().split('`').enumerate();
     let text: String =
-        parts.map(|(at, part)| if at % 2 == 1 { camel_case(part) } else { part.to_owned() }).collect();
+        parts.map(|(at, part)| if at % 2 == 1 { member_name(part) } else { part.to_owned() }).collect();
     text.replace('&', "&amp;").replace('<', "&lt;").replace('"', "&quot;")
 }
 
-pub(crate) fn camel_case(name: &str) -> String {
+/// The schema's name of a member.
+pub(crate) fn member_name(name: &str) -> String {
+    let name = match name {
+        // A keyword of C#.
+        "event" => "event_number",
+        // Generators write a method `requestId` for it, and the message has such a field.
+        "request" => "request_kind",
+        other => other,
+    };
     let mut words = name.split('_');
     let mut result = words.next().unwrap_or_default().to_owned();
     for word in words {

@@ -27,9 +27,9 @@ records! {
         last_report: u64,
         /// Seconds after which each side sends a Heartbeat if it has sent nothing else.
         heartbeat_seconds: u16,
-        /// When the session's orders are cancelled; null for what the exchange has configured.
+        /// When the session's orders are cancelled. With null, or Never, as the exchange has configured it.
         cancel_when: Option<CancelWhen>,
-        /// With `cancel_when`: the milliseconds that the client has to come back.
+        /// With a `cancel_when` other than Never: the milliseconds that the client has to come back.
         cancel_after_ms: u32,
         /// Shows that the client has a token, for acting for others: BLAKE3 in its mode derive_key over the token, with the context "lockstep token proof". Zeros for none.
         token_proof: [u8; 32],
@@ -52,7 +52,7 @@ records! {
     Synchronized = 3 {
         /// The position for the next Logon, until another report arrives.
         last_report: u64,
-        /// False if the exchange no longer has some of the reports. Then a request without an answer may have been executed.
+        /// False if the exchange no longer has some of the reports, or the Logon had 0 and earlier connections have had reports. Then a request without an answer may have been executed.
         complete: bool,
     }
 
@@ -122,7 +122,7 @@ records! {
         quantity_decimals: u8,
         /// The same for fees, and for the amount of an order.
         amount_decimals: u8,
-        /// Prices are multiples of it.
+        /// The tick of its lowest prices. Markets has the whole table.
         tick: Price,
         /// Quantities are multiples of it.
         lot: Qty,

@@ -63,6 +63,9 @@ pub fn describe_event(event: &Event<'_>, names: &dyn Names) -> Option<(String, O
         EventData::PhaseChanged(body) if body.phase != body.before => {
             (say.phase(body.instrument, body.phase), body.act)
         }
+        EventData::BandsChanged(_) if say.attached.get(AttachmentKind::UnfundedBuys).is_some() => {
+            return None;
+        }
         EventData::BandsChanged(body) if say.attached.get(AttachmentKind::Lot).is_some() => {
             (say.market(body.instrument), body.act)
         }

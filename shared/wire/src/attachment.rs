@@ -6,7 +6,7 @@
 
 use crate::auction::{Call, PriceControls};
 use crate::prelude::{ATTACHED_VERSION, Prelude};
-use crate::{MAX_MESSAGE_LEN, Money, OrderId, Price};
+use crate::{MAX_MESSAGE_LEN, Money, OrderId, Price, Qty};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// Bytes of the kind and the length before each attachment.
@@ -35,12 +35,16 @@ pub enum AttachmentKind {
     Fix44Fields = 0x05,
     /// The gateway has found the new order invalid: a [`RejectReason`](crate::event::RejectReason), then the fields of its FIX report.
     Refusal = 0x06,
-    /// Requests that a gateway has refused by itself, for the gateway that has the session next.
+    /// The request is a gateway's own, and its answer has no report.
     RefusedRequests = 0x07,
     /// [`QuoteId`](crate::quotes::QuoteId).
     QuoteId = 0x08,
     /// The [strings](crate::strings) of ids and account names that 20 bytes cannot hold.
     Strings = 0x09,
+    /// FIX messages with which a gateway has rejected requests by itself, for the gateway that has the session next.
+    GatewayAnswers = 0x0A,
+    /// [`FirstHolding`](crate::holdings::FirstHolding).
+    FirstHolding = 0x0B,
     /// [`NamedOrder`].
     NamedOrder = 0x80,
     /// [`CancelAfter`].
@@ -157,6 +161,22 @@ pub enum AttachmentKind {
     InOrder = 0xB8,
     /// The text behind the [reference](crate::batch::reference_of) of an operation. It comes back in its events.
     Reference = 0xB9,
+    /// [`UnfundedBuys`].
+    UnfundedBuys = 0xBA,
+    /// [`QuantityProtection`](crate::quotes::QuantityProtection).
+    QuantityProtection = 0xBB,
+    /// [`PullAtHalt`](crate::quotes::PullAtHalt).
+    PullAtHalt = 0xBC,
+    /// [`PullOnDisconnect`](crate::quotes::PullOnDisconnect).
+    PullOnDisconnect = 0xBD,
+    /// [`PullCause`](crate::quotes::PullCause).
+    PullCause = 0xBE,
+    /// [`NextHolding`](crate::holdings::NextHolding).
+    NextHolding = 0xBF,
+    /// The [`CashHolding`](crate::holdings::CashHolding)s of an account.
+    CashHoldings = 0xC0,
+    /// Its [`ShareHolding`](crate::holdings::ShareHolding)s.
+    ShareHoldings = 0xC1,
 }
 
 /// An attachment with a fixed layout.
@@ -200,6 +220,9 @@ attachments! {
     /// A mass cancel of a whole participant also turns the participant's own kill switch on (1), or only turns it off (0). Comes back in
     /// the answer.
     KillSwitch(u8);
+    /// In a `BandsChanged` that changes nothing else: the quantity of the instrument's market buys that its auction would leave out, since
+    /// they cannot pay. Rules 7.
+    UnfundedBuys(Qty);
 }
 
 impl Attachment for PriceControls {
@@ -281,6 +304,12 @@ impl<'a> Attachments<'a> {
     #[must_use]
     pub fn get(self, kind: AttachmentKind) -> Option<&'a [u8]> {
         self.iter().find(|(found, _)| *found == kind as u8).map(|(_, value)| value)
+    }
+
+    /// The list of this kind; empty also if it is invalid.
+    #[must_use]
+    pub fn list<T: FromBytes + Immutable>(self, kind: AttachmentKind) -> &'a [T] {
+        self.get(kind).and_then(|bytes| <[T]>::ref_from_bytes(bytes).ok()).unwrap_or_default()
     }
 
     /// The value of this type; `None` also if it is invalid.

@@ -50,6 +50,7 @@ pub mod event;
 pub mod extension;
 pub mod extra;
 pub mod frame;
+pub mod holdings;
 pub mod keys;
 mod ledger;
 pub mod long_text;

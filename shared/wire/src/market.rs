@@ -74,10 +74,7 @@ impl Fees {
     /// The tiers that a message has attached; none if the attachment is missing or malformed.
     #[must_use]
     pub fn all_of(attached: Attachments<'_>) -> &[Self] {
-        attached
-            .get(AttachmentKind::FeeSchedule)
-            .and_then(|bytes| <[Self]>::ref_from_bytes(bytes).ok())
-            .unwrap_or_default()
+        attached.list(AttachmentKind::FeeSchedule)
     }
 
     /// The rate that an open buy reserves money for.

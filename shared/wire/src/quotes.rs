@@ -3,7 +3,7 @@
 //! A session has at most one quote for each side of an instrument. It is a limit order for the day, and has the events of one.
 //! The answer to a [`MassQuote`](crate::extra::MassQuote) is a `MassCancelled` with a [`QuoteAnswer`].
 
-use crate::attachment::{Attachment, AttachmentKind, Attachments};
+use crate::attachment::{Attachment, AttachmentKind, Attachments, attachments};
 use crate::event::RejectReason;
 use crate::terms::Side;
 use crate::{ClOrdId, InstrumentId, OrderId, Outbound, Price, Qty};
@@ -67,6 +67,68 @@ pub enum QuoteAction {
     Cancel = 2,
     /// Cancels all quotes of the session.
     CancelAll = 3,
+    /// Only sets the protection, in the instruments of the entries. Rules 7.
+    Protect = 4,
+}
+
+/// Limits on the quantity that a participant's quotes trade in a window, for the instruments of a mass quote's entries. Rules 7.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
+)]
+#[repr(C, packed)]
+pub struct QuantityProtection {
+    /// The instruments join this group, whose fills count together. With 0 each counts by itself.
+    pub group: u16,
+    /// The window in milliseconds.
+    pub window_ms: u32,
+    /// Both limits are in units of 10^-decimals, at most 12. The instruments of a group can have different decimals.
+    pub decimals: u8,
+    /// The limit of bought plus sold; 0 for none. Without either limit the instruments lose this protection.
+    pub qty: Qty,
+    /// The limit of the difference between bought and sold; 0 for none.
+    pub net_qty: Qty,
+}
+
+attachments! {
+    /// In a mass quote: from now on a halt cancels the session's quotes in its instrument (1), or does not (0). Rules 7.
+    PullAtHalt(u8);
+    /// The same for all its quotes, at once, when its connection ends in any way.
+    PullOnDisconnect(u8);
+}
+
+/// Why the exchange has cancelled quotes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
+#[non_exhaustive]
+#[repr(u8)]
+pub enum PullReason {
+    /// The participant's quotes have reached their number of fills.
+    Fills = 1,
+    /// They have reached their quantity in an instrument or group.
+    Quantity = 2,
+    /// They have reached their net quantity there.
+    NetQuantity = 3,
+    /// The instrument was halted.
+    Halt = 4,
+}
+
+/// In the events of pulled quotes, and in the notice after them. Rules 7.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
+#[repr(C, packed)]
+pub struct PullCause {
+    /// The reason.
+    pub reason: PullReason,
+    /// The group that has reached its limit; 0 for none.
+    pub group: u16,
+    /// The instrument of the last fill, or of the halt.
+    pub instrument: InstrumentId,
+}
+
+impl Attachment for QuantityProtection {
+    const KIND: AttachmentKind = AttachmentKind::QuantityProtection;
+}
+
+impl Attachment for PullCause {
+    const KIND: AttachmentKind = AttachmentKind::PullCause;
 }
 
 /// When a participant's quotes are pulled: at so many fills in a window that begins with the first of them.
@@ -167,19 +229,21 @@ pub struct RejectedEntry {
 }
 
 impl RejectedEntry {
+    /// From rules 7, in place of a reason: market-maker protection is in force.
+    pub const PROTECTED: u8 = u8::MAX;
+
     /// Those that are attached to the answer of a mass quote.
     #[must_use]
     pub fn all_of(attached: Attachments<'_>) -> &[Self] {
-        attached
-            .get(AttachmentKind::RejectedEntries)
-            .and_then(|bytes| <[Self]>::ref_from_bytes(bytes).ok())
-            .unwrap_or_default()
+        attached.list(AttachmentKind::RejectedEntries)
     }
 
-    /// Why the bid and the offer were rejected.
+    /// Why the bid and the offer were rejected. [`RejectedEntry::PROTECTED`] counts as `ParticipantStopped`.
     #[must_use]
     pub fn reasons(&self) -> [Option<RejectReason>; 2] {
-        self.reasons.map(reason)
+        self.reasons.map(|code| {
+            if code == Self::PROTECTED { Some(RejectReason::ParticipantStopped) } else { reason(code) }
+        })
     }
 }
 
@@ -198,7 +262,7 @@ pub enum QuoteStatus {
     Rejected = 4,
     /// Nothing was done: the participant's quotes were pulled, and the request does not reset the protection.
     Suspended = 5,
-    /// Without a request: the protection has pulled the participant's quotes.
+    /// Without a request: the protection has pulled the participant's quotes, or a halt has.
     Pulled = 6,
 }
 
@@ -215,6 +279,19 @@ pub struct QuoteAnswer {
 }
 
 impl QuoteAnswer {
+    /// The answer of an event as its client gets it. A cancel that names an unknown instrument counts as rejected, although the quotes
+    /// in its other instruments are cancelled: the quotes that the client has meant may still stand.
+    #[must_use]
+    pub fn for_client(attached: Attachments<'_>) -> Option<Self> {
+        let answer: Self = attached.value()?;
+        Some(match RejectedEntry::all_of(attached).first() {
+            Some(entry) if answer.status == QuoteStatus::Cancelled => {
+                Self { status: QuoteStatus::Rejected, reason: entry.reasons[0], ..answer }
+            }
+            _ => answer,
+        })
+    }
+
     /// Why the request was rejected.
     #[must_use]
     pub fn reason(self) -> Option<RejectReason> {

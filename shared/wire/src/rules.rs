@@ -143,4 +143,20 @@ behaviours! {
     has_text_references since 7;
     /// The refusal of a post or void whose hold is not open has the operation attached.
     names_unknown_holds since 7;
+    /// Market buys that cannot pay count neither for an extension nor for the indicative price.
+    leaves_out_unfunded_buys since 7;
+    /// All entries of a mass quote have the corridors from before it.
+    quotes_share_corridors since 7;
+    /// Self-trade prevention acts before a price outside a corridor interrupts trading.
+    prevents_self_trades_first since 7;
+    /// Market-maker protection can count quantities, quotes can be pulled at a halt or a disconnect, and events say why.
+    protects_quantities since 7;
+    /// A cancel or status request finds a quote by the id of its entry.
+    finds_quotes_by_entry since 7;
+    /// A logon without a message number leaves the numbers of FIX as they are.
+    keeps_fix_numbers since 7;
+    /// A client can ask for the balances and positions of an account.
+    reports_holdings since 7;
+    /// ITCH shows the quantity of each trade of an auction.
+    sizes_auction_trades since 7;
 }

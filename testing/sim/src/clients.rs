@@ -11,10 +11,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use wire::{ClOrdId, Nanos, SessionId};
 
 pub(crate) mod binary;
+pub(crate) mod makers;
 mod messages;
 mod requests;
 
 use binary::BinaryClient;
+use makers::Maker;
 use messages::ClientMessage;
 
 /// A connection between a client and a gateway. Numbers are not used again.
@@ -145,6 +147,8 @@ pub struct Clients {
     clients: Vec<Client>,
     /// Its index follows those of the others.
     binary: Option<BinaryClient>,
+    /// They come last.
+    makers: Vec<Maker>,
     next_connection: Connection,
 }
 
@@ -186,10 +190,12 @@ impl Clients {
             }
         };
         let clients = (0..plan.clients).map(|n| client(n, random.fork())).collect();
+        let makers = makers::NUMBERS.into_iter().filter(|_| plan.has_makers);
         let has_binary = plan.configuration.sessions.iter().any(|session| session.comp_id == binary::COMP_ID);
         Self {
             clients,
             binary: has_binary.then(|| BinaryClient::new(plan, random.fork())),
+            makers: makers.map(|number| Maker::new(number, plan, random.fork())).collect(),
             next_connection: 0,
         }
     }
@@ -197,7 +203,12 @@ impl Clients {
     /// The number of clients.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.clients.len() + self.binary.iter().len()
+        self.clients.len() + self.binary.iter().len() + self.makers.len()
+    }
+
+    /// The index among the makers, if the client is one.
+    fn maker_of(&self, client: usize) -> Option<usize> {
+        client.checked_sub(self.len() - self.makers.len())
     }
 
     /// Whether there are no clients.
@@ -213,6 +224,7 @@ impl Clients {
             .iter()
             .map(|client| client.reports)
             .chain(self.binary.iter().map(|client| client.reports))
+            .chain(self.makers.iter().map(|maker| maker.reports))
             .sum()
     }
 
@@ -220,7 +232,8 @@ impl Clients {
     #[must_use]
     pub fn requests(&self) -> u64 {
         let binary = self.binary.iter().map(|client| client.requests);
-        self.clients.iter().map(|client| client.requests).chain(binary).map(u64::from).sum()
+        let makers = self.makers.iter().map(|maker| maker.requests);
+        self.clients.iter().map(|client| client.requests).chain(binary).chain(makers).map(u64::from).sum()
     }
 
     /// When the exchange last answered a request of this FIX client.
@@ -239,6 +252,7 @@ impl Clients {
     pub fn all_answered(&self) -> bool {
         self.clients.iter().all(|client| client.requests_left == 0 && client.pending.is_empty())
             && self.binary.iter().all(BinaryClient::all_answered)
+            && self.makers.iter().all(Maker::all_answered)
     }
 
     /// A client that lacks a report, as text.
@@ -254,6 +268,7 @@ impl Clients {
             })
             .next()
             .or_else(|| self.binary.as_ref()?.missing_report(checker))
+            .or_else(|| self.makers.iter().find_map(|maker| maker.missing_report(checker)))
     }
 
     /// The state of every client, as text.
@@ -273,6 +288,7 @@ impl Clients {
             .iter()
             .map(waits)
             .chain(self.binary.iter().map(|client| format!("{client:?}")))
+            .chain(self.makers.iter().map(Maker::describe))
             .collect::<Vec<_>>()
             .join("; ")
     }
@@ -310,6 +326,7 @@ impl Clients {
             .iter()
             .map(|client| client.connection)
             .chain(binary)
+            .chain(self.makers.iter().map(|maker| maker.connection))
             .position(|own| own == Some(connection))
     }
 
@@ -322,7 +339,10 @@ impl Clients {
         checker: &HistoryChecker,
         actions: &mut Vec<ClientAction>,
     ) -> Verdict {
-        let Self { clients, binary, next_connection } = self;
+        if let Some(at) = self.maker_of(client) {
+            return self.makers[at].run(now, (gateways, &mut self.next_connection), actions);
+        }
+        let Self { clients, binary, next_connection, .. } = self;
         let Some(client) = clients.get_mut(client) else {
             return binary
                 .iter_mut()
@@ -336,17 +356,26 @@ impl Clients {
     }
 
     /// A gateway has sent bytes.
-    pub fn handle_bytes(&mut self, connection: Connection, now: Nanos, bytes: &[u8]) {
-        if let Some(binary) = self.binary.as_mut().filter(|binary| binary.connection == Some(connection)) {
+    pub fn handle_bytes(&mut self, connection: Connection, now: Nanos, bytes: &[u8]) -> Verdict {
+        if let Some(maker) = self.makers.iter_mut().find(|maker| maker.connection == Some(connection)) {
+            return maker.handle_bytes(now, bytes);
+        } else if let Some(binary) =
+            self.binary.as_mut().filter(|binary| binary.connection == Some(connection))
+        {
             binary.handle_bytes(now, bytes);
         } else if let Some(at) = self.client_of(connection) {
             self.clients[at].fix.handle_bytes(local_time(now), bytes);
         }
+        Ok(())
     }
 
     /// A gateway has closed a connection, or its process has ended.
     pub fn handle_closed(&mut self, connection: Connection, now: Nanos) {
-        if let Some(binary) = self.binary.as_mut().filter(|binary| binary.connection == Some(connection)) {
+        if let Some(maker) = self.makers.iter_mut().find(|maker| maker.connection == Some(connection)) {
+            maker.handle_closed(now);
+        } else if let Some(binary) =
+            self.binary.as_mut().filter(|binary| binary.connection == Some(connection))
+        {
             binary.handle_closed(now);
         } else if let Some(at) = self.client_of(connection) {
             let client = &mut self.clients[at];
@@ -358,8 +387,9 @@ impl Clients {
     /// When a client runs next if no message arrives.
     #[must_use]
     pub fn next_deadline(&self, client: usize, now: Nanos) -> Nanos {
-        match &self.binary {
-            Some(binary) if client == self.clients.len() => binary.next_deadline(now),
+        match (self.maker_of(client), &self.binary) {
+            (Some(at), _) => self.makers[at].next_deadline(now),
+            (_, Some(binary)) if client == self.clients.len() => binary.next_deadline(now),
             _ => self.clients[client].next_deadline(now),
         }
     }
@@ -397,6 +427,7 @@ impl Clients {
                 }
             }
         }
+        self.makers.iter().try_for_each(|maker| maker.check_outcomes(checker))?;
         self.binary.iter().try_for_each(|client| client.check_outcomes(checker))
     }
 }

@@ -123,7 +123,7 @@ impl Simulation {
         let Some(bytes) = link.and_then(|link| link.to_client.pop_front()) else { return Ok(()) };
         let Some(client) = self.clients.client_of(connection) else { return Ok(()) };
         match bytes {
-            Some(bytes) => self.clients.handle_bytes(connection, self.now, &bytes),
+            Some(bytes) => self.clients.handle_bytes(connection, self.now, &bytes)?,
             None => {
                 self.clients.handle_closed(connection, self.now);
                 self.connections.remove(&connection);

@@ -201,7 +201,8 @@ pub fn schedule(plan: &Plan, random: &mut Random) -> Vec<PlannedFault> {
         planned.push(PlannedFault { at, lasts: Nanos::MILLI, fault });
     }
     let mut outages = Random::new(plan.seed ^ OUTAGE_SEED);
-    for _ in 0..outages.below(4) {
+    // They would only make the short runs of market makers long.
+    for _ in 0..if plan.has_makers { 0 } else { outages.below(4) } {
         let at = outages.time(Nanos::from_millis(150), plan.fault_period);
         let lasts = outages.time(Nanos::from_millis(5), Nanos::from_millis(500));
         let logger = *outages.pick(&loggers);

@@ -5,7 +5,7 @@
 
 use clap::{Parser, Subcommand};
 use sim::plan::Plan;
-use sim::trace::{Counts, INTERESTING, OF_HOST_FAULTS, OF_NETWORK_FAULTS};
+use sim::trace::{Counts, INTERESTING, OF_HOST_FAULTS, OF_MAKERS, OF_NETWORK_FAULTS};
 use sim::{Outcome, run_plan};
 use std::process::ExitCode;
 use std::sync::Mutex;
@@ -42,6 +42,9 @@ struct Arguments {
     /// The operator removes voters and returns them, beside the faults.
     #[arg(long, conflicts_with_all = ["host_faults", "processes", "binary", "network_faults"])]
     removals: bool,
+    /// Market makers exceed their rates, log out and change gateways, in FIX and in the binary protocol.
+    #[arg(long, conflicts_with_all = ["host_faults", "processes", "binary", "network_faults", "removals"])]
+    makers: bool,
     /// Print everything that happens.
     #[arg(long)]
     trace: bool,
@@ -70,6 +73,7 @@ fn run(seed: u64, arguments: &Arguments) -> Outcome {
         (_, true) => Plan::with_shared_processes(seed),
         _ if arguments.binary => Plan::with_binary_client(seed),
         _ if arguments.network_faults => Plan::with_network_faults(seed),
+        _ if arguments.makers => Plan::with_makers(seed),
         _ if arguments.removals => Plan::with_removals(seed),
         _ => Plan::of(seed),
     };
@@ -166,6 +170,8 @@ fn campaign(arguments: &Arguments) -> ExitCode {
         " --binary"
     } else if arguments.network_faults {
         " --network-faults"
+    } else if arguments.makers {
+        " --makers"
     } else if arguments.removals {
         " --removals"
     } else {
@@ -202,7 +208,11 @@ fn campaign(arguments: &Arguments) -> ExitCode {
         tally.into_inner().unwrap_or_else(std::sync::PoisonError::into_inner);
     println!("{} seeds, {requests} requests, {failed} seeds failed; what happened:", arguments.seeds);
     let mut never = 0;
-    let expected = if arguments.network_faults { OF_NETWORK_FAULTS } else { INTERESTING };
+    let expected = match (arguments.network_faults, arguments.makers) {
+        (true, _) => OF_NETWORK_FAULTS,
+        (_, true) => OF_MAKERS,
+        _ => INTERESTING,
+    };
     for (what, _) in expected.iter().chain(if arguments.host_faults { OF_HOST_FAULTS } else { &[] }) {
         let times = counts.get(what).copied().unwrap_or_default();
         never += u64::from(times == 0);

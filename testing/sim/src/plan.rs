@@ -1,10 +1,12 @@
 //! What a seed decides before the run begins: the cluster, its network, its disks, its load.
 
+use crate::clients::{binary, makers};
 use crate::faults::{InjectedFault, PlannedFault};
 use crate::net::Quality;
 use crate::raft::RaftTiming;
 use crate::random::Random;
 use crate::zones::{self, HOSTS};
+use cluster::Role;
 use node::Configuration;
 use node::configuration::{Durability, ProcessEntry, Standby};
 use std::fmt::Write;
@@ -22,6 +24,9 @@ const ENGINE_SEED: u64 = 0x0065_6E67_696E_6573;
 
 /// Seeds the cluster and the fault of a plan with network faults.
 const NETWORK_SEED: u64 = 0x7A6F_6E65_7300_0000;
+
+/// Seeds the cluster and the faults of a plan with market makers.
+const MAKER_SEED: u64 = 0x6D61_6B65_7273_0000;
 
 /// How long syncs take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,6 +74,8 @@ pub struct Plan {
     pub has_host_faults: bool,
     /// Three hosts have one fault of [`crate::zones`], and no other.
     pub has_network_faults: bool,
+    /// Market makers trade beside the other clients.
+    pub has_makers: bool,
     /// The operator's instructions about nodes remove two loggers and return them, again and again.
     pub removes_loggers: bool,
     /// Loggers archive the log before their snapshots.
@@ -116,27 +123,54 @@ close = "08:01:00"
     /// As [`Plan::of`].
     #[must_use]
     pub fn with_binary_client(seed: u64) -> Self {
-        use crate::clients::binary::{COMP_ID, NUMBER};
-        let session = format!(
-            r#"
-[[participant]]
-id = {NUMBER}
-name = "Binary"
-
-[[account]]
-id = {NUMBER}
-participant = {NUMBER}
-money = [{{ currency = "USD", amount = "100000" }}]
-shares = [{{ symbol = "ABC", qty = 300 }}]
-
-[[session]]
-id = {NUMBER}
-comp_id = "{COMP_ID}"
-participant = {NUMBER}
-"#
-        );
+        let session = member_text(binary::NUMBER, binary::COMP_ID);
         // The configuration's commands must fit into the frames that can be uncommitted.
         Self::with_text(seed, |text| text.replace("uncommitted = 48", "uncommitted = 56") + &session)
+    }
+
+    /// A short plan with market makers in both protocols, who exceed their rates and change between two or three gateways. Logs are
+    /// synced, so no fault excuses a missing answer.
+    ///
+    /// # Panics
+    /// As [`Plan::of`].
+    #[must_use]
+    pub fn with_makers(seed: u64) -> Self {
+        let mut random = Random::new(seed ^ MAKER_SEED);
+        let gateways = *random.pick(&[2, 2, 3]);
+        let mut text = configuration_text(3, 1, gateways, 1, Durability::Synced, &mut random);
+        let members = makers::NUMBERS.map(|number| (number, makers::comp_id(number)));
+        for (number, comp_id) in members.into_iter().chain([(binary::NUMBER, binary::COMP_ID.to_owned())]) {
+            text +=
+                &format!("{}max_rate = {}\n", member_text(number, &comp_id), random.pick(&[40, 150, 600]));
+        }
+        let plan = Self::with_text(seed, |_| text.replace("uncommitted = 48", "uncommitted = 64"));
+        let fault_period = random.time(Nanos::from_millis(400), Nanos::from_millis(700));
+        let nodes = &plan.configuration.nodes;
+        let gateways: Vec<_> = (0..nodes.len()).filter(|at| nodes[*at].role == Role::Gateway).collect();
+        let extra_faults = (0..random.between(1, 3)).map(|_| {
+            let fault = random.pick(&[
+                InjectedFault::Crash,
+                InjectedFault::Crash,
+                InjectedFault::Freeze,
+                InjectedFault::DropOutgoing,
+            ]);
+            let at = random.time(Nanos::from_millis(150), fault_period);
+            PlannedFault {
+                at,
+                lasts: random.tailed(Nanos::from_millis(30)),
+                fault: fault(*random.pick(&gateways)),
+            }
+        });
+        Self {
+            extra_faults: extra_faults.collect(),
+            clients: 1,
+            requests: 60,
+            think_time: Nanos(fault_period.0 / 60),
+            fault_period,
+            fault_count: seed as usize % 3,
+            has_makers: true,
+            ..plan
+        }
     }
 
     /// The plan of a seed in the shape of `lockstep init`: the nth node of each role is in the nth process, and two loggers keep a
@@ -277,11 +311,34 @@ participant = {NUMBER}
             hide_losses: false,
             has_host_faults: false,
             has_network_faults: false,
+            has_makers: false,
             removes_loggers: false,
             random: random.fork(),
             snapshot_random,
         }
     }
+}
+
+/// A participant with an account and a session, which all have this number. Keys that follow are the session's.
+fn member_text(number: u32, comp_id: &str) -> String {
+    format!(
+        r#"
+[[participant]]
+id = {number}
+name = "{comp_id}"
+
+[[account]]
+id = {number}
+participant = {number}
+money = [{{ currency = "USD", amount = "100000" }}]
+shares = [{{ symbol = "ABC", qty = 300 }}]
+
+[[session]]
+id = {number}
+comp_id = "{comp_id}"
+participant = {number}
+"#
+    )
 }
 
 /// The configuration file of the cluster. Every node has a host of its own.

@@ -102,6 +102,15 @@ pub const OF_NETWORK_FAULTS: &[(&str, &str)] = &[
     ("gateway reported unserved clients", ""),
 ];
 
+/// Events that must happen in a campaign with market makers.
+pub const OF_MAKERS: &[(&str, &str)] = &[
+    ("maker got a gateway's rejection in a resend", ""),
+    ("maker gave up a request by a gap fill", ""),
+    ("binary client had a request rejected by its gateway", ""),
+    ("binary client had a mass quote answered", ""),
+    ("binary client reconnected with unanswered requests", ""),
+];
+
 /// Events that happen only if a plan asks for them.
 pub const ON_REQUEST: &[(&str, &str)] = &[
     ("voter removed", ""),
@@ -110,7 +119,6 @@ pub const ON_REQUEST: &[(&str, &str)] = &[
     ("acknowledgement sent with frames", ""),
     ("binary client had a result from a compact event", ""),
     ("binary client had an order of an API key accepted", ""),
-    ("binary client reconnected with unanswered requests", ""),
     ("damaged datagram shared in a process", "the nodes of a process got the same damaged bytes"),
     ("engine panicked", ""),
     ("logger ended at its damage", ""),
@@ -173,6 +181,7 @@ pub fn count(what: &'static str) {
             .iter()
             .chain(OF_HOST_FAULTS)
             .chain(OF_NETWORK_FAULTS)
+            .chain(OF_MAKERS)
             .chain(ON_REQUEST)
             .any(|(name, _)| *name == what),
         "{what} is not in the list"

@@ -49,7 +49,7 @@ impl Exchange {
         let slot = self.named_order(input.at.seq, session, &command.orig_cl_ord_id, (instrument, side))?;
         let order = self.orders.record(slot);
         let (market, leaves) = (&self.instruments.near(instrument)?.market, order.leaves());
-        require!(market.is_funded());
+        require!(market.is_funded() && market.phase == wire::command::Phase::Continuous);
         let funds = funds(market, order.fees, self.orders.funded_at(slot), leaves)?;
         let withheld = self.accounts.withheld(market, (order.account, side), funds, leaves)?;
 

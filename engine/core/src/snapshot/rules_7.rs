@@ -3,10 +3,11 @@
 use super::{Flag, SnapshotError, read_section, write_section};
 use crate::exchange::Exchange;
 use crate::proposals::Proposal;
+use crate::protection::GroupState;
 use std::io::{self, Read, Write};
 use wire::command::RiskLimits;
 use wire::customers::CustomerTerms;
-use wire::{AccountId, AccountName, InstrumentId, Nanos, OperatorName, ParticipantId, SessionId};
+use wire::{AccountId, AccountName, InstrumentId, Nanos, OperatorName, ParticipantId, Qty, SessionId};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 records! {
@@ -17,6 +18,9 @@ records! {
     PrefixRecord { prefix: AccountName, owner: ParticipantId, }
     CreatedKeysRecord { participant: ParticipantId, since: Nanos, count: u32, }
     PassedBatchRecord { session: SessionId, token: u64, }
+    WatchedBuysRecord { instrument: InstrumentId, reported: Qty, next_check: Nanos, }
+    /// An instrument that is protected by quantity, with the state of its group.
+    MemberRecord { participant: ParticipantId, session: SessionId, instrument: InstrumentId, group: u16, state: GroupState, }
 }
 
 /// `None` if a record has replaced another one.
@@ -52,7 +56,20 @@ impl Exchange {
         )?;
         let passed = self.ledger.settings.passed_batches.iter();
         write_section(to, passed.map(|(&session, &token)| PassedBatchRecord { session, token }))?;
-        write_section(to, self.debts.iter().copied())
+        write_section(to, self.debts.iter().copied())?;
+        let (watched, next_check) = (self.watched_buys.reported.iter(), self.watched_buys.next_check);
+        write_section(
+            to,
+            watched.map(|(&instrument, &reported)| WatchedBuysRecord { instrument, reported, next_check }),
+        )?;
+        let protections = &self.protections;
+        let members = protections.members.iter().filter_map(|(&(maker, instrument), &group)| {
+            let state = *protections.groups.get(&protections.group_of(maker, instrument)?)?;
+            Some(MemberRecord { participant: maker.0, session: maker.1, instrument, group, state })
+        });
+        write_section(to, members)?;
+        write_section(to, protections.at_halt.iter().copied())?;
+        write_section(to, protections.on_disconnect.iter().copied())
     }
 
     pub(super) fn read_rules_7(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
@@ -82,6 +99,33 @@ impl Exchange {
         read_section(from, "passed batches", |PassedBatchRecord { session, token }| {
             once(self.ledger.settings.passed_batches.insert(session, token))
         })?;
-        read_section(from, "debts", |balance| self.debts.insert(balance).then_some(()))
+        read_section(from, "debts", |balance| self.debts.insert(balance).then_some(()))?;
+        read_section(
+            from,
+            "market buys of calls",
+            |WatchedBuysRecord { instrument, reported, next_check }| {
+                self.instruments.get(instrument)?;
+                self.watched_buys.reported.insert(instrument, reported);
+                self.schedule_market_buys(next_check);
+                Some(())
+            },
+        )?;
+        let protections = &mut self.protections;
+        read_section(
+            from,
+            "protected quantities",
+            |MemberRecord { participant, session, instrument, group, state }| {
+                let maker = (participant, session);
+                once(protections.members.insert((maker, instrument), group))?;
+                protections.groups.insert(protections.group_of(maker, instrument)?, state);
+                Some(())
+            },
+        )?;
+        read_section(from, "quotes that a halt pulls", |session| {
+            protections.at_halt.insert(session).then_some(())
+        })?;
+        read_section(from, "quotes that a disconnect pulls", |session| {
+            protections.on_disconnect.insert(session).then_some(())
+        })
     }
 }

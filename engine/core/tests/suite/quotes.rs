@@ -5,12 +5,14 @@ use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;
 use test_exchange::support::*;
+use wire::attachment::Attachment;
+use wire::auction::{Corridor, PriceControls};
 use wire::command::*;
 use wire::event::RejectReason;
 use wire::extra::MassQuote;
 use wire::quotes::{
-    EntryName, Protection, QuoteAction, QuoteAnswer, QuoteEntry, QuoteSide, QuoteStatus, RejectedEntry,
-    reported_id,
+    EntryName, Protection, PullAtHalt, PullOnDisconnect, QuantityProtection, QuoteAction, QuoteAnswer,
+    QuoteEntry, QuoteSide, QuoteStatus, RejectedEntry, reported_id,
 };
 use wire::{
     AccountId, AttachmentBuffer, AttachmentKind, Event, EventData, ExtraCommandKind, InstrumentId,
@@ -65,7 +67,16 @@ fn entry(id: &str, instrument: InstrumentId, bid: (u64, i64), offer: (u64, i64))
 }
 
 fn stamp(venue: &mut TestVenue, command: &MassQuote, entries: &[QuoteEntry]) -> Vec<u8> {
-    let (mut bytes, mut attached) = ([0; MAX_FRAME_LEN], AttachmentBuffer::default());
+    stamp_with(venue, command, entries, AttachmentBuffer::default())
+}
+
+fn stamp_with(
+    venue: &mut TestVenue,
+    command: &MassQuote,
+    entries: &[QuoteEntry],
+    mut attached: AttachmentBuffer,
+) -> Vec<u8> {
+    let mut bytes = [0; MAX_FRAME_LEN];
     let length = wire::frame::write_any(
         &mut bytes,
         Log::origin(GATEWAY, INCARNATION),
@@ -83,6 +94,12 @@ fn quote(venue: &mut TestVenue, command: &MassQuote, entries: &[QuoteEntry]) -> 
     venue.apply(&frame);
     venue.audit();
     last_events(venue)
+}
+
+/// The same for a mass quote of Alice with a setting.
+fn quote_with(venue: &mut TestVenue, setting: &impl Attachment, entries: &[QuoteEntry]) {
+    let frame = stamp_with(venue, &request(ALICE), entries, AttachmentBuffer::of(setting));
+    venue.apply(&frame);
 }
 
 fn take(
@@ -249,6 +266,90 @@ fn the_protection_acts_between_the_entries_of_one_mass_quote() {
         quote(venue, &protected(ALICE, maker, 100), &bids);
         let events = quote(venue, &protected(BOB, taker, 100), &offers);
         assert_eq!(events.iter().filter(|line| line.contains("filled")).count(), 2, "{events:?}");
+    }
+}
+
+#[test]
+fn a_limit_on_quantity_or_net_quantity_pulls_the_quotes_of_its_instrument_or_group() {
+    let both = [entry("a", ACME, (2_000, 95), (2_000, 105)), entry("b", OTHER, (2_000, 95), (0, 0))];
+    let (sell, buy, other) = ((ACME, Side::Sell, 95), (ACME, Side::Buy, 105), (OTHER, Side::Sell, 95));
+    for ((group, qty, net_qty), trades, pulled) in [
+        ((0, 1_500, 0), [sell, other, buy], Some("1: Pulled 2")),
+        ((7, 2_500, 0), [sell, other, buy], Some("1: Pulled 3")),
+        ((0, 2_500, 0), [sell, other, buy], None),
+        ((7, 0, 1_500), [sell, buy, other], None),
+        ((0, 0, 1_500), [sell, other, sell], Some("1: Pulled 1")),
+    ] {
+        let venue = &mut start(|_| {});
+        let limit =
+            QuantityProtection { group, window_ms: 100, decimals: 0, qty: Qty(qty), net_qty: Qty(net_qty) };
+        quote_with(venue, &limit, &both);
+        let mut notices = Vec::new();
+        for (nth, (instrument, side, price)) in trades.into_iter().enumerate() {
+            notices.push(
+                take(venue, &nth.to_string(), instrument, side, 1_000, price)
+                    .into_iter()
+                    .find(|line| line.contains("Pulled")),
+            );
+        }
+        assert_eq!(notices, [None, None, pulled.map(str::to_owned)], "{limit:?}");
+        let is_suspended =
+            |venue: &mut TestVenue, entries| quote(venue, &request(ALICE), entries) == ["1: Suspended 0"];
+        assert_eq!(is_suspended(venue, &both[..1]), pulled.is_some(), "{limit:?}");
+        assert_eq!(is_suspended(venue, &both[1..]), pulled.is_some() && group != 0, "{limit:?}");
+        quote(venue, &MassQuote { resets_protection: true, ..request(ALICE) }, &both);
+        assert!(!is_suspended(venue, &both));
+    }
+}
+
+#[test]
+fn a_halt_or_a_disconnect_pulls_the_quotes_of_those_who_ask_for_it_and_no_order() {
+    let logout =
+        SessionLogout { session: ALICE, client_seq: 3, reason: LogoutReason::Gateway, reserved: [0; 7] };
+    for (halts, asks) in [(true, 1), (true, 0), (false, 1), (false, 0)] {
+        let venue = &mut start(|_| {});
+        let entries = [entry("a", ACME, (10, 95), (0, 0))];
+        venue.send(&for_account(SAVINGS, order(ALICE, "order", Side::Buy, 10, 50)));
+        if halts {
+            quote_with(venue, &PullAtHalt(asks), &entries);
+            venue.phase(Phase::Halted);
+        } else {
+            quote_with(venue, &PullOnDisconnect(asks), &entries);
+            venue.send(&logout);
+        }
+        assert_eq!(book(venue, Side::Buy).len(), 2 - usize::from(asks), "halt: {halts}");
+    }
+}
+
+fn with_corridor() -> TestVenue {
+    let mut venue = start(|_| {});
+    let controls =
+        PriceControls { dynamic_corridor: Corridor(200), interruption_ms: 1_000, ..PriceControls::default() };
+    let bands = Bands { reference: Price(1_000), ..Bands::default() };
+    venue.send_with(&SetBands { instrument: ACME, reserved: [0; 4], bands, act: act() }, &controls);
+    venue
+}
+
+#[test]
+fn the_entries_of_one_mass_quote_do_not_walk_the_price_through_the_corridor() {
+    let venue = &mut with_corridor();
+    let prices = [1_015, 1_030, 1_045];
+    prices.iter().for_each(|price| _ = take(venue, &price.to_string(), ACME, Side::Sell, 10, *price));
+    let events = quote(venue, &request(ALICE), &prices.map(|price| entry("e", ACME, (10, price), (0, 0))));
+    assert_eq!(events.iter().filter(|line| line.contains("filled")).count(), 2, "{events:?}");
+    assert!(events.contains(&"PhaseChanged".to_owned()), "{events:?}");
+}
+
+#[test]
+fn an_order_that_would_only_meet_its_owners_does_not_interrupt_trading() {
+    for (self_trade, interrupts) in
+        [(SelfTrade::CancelNewest, false), (SelfTrade::CancelOldest, false), (SelfTrade::Allow, true)]
+    {
+        let venue = &mut with_corridor();
+        take(venue, "far", ACME, Side::Sell, 10, 1_100);
+        let own = with_terms(order(BOB, "own", Side::Buy, 10, 1_100), |terms| terms.self_trade = self_trade);
+        venue.send(&for_account(VAULT, own));
+        assert_eq!(last_events(venue).contains(&"PhaseChanged".to_owned()), interrupts, "{self_trade:?}");
     }
 }
 

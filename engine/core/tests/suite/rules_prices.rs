@@ -260,11 +260,37 @@ fn a_market_buy_needs_what_the_offers_cost() {
 fn a_market_buy_that_cannot_pay_the_auction_price_leaves_the_auction() {
     for (qty, position, cash) in [(10, 10, 0), (11, 0, 2_040_000)] {
         let mut venue = funded(OpeningAuction);
-        assert_eq!(venue.run(&buy("b", qty, MARKET)), ["b accepted"]);
+        // The second event tells market data which quantity the auction leaves out.
+        let events = if position == 0 { &["b accepted", "BandsChanged"][..] } else { &["b accepted"] };
+        assert_eq!(venue.run(&buy("b", qty, MARKET)), events);
         assert_eq!(venue.depth(Buy), [], "it is on no price level");
         venue.phase(Continuous);
         assert_eq!((venue.position(SAVINGS), venue.cash(SAVINGS)), (position, (cash, 0)));
     }
+}
+
+#[test]
+fn a_market_buy_that_cannot_pay_does_not_hide_an_auction_price_outside_the_corridor() {
+    let controls = PriceControls {
+        auction_corridor: Corridor(200),
+        extensions: 1,
+        extension_ms: 60_000,
+        ..PriceControls::default()
+    };
+    let mut venue = venue(2000, controls, |t| {
+        funds(t);
+        t.phase = OpeningAuction;
+    });
+    // A hundred shares at 20.05, and the fee.
+    venue.money(SAVINGS, Transfer::Deposit, 20_451_000);
+    venue.money(VAULT, Transfer::Deposit, 10_000_000);
+    venue.shares(VAULT, Transfer::Deposit, 100);
+    venue.send(&sell("low", 10, 1600));
+    venue.send(&sell("high", 90, 2010));
+    venue.send(&for_account(VAULT, order(BOB, "bid", Buy, 10, 1600)));
+    assert_eq!(venue.run(&buy("market", 100, MARKET))[0], "market accepted");
+    assert_eq!(scheduled(&mut venue, Continuous), ["1 is OpeningAuction after OpeningAuction"]);
+    assert!(wait(&mut venue, 60).contains(&"uncrossed: 10 at 1600".to_owned()));
 }
 
 #[test]

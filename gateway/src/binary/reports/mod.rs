@@ -4,17 +4,13 @@
 //! after the client's next logon. By then the client has learnt that the request has no answer, and may have sent it again.
 
 mod ledger;
+pub(crate) mod markets;
 mod orders;
 
 use super::connection::BinaryConnection;
-use crate::exchange::reference_data::Instruments;
 use crate::fix::reports::is_unreported;
 use sbe::Text;
-use sbe::session::{Currency, Instrument, ReferenceData};
-use wire::{Attachments, ClOrdId, Event, FrameError, InstrumentId, Nanos};
-
-/// Instruments in one message.
-const MAX_INSTRUMENTS: usize = 500;
+use wire::{Attachments, ClOrdId, Event, FrameError, Nanos};
 
 /// Sends the report of an event, if it has one.
 ///
@@ -43,36 +39,4 @@ fn text(id: ClOrdId, attached: Attachments<'_>) -> Text {
     } else {
         id.as_bytes().into()
     }
-}
-
-/// Answers the connection's last message with all currencies, and the instruments from `first` on.
-pub(crate) fn send_reference_data(
-    connection: &mut BinaryConnection,
-    now: Nanos,
-    first: InstrumentId,
-    known: &Instruments,
-) {
-    let currencies = known.currencies().map(|(currency, found)| Currency {
-        currency,
-        decimals: found.decimals,
-        code: found.code.as_bytes().into(),
-    });
-    let mut rest = known.starting_at(first);
-    let instruments = rest.by_ref().take(MAX_INSTRUMENTS).map(|found| Instrument {
-        instrument: found.id,
-        price_decimals: found.decimals.price,
-        quantity_decimals: found.decimals.qty,
-        amount_decimals: found.amount_decimals(),
-        tick: found.tick,
-        lot: found.lot,
-        phase: found.phase,
-        symbol: found.symbol.as_bytes().into(),
-    });
-    let message = ReferenceData {
-        message_number: connection.received(),
-        currencies: currencies.collect(),
-        instruments: instruments.collect(),
-        next_instrument: rest.next().map_or(InstrumentId(0), |next| next.id),
-    };
-    connection.send(now, &message);
 }

@@ -1,22 +1,32 @@
-//! ExecutionReport, RequestRejected, MassCancelReport and QuoteReport.
+//! ExecutionReport, RequestRejected, MassCancelReport, QuoteReport and AccountReport, with the messages that go before them.
 
 use super::text;
 use crate::binary::connection::BinaryConnection;
+use crate::binary::details;
 use sbe::Text;
+use sbe::accounts::{AccountReport, Balance, Position};
 use sbe::orders::{ExecutionKind, ExecutionReport, MassCancelReport, RequestKind, RequestRejected};
-use sbe::quotes::{QuoteReport, RejectedQuote};
+use sbe::quotes::{ProtectionNotice, QuoteReport, RejectedQuote};
 use wire::event::{EventHeader, OrderStatus, OrderView, RejectReason, ResponseTo, TradeSide};
-use wire::quotes::{QuoteAnswer, RejectedEntry, reported_id};
+use wire::holdings::{CashHolding, NextHolding, ShareHolding};
+use wire::quotes::{PullCause, QuoteAnswer, RejectedEntry, reported_id};
 use wire::terms::{Side, Terms};
 use wire::{
-    AccountId, ClOrdId, Event, EventData, EventExtension, InstrumentId, Money, Nanos, Notional, OrderId,
-    Outbound, Price, Qty, SessionId, TradeId,
+    AccountId, AttachmentKind, Attachments, ClOrdId, Event, EventData, EventExtension, InstrumentId, Money,
+    Nanos, Notional, OrderId, Outbound, Price, Qty, SessionId, TradeId,
 };
 
 /// Sends the report of an event about orders.
 pub(super) fn report(connection: &mut BinaryConnection, now: Nanos, event: &Event<'_>, data: &EventData<'_>) {
     let (header, attached) = (event.header(), event.attachments());
     if let Some(report) = execution(event, data) {
+        if !attached.is_empty() {
+            details::of_report(report.report, attached)
+                .iter()
+                .for_each(|details| connection.send(now, details));
+        }
+        connection.send(now, &report);
+    } else if let Some(report) = account(event, data) {
         connection.send(now, &report);
     } else if let Some(report) =
         rejection(event, data).filter(|report| report.reason != RejectReason::NotLoggedOn)
@@ -25,7 +35,7 @@ pub(super) fn report(connection: &mut BinaryConnection, now: Nanos, event: &Even
     } else if let EventData::MassCancelled(done) = data {
         let (report, event, transact_time) = ({ header.report }.0.into(), header.outbound, header.timestamp);
         let (cancelled, request_id) = (done.count, text(done.request, attached));
-        match attached.value::<QuoteAnswer>().map(|answer| (answer.status, answer.reason())) {
+        match QuoteAnswer::for_client(attached).map(|answer| (answer.status, answer.reason())) {
             None => {
                 let on_behalf_of = acted_for(header);
                 connection.send(
@@ -35,6 +45,7 @@ pub(super) fn report(connection: &mut BinaryConnection, now: Nanos, event: &Even
             }
             Some((_, Some(RejectReason::NotLoggedOn))) => {}
             Some((status, reason)) => {
+                protection_notices(report, attached).for_each(|notice| connection.send(now, &notice));
                 let rejected = RejectedEntry::all_of(attached).iter().map(rejected_quote).collect();
                 connection.send(
                     now,
@@ -52,6 +63,40 @@ pub(super) fn report(connection: &mut BinaryConnection, now: Nanos, event: &Even
             }
         }
     }
+}
+
+fn protection_notices(report: u64, attached: Attachments<'_>) -> impl Iterator<Item = ProtectionNotice> {
+    let notice =
+        move |reason, group_number, instrument| ProtectionNotice { report, reason, group_number, instrument };
+    let pulled = attached
+        .value()
+        .map(|PullCause { reason, group, instrument }| notice(Some(reason), group, instrument));
+    let protected = RejectedEntry::all_of(attached)
+        .iter()
+        .filter(|entry| entry.reasons.contains(&RejectedEntry::PROTECTED));
+    pulled.into_iter().chain(protected.map(move |entry| notice(None, 0, entry.name.instrument)))
+}
+
+fn account(event: &Event<'_>, data: &EventData<'_>) -> Option<AccountReport> {
+    let EventData::MassStatusRejected(body) = data else { return None };
+    let (header, attached) = (event.header(), event.attachments());
+    let NextHolding(next_entry) = attached.value()?;
+    let balance = |&CashHolding { currency, available, withheld }| Balance { currency, available, withheld };
+    let position = |&ShareHolding { instrument, position, open_buys, open_sells }| Position {
+        instrument,
+        quantity: position,
+        open_buys,
+        open_sells,
+    };
+    Some(AccountReport {
+        report: { header.report }.0.into(),
+        event: header.outbound,
+        transact_time: header.timestamp,
+        next_entry,
+        balances: attached.list(AttachmentKind::CashHoldings).iter().map(balance).collect(),
+        positions: attached.list(AttachmentKind::ShareHoldings).iter().map(position).collect(),
+        request_id: text(body.request, attached),
+    })
 }
 
 fn rejected_quote(entry: &RejectedEntry) -> RejectedQuote {

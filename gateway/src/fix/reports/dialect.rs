@@ -189,7 +189,7 @@ impl Dialect {
         f.u64(tags::SECURITY_RESPONSE_TYPE, if is_list { 4 } else { 1 });
         match self.0 {
             Version::Fix42 => f.u64(tags::TOT_NO_RELATED_SYM, total),
-            Version::Fix44 => f.decimal(tags::ROUND_LOT, instrument.lot.0, instrument.decimals.qty),
+            Version::Fix44 => f.decimal(tags::ROUND_LOT, instrument.market.lot.0, instrument.decimals.qty),
         }
     }
 

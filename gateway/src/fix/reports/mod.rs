@@ -24,7 +24,7 @@ use wire::event::{
     MassCancelled, OrderStatus, OrderView, RejectReason, Rejected, Replaced, TradeSide,
 };
 use wire::extension::OrderState;
-use wire::quotes::reported_id;
+use wire::quotes::{PullCause, PullReason, reported_id};
 use wire::{
     AccountId, AttachmentKind, Attachments, ClOrdId, Event, EventExtension, FrameError, InstrumentId, Money,
     Nanos, Notional, OrderId, Outbound, Price, Qty, SessionId,
@@ -39,7 +39,7 @@ pub(crate) use refusals::{
 };
 
 /// Symbol (55) of a report without an instrument.
-pub(crate) const NO_SYMBOL: &str = "[N/A]";
+const NO_SYMBOL: &str = "[N/A]";
 /// CommType (13): the commission is an amount.
 const COMMISSION_IS_AMOUNT: char = '3';
 
@@ -49,8 +49,6 @@ pub(crate) struct ReportContext<'a> {
     pub(crate) instruments: &'a Instruments,
     /// The clients' CompIDs, by session.
     pub(crate) comp_ids: &'a HashMap<SessionId, String, FxBuildHasher>,
-    /// This gateway.
-    pub(crate) instance: cluster::GatewayInstance,
 }
 
 /// Sends the report of an event. Returns false for an event that needs none.
@@ -464,7 +462,9 @@ impl Report<'_> {
             instruments.rules.market_buys_pay_their_cost()
                 && instruments.get(terms.instrument).is_some_and(|instrument| instrument.currency.is_some())
         };
-        if cancelled.reason == CancelReason::NoLiquidity && terms.side == Side::Buy && pays() {
+        if let Some(PullCause { reason, .. }) = self.attached.value() {
+            if reason == PullReason::Halt { "the instrument is halted" } else { "market-maker protection" }
+        } else if cancelled.reason == CancelReason::NoLiquidity && terms.side == Side::Buy && pays() {
             "market order: no more counterparties, or no more money to pay them"
         } else {
             codes::cancel_text(cancelled.reason)

@@ -6,7 +6,7 @@ use fix::{Fields, Outbox, Session};
 use std::fmt::Write;
 use wire::Nanos;
 use wire::event::{MassCancelled, RejectReason};
-use wire::quotes::{QuoteAnswer, QuoteStatus, RejectedEntry};
+use wire::quotes::{PullCause, PullReason, QuoteAnswer, QuoteStatus, RejectedEntry};
 
 /// Text (58) names so many rejected sides.
 const SIDES_IN_TEXT: usize = 4;
@@ -20,7 +20,7 @@ impl Report<'_> {
         now: Nanos,
         done: &MassCancelled,
     ) -> bool {
-        let Some(answer) = self.attached.value::<QuoteAnswer>().filter(|answer| !answer.is_unwanted) else {
+        let Some(answer) = QuoteAnswer::for_client(self.attached).filter(|answer| !answer.is_unwanted) else {
             return false;
         };
         let rejected = RejectedEntry::all_of(self.attached);
@@ -28,18 +28,24 @@ impl Report<'_> {
             if !{ done.request }.is_empty() {
                 f.bytes(tags::QUOTE_ID, { done.request }.text().as_bytes());
             }
-            f.u64(tags::QUOTE_STATUS, status(answer.status));
+            let cause = self.attached.value::<PullCause>();
+            let is_partial = cause.is_some_and(|cause| cause.reason != PullReason::Fills);
+            f.u64(
+                tags::QUOTE_STATUS,
+                status(if is_partial { QuoteStatus::Cancelled } else { answer.status }),
+            );
             if matches!(answer.status, QuoteStatus::Rejected | QuoteStatus::Suspended) {
                 f.u64(tags::QUOTE_REJECT_REASON, answer.reason().map_or(EXCEEDS_LIMIT, reject_reason));
             }
             match (answer.status, answer.reason()) {
-                (_, Some(reason)) => f.str(tags::TEXT, codes::reject_text(reason)),
-                (QuoteStatus::Pulled, _) => {
-                    f.text(
+                (_, Some(_)) if !rejected.is_empty() => {
+                    f.str(
                         tags::TEXT,
-                        format_args!("market-maker protection has pulled all quotes: {RESET}"),
+                        "a Symbol(55) is not traded here: only the quotes in the other ones are cancelled",
                     );
                 }
+                (_, Some(reason)) => f.str(tags::TEXT, codes::reject_text(reason)),
+                (QuoteStatus::Pulled, _) => f.str(tags::TEXT, &self.pulled_text(cause)),
                 (QuoteStatus::Suspended, _) => {
                     f.text(tags::TEXT, format_args!("market-maker protection is in force: {RESET}"));
                 }
@@ -49,6 +55,25 @@ impl Report<'_> {
             self.rejected_entries(f, rejected);
         });
         true
+    }
+
+    fn pulled_text(&self, cause: Option<PullCause>) -> String {
+        let Some(PullCause { reason, group, instrument }) =
+            cause.filter(|cause| cause.reason != PullReason::Fills)
+        else {
+            return format!("market-maker protection has pulled all quotes: {RESET}");
+        };
+        let symbol = self.context.instruments.get(instrument).map(|found| found.symbol).unwrap_or_default();
+        let place = if group == 0 { symbol.to_string() } else { format!("group {group}") };
+        match reason {
+            PullReason::Halt => format!("{symbol} is halted: its quotes are pulled"),
+            PullReason::NetQuantity => format!(
+                "market-maker protection has pulled the quotes in {place} at their net quantity: {RESET}"
+            ),
+            _ => {
+                format!("market-maker protection has pulled the quotes in {place} at their quantity: {RESET}")
+            }
+        }
     }
 
     fn rejected_entries(&self, f: &mut Fields<'_>, rejected: &[RejectedEntry]) {
@@ -65,7 +90,8 @@ impl Report<'_> {
                 f.bytes(tags::QUOTE_ENTRY_ID, entry.name.id.text().as_bytes());
                 self.symbol(f, entry.name.instrument);
                 let [bid, offer] = entry.reasons();
-                f.u64(tags::QUOTE_ENTRY_REJECT_REASON, bid.or(offer).map_or(NOT_AUTHORIZED, reject_reason));
+                let reason = bid.or(offer).filter(|_| !entry.reasons.contains(&RejectedEntry::PROTECTED));
+                f.u64(tags::QUOTE_ENTRY_REJECT_REASON, reason.map_or(EXCEEDS_LIMIT, reject_reason));
             }
         }
     }
@@ -74,21 +100,26 @@ impl Report<'_> {
 /// The standard has one coarse reason for both sides of an entry. This says more.
 fn rejections(rejected: &[RejectedEntry]) -> String {
     let sides = rejected.iter().flat_map(|entry| {
-        let [bid, offer] = entry.reasons();
+        let [bid, offer] =
+            [0, 1].map(|at| entry.reasons()[at].map(|reason| side_text(entry.reasons[at], reason)));
         let sides = if bid == offer { [("", bid), ("", None)] } else { [(" bid", bid), (" offer", offer)] };
-        sides.into_iter().filter_map(|(side, reason)| Some((entry.name.id, side, reason?)))
+        sides.into_iter().filter_map(|(side, why)| Some((entry.name.id, side, why?)))
     });
     let mut text = String::from("rejected");
-    for (id, side, reason) in sides.take(SIDES_IN_TEXT) {
-        let why = if reason == RejectReason::UnsupportedOrder {
-            "the bid is not below the offer"
-        } else {
-            codes::reject_text(reason)
-        };
+    for (id, side, why) in sides.take(SIDES_IN_TEXT) {
         // Writing to a string cannot fail.
         let _ = write!(text, "; {id}{side}: {why}");
     }
     text
+}
+
+fn side_text(code: u8, reason: RejectReason) -> &'static str {
+    match reason {
+        _ if code == RejectedEntry::PROTECTED => "market-maker protection is in force",
+        RejectReason::UnsupportedOrder => "the bid is not below the offer",
+        RejectReason::UnknownCurrency => "Currency(15) is not the one in which the instrument is paid",
+        _ => codes::reject_text(reason),
+    }
 }
 
 /// QuoteStatus (297).
@@ -108,7 +139,7 @@ const NOT_AUTHORIZED: u64 = 9;
 const fn reject_reason(reason: RejectReason) -> u64 {
     use RejectReason as R;
     match reason {
-        R::UnknownInstrument => 1,
+        R::UnknownInstrument | R::UnknownCurrency => 1,
         R::NotInThisPhase => 2,
         R::NotLoggedOn | R::Quarantined => 4,
         R::DuplicateClOrdId => 6,

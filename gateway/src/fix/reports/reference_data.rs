@@ -7,12 +7,15 @@ use crate::exchange::reference_data::{Instrument, Instruments};
 use crate::fix::requests::{InstrumentFilter, ReferenceDataRequest, SubscriptionType, Topic};
 use fix::tags::{self, msg_type};
 use fix::{Fields, Outbox, Session, decimal};
-use wire::auction::CallReason;
+use wire::auction::{CallReason, Corridor};
+use wire::market::TickBand;
 use wire::terms::{Phase, Purpose};
-use wire::{ClOrdId, Nanos, Symbol};
+use wire::{ClOrdId, Nanos, Price, Symbol};
 
 /// Instruments in one SecurityList (y).
 const INSTRUMENTS_PER_LIST: usize = 100;
+/// The same with tick tables, which keeps it below the 16 KiB that many engines read.
+const TABLES_PER_LIST: usize = 10;
 
 /// SecurityRequestResult (560).
 #[derive(Clone, Copy)]
@@ -36,7 +39,7 @@ pub(crate) fn answer<O: Outbox>(
     instruments: &Instruments,
 ) {
     let found: Vec<&Instrument> = match request.instruments {
-        InstrumentFilter::All => instruments.iter().filter(|found| !found.is_delisted).collect(),
+        InstrumentFilter::All => instruments.iter().filter(|found| !found.market.is_delisted).collect(),
         InstrumentFilter::One(instrument) => instruments.get(instrument).into_iter().collect(),
         InstrumentFilter::Unknown(_) | InstrumentFilter::Unsupported => Vec::new(),
     };
@@ -64,10 +67,12 @@ fn securities<O: Outbox>(
         _ if found.is_empty() => RequestResult::NoneFound,
         _ => RequestResult::Valid,
     };
+    let has_tables = request.wants_full_terms || found.iter().any(|found| found.market.ticks().len() > 1);
+    let most = if has_tables { TABLES_PER_LIST } else { INSTRUMENTS_PER_LIST };
     // An empty list is sent too.
     let mut rest = found;
     loop {
-        let (part, behind) = rest.split_at(rest.len().min(INSTRUMENTS_PER_LIST));
+        let (part, behind) = rest.split_at(rest.len().min(most));
         fix.send(now, msg_type::SECURITY_LIST, |f| {
             f.bytes(tags::SECURITY_REQ_ID, request.id.text().as_bytes());
             id.write(f, tags::SECURITY_RESPONSE_ID);
@@ -79,8 +84,8 @@ fn securities<O: Outbox>(
             }
             for instrument in part {
                 specification(f, instrument);
-                f.decimal(tags::ROUND_LOT, instrument.lot.0, instrument.decimals.qty);
-                tick(f, instrument);
+                f.decimal(tags::ROUND_LOT, instrument.market.lot.0, instrument.decimals.qty);
+                terms(f, instrument, request);
             }
         });
         if behind.is_empty() {
@@ -132,7 +137,7 @@ fn definitions<O: Outbox>(
         send(&|f| {
             dialect.write_definition(f, is_list, found.len() as u64, instrument);
             specification(f, instrument);
-            tick(f, instrument);
+            terms(f, instrument, request);
         });
     }
 }
@@ -152,11 +157,43 @@ fn specification(f: &mut Fields<'_>, instrument: &Instrument) {
     }
 }
 
-/// The standard has no field for the tick size before FIX 5.0, so it stands in Text (58).
-fn tick(f: &mut Fields<'_>, instrument: &Instrument) {
-    let mut text = b"tick ".to_vec();
-    decimal::write_scaled(&mut text, instrument.tick.0, instrument.decimals.price);
+/// The standard has no fields for ticks and limits before FIX 5.0. So the tick table stands in Text (58), and a client gets fields that
+/// its dictionary may lack only if it asks for them.
+fn terms(f: &mut Fields<'_>, instrument: &Instrument, request: &ReferenceDataRequest) {
+    let (Instrument { market, bands, controls, .. }, decimals) = (instrument, instrument.decimals.price);
+    let mut text = Vec::new();
+    for &TickBand { from, tick } in market.ticks() {
+        text.extend_from_slice(if text.is_empty() { b"tick " } else { b", " });
+        decimal::write_scaled(&mut text, tick.0, decimals);
+        if from != Price(0) {
+            text.extend_from_slice(b" from ");
+            decimal::write_scaled(&mut text, from.0, decimals);
+        }
+    }
     f.bytes(tags::TEXT, &text);
+    if !request.wants_full_terms {
+        return;
+    }
+    let (price, percent) =
+        (|price: Price| (price.0.into(), decimals), |corridor: Corridor| (corridor.0.into(), 2));
+    for (tag, (value, decimals)) in [
+        (tags::LOW_LIMIT_PRICE, price(bands.low)),
+        (tags::HIGH_LIMIT_PRICE, price(bands.high)),
+        (tags::PRICE_COLLAR, price(bands.collar)),
+        (tags::STATIC_CORRIDOR, percent(controls.static_corridor)),
+        (tags::DYNAMIC_CORRIDOR, percent(controls.dynamic_corridor)),
+        (tags::AUCTION_CORRIDOR, percent(controls.auction_corridor)),
+        (tags::MINIMUM_VALUE, (market.minimum_value.0, instrument.amount_decimals())),
+    ] {
+        if value != 0 {
+            f.decimal(tag, value, decimals);
+        }
+    }
+    f.u64(tags::NO_TICK_RULES, market.ticks().len() as u64);
+    for &TickBand { from, tick } in market.ticks() {
+        f.decimal(tags::START_TICK_PRICE_RANGE, from.0, decimals);
+        f.decimal(tags::TICK_INCREMENT, tick.0, decimals);
+    }
 }
 
 /// Reports the trading phase of an instrument. Its trading session goes by its symbol.

@@ -8,6 +8,7 @@ use wire::event::{
     DoneReported, MassStatusRejected, MassStatusReported, OrderStatus, OrderView, RejectReason,
     StatusRejected, StatusReported,
 };
+use wire::quotes::reported_id;
 use wire::{ClOrdId, EventExtension, InstrumentId, Notional, OrderId, Qty};
 
 /// BusinessRejectReason (380): other.
@@ -29,7 +30,8 @@ struct ClosedOrder {
 
 impl Report<'_> {
     pub(super) fn status(&self, f: &mut Fields<'_>, reported: &StatusReported) {
-        let (present, asked, request) = ({ reported.order }.cl_ord_id, reported.asked, reported.request);
+        let (asked, request) = (reported.asked, reported.request);
+        let present = reported_id({ reported.order }.cl_ord_id, self.attached);
         let order = OrderView { cl_ord_id: self.answered_id(asked, present), ..reported.order };
         self.order(f, ReportKind::Status, &order, |f| self.status_request(f, asked, present, request));
     }

@@ -109,14 +109,7 @@ impl TestSession {
         }
         set_publisher(&mut buffer[..length], PublishingEngine::default());
         let event = Event::read(&buffer[..length]).unwrap();
-        let context = ReportContext {
-            instruments: &self.instruments,
-            comp_ids: &HashMap::default(),
-            instance: cluster::GatewayInstance {
-                gateway: wire::NodeId(1),
-                incarnation: wire::Incarnation(1),
-            },
-        };
+        let context = ReportContext { instruments: &self.instruments, comp_ids: &HashMap::default() };
         let has_report = report(&mut self.fix, NOW, &event, context).unwrap();
         let messages = self.take_messages();
         assert_eq!(messages.len(), usize::from(has_report));

@@ -6,7 +6,7 @@ use wire::attachment::{NamedOrder, ShortSale};
 use wire::{AttachmentBuffer, AttachmentKind, ClOrdId, OrderId};
 
 /// The most bytes that a request's routing fields, parties and other repeated fields may have together.
-const MAX_REPEATED_BYTES: usize = 1_024;
+pub(crate) const MAX_REPEATED_BYTES: usize = 1_024;
 
 /// The header field of a report that gets the value of this one (FIX 4.4 volume 1, "Third party message routing").
 const fn return_tag(tag: u32) -> Option<u32> {

@@ -14,7 +14,7 @@ use calendar::TradingCalendar;
 use fix::{FieldError, Fields, Message, SOH, Version, session, tags};
 use wire::command::{
     CancelOnDisconnect, CancelOrder, CancelWhen, MassCancel, MassStatusRequest, NewOrder, ReplaceOrder,
-    SelfTrade, Side, StatusRequest, Terms,
+    SelfTrade, Side, StatusRequest, Terms, TimeInForce,
 };
 use wire::event::{RejectReason, ResponseTo};
 use wire::extension::{Extended, GatewayRefusal, PossibleResend};
@@ -25,12 +25,14 @@ use wire::{
 };
 use zerocopy::TryFromBytes;
 
-pub(crate) use attachments::repeated_fields_of;
+pub(crate) use attachments::{MAX_REPEATED_BYTES, repeated_fields_of};
 pub(crate) use ledger::{BatchRequest, LedgerRequest};
 pub(crate) use mass::{MAX_CANCEL_AFTER_MS, RefusedMassCancel, RefusedQuery};
 pub(crate) use plain::read_plain;
 pub(crate) use quotes::QuoteRequest;
-pub(crate) use reference_data::{InstrumentFilter, ReferenceDataRequest, SubscriptionType, Topic};
+pub(crate) use reference_data::{
+    DefinitionsRequest, InstrumentFilter, ReferenceDataRequest, SubscriptionType, Topic,
+};
 
 /// A client's request.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -47,8 +49,8 @@ pub(crate) enum Request {
     Ledger(LedgerRequest),
     /// Answered by the gateway.
     ReferenceData(ReferenceDataRequest),
-    /// Reference data in the binary protocol, from this instrument on. Answered by the gateway.
-    Definitions(InstrumentId),
+    /// The same in the binary protocol.
+    Definitions(DefinitionsRequest),
     /// The client may have sent it before (97=Y). If it has come before, the engine reports how the order
     /// stands. Needs rules 2.
     PossResend(PossResendRequest),
@@ -100,6 +102,30 @@ impl Request {
     /// Whether the request changes nothing.
     pub(crate) fn is_query(&self) -> bool {
         matches!(self, Self::Status(_) | Self::MassStatus(_) | Self::ReferenceData(_) | Self::Definitions(_))
+    }
+
+    pub(crate) fn new_order(&self) -> Option<&NewOrder> {
+        match self {
+            Self::New(order) | Self::PossResend(PossResendRequest::New(Extended { body: order, .. })) => {
+                Some(order)
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether it can add or increase an order or quote that ends with its trading day.
+    pub(crate) fn is_for_its_day(&self) -> bool {
+        let terms = match self {
+            Self::New(NewOrder { terms, .. })
+            | Self::Replace(ReplaceOrder { terms, .. })
+            | Self::PossResend(
+                PossResendRequest::New(Extended { body: NewOrder { terms, .. }, .. })
+                | PossResendRequest::Replace(Extended { body: ReplaceOrder { terms, .. }, .. }),
+            ) => terms,
+            Self::Quote(quote) => return !quote.is_cancel(),
+            _ => return false,
+        };
+        !matches!(terms.time_in_force, TimeInForce::GoodTillCancel | TimeInForce::GoodTillDate)
     }
 
     /// The client's id of the request: ClOrdID (11), or the id of a query.
@@ -431,30 +457,41 @@ fn read_instrument<'i>(
     message: &Message<'_>,
     instruments: &'i Instruments,
 ) -> Result<Result<&'i Instrument, OrderProblem>, FieldError> {
-    let symbol = message.required(tags::SYMBOL)?;
-    let text = match instruments.find_symbol(symbol) {
-        None => format!("Symbol(55)={} is not traded here", Printable(symbol)),
-        Some(instrument) => match other_security(message, instrument, instruments) {
-            None => return Ok(Ok(instrument)),
-            Some(text) => text,
-        },
+    let fields = InstrumentFields {
+        symbol: message.required(tags::SYMBOL)?,
+        security_id: message.get(tags::SECURITY_ID),
+        id_source: message.get(tags::SECURITY_ID_SOURCE),
     };
-    Ok(Err((RejectReason::UnknownInstrument, text)))
+    Ok(fields.find(instruments))
 }
 
-/// Returns an error text if SecurityID (48) names another instrument than Symbol (55). Instruments are known
-/// by their symbols here. Ids of other sources, such as an ISIN, are ignored.
-fn other_security(
-    message: &Message<'_>,
-    instrument: &Instrument,
-    instruments: &Instruments,
-) -> Option<String> {
-    const EXCHANGE_SYMBOL: &[u8] = b"8";
-    let id = message.get(tags::SECURITY_ID).filter(|id| *id != instrument.symbol.as_bytes())?;
-    let source = message.get(tags::SECURITY_ID_SOURCE);
-    let is_symbol =
-        source.is_none_or(|source| source == EXCHANGE_SYMBOL) || instruments.find_symbol(id).is_some();
-    is_symbol.then(|| format!("SecurityID(48)={} is not {}", Printable(id), instrument.symbol))
+/// How an order or a quote names its instrument.
+#[derive(Clone, Copy, Default)]
+struct InstrumentFields<'m> {
+    symbol: &'m [u8],
+    security_id: Option<&'m [u8]>,
+    id_source: Option<&'m [u8]>,
+}
+
+impl InstrumentFields<'_> {
+    /// Instruments are known by their symbols here, and SecurityID (48) must not name another one. Ids of other sources, such as an ISIN,
+    /// are ignored.
+    fn find<'i>(&self, instruments: &'i Instruments) -> Result<&'i Instrument, OrderProblem> {
+        const EXCHANGE_SYMBOL: &[u8] = b"8";
+        let is_other = |id: &&[u8]| {
+            *id != self.symbol
+                && (self.id_source.is_none_or(|source| source == EXCHANGE_SYMBOL)
+                    || instruments.find_symbol(id).is_some())
+        };
+        let text = match (instruments.find_symbol(self.symbol), self.security_id.filter(is_other)) {
+            (Some(instrument), None) => return Ok(instrument),
+            (Some(instrument), Some(id)) => {
+                format!("SecurityID(48)={} is not {}", Printable(id), instrument.symbol)
+            }
+            (None, _) => format!("Symbol(55)={} is not traded here", Printable(self.symbol)),
+        };
+        Err((RejectReason::UnknownInstrument, text))
+    }
 }
 
 /// Reads Account (1), if there is one. Accounts have numbers.

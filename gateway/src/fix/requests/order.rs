@@ -410,10 +410,9 @@ fn instruction_problem(
             Some(format!("ExecInst(18)={other} is not supported: use 6 for post only"))
         }
         tags::CURRENCY | SETTL_CURRENCY => {
-            let paid_in = instrument.currency?.code;
+            let paid_in = instrument.paid_otherwise(value)?;
             let name = if tag == tags::CURRENCY { "Currency" } else { "SettlCurrency" };
-            (paid_in.as_bytes() != value)
-                .then(|| format!("{name}({tag})={shown}: {} is paid in {paid_in}", instrument.symbol))
+            Some(format!("{name}({tag})={shown}: {} is paid in {paid_in}", instrument.symbol))
         }
         EFFECTIVE_TIME => {
             let sent = message.get(tags::SENDING_TIME).and_then(timestamp::parse);

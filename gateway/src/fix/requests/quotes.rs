@@ -1,14 +1,18 @@
 //! MassQuote (i) and QuoteCancel (Z).
 
 use super::order::{TermsContext, read_self_trade};
-use super::{Refusal, RefusedQuery, encode_id, read_account, read_short_id};
+use super::{InstrumentFields, Refusal, RefusedQuery, encode_id, read_account, read_short_id};
 use crate::exchange::reference_data::{DefaultAccounts, Instruments};
 use fix::decimal::{self, DecimalError};
 use fix::{FieldError, Message, session, tags};
 use wire::command::PostOnly;
 use wire::event::RejectReason;
 use wire::extra::MassQuote;
-use wire::quotes::{EntryName, MAX_QUOTES, Protection, QuoteAction, QuoteEntry, QuoteSide};
+use wire::quotes::{
+    EntryName, MAX_QUOTES, Protection, PullAtHalt, PullOnDisconnect, QuantityProtection, QuoteAction,
+    QuoteEntry, QuoteSide,
+};
+use wire::terms::MAX_QUANTITY_DECIMALS;
 use wire::{AttachmentBuffer, AttachmentKind, ClOrdId, InstrumentId, Price, Qty, Rules, SessionId};
 use zerocopy::IntoBytes;
 
@@ -41,7 +45,8 @@ impl QuoteRequest {
 struct EntryFields<'m> {
     set: ClOrdId,
     id: ClOrdId,
-    symbol: &'m [u8],
+    instrument: InstrumentFields<'m>,
+    currency: Option<&'m [u8]>,
     /// Of the bid and of the offer.
     prices: [Option<&'m [u8]>; 2],
     sizes: [Option<&'m [u8]>; 2],
@@ -99,6 +104,11 @@ pub(super) fn read(
         is_quiet: matches!(message.get(tags::QUOTE_RESPONSE_LEVEL), Some(b"0" | b"1")),
         reserved: [0; 3],
     };
+    if attach_settings(message, attached)? && !instruments.rules.protects_quantities() {
+        let text =
+            "the fields 5043 to 5047 begin with rules 7: an operator activates them with `lockstep rules 7`";
+        return Err(refused(text.to_owned()));
+    }
     let entries: Vec<_> = fields.iter().map(|fields| fields.entry(instruments)).collect();
     Ok(QuoteRequest::attach(command, &entries, attached))
 }
@@ -116,18 +126,55 @@ fn unsupported(message: &Message<'_>) -> Option<&'static str> {
     })
 }
 
+fn number<N: TryFrom<u64>>(message: &Message<'_>, tag: u32) -> Result<N, FieldError> {
+    N::try_from(message.u64(tag)?).map_err(|_| session::out_of_range(message, tag))
+}
+
+fn window(message: &Message<'_>) -> Result<u32, FieldError> {
+    match number(message, tags::PROTECTION_WINDOW)? {
+        0 => Err(session::out_of_range(message, tags::PROTECTION_WINDOW)),
+        window_ms => Ok(window_ms),
+    }
+}
+
+const QUANTITY_LIMITS: [u32; 2] = [tags::PROTECTION_QTY, tags::PROTECTION_NET_QTY];
+
 fn protection(message: &Message<'_>) -> Result<Protection, FieldError> {
-    let number = |tag| u32::try_from(message.u64(tag)?).map_err(|_| session::out_of_range(message, tag));
-    if message.get(tags::PROTECTION_FILLS).or(message.get(tags::PROTECTION_WINDOW)).is_none() {
+    let has = |tag: u32| message.get(tag).is_some();
+    if !has(tags::PROTECTION_FILLS) && (!has(tags::PROTECTION_WINDOW) || QUANTITY_LIMITS.into_iter().any(has))
+    {
         return Ok(Protection::default());
     }
-    match number(tags::PROTECTION_FILLS)? {
+    match number(message, tags::PROTECTION_FILLS)? {
         0 => Ok(Protection { fills: 0, window_ms: 1 }),
-        fills => match number(tags::PROTECTION_WINDOW)? {
-            0 => Err(session::out_of_range(message, tags::PROTECTION_WINDOW)),
-            window_ms => Ok(Protection { fills, window_ms }),
-        },
+        fills => Ok(Protection { fills, window_ms: window(message)? }),
     }
+}
+
+/// Attaches the limits on quantities, and when quotes are pulled. Returns whether the message has any of these.
+fn attach_settings(message: &Message<'_>, to: &mut AttachmentBuffer) -> Result<bool, FieldError> {
+    let before = to.get().bytes().len();
+    let limits = QUANTITY_LIMITS.map(|tag| message.get(tag));
+    if limits != [None; 2] {
+        let fraction = |text: &[u8]| text.split(|byte| *byte == b'.').nth(1).map_or(0, <[u8]>::len);
+        let decimals =
+            limits.into_iter().flatten().map(fraction).max().unwrap_or(0).min(MAX_QUANTITY_DECIMALS.into())
+                as u8;
+        let limit = |tag| match message.optional(tag, |message, tag| message.decimal(tag, decimals))? {
+            None => Ok(Qty(0)),
+            Some(qty) => u64::try_from(qty).map(Qty).map_err(|_| session::out_of_range(message, tag)),
+        };
+        let (qty, net_qty) = (limit(tags::PROTECTION_QTY)?, limit(tags::PROTECTION_NET_QTY)?);
+        let window_ms = if (qty, net_qty) == (Qty(0), Qty(0)) { 1 } else { window(message)? };
+        let group = message.optional(tags::PROTECTION_GROUP, number)?.unwrap_or(0);
+        to.add(&QuantityProtection { group, window_ms, decimals, qty, net_qty });
+    } else if message.get(tags::PROTECTION_GROUP).is_some() {
+        return Err(FieldError::missing(tags::PROTECTION_QTY));
+    }
+    let setting = |tag| message.get(tag).map(|value| u8::from(value == b"Y"));
+    setting(tags::PULL_AT_HALT).into_iter().for_each(|pulls| to.add(&PullAtHalt(pulls)));
+    setting(tags::PULL_ON_DISCONNECT).into_iter().for_each(|pulls| to.add(&PullOnDisconnect(pulls)));
+    Ok(to.get().bytes().len() > before)
 }
 
 /// The dictionary has checked that each set and each entry begins with its first field.
@@ -147,9 +194,14 @@ fn entry_fields<'m>(
                 ..EntryFields::default()
             }),
             (tags::SYMBOL, _) if action == QuoteAction::Cancel => {
-                entries.push(EntryFields { symbol: value, ..EntryFields::default() });
+                let instrument = InstrumentFields { symbol: value, ..InstrumentFields::default() };
+                entries.push(EntryFields { instrument, ..EntryFields::default() });
             }
-            (tags::SYMBOL, Some(entry)) => entry.symbol = value,
+            _ if action == QuoteAction::Cancel => {}
+            (tags::SYMBOL, Some(entry)) => entry.instrument.symbol = value,
+            (tags::SECURITY_ID, Some(entry)) => entry.instrument.security_id = Some(value),
+            (tags::SECURITY_ID_SOURCE, Some(entry)) => entry.instrument.id_source = Some(value),
+            (tags::CURRENCY, Some(entry)) => entry.currency = Some(value),
             (tags::BID_PX | tags::OFFER_PX, Some(entry)) => {
                 let side = usize::from(tag == tags::OFFER_PX);
                 (entry.prices[side], entry.sizes[side]) = (Some(value), entry.sizes[side].or(sizes[side]));
@@ -166,14 +218,18 @@ fn entry_fields<'m>(
 impl EntryFields<'_> {
     /// The engine rejects an invalid entry, since that cancels the earlier quotes too.
     fn entry(&self, instruments: &Instruments) -> QuoteEntry {
-        let instrument = instruments.find_symbol(self.symbol);
+        let instrument = instruments.find_symbol(self.instrument.symbol);
         let name = EntryName {
             set: self.set,
             id: self.id,
             instrument: instrument.map_or(InstrumentId::ALL, |found| found.id),
         };
         let side = |at: usize| {
-            let decimals = instrument.ok_or(RejectReason::UnknownInstrument)?.decimals;
+            let instrument = self.instrument.find(instruments).map_err(|(reason, _)| reason)?;
+            if self.currency.and_then(|named| instrument.paid_otherwise(named)).is_some() {
+                return Err(RejectReason::UnknownCurrency);
+            }
+            let decimals = instrument.decimals;
             if self.prices[at].is_some() && self.sizes[at].is_none() {
                 return Err(RejectReason::ZeroQuantity);
             }

@@ -15,6 +15,19 @@ pub(crate) struct ReferenceDataRequest {
     pub(crate) id: ClOrdId,
     pub(crate) topic: Topic,
     pub(crate) instruments: InstrumentFilter,
+    /// FullTerms (5048).
+    pub(crate) wants_full_terms: bool,
+}
+
+/// The same in the binary protocol.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum DefinitionsRequest {
+    /// Numbers and decimals, from this instrument on.
+    Numbers(InstrumentId),
+    /// Tick tables, bands and corridors, from this instrument on.
+    Markets(InstrumentId),
+    /// Begins or ends the reports of phases.
+    Phases(bool),
 }
 
 /// What a client asks for.
@@ -84,7 +97,12 @@ pub(super) fn securities(
     } else {
         instruments
     };
-    Ok(ReferenceDataRequest { id, topic: Topic::Securities, instruments })
+    Ok(ReferenceDataRequest {
+        id,
+        topic: Topic::Securities,
+        instruments,
+        wants_full_terms: message.flag(tags::FULL_TERMS),
+    })
 }
 
 pub(super) fn definition(
@@ -98,7 +116,12 @@ pub(super) fn definition(
         b"2" => InstrumentFilter::Unsupported,
         _ => return Err(session::out_of_range(message, tags::SECURITY_REQUEST_TYPE).into()),
     };
-    Ok(ReferenceDataRequest { id, topic: Topic::Definition, instruments })
+    Ok(ReferenceDataRequest {
+        id,
+        topic: Topic::Definition,
+        instruments,
+        wants_full_terms: message.flag(tags::FULL_TERMS),
+    })
 }
 
 /// Each instrument has a trading session, whose id is the symbol.
@@ -117,7 +140,7 @@ pub(super) fn phase(
     }
     let subscription =
         subscription(message)?.ok_or_else(|| FieldError::missing(tags::SUBSCRIPTION_REQUEST_TYPE))?;
-    Ok(ReferenceDataRequest { id, topic: Topic::Phase(subscription), instruments })
+    Ok(ReferenceDataRequest { id, topic: Topic::Phase(subscription), instruments, wants_full_terms: false })
 }
 
 fn subscription(message: &Message<'_>) -> Result<Option<SubscriptionType>, FieldError> {

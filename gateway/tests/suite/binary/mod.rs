@@ -1,9 +1,11 @@
 //! The binary protocol.
 
 mod acting;
+mod details;
 mod generated;
 mod ids;
 mod ledger;
+mod markets;
 mod orders;
 mod quotes;
 mod sessions;
@@ -55,7 +57,7 @@ impl Peer {
             [
                 GatewayMessage::LogonAccepted(_),
                 ..,
-                GatewayMessage::Synchronized(Synchronized { last_report, complete: true }),
+                GatewayMessage::Synchronized(Synchronized { last_report, .. }),
             ] => (peer, last_report),
             _ => panic!("{answers:?}"),
         }

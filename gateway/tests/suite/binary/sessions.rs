@@ -1,6 +1,7 @@
 //! Logon, recovery, limits and logout.
 
 use super::{Peer, executions, logon, logout_text, order, reject, start, start_with};
+use crate::cancel_on_disconnect::Ending;
 use crate::harness::{Harness, HarnessConfig, UNLIMITED};
 use node::configuration::SessionLimits;
 use sbe::GatewayMessage::{self, ExecutionReport, LogonAccepted, Synchronized};
@@ -9,7 +10,7 @@ use sbe::session::{Heartbeat, Logon, Logout, RejectCode};
 use sbe::{MAX_MESSAGE_LEN, Message};
 use wire::EventData;
 use wire::event::{CancelReason, RejectReason};
-use wire::terms::{CancelWhen, Side};
+use wire::terms::{CancelOnDisconnect, CancelWhen, Side};
 
 #[test]
 fn a_logon_that_cannot_be_accepted_says_why() {
@@ -88,7 +89,11 @@ fn a_request_that_an_earlier_gateway_delivers_late_is_neither_executed_nor_repor
 }
 
 #[test]
-fn a_session_can_change_between_fix_and_the_binary_protocol() {
+fn a_session_can_change_between_the_protocols_and_keeps_its_fix_numbers() {
+    [0, 1].into_iter().for_each(change_protocols);
+}
+
+fn change_protocols(gateway: usize) {
     let mut harness = start();
     harness.log_on([0, 2]);
     harness.order(0, "by-fix", 1, 10, "1.00");
@@ -105,13 +110,69 @@ fn a_session_can_change_between_fix_and_the_binary_protocol() {
     );
     assert_eq!(logout_text(&peer.ask(&mut harness, &Logout::default())), "logged out");
     harness.order(2, "y", 2, 1, "1.00");
-    // The binary logon has reset the numbers.
+    harness.connect(0, gateway);
+    harness.settle();
+    harness.expect_message(0, "35=A|34=4");
+    harness.expect_message(0, "11=by-fix|150=F|14=5");
+    harness.expect_nothing(0);
+}
+
+#[test]
+fn under_rules_6_a_binary_logon_resets_the_numbers_of_fix() {
+    let mut harness = Harness::under(wire::Rules(6));
+    harness.log_on([0]);
+    harness.log_out(0);
+    harness.settle();
+    Peer::log_on(&mut harness, 0, "CLIENT1").0.ask(&mut harness, &Logout::default());
     harness.begin_client_day(0);
     harness.connect(0, 0);
     harness.settle();
     harness.expect_message(0, "35=A|34=1");
-    harness.expect_message(0, "11=by-fix|150=F|14=5");
-    harness.expect_nothing(0);
+}
+
+#[test]
+fn a_logon_without_a_report_number_is_complete_only_if_no_report_was_sent_before() {
+    let mut harness = start();
+    let (peer, answers) = Peer::connect(&mut harness, 0, &logon("CLIENT1"));
+    assert!(matches!(answers[..], [_, Synchronized(first)] if first.complete), "{answers:?}");
+    peer.ask(&mut harness, &order("lost", Side::Buy, 1, 100));
+    harness.break_connection(peer.0);
+    harness.settle();
+    let (_, answers) = Peer::connect(&mut harness, 1, &logon("CLIENT1"));
+    assert!(matches!(answers[..], [_, Synchronized(next)] if !next.complete), "{answers:?}");
+}
+
+#[test]
+fn a_logon_cannot_switch_off_the_configured_cancel_on_disconnect_by_a_field_left_at_0() {
+    let cancel = CancelOnDisconnect { when: CancelWhen::Disconnected, reserved: 0, after_ms: 700 };
+    let mut harness = start_with(HarnessConfig { cancel, ..HarnessConfig::default() });
+    Peer::connect(&mut harness, 0, &Logon { cancel_when: Some(CancelWhen::Never), ..logon("CLIENT1") });
+    assert_eq!(harness.core.engine.machine().cancel_on_disconnect(wire::SessionId(1)).unwrap().rule, cancel);
+}
+
+#[test]
+fn who_ends_a_session_and_its_setting_decide_whether_its_orders_are_cancelled() {
+    for (when, ending, is_cancelled) in crate::cancel_on_disconnect::table() {
+        let cancel = CancelOnDisconnect { when, reserved: 0, after_ms: 0 };
+        let mut harness = start_with(HarnessConfig { cancel, ..HarnessConfig::default() });
+        let (peer, _) = Peer::log_on(&mut harness, 0, "CLIENT1");
+        peer.ask(&mut harness, &order("a", Side::Buy, 1, 100));
+        match ending {
+            Ending::ClientLogsOut => _ = peer.ask(&mut harness, &Logout::default()),
+            Ending::ConnectionBreaks => harness.break_connection(peer.0),
+            Ending::ClientFallsSilent => harness.run_seconds(80),
+            Ending::ExchangeLogsOut { is_answered } => {
+                harness.core.report_drained(1, &[wire::NodeId(10)]);
+                logout_text(&peer.receive(&mut harness));
+                if is_answered { peer.send(&mut harness, &Logout::default()) } else { harness.run_seconds(6) }
+            }
+            Ending::GatewayStops => harness.shut_down(0),
+            Ending::GatewayDies => harness.restart(0, false),
+        }
+        harness.settle();
+        assert!(harness.is_closed(peer.0), "{ending:?}");
+        assert_eq!(harness.core.engine.machine().resting_orders() == 0, is_cancelled, "{when:?}, {ending:?}");
+    }
 }
 
 #[test]

@@ -7,7 +7,7 @@ use crate::itch::{
 use orders::{OrderQueue, RestingOrder};
 use wire::event::Filled;
 use wire::terms::{OrderType, Side};
-use wire::{InstrumentId, OrderId, Qty};
+use wire::{InstrumentId, OrderId, Qty, TradeId};
 
 /// An order as consumers see it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -167,36 +167,35 @@ impl Feed {
         }
     }
 
-    /// An order was filled in an auction. The auction's volume is reported as a whole, so this message only
-    /// reduces the displayed quantity.
+    /// An order was filled in an auction. The auction's volume is reported as a whole, so these messages are not printable.
     pub(super) fn fill_in_auction(&mut self, fill: &Filled) {
-        let (order, instrument, trade) = (fill.order.order, fill.order.terms.instrument, fill.trade);
-        let Some(was) = self.displayed.get(&order).copied() else { return };
+        let sizes_trades = self.market.books().rules().sizes_auction_trades();
+        let executed = self.reduce_in_auction(fill, if sizes_trades { fill.last_qty } else { Qty(u64::MAX) });
+        if sizes_trades && fill.order.terms.side == Side::Buy && executed < { fill.last_qty }.0 {
+            self.execute_hidden(fill);
+        }
+    }
+
+    /// Reduces the displayed quantity of the order. Returns how much of that is shown as executed, which is at most `most`.
+    fn reduce_in_auction(&mut self, fill: &Filled, most: Qty) -> u64 {
+        let (order, instrument) = (fill.order.order, fill.order.terms.instrument);
+        let Some(was) = self.displayed.get(&order).copied() else { return 0 };
         let (reference, shares) = (was.reference, was.shares);
         let now = self.display(order).map_or(0, |now| now.shares);
         // An iceberg that had displayed part of its display quantity now displays all of it again. No message
         // can increase an order.
         let grows = now > shares;
         let less = if grows { shares } else { shares - now };
-        if less == 0 {
-            return;
-        }
-        let Some(listing) = self.listings.get(&instrument) else { return };
+        let Some(listing) = self.listings.get(&instrument).filter(|_| less > 0) else { return 0 };
         let (locate, price) = (listing.locate, listing.scaled(fill.last_price));
-        let less_of_it = Number(less);
-        match price {
-            Some(price) => self.emit(locate, |head| OrderExecutedWithPrice {
-                head,
-                reference,
-                shares: less_of_it,
-                trade: trade.0,
-                printable: b'N',
-                price,
-            }),
-            // The price of the auction does not fit the field, but the change of the book can still be
-            // reported.
-            None => self.emit(locate, |head| OrderCancel { head, reference, shares: less_of_it }),
-        };
+        // If the price of the auction does not fit the field, the change of the book can still be reported.
+        let executed = price.map_or(0, |price| {
+            self.print_unprintable(locate, (reference, less.min(most.0)), (fill.trade, price));
+            less.min(most.0)
+        });
+        if executed < less {
+            self.emit(locate, |head| OrderCancel { head, reference, shares: Number(less - executed) });
+        }
         if less < shares {
             self.displayed.insert(order, DisplayedOrder { shares: now, ..was });
         } else {
@@ -205,5 +204,35 @@ impl Feed {
                 self.display_later(order, instrument, ReferenceKind::Assigned);
             }
         }
+        executed
+    }
+
+    /// Gives the quantity of a trade whose buyer has not displayed it, so that a reader knows what a bust takes back. Only an order
+    /// can be executed without counting for the volume, so one is added for this.
+    fn execute_hidden(&mut self, fill: &Filled) {
+        let Some(listing) = self.listings.get_mut(&{ fill.order.terms.instrument }) else { return };
+        let Some(price) = listing.scaled(fill.last_price) else { return };
+        let (locate, stock, shares) =
+            (listing.locate, listing.stock, listing.shares(fill.last_qty, &mut self.limitations));
+        let (reference, side) = (FIRST_FEED_REFERENCE | (self.last + 1), letter(Side::Buy));
+        self.emit(locate, |head| AddOrder { head, reference, side, shares: Number(shares), stock, price });
+        self.print_unprintable(locate, (reference, shares), (fill.trade, price));
+    }
+
+    fn print_unprintable(
+        &mut self,
+        locate: u16,
+        (reference, shares): (u64, u64),
+        (trade, price): (TradeId, Number),
+    ) {
+        let (shares, trade) = (Number(shares), trade.0);
+        self.emit(locate, |head| OrderExecutedWithPrice {
+            head,
+            reference,
+            shares,
+            trade,
+            printable: b'N',
+            price,
+        });
     }
 }

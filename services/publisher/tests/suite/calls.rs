@@ -199,3 +199,18 @@ fn from_rules_6_on_the_depth_feed_has_the_bust_of_a_trade_that_is_no_longer_rece
         assert_eq!(market.levels.trades[&1], (1_000, 10, status));
     }
 }
+
+#[test]
+fn from_rules_7_on_itch_has_the_quantity_of_an_auction_trade_that_no_book_has_displayed() {
+    for (rules, size) in [(Rules(6), None), (Rules(7), Some(30))] {
+        let mut market = Market::new(rules, None);
+        [Phase::Closed, Phase::PreOpen, Phase::OpeningAuction]
+            .into_iter()
+            .for_each(|phase| market.phase(phase));
+        market.execute(&at_market(ALICE, "b", Side::Buy, 30));
+        market.execute(&at_market(BOB, "s", Side::Sell, 30));
+        market.phase(Phase::Continuous);
+        assert_eq!(market.itch.auction_trades.get(&1).copied(), size);
+        assert!(market.itch.queue(1, true).is_empty());
+    }
+}

@@ -242,3 +242,27 @@ fn a_gateway_is_given_up_if_it_is_silent_or_answers_nothing_but_heartbeats() {
         assert_eq!(script.now, Nanos(SECOND + millis * Nanos::MILLI.0));
     }
 }
+
+#[test]
+fn a_notice_comes_once_with_its_report_and_a_first_logon_has_no_gap() {
+    let mut script = Script { session: Session::new(Config::new("CLIENT"), 100), now: Nanos(SECOND) };
+    script.reconnect(false);
+    let notice =
+        ProtectionNotice { report: 3, reason: None, group_number: 0, instrument: wire::InstrumentId(1) };
+    script.receive(&notice);
+    script.reconnect(true);
+    let report = QuoteReport {
+        report: 3,
+        event: wire::Outbound(9),
+        transact_time: script.now,
+        status: wire::quotes::QuoteStatus::Pulled,
+        reason: None,
+        cancelled: 1,
+        rejected: Vec::new(),
+        request_id: "".into(),
+    };
+    script.receive(&notice);
+    script.receive(&report);
+    let reports: Vec<_> = std::iter::from_fn(|| script.session.poll()).collect();
+    assert_eq!(reports, [Report::Protection(notice), Report::Quotes(report)].map(Output::Report));
+}

@@ -6,14 +6,30 @@ use super::{Dictionary, Format, Group, MessageRule, ledger, quotes};
 /// FIX 4.2.
 pub static FIX42: Dictionary = Dictionary {
     formats: &FORMATS,
-    // Self-match prevention came with an extension pack of FIX 5.0 SP2. Cancel on disconnect is in no
+    // Price limits, tick rules and self-match prevention came with FIX 5.0. Cancel on disconnect is in no
     // version: these two tags are a convention of exchanges. Those from 5000 on are ours.
     later: &[
+        (1148, Format::Decimal),
+        (1149, Format::Decimal),
+        (1205, Format::Count),
+        (1206, Format::Decimal),
+        (1208, Format::Decimal),
         (2964, Format::OneOf("01234")),
         (5037, Format::Count),
         (5038, Format::Count),
         (5039, Format::Bool),
         (5040, Format::Bool),
+        (5043, Format::Decimal),
+        (5044, Format::Decimal),
+        (5045, Format::Count),
+        (5046, Format::Bool),
+        (5047, Format::Bool),
+        (5048, Format::Bool),
+        (5049, Format::Decimal),
+        (5050, Format::Decimal),
+        (5051, Format::Decimal),
+        (5052, Format::Decimal),
+        (5053, Format::Decimal),
         (35002, Format::WordOf("0 1 2 3")),
         (35003, Format::Count),
     ],
@@ -61,7 +77,7 @@ pub static FIX42: Dictionary = Dictionary {
         MessageRule {
             msg_type: "c",
             required: &[320, 321],
-            optional: &[55],
+            optional: &[55, 5048],
             ignored: &[&[15, 58, 336], ENCODED_TEXT, INSTRUMENT],
             groups: &[Group {
                 count: 146,
@@ -93,7 +109,14 @@ pub static FIX42: Dictionary = Dictionary {
         ),
         MessageRule::plain("9", &[37, 11, 41, 39, 434], &[60, 102, 58]),
         MessageRule::plain("j", &[372, 380], &[45, 379, 58]),
-        MessageRule::plain("d", &[320, 322, 393], &[323, 55, 107, 15, 58]),
+        MessageRule {
+            groups: &[super::fix44::TICK_RULES],
+            ..MessageRule::plain(
+                "d",
+                &[320, 322, 393],
+                &[323, 55, 107, 15, 58, 1148, 1149, 5049, 5050, 5051, 5052, 5053],
+            )
+        },
         MessageRule::plain("h", &[336, 340], &[335, 325, 58]),
         quotes::ACKNOWLEDGEMENT,
         ledger::LEDGER_REPORT,

@@ -6,9 +6,14 @@ use super::{Dictionary, Format, Group, MessageRule, ledger, quotes};
 /// FIX 4.4.
 pub static FIX44: Dictionary = Dictionary {
     formats: &FORMATS,
-    // Self-match prevention came with an extension pack of FIX 5.0 SP2. Cancel on disconnect is in no
+    // Price limits, tick rules and self-match prevention came with FIX 5.0. Cancel on disconnect is in no
     // version: these two tags are a convention of exchanges. Those from 5000 on are ours.
     later: &[
+        (1148, Format::Decimal),
+        (1149, Format::Decimal),
+        (1205, Format::Count),
+        (1206, Format::Decimal),
+        (1208, Format::Decimal),
         (2964, Format::OneOf("01234")),
         (5029, Format::Count),
         (5037, Format::Count),
@@ -17,6 +22,17 @@ pub static FIX44: Dictionary = Dictionary {
         (5040, Format::Bool),
         (5041, Format::Bool),
         (5042, Format::Bool),
+        (5043, Format::Decimal),
+        (5044, Format::Decimal),
+        (5045, Format::Count),
+        (5046, Format::Bool),
+        (5047, Format::Bool),
+        (5048, Format::Bool),
+        (5049, Format::Decimal),
+        (5050, Format::Decimal),
+        (5051, Format::Decimal),
+        (5052, Format::Decimal),
+        (5053, Format::Decimal),
         (35002, Format::WordOf("0 1 2 3")),
         (35003, Format::Count),
     ],
@@ -105,14 +121,14 @@ pub static FIX44: Dictionary = Dictionary {
         MessageRule {
             msg_type: "x",
             required: &[320, 559],
-            optional: &[55, 263],
+            optional: &[55, 263, 5048],
             ignored: &[&[15, 58, 336, 625, 668, 869], ENCODED_TEXT, INSTRUMENT, FINANCING],
             groups: &[SECURITY_IDS, EVENTS, ATTRIBUTES, UNDERLYINGS, LEGS],
         },
         MessageRule {
             msg_type: "c",
             required: &[320, 321],
-            optional: &[55],
+            optional: &[55, 5048],
             ignored: &[&[15, 58, 263, 336, 625, 668, 827, 869], ENCODED_TEXT, INSTRUMENT],
             groups: &[SECURITY_IDS, EVENTS, ATTRIBUTES, UNDERLYINGS, LEGS],
         },
@@ -141,10 +157,22 @@ pub static FIX44: Dictionary = Dictionary {
         MessageRule::plain("j", &[372, 380], &[45, 379, 58]),
         MessageRule::plain("r", &[37, 530, 531], &[11, 60, 532, 533, 58]),
         MessageRule {
-            groups: &[flat(146, 55, &[107, 15, 561, 58])],
+            groups: &[Group {
+                count: 146,
+                first: 55,
+                others: &[107, 15, 561, 58, 1148, 1149, 5049, 5050, 5051, 5052, 5053],
+                groups: &[TICK_RULES],
+            }],
             ..MessageRule::plain("y", &[320, 322, 560], &[393, 893])
         },
-        MessageRule::plain("d", &[320, 322, 323], &[55, 107, 15, 561, 58]),
+        MessageRule {
+            groups: &[TICK_RULES],
+            ..MessageRule::plain(
+                "d",
+                &[320, 322, 323],
+                &[55, 107, 15, 561, 58, 1148, 1149, 5049, 5050, 5051, 5052, 5053],
+            )
+        },
         MessageRule::plain("h", &[336, 340], &[335, 325, 58]),
         quotes::ACKNOWLEDGEMENT,
         ledger::LEDGER_REPORT,
@@ -177,6 +205,7 @@ const fn flat(count: u32, first: u32, others: &'static [u32]) -> Group {
 
 pub(super) const PARTIES: Group =
     Group { count: 453, first: 448, others: &[447, 452], groups: &[flat(802, 523, &[803])] };
+pub(super) const TICK_RULES: Group = flat(1205, 1206, &[1208]);
 const NESTED_PARTIES: Group =
     Group { count: 539, first: 524, others: &[525, 538], groups: &[flat(804, 545, &[805])] };
 const ALLOCATIONS: Group =

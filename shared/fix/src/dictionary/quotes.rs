@@ -21,7 +21,7 @@ macro_rules! joined {
     }};
 }
 
-const QUOTE_OPTIONS: &[u32] = &[301, 1, 293, 294, 2964, 5037, 5038, 5039, 5040];
+const QUOTE_OPTIONS: &[u32] = &[301, 1, 293, 294, 2964, 5037, 5038, 5039, 5040, 5043, 5044, 5045, 5046, 5047];
 
 pub(super) const MASS_QUOTE_42: MessageRule = MessageRule {
     ignored: &[&[131]],

@@ -105,7 +105,8 @@ impl<O: Outbox> Core<O> {
         self.reject(message, error.reason, error.tag, format_args!("{error}"));
     }
 
-    /// Sends a session Reject(3) of `message`. The caller has counted its number.
+    /// Sends a session Reject(3) of `message`. The caller has counted its number. It is resent like an application
+    /// message, as FIX 4.4 volume 2 has it: a request may have no other answer.
     pub(super) fn reject(
         &mut self,
         message: &Message<'_>,
@@ -115,7 +116,7 @@ impl<O: Outbox> Core<O> {
     ) {
         self.counters.rejects += 1;
         let last_reason = self.config.dictionary().last_reject_reason;
-        self.send_admin(msg_type::REJECT, |fields| {
+        self.write_message(msg_type::REJECT.as_bytes(), true, true, |fields| {
             write_return_route(message, fields);
             fields.u64(tags::REF_SEQ_NUM, message.seq().unwrap_or(0));
             fields.text(tags::TEXT, text);

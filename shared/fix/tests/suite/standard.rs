@@ -8,12 +8,19 @@ use hotfix_dictionary::FixDatatype;
 use std::collections::BTreeSet;
 
 /// Fields that we support and the standard does not have in these messages: (MsgType, tag).
-const EXTENSIONS: [(&str, u32); 15] = [
+const EXTENSIONS: [(&str, u32); 22] = [
     ("i", 2964),
     ("i", 5037),
     ("i", 5038),
     ("i", 5039),
     ("i", 5040),
+    ("i", 5043),
+    ("i", 5044),
+    ("i", 5045),
+    ("i", 5046),
+    ("i", 5047),
+    ("x", 5048),
+    ("c", 5048),
     ("D", 2964),
     ("G", 2964),
     ("q", 1),
@@ -80,7 +87,7 @@ fn sent_messages_have_all_required_fields_of_the_standard_and_no_others_than_its
             for (tag, required) in &theirs.fields {
                 assert!(!required || rule.required.contains(tag), "{whose} lacks {tag}");
             }
-            for tag in tags_of(rule) {
+            for tag in tags_of(rule).into_iter().filter(|tag| !stock::FULL_TERMS.contains(tag)) {
                 assert!(theirs.fields.contains_key(&tag), "{whose} has {tag}");
             }
         }

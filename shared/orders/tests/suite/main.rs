@@ -5,5 +5,6 @@
 mod against_the_engine;
 mod consumer;
 mod derived;
+mod orderly;
 mod refusals;
 mod views;

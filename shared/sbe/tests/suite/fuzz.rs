@@ -10,11 +10,12 @@ use sbe::session::Heartbeat;
 use sbe::{ClientMessage, GatewayMessage, Message};
 use std::collections::BTreeSet;
 
-/// A message of this template whose bytes are mostly 0 and 1, so that enums, counts and lengths are often valid.
+/// A message of this template whose bytes are mostly 0, 1 and null, so that enums, counts and lengths are often valid.
 fn message(template: u8, block_len: u8, random: &mut SmallRng) -> Vec<u8> {
     let mut bytes = Vec::new();
     Heartbeat { reply: true }.encode(&mut bytes);
-    bytes.resize(14 + usize::from(block_len), 1);
+    bytes.truncate(14);
+    bytes.extend((0..block_len).map(|_| if random.random_ratio(1, 12) { u8::MAX } else { 1 }));
     let mut byte = || if random.random_ratio(1, 6) { random.random_range(0..60) } else { 0 };
     bytes.extend((0..120).map(|_| byte()));
     let len = u32::try_from(bytes.len()).unwrap();

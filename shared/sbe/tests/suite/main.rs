@@ -4,3 +4,4 @@
 
 mod codec;
 mod fuzz;
+mod names;

@@ -1,9 +1,12 @@
 //! §1 and §5: trading phases and auctions.
 
 use super::order::{Ask, LadderKind, Order};
+use super::prices::by_the_exchange;
 use super::{Fault, Model};
-use wire::command::{OperatorAction, OrderType, Phase, SetPhase, Side, TimeInForce};
-use wire::event::{AuctionUncrossed, CancelReason, Liquidity, PhaseChanged, RejectReason};
+use crate::support::OwnedEvent;
+use std::collections::BTreeSet;
+use wire::command::{Checks, OperatorAction, OrderType, Phase, SetPhase, Side, TimeInForce};
+use wire::event::{AuctionUncrossed, BandsChanged, CancelReason, Liquidity, PhaseChanged, RejectReason};
 use wire::{ClOrdId, InstrumentId, Price, Qty};
 
 fn reachable(from: Phase, to: Phase) -> bool {
@@ -67,10 +70,14 @@ impl Model {
     }
 
     pub(super) fn change_phase(&mut self, instrument: InstrumentId, phase: Phase, act: OperatorAction) {
+        self.report_unfunded(instrument);
         let known = self.instruments.get_mut(&instrument.0).expect("looked up");
         let before = known.terms.phase;
         (known.terms.phase, known.prices.call) = (phase, None);
         self.announce(PhaseChanged { instrument, phase, before, reserved: [0; 2], act });
+        if phase == Phase::Halted {
+            self.pull_halted(instrument);
+        }
         let at_the_close =
             move |o: &Order| o.ask.instrument == instrument && o.ask.tif == TimeInForce::AtTheClose;
         match phase {
@@ -204,7 +211,74 @@ impl Model {
         Some((price, most))
     }
 
+    /// §5: this exchange without the market buys that cannot pay the auction's price, and those. Their money counts as still withheld.
+    pub(super) fn without_unfunded(&self, instrument: InstrumentId) -> (Self, Vec<Order>) {
+        let (mut rest, mut unfunded) = (self.clone(), Vec::<Order>::new());
+        while let Some((price, _)) =
+            rest.auction_price(instrument).filter(|_| self.has_paying_buys(instrument))
+        {
+            let (before, mut paid) = (unfunded.len(), Vec::<(u32, i128)>::new());
+            for order in rest.unpriced(instrument, Side::Buy).into_iter().filter(|o| o.funded_at < price) {
+                let more =
+                    self.required_funds(&Order { funded_at: price, ..*order }) - self.required_funds(order);
+                let earlier: i128 =
+                    paid.iter().filter(|(by, _)| *by == order.account).map(|(_, paid)| paid).sum();
+                if earlier + more <= self.available(order) {
+                    paid.push((order.account, more));
+                } else {
+                    unfunded.push(*order);
+                }
+            }
+            rest.orders.retain(|order| unfunded.iter().all(|other| other.id != order.id));
+            if unfunded.len() == before {
+                break;
+            }
+        }
+        unfunded.sort_by_key(|order| order.id);
+        (rest, unfunded)
+    }
+
+    fn has_paying_buys(&self, instrument: InstrumentId) -> bool {
+        self.rules >= 7
+            && self.checks(instrument) == Checks::Funds
+            && !self.unpriced(instrument, Side::Buy).is_empty()
+    }
+
+    fn unfunded_buys(&self, instrument: InstrumentId) -> Vec<Order> {
+        // Copying the exchange is slow.
+        if self.has_paying_buys(instrument) { self.without_unfunded(instrument).1 } else { Vec::new() }
+    }
+
+    pub(super) fn report_unfunded(&mut self, instrument: InstrumentId) {
+        let orders =
+            if self.phase(instrument).is_call() { self.unfunded_buys(instrument) } else { Vec::new() };
+        let qty = orders.iter().map(Order::leaves).sum();
+        if self.unfunded.insert(instrument.0, qty).unwrap_or(0) != qty {
+            let known = self.instruments.get_mut(&instrument.0).expect("it has market buys, or had");
+            known.terms.bands.reference = Price(known.reference);
+            let bands = known.terms.bands;
+            let act = by_the_exchange("market buys that cannot pay");
+            self.announce(BandsChanged { instrument, reserved: [0; 4], bands, act });
+        }
+    }
+
+    pub(super) fn report_unfunded_of_events(&mut self) {
+        let named = self.out.iter().filter_map(|event| match event.body {
+            OwnedEvent::Accepted(body) => Some(body.order.terms.instrument),
+            OwnedEvent::Replaced(body) => Some(body.order.terms.instrument),
+            OwnedEvent::Cancelled(body) => Some(body.order.terms.instrument),
+            OwnedEvent::Restated(body) => Some(body.order.terms.instrument),
+            OwnedEvent::PhaseChanged(body) => Some(body.instrument),
+            OwnedEvent::BandsChanged(body) => Some(body.instrument),
+            _ => None,
+        });
+        named.collect::<BTreeSet<_>>().into_iter().for_each(|instrument| self.report_unfunded(instrument));
+    }
+
     fn uncross(&mut self, instrument: InstrumentId) {
+        for order in self.unfunded_buys(instrument) {
+            self.cancel_resting(order.id, CancelReason::NoLiquidity, ClOrdId::default());
+        }
         let Some((price, most)) = self.auction_price(instrument) else { return };
         if self.fund_market_buys(instrument, price) {
             return self.uncross(instrument);

@@ -5,7 +5,7 @@ use super::order::{Ask, LadderKind, Order};
 use super::{ClOrdIdUse, Fault, Model};
 use crate::support::OwnedExtension;
 use wire::attachment::{CancelAfter, KillSwitch, NamedOrder, OwnSwitch};
-use wire::command::{CancelOrder, MassCancel, MassScope, Phase, ReplaceOrder, TimeInForce};
+use wire::command::{CancelOrder, MassCancel, MassScope, Phase, ReplaceOrder, Side, TimeInForce};
 use wire::event::{
     CancelReason, CancelRejected, MassCancelRejected, MassCancelled, OrderStatus, RejectReason, Replaced,
     ResponseTo,
@@ -51,7 +51,11 @@ impl Model {
     }
 
     fn named_state(&self, order: &Order) -> Named {
-        (order.id, order.view().status, (self.rules >= 2).then_some(order.cl_ord_id))
+        (
+            order.id,
+            order.view().status,
+            (self.rules >= 2 && !self.names_entry.get()).then_some(order.cl_ord_id),
+        )
     }
 
     /// The checks that cancel and replace have in common.
@@ -59,7 +63,7 @@ impl Model {
         &self,
         session: SessionId,
         request: ClOrdId,
-        orig: ClOrdId,
+        (orig, instrument, side): (ClOrdId, InstrumentId, Side),
         refused: Refused,
         cancels: bool,
     ) -> Result<Order, (RejectReason, Named)> {
@@ -68,7 +72,20 @@ impl Model {
             Err((_, named)) => *named,
         };
         let mut found = self.named(session, orig);
-        if let Some(NamedOrder(OrderId(number))) = self.attached.get().value() {
+        let number = self.attached.get().value().map(|NamedOrder(number)| number);
+        let is_described =
+            |o: &&Order| (o.session, o.ask.instrument, o.ask.side) == (session, instrument, side);
+        let quote = match number {
+            Some(number) if number.is_quote() && self.rules >= 7 => {
+                self.orders.iter().filter(is_described).find(|o| o.id == number.0).copied()
+            }
+            None if state(&found).0 == 0 => self.quote_named(session, orig, (instrument, side)),
+            _ => None,
+        };
+        self.names_entry.set(quote.is_some());
+        if let Some(quote) = quote {
+            found = Ok(quote);
+        } else if let Some(OrderId(number)) = number {
             let (named, numbered) =
                 (state(&found), self.orders.iter().find(|o| (o.session, o.id) == (session, number)));
             match numbered {
@@ -108,7 +125,8 @@ impl Model {
 
     pub(super) fn cancel(&mut self, c: &CancelOrder, refused: Refused) {
         let session = c.session;
-        let found = self.check_request(session, c.cl_ord_id, c.orig_cl_ord_id, refused, true);
+        let found =
+            self.check_request(session, c.cl_ord_id, (c.orig_cl_ord_id, c.instrument, c.side), refused, true);
         let verdict = found.and_then(|order| {
             if (order.ask.instrument, order.ask.side) == (c.instrument, c.side) {
                 Ok(order)
@@ -205,7 +223,13 @@ impl Model {
     pub(super) fn replace(&mut self, c: &ReplaceOrder, refused: Refused) {
         let session = c.session;
         let verdict = self
-            .check_request(session, c.cl_ord_id, c.orig_cl_ord_id, refused, false)
+            .check_request(
+                session,
+                c.cl_ord_id,
+                (c.orig_cl_ord_id, c.terms.instrument, c.terms.side),
+                refused,
+                false,
+            )
             .and_then(|old| self.replaced(&old, c).map_err(|reason| (reason, self.named_state(&old))));
         match verdict {
             Ok((order, keeps)) => {

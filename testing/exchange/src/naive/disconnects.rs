@@ -30,6 +30,7 @@ impl Model {
             self.start_timer(session.0);
         }
         self.disconnect_rules.remove(&session.0);
+        self.quoting.disconnected.push(session);
     }
 
     /// Instances of a gateway are over, or silent.
@@ -37,6 +38,7 @@ impl Model {
         let through = self.owners.iter().filter(|(_, owner)| owner.0 == gateway && over(owner.1));
         let cut_off: Vec<u32> = through.map(|(session, _)| *session).collect();
         for session in cut_off {
+            self.quoting.disconnected.push(SessionId(session));
             if self.covers_lost_connections(session) {
                 self.start_timer(session);
             }

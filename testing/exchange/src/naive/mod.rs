@@ -163,8 +163,13 @@ pub struct Model {
     permissions: BTreeMap<(u32, u32), Permission>,
     ledger: ledger::Ledger,
     protections: BTreeMap<(u32, u32), quotes::Protection>,
-    /// Sessions whose last fill has reached the limit of their protection.
-    to_pull: Vec<SessionId>,
+    /// Sessions whose last fill has reached a limit of their protection; with the instrument if it is one of quantity.
+    to_pull: Vec<(SessionId, Option<InstrumentId>)>,
+    quoting: quotes::Quoting,
+    /// The present cancel or replace has found a quote, so its rejection repeats the given id.
+    names_entry: std::cell::Cell<bool>,
+    /// The quantity of market buys that was last reported as unable to pay, by instrument.
+    unfunded: BTreeMap<u32, u64>,
     markets: BTreeMap<u32, Market>,
     /// By participant.
     fee_tiers: BTreeMap<u32, u8>,
@@ -246,6 +251,9 @@ impl Model {
             ledger: ledger::Ledger::default(),
             protections: BTreeMap::new(),
             to_pull: Vec::new(),
+            quoting: quotes::Quoting::default(),
+            names_entry: false.into(),
+            unfunded: BTreeMap::new(),
             markets: BTreeMap::new(),
             fee_tiers: BTreeMap::new(),
             self_stopped: BTreeSet::new(),
@@ -266,6 +274,9 @@ impl Model {
     pub fn apply(&mut self, frame: &Frame<'_>) -> Vec<SentEvent> {
         let (header, command) =
             (frame.header(), frame.any_command().expect("the tests write valid commands"));
+        let tenth = |time: u64| time / 100_000_000;
+        let is_check_due = tenth(self.now) != tenth({ header.timestamp }.0)
+            || matches!(command, AnyCommand::Extra(ExtraCommand::ResetTime(_)));
         (self.seq, self.now, self.sender) =
             ({ header.sequence }.0, { header.timestamp }.0, (header.source, header.incarnation));
         (self.chain, self.fixed_centres) = (frame.position().chain, None);
@@ -276,8 +287,14 @@ impl Model {
         self.expire();
         self.expire_holds();
         self.cancel_disconnected();
+        if is_check_due {
+            self.instruments.clone().into_keys().for_each(|id| self.report_unfunded(InstrumentId(id)));
+        }
         self.end_calls();
         self.forget_ids();
+        if let AnyCommand::Extra(_) = command {
+            self.report_unfunded_of_events();
+        }
         let agent = self.attached.get().value::<Agent>();
         match command {
             AnyCommand::Base(command) if agent.is_some_and(|Agent(by)| !self.begin_acting(by, &command)) => {}
@@ -291,7 +308,9 @@ impl Model {
             AnyCommand::Extra(command) => self.execute_extra(command),
         }
         self.acting = None;
+        self.pull_disconnected();
         self.cancel_disconnected();
+        self.report_unfunded_of_events();
         std::mem::take(&mut self.out)
     }
 

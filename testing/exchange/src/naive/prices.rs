@@ -45,7 +45,7 @@ fn is_within(corridor: Corridor, centre: i64, price: i64) -> bool {
     corridor.0 == 0 || centre == 0 || (price - centre).abs() * 10_000 <= centre * i64::from(corridor.0)
 }
 
-fn by_the_exchange(why: &str) -> OperatorAction {
+pub(super) fn by_the_exchange(why: &str) -> OperatorAction {
     let by = OperatorName::new(b"exchange").expect("short");
     OperatorAction { by, why: ReasonText::new(why.as_bytes()).expect("short") }
 }
@@ -120,8 +120,9 @@ impl Model {
 
     fn end_call(&mut self, id: InstrumentId, extensions: u8, act: OperatorAction) {
         let known = *self.instrument_mut(id);
-        let (controls, found) = (known.prices.controls, self.auction_price(id));
-        let unpriced = |side| self.unpriced(id, side).iter().map(|o| u128::from(o.leaves())).sum::<u128>();
+        let (paying, _) = self.without_unfunded(id);
+        let (controls, found) = (known.prices.controls, paying.auction_price(id));
+        let unpriced = |side| paying.unpriced(id, side).iter().map(|o| u128::from(o.leaves())).sum::<u128>();
         let reason = match found {
             _ if extensions >= controls.extensions => None,
             Some((price, _)) if !is_within(controls.auction_corridor, known.reference, price) => {

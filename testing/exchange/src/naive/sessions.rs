@@ -51,7 +51,8 @@ impl Model {
         let was_reset = self.rules >= 2 && self.numbers_began.contains_key(&session.0);
         let before = self.owners.insert(session.0, self.sender);
         self.disconnect_rules.insert(session.0, c.cancel);
-        if reset || seq >= self.expected.get(&session.0).copied().unwrap_or(0) {
+        let is_binary = self.rules >= 7 && seq == 0;
+        if reset || is_binary || seq >= self.expected.get(&session.0).copied().unwrap_or(0) {
             self.disconnects.remove(&session.0);
         }
         let is_first = self.expected.get(&session.0).is_none_or(|expected| *expected <= 1);
@@ -71,8 +72,11 @@ impl Model {
                 ..Delivery::default()
             });
             let taken_over = before.is_some_and(|before| before != self.sender);
+            if self.rules >= 7 && delivery.orphans == u32::MAX && !is_binary {
+                delivery.orphans = seq;
+            }
             if taken_over || delivery.numbered > delivery.marked {
-                delivery.orphans = delivery.orphans.max(seq);
+                delivery.orphans = if is_binary { u32::MAX } else { delivery.orphans.max(seq) };
             }
             if taken_over {
                 delivery.numbered += u64::from(last - delivery.told) + 65_536;

@@ -16,6 +16,7 @@ impl Model {
         let (session, asked, request) = (c.session, c.cl_ord_id, c.request);
         let (instrument, side) = (c.instrument, c.side);
         let is_former = matches!(self.cl_ord_ids.get(&(session, asked)), Some(ClOrdIdUse::Redirect(_)));
+        let quote = self.quote_named(session, asked, (instrument, side));
         let (reason, ended) = match self.look_up_own(session, asked) {
             _ if !self.is_logged_on(session) => (RejectReason::NotLoggedOn, None),
             _ if is_former && self.fault == Some(Fault::StatusByEarlierIdFails) => {
@@ -23,6 +24,7 @@ impl Model {
             }
             Found::Order(order) => return self.report_order({ order.order }.0, c),
             Found::Ended(id) => (RejectReason::TooLate, Some(EndedOrder { order: OrderId(id) })),
+            _ if quote.is_some() => return self.report_order(quote.map_or(0, |quote| quote.id), c),
             Found::Unused => (RejectReason::UnknownOrder, None),
             Found::Unchecked => (RejectReason::IdUnchecked, None),
         };

@@ -109,6 +109,14 @@ impl Model {
             self.fixed_centres = Some(self.centres(&order));
             let price = self.orders[self.find(level[0])].limit;
             if !self.is_in_corridors(&order, price) {
+                let met = if algorithm == Algorithm::PriceTime { &level[..1] } else { &level[..] };
+                let prevents = self.rules >= 7 && self.self_trade_of(&order) != SelfTrade::Allow;
+                if let Some(own) = met.iter().find(|id| prevents && self.is_same_participant(&order, **id)) {
+                    if self.prevent_self_trade(&mut order, *own) {
+                        continue;
+                    }
+                    return;
+                }
                 let has_place = order.ask.kind != OrderType::Market || self.check_share(&order).is_ok();
                 self.rest_or_cancel(order, has_place && !order.ask.is_immediate());
                 return self.interrupt(order.ask.instrument);
@@ -373,7 +381,7 @@ impl Model {
             };
             self.report(order.session, body);
             if roles[at] != Liquidity::Auction {
-                self.count_fill(order);
+                self.count_fill(order, qty);
             }
             let party = Party {
                 session: order.session,

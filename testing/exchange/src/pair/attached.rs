@@ -9,8 +9,11 @@ use wire::auction::{Corridor, PriceControls};
 use wire::command::{MassCancel, MassScope, NewOrder, Side, Terms};
 use wire::event::OrderView;
 use wire::extra::{MassQuote, ResetTime, SetReference};
-use wire::quotes::{EntryName, Protection, QuoteAction, QuoteEntry, QuoteSide};
-use wire::{AttachmentKind, Money, OrderId, Price, Qty, SessionId};
+use wire::quotes::{
+    EntryName, Protection, PullAtHalt, PullOnDisconnect, QuantityProtection, QuoteAction, QuoteEntry,
+    QuoteSide,
+};
+use wire::{AttachmentKind, InstrumentId, Money, OrderId, Price, Qty, Rules, SessionId};
 use zerocopy::IntoBytes;
 
 /// Narrow corridors and short calls, rarely invalid ones.
@@ -28,7 +31,7 @@ fn controls(d: &mut Draw) -> PriceControls {
 }
 
 /// Quotes around the price of this order, or at the prices of the session's quotes. `pick` is below 20, and `bits` has 16.
-fn mass_quote(model: &Model, order: &NewOrder, pick: u64, bits: u64) -> OwnedCommand {
+fn mass_quote(model: &Model, order: &NewOrder, (pick, bits): (u64, u64), rules: Rules) -> OwnedCommand {
     let NewOrder { session, client_seq, mut terms, cl_ord_id: id, account } = *order;
     // With many sessions and instruments, a session would rarely meet its own quote by chance.
     let own = model.open().find(|(owner, open)| *owner == session && { open.order }.is_quote());
@@ -69,7 +72,31 @@ fn mass_quote(model: &Model, order: &NewOrder, pick: u64, bits: u64) -> OwnedCom
         is_quiet: false,
         reserved: [0; 3],
     };
-    OwnedCommand::extra(&command).with_bytes(AttachmentKind::QuoteEntries, entry.as_bytes())
+    if rules < Rules(7) {
+        return OwnedCommand::extra(&command).with_bytes(AttachmentKind::QuoteEntries, entry.as_bytes());
+    }
+    let action = if pick == 2 { QuoteAction::Protect } else { command.action };
+    let mut entries = vec![entry];
+    // Further entries that bid ever higher, in this instrument or in the first one.
+    for step in 1..=(bits >> 11) as i64 % 8 - 4 {
+        let instrument = if pick % 3 == 0 { InstrumentId(1) } else { terms.instrument };
+        let bid = QuoteSide { price: Price({ entry.bid.price }.0.saturating_add(10 * step)), qty: Qty(10) };
+        entries.push(QuoteEntry { name: EntryName { instrument, ..name }, bid, ..QuoteEntry::default() });
+    }
+    let command = OwnedCommand::extra(&MassQuote { action, ..command })
+        .with_bytes(AttachmentKind::QuoteEntries, entries.as_bytes());
+    let (small, bit) = (|shift: u32| (bits >> shift) % 3, u8::from(!bits.is_multiple_of(3)));
+    match bits >> 14 {
+        0 => command.with(&QuantityProtection {
+            group: small(1) as u16,
+            window_ms: 1,
+            decimals: 1,
+            qty: Qty(100 * small(3)),
+            net_qty: Qty(100 * small(5)),
+        }),
+        1 => command.with(&PullAtHalt(bit)).with(&PullOnDisconnect(bit)),
+        _ => command,
+    }
 }
 
 /// A mass cancel of the whole participant that turns its kill switch or names an order, rarely both.
@@ -136,7 +163,9 @@ impl Generator {
                 let amount = if pick == 1 { 0 } else { i128::from(size) * unit };
                 OwnedCommand::from(NewOrder { terms, ..order }).with(&Amount(Money(amount)))
             }
-            OwnedCommand::NewOrder(order) if kind == 6 => mass_quote(model, &order, pick, size),
+            OwnedCommand::NewOrder(order) if kind == 6 => {
+                mass_quote(model, &order, (pick, size), self.latest)
+            }
             OwnedCommand::NewOrder(_) => command.with(&ShortSale(b'5')),
             OwnedCommand::CancelOrder(mut cancel) => {
                 let named = model.open().find(|(_, order)| order.cl_ord_id == cancel.orig_cl_ord_id);

@@ -313,7 +313,8 @@ impl Generator {
             return SessionMark { session, told, numbered }.into();
         }
         if d.one_in(2) {
-            let client_seq = d.weighed(&[(3, 1), (3, 7), (1, 100)]);
+            let binary = if self.latest >= Rules(7) { 0 } else { 7 };
+            let client_seq = d.weighed(&[(3, 1), (2, 7), (1, binary), (1, 100)]);
             let reset = if d.one_in(4) { ResetSeqNums::Yes } else { ResetSeqNums::No };
             let numbers = SequenceNumberRequest::Asked;
             return SessionLogon { session, client_seq, reset, numbers, cancel: departure(d) }.into();

@@ -1,14 +1,15 @@
-//! A client of the binary protocol: the session of the crate `client`, with orders and transfers. Each id is used once, and the session
+//! A client of the binary protocol: the session of the crate `client`, with orders, transfers and, beside market makers, quotes. Each id is used once, and the session
 //! sends a request again only if it was not executed. So no answer may say that an id is known already.
 
+use super::makers::executed_id;
 use super::{ClientAction, Connection};
 use crate::history::{ClientReport, HistoryChecker, Verdict, broken};
 use crate::plan::Plan;
 use crate::random::Random;
 use crate::trace;
 use client::{
-    Answer, CancelOrder, Config, Error, ExecutionKind, ExecutionReport, NewOrder, Operation, OperationResult,
-    OrderTerms, Outcome, Output, Report, Session,
+    Answer, CancelOrder, Config, Error, ExecutionKind, ExecutionReport, MassQuote, NewOrder, Operation,
+    OperationResult, OrderTerms, Outcome, Output, Quote, Report, Session,
 };
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -29,7 +30,9 @@ pub(crate) const TOKEN: &[u8] = b"binary";
 
 /// Whether half of its requests are for an API key. They are rejected until the operator has created that.
 pub(crate) fn acts_for_key(plan: &Plan) -> bool {
-    plan.seed % 2 == 1 && plan.configuration.sessions.iter().any(|session| session.comp_id == COMP_ID)
+    plan.seed % 2 == 1
+        && !plan.has_makers
+        && plan.configuration.sessions.iter().any(|session| session.comp_id == COMP_ID)
 }
 
 const SESSION: SessionId = SessionId(NUMBER);
@@ -56,6 +59,7 @@ pub(super) struct BinaryClient {
     /// Each with its `on_behalf_of`.
     resting: Vec<(OrderId, Side, SessionId)>,
     acts_for_key: bool,
+    is_maker: bool,
     received_events: BTreeSet<u64>,
     /// The exchange has lost history or reports, so an id can be used twice, and a report can be missing.
     has_gap: bool,
@@ -82,6 +86,7 @@ impl BinaryClient {
         }
         Self {
             acts_for_key: acts_for_key(plan),
+            is_maker: plan.has_makers,
             session: Session::new(config, 0),
             random,
             connection: None,
@@ -169,7 +174,7 @@ impl BinaryClient {
             );
             self.make_request(now);
             // Connections break without any fault too, while requests are in flight.
-            hangs_up |= self.random.per_mille(20);
+            hangs_up |= self.random.per_mille(if self.is_maker { 80 } else { 20 });
         }
         while let Some(output) = self.session.poll() {
             self.check(output, checker)?;
@@ -217,6 +222,17 @@ impl BinaryClient {
                 original_id: "".into(),
             }
             .into()
+        } else if kind < 8 && self.is_maker {
+            let (bid_price, offer_price) = (Price(9_950 + 5 * self.random.below(10) as i64), Price(10_050));
+            let quote = Quote {
+                instrument: ABC,
+                bid_price,
+                bid_quantity: Qty(2),
+                offer_price,
+                offer_quantity: Qty(2),
+                entry_id: "e".into(),
+            };
+            MassQuote::new(id.as_str(), vec![quote]).into()
         } else {
             let (side, ticks) = (*self.random.pick(Side::ALL), self.random.below(40) as i64);
             let terms =
@@ -235,6 +251,11 @@ impl BinaryClient {
                 let is_right = match &answer {
                     Ok(Answer::Rejected(rejected)) => rejected.reason != RejectReason::DuplicateClOrdId,
                     Ok(Answer::Order(order)) => *order.request_id == *ids[0].as_bytes(),
+                    Ok(Answer::Quotes(quotes)) => {
+                        trace::count("binary client had a mass quote answered");
+                        event(checker, quotes.event.0).and_then(|event| executed_id(&event)).as_ref()
+                            == ids.first()
+                    }
                     _ => false,
                 };
                 self.finish(&ids[0], answer.as_ref().map(|answer| (is_right, answer)))
@@ -252,6 +273,9 @@ impl BinaryClient {
             }
             Output::Report(Report::Execution(report)) => self.check_execution(&report, checker),
             Output::Report(Report::Rejected(rejected)) => self.receive(rejected.event.0),
+            Output::Report(Report::Gap) if self.is_maker && !self.has_gap => {
+                Err(broken("answered", format_args!("{COMP_ID} lacks reports, and no history was lost")))
+            }
             Output::Report(report) => {
                 self.has_gap |= report == Report::Gap;
                 Ok(())
@@ -266,7 +290,10 @@ impl BinaryClient {
         }
         match answer {
             Ok((true, _)) => {}
-            Err(Error::Refused { .. }) => self.not_done.push(id.to_owned()),
+            Err(Error::Refused { .. }) => {
+                trace::count("binary client had a request rejected by its gateway");
+                self.not_done.push(id.to_owned());
+            }
             _ if self.has_gap => {}
             _ => return Err(broken("answered", format_args!("{COMP_ID}'s {id} has the answer {answer:?}"))),
         }
@@ -313,18 +340,20 @@ impl BinaryClient {
 
     /// Checks at the end that no refused request was executed.
     pub(super) fn check_outcomes(&self, checker: &HistoryChecker) -> Verdict {
-        let executed =
-            events(checker).filter(|event| event.header().recipient() == SESSION).filter_map(|event| {
-                match event.data().ok()? {
-                    EventData::Accepted(accepted) => Some(accepted.order.cl_ord_id),
-                    EventData::Cancelled(cancelled) => Some(cancelled.request),
-                    EventData::MoneyTransferred(transferred) => Some(transferred.id),
-                    _ => None,
-                }
-            });
+        let own = || events(checker).filter(|event| event.header().recipient() == SESSION);
+        let cancels = own().filter_map(|event| match event.data() {
+            Ok(EventData::Cancelled(cancelled)) => Some(cancelled.request),
+            _ => None,
+        });
         let compact =
             events(checker).filter_map(|event| event.compact_transfers()).flat_map(CompactTransfers::ids);
-        let executed: BTreeSet<String> = executed.chain(compact).map(|id| id.to_string()).collect();
+        let mut executed: BTreeSet<String> = cancels.chain(compact).map(|id| id.to_string()).collect();
+        if let Some(id) = own()
+            .filter_map(|event| executed_id(&event))
+            .find(|id| !executed.insert(id.clone()) && !self.has_gap)
+        {
+            return Err(broken("outcome", format_args!("{COMP_ID}'s {id} was executed twice")));
+        }
         match self.not_done.iter().find(|id| executed.contains(*id) && !self.has_gap) {
             Some(id) => Err(broken(
                 "outcome",

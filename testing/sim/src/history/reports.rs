@@ -2,7 +2,7 @@
 
 use crate::history::{HistoryChecker, Verdict, broken};
 use wire::event::{CancelReason, DoneReported, EventData, StatusRejected};
-use wire::{ClOrdId, Event, EventExtension, SessionId};
+use wire::{AttachmentKind, ClOrdId, Event, EventExtension, SessionId};
 
 /// An ExecutionReport or OrderCancelReject, as far as it is checked.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,6 +40,8 @@ impl HistoryChecker {
                     | EventData::Triggered(_)
                     | EventData::Restated(_))
             );
+            // The answer to its mass quote stands for such an event.
+            let is_report = is_report && event.attachments().get(AttachmentKind::Requoted).is_none();
             (event.header().recipient() == session && is_report).then_some({ event.header().outbound }.0)
         })
     }
@@ -125,7 +127,7 @@ impl HistoryChecker {
         };
         let same = kind == report.exec_type
             && { event.header().session } == report.session
-            && reported_name == name
+            && wire::quotes::reported_id(reported_name, event.attachments()) == name
             && (cum.0, leaves.0) == (report.cum, report.leaves);
         if same {
             Ok(())

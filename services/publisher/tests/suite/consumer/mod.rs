@@ -38,6 +38,8 @@ pub struct Consumer {
     pub cross: String,
     /// Traded quantity by match number, without broken trades.
     pub printed: BTreeMap<u64, u64>,
+    /// The largest execution in each trade of an auction.
+    pub auction_trades: BTreeMap<u64, u32>,
     /// The number of messages of each type.
     pub seen: BTreeMap<char, u64>,
 }
@@ -67,7 +69,9 @@ impl Consumer {
                 self.lessen(*reference, *executed);
                 *self.printed.entry(*match_number).or_default() += u64::from(*executed);
             }
-            Body::OrderExecutedWithPrice { reference, executed, printable, .. } => {
+            Body::OrderExecutedWithPrice { reference, executed, printable, match_number, .. } => {
+                let largest = self.auction_trades.entry(*match_number).or_default();
+                *largest = (*largest).max(*executed);
                 assert!(!printable, "the volume of an auction is told as a whole");
                 self.lessen(*reference, *executed);
             }

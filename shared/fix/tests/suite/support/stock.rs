@@ -68,11 +68,15 @@ pub fn kit(version: Version) -> &'static Stock {
     }
 }
 
+/// Fields beyond the standard's, which are sent only to a client that asks for them with FullTerms(5048).
+pub const FULL_TERMS: [u32; 10] = [1148, 1149, 1205, 1206, 1208, 5049, 5050, 5051, 5052, 5053];
+
 /// Checks a message by the stock dictionary and by that of our broker kit. Only the latter has the
-/// user-defined types, which begin with U.
+/// user-defined types, which begin with U, and the full terms.
 pub fn judge(version: Version, fields: Fields<'_>) -> Result<(), String> {
     if !fields.iter().any(|(tag, value)| *tag == 35 && value.starts_with('U')) {
-        of(version).check(fields)?;
+        let standard: Vec<_> = fields.iter().copied().filter(|(tag, _)| !FULL_TERMS.contains(tag)).collect();
+        of(version).check(&standard)?;
     }
     kit(version).check(fields).map_err(|why| format!("by the broker kit: {why}"))
 }

@@ -6,17 +6,13 @@
 //! is final. The question stands in the log after the Logon that gave this gateway the session, and from
 //! there on the engine refuses requests that come through another gateway.
 
-use crate::exchange::reference_data::Instruments;
-use crate::fix::reports::NO_SYMBOL;
-use crate::fix::requests::{PossResendRequest, RefusalReason, RefusedOrder, Request};
-use crate::session::refusal_log::RefusedRequest;
+use crate::fix::requests::{RefusalReason, RefusedOrder};
 use fix::tags::{self, msg_type};
-use fix::{MemoryOutbox, Message, Session};
+use fix::{Message, Outbox, Session};
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
-use wire::command::{Side, StatusRequest, TimeInForce};
+use wire::command::{Side, StatusRequest};
 use wire::event::{EventData, RejectReason};
-use wire::extension::Extended;
 use wire::{AttachmentBuffer, ClOrdId, InstrumentId, Nanos, Rules, SessionId};
 
 /// OrdStatusReqID (790) of the gateway's own status requests, by which it recognises the answers.
@@ -28,7 +24,7 @@ const MAX_CLOCK_DIFFERENCE: Nanos = Nanos(120 * Nanos::SECOND.0);
 /// Time stamps of whole seconds are this inexact.
 const MAX_STAMP_ERROR: Nanos = Nanos::SECOND;
 
-/// Requests of a client that wait for their question. The oldest are dropped when there are more.
+/// Requests of a client that wait for their question. Beyond that the oldest are answered without one.
 const MAX_QUEUED: usize = 4_096;
 
 /// Text (58) for a request that the engine does not know. The engine keeps no ids of refused requests, so the
@@ -51,8 +47,8 @@ fn own_request_id() -> ClOrdId {
     ClOrdId::new(OWN_REQUEST_ID).expect("printable and short")
 }
 
-/// A question that the engine refuses. It tells the engine that requests of the client up to this number were
-/// answered by a gateway that has lost the session, and are not to be executed when they are sent again.
+/// A question that the engine refuses. It tells the engine that a gateway has answered the client's requests up to this number, so that
+/// they are not executed when they are sent again.
 pub(crate) fn refused_upto(session: SessionId, client_seq: u64) -> StatusRequest {
     StatusRequest {
         session,
@@ -137,25 +133,6 @@ impl PossDupRequest {
         })
     }
 
-    /// A request that another gateway has refused by itself.
-    fn of_refused((refused, string): (RefusedRequest, Option<&str>), instruments: &Instruments) -> Self {
-        let mut strings = AttachmentBuffer::default();
-        strings.add_string(string.unwrap_or_default().as_bytes());
-        let instrument = instruments.get(refused.instrument);
-        let qty = fix::amount::format({ refused.qty }.0, instrument.map_or(0, |known| known.decimals.qty));
-        Self {
-            msg_type: [refused.msg_type].into(),
-            client_seq: refused.client_seq,
-            cl_ord_id: refused.cl_ord_id,
-            strings,
-            symbol: instrument.map_or(NO_SYMBOL.as_bytes(), |known| known.symbol.as_bytes()).into(),
-            side: refused.side,
-            qty: qty.into_bytes().into(),
-            sent_at: refused.received,
-            estimated_sent_at: refused.received,
-        }
-    }
-
     /// Whether these rules allow an id like its own.
     pub(crate) fn is_allowed_by(&self, rules: Rules) -> bool {
         (!self.cl_ord_id.is_encoded() || rules.allows_long_ids())
@@ -199,7 +176,7 @@ impl PossDupRequest {
 
     /// Refuses a cancel or replace that was not executed, or any request that may have been. A
     /// BusinessMessageReject (j) says nothing about the order.
-    pub(crate) fn refuse(&self, fix: &mut Session<MemoryOutbox>, now: Nanos, retention: IdRetention) {
+    pub(crate) fn refuse(&self, fix: &mut Session<impl Outbox>, now: Nanos, retention: IdRetention) {
         let (reason, text) = match (&*self.msg_type, retention) {
             (b"q", _) => (0, UNKNOWN_OUTCOME),
             (_, IdRetention::Kept) => (4, NOT_DONE),
@@ -209,11 +186,11 @@ impl PossDupRequest {
     }
 
     /// Tells the client that the outcome is not known.
-    pub(crate) fn refuse_unchecked(&self, fix: &mut Session<MemoryOutbox>, now: Nanos) {
+    pub(crate) fn refuse_unchecked(&self, fix: &mut Session<impl Outbox>, now: Nanos) {
         self.reject(fix, now, 0, UNCHECKED);
     }
 
-    fn reject(&self, fix: &mut Session<MemoryOutbox>, now: Nanos, reason: u64, text: &str) {
+    fn reject(&self, fix: &mut Session<impl Outbox>, now: Nanos, reason: u64, text: &str) {
         fix.send(now, msg_type::BUSINESS_MESSAGE_REJECT, |f| {
             f.u64(tags::REF_SEQ_NUM, self.client_seq.into());
             f.bytes(tags::REF_MSG_TYPE, &self.msg_type);
@@ -236,41 +213,13 @@ pub(crate) struct PossDupRequests {
     unknown: Vec<PossDupRequest>,
     /// The engine cannot tell.
     unchecked: Vec<PossDupRequest>,
-    /// Other gateways have refused them. They are queued once the client misses messages of another gateway.
-    inherited: VecDeque<PossDupRequest>,
-    misses_messages: bool,
 }
 
 impl PossDupRequests {
-    pub(crate) fn add(&mut self, request: PossDupRequest) {
-        if self.queue.len() == MAX_QUEUED {
-            self.queue.pop_front();
-        }
+    /// Returns the oldest request if too many wait.
+    pub(crate) fn add(&mut self, request: PossDupRequest) -> Option<PossDupRequest> {
         self.queue.push_back(request);
-    }
-
-    /// Takes requests that another gateway has refused by itself.
-    pub(crate) fn inherit<'a>(
-        &mut self,
-        refused: impl Iterator<Item = (RefusedRequest, Option<&'a str>)>,
-        instruments: &Instruments,
-    ) {
-        for request in refused.map(|refused| PossDupRequest::of_refused(refused, instruments)) {
-            if self.misses_messages {
-                self.add(request);
-                continue;
-            }
-            if self.inherited.len() == MAX_QUEUED {
-                self.inherited.pop_front();
-            }
-            self.inherited.push_back(request);
-        }
-    }
-
-    /// The client asks for messages that another gateway sent. Its refusals may be among them.
-    pub(crate) fn handle_recall(&mut self) {
-        self.misses_messages = true;
-        std::mem::take(&mut self.inherited).into_iter().for_each(|request| self.add(request));
+        if self.queue.len() > MAX_QUEUED { self.queue.pop_front() } else { None }
     }
 
     /// Whether the engine is still to be asked about some.
@@ -327,23 +276,4 @@ impl PossDupRequests {
     pub(crate) fn poll_unknown(&mut self) -> Option<PossDupRequest> {
         self.unknown.pop()
     }
-}
-
-/// Whether a new order was for a trading day that is over: it was sent before the present one began.
-pub(crate) fn is_of_former_day(request: &Request, message: &Message<'_>, day_began: Nanos) -> bool {
-    let (Request::New(order) | Request::PossResend(PossResendRequest::New(Extended { body: order, .. }))) =
-        request
-    else {
-        return false;
-    };
-    let sent_at = if message.is_poss_dup() {
-        message.timestamp(tags::ORIG_SENDING_TIME)
-    } else if message.flag(tags::POSS_RESEND) {
-        message.timestamp(tags::TRANSACT_TIME)
-    } else {
-        return false;
-    };
-    let outlives_its_day =
-        matches!(order.terms.time_in_force, TimeInForce::GoodTillCancel | TimeInForce::GoodTillDate);
-    !outlives_its_day && sent_at.is_ok_and(|at| at < day_began)
 }

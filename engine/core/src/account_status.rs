@@ -1,0 +1,62 @@
+//! A client's question for the balances and positions of an account; see [`wire::holdings`].
+
+use crate::exchange::{CommandContext, Exchange};
+use wire::command::MassStatusRequest;
+use wire::event::{MassStatusRejected, RejectReason};
+use wire::holdings::{CashHolding, FirstHolding, MAX_HOLDINGS, NextHolding, ShareHolding};
+use wire::{AccountId, AttachmentBuffer, AttachmentKind, Money, Qty};
+use zerocopy::IntoBytes;
+
+impl Exchange {
+    #[cold]
+    pub(crate) fn report_holdings(
+        &mut self,
+        command: &MassStatusRequest,
+        FirstHolding(first): FirstHolding,
+        context: &mut CommandContext<'_>,
+    ) {
+        let MassStatusRequest { session, client_seq, scope, instrument, account, request, .. } = *command;
+        let mut attached = AttachmentBuffer::default();
+        attached.set(context.attachments.returned());
+        let is_logged_on = self.sessions.accept_message(session, context.sender, client_seq);
+        let reason = match self.trading_owner(account) {
+            _ if !is_logged_on => RejectReason::NotLoggedOn,
+            None => RejectReason::UnknownAccount,
+            Some(owner) if owner != self.sessions.participant(session) => RejectReason::AccountNotPermitted,
+            Some(_) => {
+                self.attach_holdings(account, first as usize, &mut attached);
+                RejectReason::UnknownOrder
+            }
+        };
+        let body = MassStatusRejected { request, instrument, scope, reason, reserved: [0; 2] };
+        self.sessions.report_with(context.events, session, &body, attached.get());
+    }
+
+    /// The balances come first, then the positions. Those that are all zero are left out.
+    fn attach_holdings(&self, account: AccountId, first: usize, to: &mut AttachmentBuffer) {
+        let cash = self.accounts.currencies().filter_map(|(currency, _)| {
+            let cash = self.accounts.cash(account, currency);
+            let (available, withheld) = (cash.available, cash.withheld);
+            ([available, withheld] != [Money(0); 2]).then_some(CashHolding { currency, available, withheld })
+        });
+        let shares = self.instruments.numbers().filter_map(|instrument| {
+            let held = self.accounts.holding(self.accounts.find_holding(account, instrument)?);
+            let (position, open_buys, open_sells) = (held.position, held.open_buys, held.open_sells);
+            ((position, open_buys, open_sells) != (0, Qty(0), Qty(0))).then_some(ShareHolding {
+                instrument,
+                position,
+                open_buys,
+                open_sells,
+            })
+        });
+        let (cash, shares): (Vec<_>, Vec<_>) = (cash.collect(), shares.collect());
+        let end = first + MAX_HOLDINGS;
+        let page = |before: usize, len: usize| {
+            first.saturating_sub(before).min(len)..end.saturating_sub(before).min(len)
+        };
+        to.add_bytes(AttachmentKind::CashHoldings, cash[page(0, cash.len())].as_bytes());
+        to.add_bytes(AttachmentKind::ShareHoldings, shares[page(cash.len(), shares.len())].as_bytes());
+        let next = Some(end).filter(|end| *end < cash.len() + shares.len());
+        to.add(&NextHolding(next.and_then(|next| next.try_into().ok()).unwrap_or(0)));
+    }
+}

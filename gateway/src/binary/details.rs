@@ -1,0 +1,73 @@
+//! The parties of an order, and the mark of a short sale. The log has them as fields of FIX 4.4, so reports in both protocols show them.
+
+use super::requests::Invalid;
+use crate::fix::requests::MAX_REPEATED_BYTES;
+use fix::{Fields, SOH, Version, tags};
+use sbe::details::{OrderDetails, Party, ShortSale};
+use wire::terms::Side;
+use wire::{AttachmentBuffer, AttachmentKind, Attachments, attachment};
+
+pub(super) fn attach(
+    (side, short_sale): (Side, Option<ShortSale>),
+    parties: &[Party],
+    to: &mut AttachmentBuffer,
+) -> Result<(), Invalid> {
+    match (short_sale, side) {
+        (None, _) => {}
+        (Some(mark), Side::Sell) => to.add(&attachment::ShortSale(b'0' + mark as u8)),
+        (Some(_), _) => return Err("shortSale must be null unless the side is Sell".into()),
+    }
+    if parties.is_empty() {
+        return Ok(());
+    }
+    let mut bytes = Vec::new();
+    let mut fields = Fields::new(&mut bytes);
+    fields.u64(tags::NO_PARTY_IDS, parties.len() as u64);
+    for (number, Party { role, source, party_id }) in (1..).zip(parties) {
+        if party_id.is_empty() || !party_id.iter().all(|byte| (b' '..=b'~').contains(byte)) {
+            return Err(format!("party {number}: partyId must be printable ASCII, and not empty").into());
+        }
+        fields.bytes(tags::PARTY_ID, party_id);
+        let codes = [
+            ("source", *source, tags::PARTY_ID_SOURCE, vec![*source]),
+            ("role", *role, tags::PARTY_ROLE, role.to_string().into_bytes()),
+        ];
+        for (name, code, tag, value) in codes.into_iter().filter(|(_, code, ..)| *code != 0) {
+            if !Version::Fix44.dictionary().has_format(tag, &value) {
+                return Err(format!(
+                    "party {number}: {name} is {code}, which is no value of tag {tag} in FIX 4.4"
+                )
+                .into());
+            }
+            fields.bytes(tag, &value);
+        }
+    }
+    if bytes.len() > MAX_REPEATED_BYTES {
+        return Err(format!(
+            "parties take {} bytes in FIX, and {MAX_REPEATED_BYTES} are the limit",
+            bytes.len()
+        )
+        .into());
+    }
+    to.add_bytes(AttachmentKind::Fix44Fields, &bytes);
+    Ok(())
+}
+
+/// The details that go before this report, if its order has any.
+pub(super) fn of_report(report: u64, attached: Attachments<'_>) -> Option<OrderDetails> {
+    let short_sale = attached
+        .value()
+        .map(|attachment::ShortSale(side)| if side == b'6' { ShortSale::Exempt } else { ShortSale::Marked });
+    let mut parties = Vec::new();
+    for field in attached.get(AttachmentKind::Fix44Fields).unwrap_or_default().split(|byte| *byte == SOH) {
+        match (field.split_at_checked(4), parties.last_mut()) {
+            (Some((b"448=", id)), _) => parties.push(Party { role: 0, source: 0, party_id: id.into() }),
+            (Some((b"447=", &[source])), Some(party)) => party.source = source,
+            (Some((b"452=", role)), Some(party)) => {
+                party.role = String::from_utf8_lossy(role).parse().unwrap_or(0);
+            }
+            _ => {}
+        }
+    }
+    (short_sale.is_some() || !parties.is_empty()).then_some(OrderDetails { report, short_sale, parties })
+}

@@ -1,0 +1,105 @@
+//! ReferenceData, Markets and PhaseChange. The gateway sends them by itself; they have no place in the log.
+
+use crate::binary::connection::BinaryConnection;
+use crate::exchange::reference_data::{Instrument, Instruments};
+use crate::fix::requests::DefinitionsRequest;
+use sbe::markets::{Market, Markets, PhaseChange, Tick};
+use sbe::session::{self, Currency, ReferenceData};
+use wire::auction::Call;
+use wire::{InstrumentId, Nanos, Price};
+
+/// Instruments in one ReferenceData.
+const MAX_INSTRUMENTS: usize = 500;
+/// Instruments in one Markets.
+const MAX_MARKETS: usize = 100;
+
+/// Answers the connection's last message.
+pub(crate) fn answer(
+    connection: &mut BinaryConnection,
+    now: Nanos,
+    request: DefinitionsRequest,
+    known: &Instruments,
+) {
+    let message_number = connection.received();
+    match request {
+        DefinitionsRequest::Numbers(first) => {
+            let currencies = known.currencies().map(|(currency, found)| Currency {
+                currency,
+                decimals: found.decimals,
+                code: found.code.as_bytes().into(),
+            });
+            let (instruments, next_instrument) = page(known.starting_at(first), MAX_INSTRUMENTS, numbers);
+            connection.send(
+                now,
+                &ReferenceData {
+                    message_number,
+                    next_instrument,
+                    currencies: currencies.collect(),
+                    instruments,
+                },
+            );
+        }
+        DefinitionsRequest::Markets(first) => {
+            let (markets, next_instrument) = page(known.starting_at(first), MAX_MARKETS, market);
+            connection.send(now, &Markets { message_number, next_instrument, markets });
+        }
+        DefinitionsRequest::Phases(true) => {
+            known.iter().for_each(|found| report_phase(connection, now, found, None));
+        }
+        DefinitionsRequest::Phases(false) => {}
+    }
+}
+
+/// The entries of one message, and the first instrument of the next one.
+fn page<'a, T>(
+    mut rest: impl Iterator<Item = &'a Instrument>,
+    most: usize,
+    entry: fn(&Instrument) -> T,
+) -> (Vec<T>, InstrumentId) {
+    (rest.by_ref().take(most).map(entry).collect(), rest.next().map_or(InstrumentId(0), |next| next.id))
+}
+
+fn numbers(found: &Instrument) -> session::Instrument {
+    session::Instrument {
+        instrument: found.id,
+        price_decimals: found.decimals.price,
+        quantity_decimals: found.decimals.qty,
+        amount_decimals: found.amount_decimals(),
+        tick: found.market.tick_at(Price(0)),
+        lot: found.market.lot,
+        phase: found.phase,
+        symbol: found.symbol.as_bytes().into(),
+    }
+}
+
+fn market(found: &Instrument) -> Market {
+    let Instrument { market, bands, controls, .. } = found;
+    Market {
+        instrument: found.id,
+        currency: found.currency_id,
+        delisted: market.is_delisted,
+        lot: market.lot,
+        minimum_value: market.minimum_value,
+        lowest_price: bands.low,
+        highest_price: bands.high,
+        collar: bands.collar,
+        static_corridor: controls.static_corridor,
+        dynamic_corridor: controls.dynamic_corridor,
+        auction_corridor: controls.auction_corridor,
+        ticks: market.ticks().iter().map(|band| Tick { from_price: band.from, tick: band.tick }).collect(),
+    }
+}
+
+pub(crate) fn report_phase(
+    connection: &mut BinaryConnection,
+    now: Nanos,
+    instrument: &Instrument,
+    call: Option<Call>,
+) {
+    let (call_reason, earliest_end) =
+        (call.map(|call| call.reason), call.map_or(Nanos(0), |call| call.earliest));
+    connection.send(
+        now,
+        &PhaseChange { instrument: instrument.id, phase: instrument.phase, call_reason, earliest_end },
+    );
+}

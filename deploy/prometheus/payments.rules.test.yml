@@ -68,6 +68,17 @@ tests:
           - {labels: '{alertname="PaymentsDown"}', value: 1}
           - {labels: '{alertname="PaymentsWebhooksStopped"}', value: 1}
 
+  - name: a list of the provider keeps failing
+    interval: 1m
+    input_series:
+      - {series: 'payments_catch_up_seconds{instance="pay-1"}', values: '0+60x20'}
+    promql_expr_test:
+      - {expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: 15m, exp_samples: []}
+      - expr: 'group by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 16m
+        exp_samples:
+          - {labels: '{alertname="PaymentsNotCaughtUp"}', value: 1}
+
   - name: brief faults and values at a threshold fire at no time
     interval: 1m
     input_series:

@@ -58,6 +58,13 @@ groups:
           summary: "{{ $labels.instance }}: the provider's movements were not reconciled in the last 26 hours"
           description: "Set reconcile_at; if it is set, the log says why the fetch fails. `lockstep payments reconcile --fetch` runs it now."
           runbook: "docs/reference/reconciliation.md#every-night"
+      - alert: PaymentsNotCaughtUp
+        expr: payments_catch_up_seconds > 900
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }}: the provider's lists have not been read for {{ $value | humanizeDuration }}"
+          description: "/healthz names the list and the cause. Meanwhile disputes and older unpaid checkouts may wait."
+          runbook: "docs/reference/payments.md#when-something-fails"
       - alert: PaymentsProviderSweeps
         expr: payments_provider_sweeps == 1
         for: 1m

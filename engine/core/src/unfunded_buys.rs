@@ -88,7 +88,8 @@ impl Exchange {
         else {
             return;
         };
-        let (is_call, has_buys) = (instrument.market.phase.is_call(), self.market_buys(&instrument.market).is_some());
+        let (is_call, has_buys) =
+            (instrument.market.phase.is_call(), self.market_buys(&instrument.market).is_some());
         let unfunded = if is_call { self.auction_outcome(instrument).unfunded } else { Qty(0) };
         if unfunded != reported {
             self.instruments.existing(id).announce_bands(own_action("market buys that cannot pay"), context);

@@ -100,13 +100,13 @@ pub fn of_checkout(connection: &mut Connection, checkout: &str) -> Result<Vec<Ch
     )?;
     let charge = |row: &crate::database::Row| {
         Ok(Charge {
-            id: row.get(0)?,
-            checkout: row.get(1)?,
-            method: row.get(2)?,
-            is_accepted: row.get(3)?,
-            reason: row.get(4)?,
-            at: row.get(5)?,
-            payment: row.get(6)?,
+            id: row.get("charge_id")?,
+            checkout: row.get("checkout_id")?,
+            method: row.get("payment_method")?,
+            is_accepted: row.get("is_accepted")?,
+            reason: row.get("reason")?,
+            at: row.get("happened_at")?,
+            payment: row.get("provider_payment")?,
         })
     };
     rows.iter().map(charge).collect()

@@ -39,6 +39,8 @@ pub struct Configuration {
     /// Minutes that a buyer may take.
     #[serde(default = "default_minutes")]
     pub pay_within_minutes: u32,
+    /// Days after which personal data is erased from the provider's stored messages. Without it they stay whole.
+    pub erase_after_days: Option<NonZeroU32>,
     /// Callers who may read, cancel and refund the payments of all callers.
     #[serde(default)]
     pub admin_callers: Vec<String>,

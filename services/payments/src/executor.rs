@@ -9,31 +9,34 @@ mod events;
 pub(crate) mod flows;
 mod held;
 mod leases;
+mod lists;
 mod pay_ins;
 pub(crate) mod pay_outs;
 pub mod provider_calls;
 pub mod seller_checks;
+mod set_up;
 
 use crate::availability::Availability;
 use crate::database::{Database, DatabaseError, checkouts, recovery};
+use crate::links::Links;
 use crate::policies::Policies;
 use crate::provider::Provider;
-use crate::time::Time;
+use crate::time::{Time, TimeSource};
 use crate::wallet::Wallet;
-use catch_up::{note_reading, prepare};
+pub use catch_up::CatchUp;
 pub(crate) use events::replay_pages;
 pub use events::{apply, receive};
 use flows::House;
 pub use held::HELD;
 use http_common::client::HttpClient;
 use leases::LEASE;
-use node::{Clock, Shutdown};
+use node::Shutdown;
 pub use pay_ins::advance;
 use provider_calls::Pacer;
 pub(crate) use provider_calls::send;
 use seller_checks::CheckedSellers;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
 use tokio::sync::{Notify, Semaphore};
 
@@ -49,10 +52,6 @@ pub const DEBTS: &str = "payments-debts";
 const CONCURRENCY: usize = 64;
 /// The pause between two looks for what is due.
 const PAUSE: Duration = Duration::from_millis(250);
-/// The longest text of an answer that is kept.
-const KEPT_TEXT: usize = 2000;
-/// How often the database is told that it has all that the provider did.
-const READING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Whether a name is reserved for the service's own accounts, including the clearing accounts of all providers.
 #[must_use]
@@ -88,14 +87,18 @@ pub struct App {
     pub wallet_availability: Arc<Availability>,
     /// How the provider is reached.
     pub http: HttpClient,
-    /// The address of this service for buyers, without a slash at the end.
-    pub public_url: String,
+    /// The addresses for buyers.
+    pub links: Links,
+    /// How far the provider's lists are read.
+    pub catch_up: CatchUp,
+    /// Webhooks that were ignored for their `livemode`.
+    pub events_of_other_mode: AtomicU64,
     /// How long a buyer may take.
     pub pay_within: Duration,
     /// Pay-outs, commissions and identity checks.
     pub policies: Policies,
     /// The time.
-    pub clock: Clock,
+    pub clock: TimeSource,
     /// Wakes the executor.
     pub wake: Notify,
 }
@@ -104,7 +107,7 @@ impl App {
     /// The time now.
     #[must_use]
     pub fn now(&self) -> Time {
-        Time(i64::try_from(self.clock.now().0 / 1_000_000).unwrap_or(i64::MAX))
+        self.clock.now()
     }
 
     /// The account that shows what the provider owes.
@@ -118,29 +121,26 @@ impl App {
     }
 }
 
-fn shorten(text: &str) -> String {
-    text.chars().take(KEPT_TEXT).collect()
-}
-
 /// Works until the process is told to stop.
 pub async fn run(app: Arc<App>, shutdown: Shutdown) {
-    let mut read_until = catch_up_with_provider(&app, &shutdown).await;
-    tokio::spawn(catch_up::watch_provider(Arc::clone(&app)));
+    tokio::spawn(catch_up::run(Arc::clone(&app)));
     let places = Arc::new(Semaphore::new(CONCURRENCY));
     let mut last_postings = Time(0);
     while !shutdown.requested() {
-        if app.now().since(read_until) > READING_INTERVAL {
-            read_until = match note_reading(&app, read_until, app.now()).await {
-                Some(until) => until,
-                None => catch_up_with_provider(&app, &shutdown).await,
-            };
-        }
+        let Some(unpaid_since) = app.catch_up.unpaid_wait_before(app.now()) else {
+            let _ = tokio::time::timeout(PAUSE, app.wake.notified()).await;
+            continue;
+        };
         end_outages(&app).await;
         let free = u32::try_from(places.available_permits()).unwrap_or_default();
         let now = app.now();
         let claimed = match free {
             0 => Ok(Vec::new()),
-            _ => app.database.run(move |connection| checkouts::claim(connection, now, LEASE, free)).await,
+            _ => {
+                app.database
+                    .run(move |connection| checkouts::claim(connection, now, LEASE, free, unpaid_since))
+                    .await
+            }
         };
         match claimed {
             Ok(ids) => {
@@ -171,21 +171,6 @@ pub async fn run(app: Arc<App>, shutdown: Shutdown) {
         }
         let _ = tokio::time::timeout(PAUSE, app.wake.notified()).await;
     }
-}
-
-/// Reads what the provider did without this service knowing it, and returns up to when all of it is known. Nothing else
-/// is done before.
-async fn catch_up_with_provider(app: &App, shutdown: &Shutdown) -> Time {
-    while !shutdown.requested() {
-        match prepare(app).await {
-            Ok(until) => return until,
-            Err(reason) => {
-                tracing::warn!("payments wait, since it is not known what the provider did: {reason}");
-                tokio::time::sleep(Duration::from_secs(2)).await;
-            }
-        }
-    }
-    app.now()
 }
 
 /// Lets payments go on at once if the provider or the wallet answers again.

@@ -1,22 +1,130 @@
-//! `/healthz`: whether the service can accept a payment, which needs only the database.
+//! `/metrics`, and `/healthz`: whether the service can accept a payment, which needs only the database.
 
-use crate::database::DatabaseError;
+use crate::comparison;
+use crate::database::{Connection, DatabaseError, checkouts, reconciliations, statements};
 use crate::executor::App;
+use crate::shop_webhooks::events;
+use crate::time::Time;
+use axum::Router;
 use axum::extract::State;
 use axum::http::StatusCode;
+use axum::routing::get;
+use std::fmt::Write as _;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// Shorter than the database's own limits, so that a probe gets an answer while the database hangs.
 const TIME_LIMIT: Duration = Duration::from_secs(2);
+/// A scrape gets its answer even while the database hangs.
+const METRICS_TIME_LIMIT: Duration = Duration::from_secs(5);
 
-/// Answers 200 if a writable transaction can be started and committed, by the path that requests take.
-pub(crate) async fn health(State(app): State<Arc<App>>) -> (StatusCode, String) {
+/// Answers 200 if a writable transaction can be started and committed, by the path that requests take. Further lines say
+/// what catching up lacks: that is no reason to send requests to another instance.
+async fn health(State(app): State<Arc<App>>) -> (StatusCode, String) {
     let probe =
         app.database.run(|connection| connection.query("SELECT MAX(version) FROM schema_version", &[]));
     let silent = |_| Err(DatabaseError::Unavailable(format!("no answer within {TIME_LIMIT:?}")));
     match tokio::time::timeout(TIME_LIMIT, probe).await.unwrap_or_else(silent) {
-        Ok(_) => (StatusCode::OK, "ok\n".to_owned()),
+        Ok(_) => {
+            let behind = app
+                .catch_up
+                .report()
+                .map(|(began, missing)| format!("catching up since {began}: {missing}\n"));
+            (StatusCode::OK, format!("ok\n{}", behind.unwrap_or_default()))
+        }
         Err(error) => (StatusCode::SERVICE_UNAVAILABLE, format!("{error}\n")),
     }
+}
+
+pub(crate) fn router(app: Arc<App>) -> Router {
+    Router::new().route("/metrics", get(metrics)).route("/healthz", get(health)).with_state(app)
+}
+
+/// What alerts are made of, in Prometheus' text format.
+async fn metrics(State(app): State<Arc<App>>) -> String {
+    let now = app.now();
+    let read = move |connection: &mut Connection| {
+        let (webhooks, mismatches) = (events::backlog(connection, now)?, statements::count_open(connection)?);
+        let compared = comparison::last_time(connection)?;
+        let reconciled = reconciliations::last_time(connection)?;
+        Ok::<_, DatabaseError>((
+            checkouts::backlog(connection, now)?,
+            webhooks,
+            mismatches,
+            compared,
+            reconciled,
+        ))
+    };
+    let backlog = tokio::time::timeout(METRICS_TIME_LIMIT, app.database.run(read)).await;
+    let backlog = backlog.unwrap_or(Err(DatabaseError::Overloaded));
+    let mut text = String::new();
+    let mut gauge = |name: &str, help: &str, value: i64| {
+        let _ = writeln!(
+            text,
+            "# HELP payments_{name} {help}\n# TYPE payments_{name} gauge\npayments_{name} {value}"
+        );
+    };
+    gauge(
+        "provider_sweeps",
+        "Whether the provider pays its whole balance to the operator's bank automatically.",
+        i64::from(app.provider_sweeps.load(Ordering::Relaxed)),
+    );
+    let catching_up = app.catch_up.report().map_or(0, |(began, _)| now.since(began).as_secs().max(1));
+    gauge(
+        "catch_up_seconds",
+        "How long the provider's lists have been read since the start; 0 once all are read.",
+        i64::try_from(catching_up).unwrap_or(i64::MAX),
+    );
+    gauge("database_up", "Whether the database answers.", i64::from(backlog.is_ok()));
+    if let Ok((backlog, (webhooks_stopped, webhooks_due), mismatches, compared, reconciled)) = backlog {
+        let seconds = |since: Option<Time>| {
+            i64::try_from(since.map_or(0, |since| now.since(since).as_secs())).unwrap_or(i64::MAX)
+        };
+        gauge(
+            "webhooks_stopped",
+            "Webhooks that a shop has not taken, and that are not sent again.",
+            webhooks_stopped,
+        );
+        gauge(
+            "oldest_due_webhook_seconds",
+            "How long the oldest webhook to a shop is due.",
+            seconds(webhooks_due),
+        );
+        gauge("mismatches", "Differences that people must look at.", mismatches);
+        if compared.is_some() {
+            gauge(
+                "comparison_age_seconds",
+                "The time since payments and wallet were compared.",
+                seconds(compared),
+            );
+        }
+        let help = "Whether the provider's movements were ever reconciled.";
+        gauge("reconciled", help, i64::from(reconciled.is_some()));
+        if reconciled.is_some() {
+            let help = "The time since the provider's movements were reconciled.";
+            gauge("reconciliation_age_seconds", help, seconds(reconciled));
+        }
+        let late = backlog.oldest.map_or(0, |oldest| now.since(oldest).as_secs());
+        gauge("stopped", "Payments that wait for an operator.", backlog.stopped);
+        gauge("due", "Payments whose next step is due.", backlog.due);
+        gauge("disputes_evidence_due", "Disputes that wait for evidence.", backlog.evidence_due);
+        gauge(
+            "oldest_due_seconds",
+            "How long the oldest of them has waited.",
+            i64::try_from(late).unwrap_or(i64::MAX),
+        );
+    }
+    let mut counter = |name: &str, help: &str, value: u64| {
+        let _ = writeln!(
+            text,
+            "# HELP payments_{name} {help}\n# TYPE payments_{name} counter\npayments_{name} {value}"
+        );
+    };
+    counter(
+        "events_of_other_mode_total",
+        "Webhooks that were ignored because their livemode is not that of the key.",
+        app.events_of_other_mode.load(Ordering::Relaxed),
+    );
+    text
 }

@@ -4,12 +4,12 @@ pub(crate) mod money_out;
 
 use crate::command::print;
 use crate::configuration::Configuration;
-use crate::database::stories::{self, AttemptKind};
+use crate::database::stories::{self, Fact};
 use crate::database::values::name_of;
 use crate::database::{Connection, checkouts, disputes, migrations, pay_outs};
 use crate::pay_in::{OrderStatus, RefundState, SessionState};
 use crate::shop_webhooks::events;
-use crate::time::Time;
+use crate::time::{Time, TimeSource};
 use anyhow::Context;
 use node::Clock;
 use std::fmt::Write as _;
@@ -23,8 +23,13 @@ pub(crate) fn open(config: &Path) -> anyhow::Result<(Connection, String)> {
     Ok((connection, format!("clearing-{}", settings.provider.name)))
 }
 
+pub(crate) fn system_time() -> TimeSource {
+    let clock = Clock::start();
+    TimeSource::new(move || Time(i64::try_from(clock.now().0 / 1_000_000).unwrap_or(i64::MAX)))
+}
+
 pub(crate) fn now() -> Time {
-    Time(i64::try_from(Clock::start().now().0 / 1_000_000).unwrap_or(i64::MAX))
+    system_time().now()
 }
 
 /// What an id that a person has typed stands for.
@@ -80,9 +85,9 @@ pub(crate) fn list(config: &Path, only_stopped: bool, most: u32) -> anyhow::Resu
 
 /// Adds what was asked and answered.
 fn write_story(connection: &mut Connection, id: &str, text: &mut String) -> anyhow::Result<()> {
-    for attempt in stories::story(connection, id)? {
-        let content = attempt.content.replace(['\n', '\r'], " ");
-        let _ = writeln!(text, "{} {} {content}", attempt.at, attempt.kind);
+    for (at, note) in stories::story(connection, id)? {
+        let kind = name_of(&Fact::NAMES, note.fact.kind());
+        let _ = writeln!(text, "{at} {kind} {}", note.text.replace(['\n', '\r'], " "));
     }
     Ok(())
 }
@@ -174,7 +179,7 @@ pub(crate) fn decide(
     checkouts::lease(connection, id, Time(0))?;
     let what = if decision.gives_up { "gives it up" } else { "resumes it" };
     let reason = if decision.reason.is_empty() { String::new() } else { format!(": {}", decision.reason) };
-    stories::record(connection, id, now, AttemptKind::Operator, &format!("{} {what}{reason}", decision.by))?;
+    stories::record(connection, id, now, &Fact::Operator.note(format!("{} {what}{reason}", decision.by)))?;
     Ok(())
 }
 

@@ -143,6 +143,12 @@ fn limit(name: &str, text: &str) -> anyhow::Result<Amount> {
 }
 
 impl Policies {
+    /// Whether the sellers pay the marketplace's part of a dispute too.
+    #[must_use]
+    pub fn keeps_commission(&self) -> bool {
+        self.commission.as_ref().is_some_and(|policy| policy.is_kept_after_dispute)
+    }
+
     /// Reads the sections that are there.
     ///
     /// # Errors

@@ -8,6 +8,7 @@ use crate::executor::flows::{self, House};
 use crate::executor::{self, App, BANK, CONVERSIONS, FEES, provider_calls};
 use crate::pay_in::Input;
 use crate::pay_out::PayOut;
+use crate::provider::stripe;
 use crate::reconciliation::{self, DEFAULT_GRACE_DAYS, Files, Outcome, Reading, Settings};
 use crate::statement::stripe_api::Listing;
 use crate::statement::{Statement, StatementError};
@@ -180,8 +181,9 @@ async fn in_thread<T: Send + 'static>(
 
 async fn list(app: &App, period: Range<Time>) -> Result<Vec<Statement>, ReconcileError> {
     let mut listing = Listing::new(period);
-    while let Some(request) = listing.next_request() {
-        let response = provider_calls::send(app, &request).await.map_err(ReconcileError::Provider)?;
+    while let Some(path) = listing.next_path() {
+        let response =
+            provider_calls::send(app, &stripe::get(path)).await.map_err(ReconcileError::Provider)?;
         if response.status != 200 {
             let body: String = String::from_utf8_lossy(&response.body).chars().take(300).collect();
             let remedy = match response.status {

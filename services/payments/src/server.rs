@@ -1,10 +1,17 @@
 //! The limits of the service's HTTP servers.
 
+use anyhow::Context;
 use axum::Router;
 use http_common::server::ServerLimits;
 use secrets::TlsIdentity;
+use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::net::TcpListener;
+
+/// Listens at the address of a setting.
+pub(crate) async fn listen(address: SocketAddr, setting: &str) -> anyhow::Result<TcpListener> {
+    TcpListener::bind(address).await.with_context(|| format!("cannot listen at {address} ({setting})"))
+}
 
 /// Serves forever.
 pub(crate) async fn serve(listener: TcpListener, router: Router, tls: Option<TlsIdentity>) {

@@ -2,49 +2,49 @@
 
 use crate::availability::Availability;
 use crate::configuration::{Configuration, Secrets};
-use crate::database::{Connection, Database, DatabaseError, checkouts, reconciliations, statements};
+use crate::database::{Connection, Database, DatabaseError, installation};
 use crate::executor::provider_calls::Pacer;
 use crate::executor::seller_checks::CheckedSellers;
-use crate::executor::{self, App};
+use crate::executor::{self, App, CatchUp};
 use crate::provider::stripe::Stripe;
 use crate::shop_webhooks::{delivery, events};
-use crate::staff::access::Staff;
+use crate::staff::access::{self, Staff};
 use crate::staff::{self, Pages};
-use crate::time::Time;
+use crate::time::{Time, TimeSource};
 use crate::wallet::HttpWallet;
-use crate::{api, comparison, reconciler, server};
+use crate::{api, comparison, erasure, health, reconciler, server};
 use anyhow::Context;
-use axum::Router;
-use axum::extract::State;
-use axum::routing::get;
 use http_common::client::HttpClient;
-use node::{Clock, Shutdown};
+use node::Shutdown;
 use secrets::TlsIdentity;
-use std::fmt::Write as _;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::net::TcpListener;
 use tokio::sync::Notify;
 
 /// How long answers are kept for repeated requests. Clients may count on 24 hours.
 const KEEP_ANSWERS: Duration = Duration::from_secs(48 * 3600);
 /// How long events for shops are kept once they are delivered.
 const KEEP_EVENTS: Duration = Duration::from_secs(30 * 24 * 3600);
+const DAY: Duration = Duration::from_secs(24 * 3600);
+/// How often what is too old is looked for.
+const CLEANING_INTERVAL: Duration = Duration::from_secs(600);
 const STOP_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a database may take to start, and the pause between two attempts.
 const DATABASE_PATIENCE: u32 = 60;
 const DATABASE_PAUSE: Duration = Duration::from_secs(1);
 /// How often it is looked whether the time for the comparison has come.
 const COMPARISON_INTERVAL: Duration = Duration::from_secs(60);
-/// A scrape gets its answer even while the database hangs.
-const METRICS_TIME_LIMIT: Duration = Duration::from_secs(5);
 
 /// Runs the service.
 ///
 /// # Errors
 /// Something that it needs cannot be opened.
-pub fn run(settings: &Configuration, secrets: &Secrets) -> anyhow::Result<()> {
-    let shutdown = node::args::become_service()?;
+pub fn run(
+    settings: &Configuration,
+    secrets: &Secrets,
+    clock: TimeSource,
+    shutdown: &Shutdown,
+) -> anyhow::Result<()> {
     let tls = settings.tls().map(|files| TlsIdentity::watch(&files)).transpose()?;
     let webhooks = settings.signed_webhooks(secrets)?;
     let members = match settings.staff {
@@ -56,7 +56,7 @@ pub fn run(settings: &Configuration, secrets: &Secrets) -> anyhow::Result<()> {
     };
     let comparison_time = settings.comparison_time()?;
     let reconciliation_time = settings.reconciliation_time()?;
-    let database = open_database(&settings.database, &shutdown).with_context(|| {
+    let database = open_database(&settings.database, shutdown).with_context(|| {
         // The address of a server holds a password.
         if settings.database.contains("://") {
             "cannot open the database".to_owned()
@@ -64,7 +64,7 @@ pub fn run(settings: &Configuration, secrets: &Secrets) -> anyhow::Result<()> {
             format!("cannot open {}", settings.database)
         }
     })?;
-    let (app, wallet) = connect(settings, secrets, database)?;
+    let (app, wallet) = connect(settings, secrets, database, clock)?;
     // Their connections have runtimes of their own, so they must end after this one.
     let pages = members.map(|members| {
         Pages::new(Arc::clone(&app), wallet.clone(), members, &settings.database, tls.is_some())
@@ -72,24 +72,18 @@ pub fn run(settings: &Configuration, secrets: &Secrets) -> anyhow::Result<()> {
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start threads")?;
     runtime.block_on(async {
-        let listener = TcpListener::bind(settings.listen)
-            .await
-            .with_context(|| format!("cannot listen at {} (listen)", settings.listen))?;
+        let listener = server::listen(settings.listen, "listen").await?;
         tokio::spawn(server::serve(
             listener,
             api::router(Arc::clone(&app), &secrets.callers, &settings.admin_callers, &settings.database),
             tls.clone(),
         ));
         if let Some(address) = settings.metrics {
-            let listener = TcpListener::bind(address)
-                .await
-                .with_context(|| format!("cannot listen at {address} (metrics)"))?;
-            tokio::spawn(server::serve(listener, metrics_router(Arc::clone(&app)), None));
+            let listener = server::listen(address, "metrics").await?;
+            tokio::spawn(server::serve(listener, health::router(Arc::clone(&app)), None));
         }
         if let Some((address, pages)) = settings.staff.zip(pages.clone()) {
-            let listener = TcpListener::bind(address)
-                .await
-                .with_context(|| format!("cannot listen at {address} (staff)"))?;
+            let listener = server::listen(address, "staff").await?;
             tokio::spawn(server::serve(listener, staff::router(pages), tls.clone()));
         }
         if let Some(time) = comparison_time {
@@ -99,6 +93,9 @@ pub fn run(settings: &Configuration, secrets: &Secrets) -> anyhow::Result<()> {
         tokio::spawn(delivery::run(Arc::clone(&app), webhooks));
         tracing::info!(address = %settings.listen, provider = %settings.provider.name, "payments are taken");
         tokio::spawn(forget_answers(Arc::clone(&app)));
+        if let Some(days) = settings.erase_after_days {
+            tokio::spawn(erase_personal_data(Arc::clone(&app), DAY * days.get()));
+        }
         let executor = executor::run(Arc::clone(&app), shutdown.clone());
         // What is in progress goes on at the next start.
         let stop = async {
@@ -116,15 +113,27 @@ pub(crate) fn connect(
     settings: &Configuration,
     secrets: &Secrets,
     database: Database,
+    clock: TimeSource,
 ) -> anyhow::Result<(Arc<App>, HttpWallet)> {
-    let mark = Connection::open(&settings.database)?.transaction(|connection| {
-        crate::database::stories::installation_mark(connection, &settings.provider.name, &settings.url)
+    let (mark, links) = Connection::open(&settings.database)?.transaction(|connection| {
+        installation::load(
+            connection,
+            &settings.provider.name,
+            &settings.url,
+            &access::random_password(),
+            clock.now(),
+        )
     })?;
     let http = HttpClient::new().context("cannot read the certificates of this host")?;
     let wallet = HttpWallet::new(http.clone(), settings.wallet.url.clone(), secrets.wallet_token.clone());
     let app = Arc::new(App {
         database,
-        provider: Box::new(Stripe::new(secrets.webhook_secrets.clone(), mark, settings.url.clone())),
+        provider: Box::new(Stripe::new(
+            &secrets.provider_key,
+            secrets.webhook_secrets.clone(),
+            mark,
+            links.clone(),
+        )),
         provider_name: settings.provider.name.clone(),
         provider_url: settings.provider.url.clone(),
         provider_key: secrets.provider_key.clone(),
@@ -135,10 +144,12 @@ pub(crate) fn connect(
         wallet_availability: wallet.availability(),
         wallet: Box::new(wallet.clone()),
         http,
-        public_url: settings.url.clone(),
+        links,
+        catch_up: CatchUp::new(clock.now()),
+        events_of_other_mode: 0.into(),
         pay_within: settings.pay_within(),
         policies: settings.policies()?,
-        clock: Clock::start(),
+        clock,
         wake: Notify::new(),
     });
     Ok((app, wallet))
@@ -196,84 +207,18 @@ async fn forget_answers(app: Arc<App>) {
         if let Err(error) = app.database.run::<_, DatabaseError>(forget).await {
             tracing::warn!("old idempotency keys are kept for now: {error}");
         }
-        tokio::time::sleep(Duration::from_secs(600)).await;
+        tokio::time::sleep(CLEANING_INTERVAL).await;
     }
 }
 
-fn metrics_router(app: Arc<App>) -> Router {
-    Router::new()
-        .route("/metrics", get(metrics))
-        .route("/healthz", get(crate::health::health))
-        .with_state(app)
-}
-
-/// What alerts are made of, in Prometheus' text format.
-async fn metrics(State(app): State<Arc<App>>) -> String {
-    let now = app.now();
-    let read = move |connection: &mut Connection| {
-        let (webhooks, mismatches) = (events::backlog(connection, now)?, statements::count_open(connection)?);
-        let compared = comparison::last_time(connection)?;
-        let reconciled = reconciliations::last_time(connection)?;
-        Ok::<_, DatabaseError>((
-            checkouts::backlog(connection, now)?,
-            webhooks,
-            mismatches,
-            compared,
-            reconciled,
-        ))
-    };
-    let backlog = tokio::time::timeout(METRICS_TIME_LIMIT, app.database.run(read)).await;
-    let backlog = backlog.unwrap_or(Err(DatabaseError::Overloaded));
-    let mut text = String::new();
-    let mut gauge = |name: &str, help: &str, value: i64| {
-        let _ = writeln!(
-            text,
-            "# HELP payments_{name} {help}\n# TYPE payments_{name} gauge\npayments_{name} {value}"
-        );
-    };
-    gauge(
-        "provider_sweeps",
-        "Whether the provider pays its whole balance to the operator's bank automatically.",
-        i64::from(app.provider_sweeps.load(std::sync::atomic::Ordering::Relaxed)),
-    );
-    gauge("database_up", "Whether the database answers.", i64::from(backlog.is_ok()));
-    if let Ok((backlog, (webhooks_stopped, webhooks_due), mismatches, compared, reconciled)) = backlog {
-        let seconds = |since: Option<Time>| {
-            i64::try_from(since.map_or(0, |since| now.since(since).as_secs())).unwrap_or(i64::MAX)
-        };
-        gauge(
-            "webhooks_stopped",
-            "Webhooks that a shop has not taken, and that are not sent again.",
-            webhooks_stopped,
-        );
-        gauge(
-            "oldest_due_webhook_seconds",
-            "How long the oldest webhook to a shop is due.",
-            seconds(webhooks_due),
-        );
-        gauge("mismatches", "Differences that people must look at.", mismatches);
-        if compared.is_some() {
-            gauge(
-                "comparison_age_seconds",
-                "The time since payments and wallet were compared.",
-                seconds(compared),
-            );
+async fn erase_personal_data(app: Arc<App>, age: Duration) {
+    loop {
+        let before = app.now().before(age);
+        match app.database.run(move |connection| erasure::erase(connection, before)).await {
+            Ok(true) => continue,
+            Ok(false) => {}
+            Err(error) => tracing::warn!("personal data is erased later: {error}"),
         }
-        let help = "Whether the provider's movements were ever reconciled.";
-        gauge("reconciled", help, i64::from(reconciled.is_some()));
-        if reconciled.is_some() {
-            let help = "The time since the provider's movements were reconciled.";
-            gauge("reconciliation_age_seconds", help, seconds(reconciled));
-        }
-        let late = backlog.oldest.map_or(0, |oldest| now.since(oldest).as_secs());
-        gauge("stopped", "Payments that wait for an operator.", backlog.stopped);
-        gauge("due", "Payments whose next step is due.", backlog.due);
-        gauge("disputes_evidence_due", "Disputes that wait for evidence.", backlog.evidence_due);
-        gauge(
-            "oldest_due_seconds",
-            "How long the oldest of them has waited.",
-            i64::try_from(late).unwrap_or(i64::MAX),
-        );
+        tokio::time::sleep(CLEANING_INTERVAL).await;
     }
-    text
 }

@@ -61,6 +61,8 @@ pub struct LocalPlan {
     pub sessions: usize,
     /// Sessions that no load uses, called GUEST1, GUEST2 and so on: for people who try the cluster with clients of their own.
     pub guests: usize,
+    /// Whether the cluster has EUR beside USD.
+    pub has_euros: bool,
     /// The instruments.
     pub instruments: Vec<Instrument>,
     /// The money of each web node and guest, in USD; a quarter of it is the value of what they hold of each instrument. `None` is more
@@ -115,6 +117,7 @@ impl Default for LocalPlan {
             admin: false,
             sessions: 4,
             guests: 0,
+            has_euros: false,
             instruments: vec![
                 instrument("AMZN", 4, 100, 1, 2_239_500),
                 instrument("BTC-USD", 2, 1, 1, 9_412_350),
@@ -373,6 +376,9 @@ impl LocalPlan {
     /// A participant, an account and a session for each client, and the instruments. All orders must be covered.
     fn market(&self, text: &mut String) -> anyhow::Result<()> {
         writeln!(text, "\n[[currency]]\nid = 1\ncode = \"USD\"\ndecimals = 6")?;
+        if self.has_euros {
+            writeln!(text, "\n[[currency]]\nid = 2\ncode = \"EUR\"\ndecimals = 6")?;
+        }
         let webs = (1..=self.webs).map(|n| format!("WEB{n}"));
         let guests = (1..=self.guests).map(|n| format!("GUEST{n}"));
         let clients = self.comp_ids().into_iter().map(|comp_id| (comp_id, None));

@@ -140,6 +140,7 @@ impl Side<'_> {
             (_, DEBTS) if self.amount.is_negative() => "debt_repayment",
             (_, DEBTS) => "debt",
             _ if entry.ends_with("commission") => "commission",
+            ("write-off", FEES) => "write_off",
             (_, FEES) => "fee",
             ("order", _) => "sale",
             _ => entry,
@@ -160,8 +161,8 @@ impl Entry {
     fn event(&self) -> (&str, bool) {
         match subject_of(&self.id) {
             // Taking the money and booking the fee are two transfers.
-            ("dispute", id) => (id, self.id.contains("/give-back/")),
-            _ => (&self.transaction_id, false),
+            ("dispute", id) if !self.id.contains("/give-back") => (id, false),
+            (kind, _) => (&self.transaction_id, kind == "dispute"),
         }
     }
 }

@@ -1,10 +1,10 @@
 //! A statement as text, CSV and JSON. Text and CSV are written in parts, so that a long statement is never in memory.
 
 use super::{Balances, Line, Request, Totals};
-use crate::money::{Amount, Currency};
+use crate::api::responses;
+use crate::money::Currency;
 use crate::spreadsheet::{self, Cell};
 use crate::time::Time;
-use serde_json::{Value, json};
 
 const COLUMNS: [&str; 11] = [
     "time",
@@ -112,35 +112,7 @@ pub struct Page {
 impl Page {
     /// The page for programs.
     #[must_use]
-    pub fn to_json(&self) -> Value {
-        let text = |amount: Amount| amount.to_text(self.request.currency);
-        let balances = |balances: Balances| json!({"balance": text(balances.balance), "held": text(balances.held), "debt": text(balances.debt)});
-        let line = |line: &Line| {
-            json!({
-                "time": line.at.to_string(),
-                "kind": line.kind,
-                "reference": line.reference,
-                "checkout_id": line.checkout,
-                "description": line.description,
-                "amount": text(line.amount),
-                "balance": text(line.after.balance),
-                "held": text(line.after.held),
-                "debt": text(line.after.debt),
-                "transaction_id": line.transaction_id,
-            })
-        };
-        let totals = self.closing.by_kind.iter().map(|(kind, sum)| (kind.clone(), text(*sum).into()));
-        let [from, until] = self.request.days().map(|day| day.to_string());
-        json!({
-            "account": self.request.account,
-            "currency": self.request.currency.code(),
-            "from": from,
-            "until": until,
-            "opening": balances(self.opening),
-            "closing": balances(self.closing.balances),
-            "totals": Value::Object(totals.collect()),
-            "lines": self.lines.iter().map(line).collect::<Vec<_>>(),
-            "next": self.next.map(|next| next.0.to_string()),
-        })
+    pub fn to_json(&self) -> serde_json::Value {
+        responses::json(responses::Statement::new(self.clone()))
     }
 }

@@ -1,11 +1,13 @@
 //! Sellers' accounts: what they may do, and their connected accounts at the provider.
 
-use super::json::connected_account_json;
 use super::problem::Problem;
-use super::requests::{self, Fields, read_json};
-use super::{Api, json_response};
+use super::requests::{self, NewOnboardingLink, ServiceAgreement};
+use super::responses::{Account, ConnectedAccount, Debt, OnboardingLink, json};
+use super::values::Amount;
+use super::{Api, Caller, json_response};
 use crate::database::account_statements::{self, Parameters, StatementError};
 use crate::database::{Connection, DatabaseError, account_checks, connected_accounts, debtors};
+use crate::executor::App;
 use crate::executor::provider_calls::ask_about_account;
 use crate::provider::{AccountAction, AccountAnswer};
 use crate::verification::Level;
@@ -15,7 +17,6 @@ use axum::extract::{Path, RawQuery, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use axum::routing::{get, post};
-use serde_json::json;
 
 pub(super) fn routes() -> Router<Api> {
     Router::new()
@@ -43,7 +44,75 @@ fn problem_of(answer: AccountAnswer) -> Problem {
     }
 }
 
-/// Makes a link to the provider's form for a seller, and first its connected account if it has none.
+/// Whether a seller needs a new connected account: it has none, the provider has deleted it, or it is to be replaced.
+async fn needs_account(
+    app: &App,
+    caller: &Caller,
+    account: &str,
+    wanted: &NewOnboardingLink,
+) -> Result<bool, Problem> {
+    let name = account.to_owned();
+    let find = move |connection: &mut Connection| {
+        let Some(token) = connected_accounts::token_of(connection, &name)? else { return Ok(None) };
+        Ok::<_, DatabaseError>(
+            connected_accounts::owner_of(connection, &token)?.map(|(_, owner)| (token, owner)),
+        )
+    };
+    let Some((token, owner)) = app.database.run(find).await? else { return Ok(true) };
+    let replaces = wanted.replace == Some(true);
+    match (ask_about_account(app, AccountAction::Ask(&token)).await, &wanted.country) {
+        (AccountAnswer::Gone, _) => {}
+        (AccountAnswer::Account(present), Some(country)) => {
+            match present.country.filter(|present| *present != country.0) {
+                Some(_) if replaces => {}
+                Some(present) => {
+                    let detail = format!(
+                        "the connected account {token} is in {present}, which cannot be changed: send \"replace\": true for a new one. Money in the present one stays there"
+                    );
+                    return Err(Problem::refused("wrongCountry", "country", detail));
+                }
+                None => return Ok(false),
+            }
+        }
+        (other, Some(_)) if replaces => return Err(problem_of(other)),
+        _ => return Ok(false),
+    }
+    if !caller.may_use(owner.as_deref()) {
+        let detail = "another caller has onboarded this seller: only that one or one of admin_callers can replace its connected account";
+        return Err(Problem::new(StatusCode::FORBIDDEN, "notPermitted", detail));
+    }
+    Ok(true)
+}
+
+async fn create_account(app: &App, account: &str, wanted: &NewOnboardingLink) -> Result<(), Problem> {
+    let unavailable = |_| {
+        Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", "the wallet does not answer: try again")
+    };
+    if !app.wallet.has_account(account).await.map_err(unavailable)? {
+        let detail =
+            "the wallet has no account with this name that belongs to the service's key: open it first";
+        return Err(Problem::new(StatusCode::NOT_FOUND, "unknownAccount", detail));
+    }
+    let name = account.to_owned();
+    let create = AccountAction::Create {
+        account,
+        generation: app
+            .database
+            .run(move |connection| connected_accounts::next_generation(connection, &name))
+            .await?,
+        country: wanted.country.as_ref().map(|country| &*country.0),
+        email: wanted.email.as_ref().map(|email| email.0.trim()).filter(|email| !email.is_empty()),
+        is_recipient: wanted.service_agreement == Some(ServiceAgreement::Recipient),
+    };
+    match ask_about_account(app, create).await {
+        AccountAnswer::Account(created) => {
+            Ok(app.database.run(move |connection| connected_accounts::keep(connection, &created)).await?)
+        }
+        other => Err(problem_of(other)),
+    }
+}
+
+/// Makes a link to the provider's form for a seller, and first its connected account if it needs one.
 async fn onboard(
     State(api): State<Api>,
     headers: HeaderMap,
@@ -51,66 +120,28 @@ async fn onboard(
     body: Bytes,
 ) -> Result<Response, Problem> {
     let (caller, app) = (api.pay_out_caller(&headers)?, &api.app);
-    let account = requests::seller("account", account)?;
-    let mut fields = Fields::of(read_json(&body)?, "the body")?;
-    let mut url = |name| requests::url(&mut fields, name)?.ok_or_else(|| Problem::field(name, "is missing"));
-    let (return_url, refresh_url) = (url("return_url")?, url("refresh_url")?);
-    let (country, email) = (fields.optional("country")?, requests::email(&mut fields, "email")?);
-    let is_recipient = match fields.optional("service_agreement")?.as_deref() {
-        None | Some("full") => false,
-        Some("recipient") => true,
-        Some(_) => return Err(Problem::field("service_agreement", "must be \"full\" or \"recipient\"")),
-    };
-    fields.finish()?;
-    if country.as_ref().is_some_and(|code| code.len() != 2 || !code.bytes().all(|b| b.is_ascii_uppercase())) {
-        return Err(Problem::field("country", "must be a code of ISO 3166, as in \"DE\""));
+    let (account, wanted) =
+        (requests::seller("account", account)?, requests::read::<NewOnboardingLink>(&body)?);
+    if needs_account(app, &caller, &account, &wanted).await? {
+        create_account(app, &account, &wanted).await?;
     }
-    let name = account.clone();
-    let mut created = None;
-    if app.database.run(move |connection| connected_accounts::token_of(connection, &name)).await?.is_none() {
-        let known = app.wallet.has_account(&account).await.map_err(|_| {
-            Problem::new(
-                StatusCode::SERVICE_UNAVAILABLE,
-                "unavailable",
-                "the wallet does not answer: try again",
-            )
-        })?;
-        if !known {
-            let detail =
-                "the wallet has no account with this name that belongs to the service's key: open it first";
-            return Err(Problem::new(StatusCode::NOT_FOUND, "unknownAccount", detail));
-        }
-        let create = AccountAction::Create {
-            account: &account,
-            country: country.as_deref(),
-            email: email.as_deref(),
-            is_recipient,
-        };
-        match ask_about_account(app, create).await {
-            AccountAnswer::Account(connected) => created = Some(connected),
-            other => return Err(problem_of(other)),
-        }
-    }
-    let keep = move |connection: &mut Connection| {
-        if let Some(created) = created {
-            connected_accounts::keep(connection, &created)?;
-        }
+    let assign = move |connection: &mut Connection| {
         connected_accounts::assign(connection, &account, &caller.name)?;
         // A concurrent request may have stored another one first.
         connected_accounts::token_of(connection, &account)
     };
-    let token = app.database.run(keep).await?;
+    let token = app.database.run(assign).await?;
     let token = token
         .ok_or_else(|| problem_of(AccountAnswer::Unanswered("the account lacks our metadata".to_owned())))?;
-    match ask_about_account(
-        app,
-        AccountAction::Link { token: &token, return_url: &return_url, refresh_url: &refresh_url },
-    )
-    .await
-    {
+    let link = AccountAction::Link {
+        token: &token,
+        return_url: &wanted.return_url.0,
+        refresh_url: &wanted.refresh_url.0,
+    };
+    match ask_about_account(app, link).await {
         AccountAnswer::Link(url, expires_at) => {
-            let body = json!({"url": url, "expires_at": expires_at.to_string(), "connected_account": token});
-            Ok(json_response(201, body.to_string()))
+            let link = OnboardingLink { url, expires_at: expires_at.into(), connected_account: token };
+            Ok(json_response(201, json(link).to_string()))
         }
         other => Err(problem_of(other)),
     }
@@ -131,38 +162,32 @@ async fn show_account(
             connected_accounts::token_of(connection, &name)?,
         ))
     };
-    let (check, debts, token) =
-        api.app.database.run(read).await.map_err(|error: DatabaseError| Problem::from(error))?;
-    let connected = match &token {
-        Some(token) => Some(match ask_about_account(&api.app, AccountAction::Ask(token)).await {
-            AccountAnswer::Account(connected) => connected_account_json(&connected),
+    let (check, debts, token) = api.app.database.run(read).await?;
+    let connected_account = match token {
+        Some(token) => match ask_about_account(&api.app, AccountAction::Ask(&token)).await {
+            AccountAnswer::Account(connected) => Some(ConnectedAccount::new(&connected)),
+            AccountAnswer::Gone => None,
             // The rest of the answer does not depend on the provider.
-            _ => json!({"id": token}),
-        }),
+            _ => Some(ConnectedAccount::without_state(token)),
+        },
         None => None,
     };
     let limits = &api.app.policies.verification;
     let level = check.as_ref().map_or(Level::Unverified, |check| check.level);
-    let limit = limits.as_ref().and_then(|limits| limits.of(level));
-    let debt = |debt: &crate::dispute::debt::Debtor| {
-        json!({
-            "amount": debt.owed.to_text(debt.currency),
-            "currency": debt.currency.code(),
-            "since": debt.since.to_string(),
-        })
+    let body = Account {
+        account,
+        level,
+        changed_at: check.as_ref().map(|check| check.changed_at.into()),
+        reason: check.map(|check| check.reason),
+        may_receive: limits
+            .as_ref()
+            .and_then(|limits| limits.of(level))
+            .map(|limit| Amount(limit.to_plain_text())),
+        may_be_paid_out: debts.is_empty() && (limits.is_none() || level == Level::Full),
+        connected_account,
+        debts: debts.iter().map(Debt::new).collect(),
     };
-    let body = json!({
-        "account": account,
-        "level": level.name(),
-        "reason": check.as_ref().map(|check| &check.reason),
-        "changed_at": check.as_ref().map(|check| check.changed_at.to_string()),
-        // In each currency. Without a limit there is none.
-        "may_receive": limit.map(|limit| limit.to_plain_text()),
-        "may_be_paid_out": debts.is_empty() && (limits.is_none() || level == Level::Full),
-        "connected_account": connected,
-        "debts": debts.iter().map(debt).collect::<Vec<_>>(),
-    });
-    Ok(json_response(200, body.to_string()))
+    Ok(json_response(200, json(body).to_string()))
 }
 
 /// A page of a seller's statement. It shows the payments of all callers.
@@ -178,16 +203,7 @@ async fn statement(
         return Err(Problem::new(StatusCode::FORBIDDEN, "notPermitted", detail));
     }
     let account = requests::seller("account", account)?;
-    let mut fields = Fields::of_query(query.as_deref());
-    let mut take = |name| fields.optional(name).map(Option::unwrap_or_default);
-    let parameters = Parameters {
-        currency: take("currency")?,
-        from: take("from")?,
-        until: take("until")?,
-        after: take("after")?,
-        limit: take("limit")?,
-    };
-    fields.finish()?;
+    let parameters: Parameters = requests::query(query.as_deref())?;
     let read = move |connection: &mut Connection| match account_statements::page(
         connection,
         &account,

@@ -4,6 +4,7 @@ use super::Api;
 use super::problem::Problem;
 use crate::database::checkouts;
 use crate::executor::{App, apply};
+use crate::links::SECRET;
 use crate::pay_in::{Checkout, Input, OrderStatus, SessionState};
 use axum::Router;
 use axum::extract::{Path, RawQuery, State};
@@ -23,10 +24,38 @@ pub(super) fn routes() -> Router<Api> {
     Router::new().route("/pay/{id}", get(pay)).route("/return/{id}", get(returned))
 }
 
-async fn load(app: &App, id: String) -> Result<Checkout, Problem> {
+/// The query of a link.
+#[derive(Default)]
+struct Query {
+    secret: Option<String>,
+    /// The buyer has used the provider's back link.
+    is_back: bool,
+    /// The page has reloaded itself.
+    is_waiting: bool,
+}
+
+impl Query {
+    /// Mail programs and trackers add parameters, so others are ignored.
+    fn read(RawQuery(query): RawQuery) -> Self {
+        let mut read = Self::default();
+        for (name, value) in form_urlencoded::parse(query.unwrap_or_default().as_bytes()) {
+            match &*name {
+                SECRET => read.secret = Some(value.into_owned()),
+                "back" => read.is_back = true,
+                "waiting" => read.is_waiting = true,
+                _ => {}
+            }
+        }
+        read
+    }
+}
+
+/// A wrong secret gets the answer of an unknown id.
+async fn load(app: &App, id: String, query: &Query) -> Result<Checkout, Problem> {
     let found = app.database.run(move |connection| checkouts::load(connection, &id)).await?;
-    found.ok_or_else(|| {
-        Problem::new(StatusCode::NOT_FOUND, "unknownPayment", "there is no checkout with this id")
+    found.filter(|checkout| app.links.admits(checkout, query.secret.as_deref(), app.now())).ok_or_else(|| {
+        let detail = "there is no checkout with this link: open the whole link that the shop has given you";
+        Problem::new(StatusCode::NOT_FOUND, "unknownPayment", detail)
     })
 }
 
@@ -45,8 +74,8 @@ fn redirect(url: &str) -> Response {
 }
 
 /// Sends the buyer to the provider's page.
-async fn pay(State(api): State<Api>, Path(id): Path<String>) -> Result<Response, Problem> {
-    let checkout = load(&api.app, id).await?;
+async fn pay(State(api): State<Api>, Path(id): Path<String>, query: RawQuery) -> Result<Response, Problem> {
+    let checkout = load(&api.app, id, &Query::read(query)).await?;
     if let Some(page) = checkout.page() {
         return Ok(redirect(page));
     }
@@ -61,14 +90,16 @@ async fn pay(State(api): State<Api>, Path(id): Path<String>) -> Result<Response,
 async fn returned(
     State(api): State<Api>,
     Path(id): Path<String>,
-    RawQuery(query): RawQuery,
+    query: RawQuery,
 ) -> Result<Response, Problem> {
-    let checkout = load(&api.app, id).await?;
-    match query.as_deref() {
-        Some("back") => return Ok(page(&api.app, &checkout, Arrival::Back)),
-        // The page reloads itself with this query, which must not cost a request to the provider each time.
-        Some("waiting") => {}
-        _ => notify(&api.app, &checkout, Input::BuyerReturned).await?,
+    let query = Query::read(query);
+    let checkout = load(&api.app, id, &query).await?;
+    if query.is_back {
+        return Ok(page(&api.app, &checkout, Arrival::Back));
+    }
+    // A reload must not cost a request to the provider each time.
+    if !query.is_waiting {
+        notify(&api.app, &checkout, Input::BuyerReturned).await?;
     }
     Ok(checkout
         .visit
@@ -111,16 +142,17 @@ fn page(app: &App, checkout: &Checkout, arrival: Arrival) -> Response {
     } else {
         ("One moment", "The payment is in progress.", true)
     };
+    let pay = app.links.to_pay(checkout);
+    let secret = pay.split_once('?').map_or("", |(_, query)| query);
     let refresh = match arrival {
-        _ if !reloads => "",
-        Arrival::Finished => "<meta http-equiv=refresh content=\"2; url=?waiting\">",
-        Arrival::ToPay | Arrival::Back => "<meta http-equiv=refresh content=2>",
+        _ if !reloads => String::new(),
+        Arrival::Finished => format!("<meta http-equiv=refresh content=\"2; url=?waiting&amp;{secret}\">"),
+        Arrival::ToPay | Arrival::Back => "<meta http-equiv=refresh content=2>".to_owned(),
     };
     let (mut links, visit) = (String::new(), &checkout.visit);
     if is_open && arrival != Arrival::ToPay {
         let label = if reloads { "Not paid yet? Pay now" } else { "Pay now" };
-        let _ =
-            write!(links, "<p><a href=\"{}/pay/{}\">{label}</a></p>", escape(&app.public_url), checkout.id);
+        let _ = write!(links, "<p><a href=\"{}\">{label}</a></p>", escape(&pay));
     }
     let shop = if checkout.has_payment() {
         [&visit.return_url, &visit.cancel_url]

@@ -2,12 +2,13 @@
 //!
 //! Checkouts and payment orders have ids of their own, and the same id may name one of each.
 
-use super::json::{checkout_json, order_json};
 use super::once::Request;
 use super::problem::Problem;
-use super::requests::{self, Fields, NewPayment};
+use super::requests::{self, NewPayment};
+use super::responses::{self, CheckoutPage, PaymentOrder, json};
+use super::values::Id;
 use super::{Api, Caller};
-use crate::database::stories::{self, AttemptKind};
+use crate::database::stories::{self, Fact};
 use crate::database::{Connection, account_checks, checkouts};
 use crate::executor::{App, replay_pages};
 use crate::pay_in::{Checkout, Failure, FailureCode};
@@ -20,7 +21,7 @@ use axum::extract::{Path, RawQuery, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use axum::routing::{get, post};
-use serde_json::{Value, json};
+use serde::Deserialize;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -103,7 +104,7 @@ fn create_checkout(
             );
             Problem::refused("checkoutExists", "checkout_id", detail)
         })?;
-        return Ok((200, checkout_json(&same, &app.public_url).to_string()));
+        return Ok((200, json(responses::Checkout::new(&same, &app.links)).to_string()));
     }
     let new = Checkout::new(id, payment.currency, payment.orders, now, now.after(app.pay_within));
     let checkout = Checkout { visit: payment.visit, ..new };
@@ -130,7 +131,7 @@ fn create_checkout(
     events::assign(connection, &checkout.id, &caller.name)?;
     replay_pages(connection, &*app.provider, &checkout.id, &app.clearing(), now)?;
     let present = checkouts::load(connection, &checkout.id)?.unwrap_or(checkout);
-    Ok((201, checkout_json(&present, &app.public_url).to_string()))
+    Ok((201, json(responses::Checkout::new(&present, &app.links)).to_string()))
 }
 
 /// Refuses payments above what the sellers may receive before their owners are known.
@@ -177,7 +178,7 @@ fn fail(
     if checkout != *before {
         checkouts::store(connection, before, &checkout, &app.clearing(), now)?;
         events::publish(connection, before, &checkout, now)?;
-        stories::record(connection, &checkout.id, now, AttemptKind::Request, &text)?;
+        stories::record(connection, &checkout.id, now, &Fact::Request.note(text))?;
     }
     Ok(checkout)
 }
@@ -194,7 +195,7 @@ async fn cancel(
         let checkout = find(connection, &caller, &id)?.ok_or_else(|| unknown("checkout"))?;
         let failure = FailureCode::Cancelled.because(format!("{} has cancelled it", caller.name));
         let checkout = fail(connection, &app, &checkout, failure, app.now())?;
-        Ok((200, checkout_json(&checkout, &app.public_url).to_string()))
+        Ok((200, json(responses::Checkout::new(&checkout, &app.links)).to_string()))
     };
     api.answer(request, work).await
 }
@@ -204,17 +205,17 @@ async fn show(
     headers: HeaderMap,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let (caller, url) = (api.caller(&headers)?, api.app.public_url.clone());
+    let (caller, links) = (api.caller(&headers)?, api.app.links.clone());
     api.read(move |connection| {
         find(connection, &caller, &id)?
-            .map(|checkout| checkout_json(&checkout, &url))
+            .map(|checkout| responses::Checkout::new(&checkout, &links))
             .ok_or_else(|| unknown("checkout"))
     })
     .await
 }
 
-fn order_in(checkout: &Checkout, id: &str) -> Option<Value> {
-    checkout.order(id).map(|order| order_json(checkout, order))
+fn order_in(checkout: &Checkout, id: &str) -> Option<PaymentOrder> {
+    checkout.order(id).map(|order| PaymentOrder::new(checkout, order))
 }
 
 async fn show_order(
@@ -236,7 +237,7 @@ async fn show_either(
     headers: HeaderMap,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    let (caller, url) = (api.caller(&headers)?, api.app.public_url.clone());
+    let (caller, links) = (api.caller(&headers)?, api.app.links.clone());
     api.read(move |connection| match (find(connection, &caller, &id)?, find_by_order(connection, &caller, &id)?) {
         (Some(checkout), Some(other)) if other.id != checkout.id => {
             let detail = format!(
@@ -245,14 +246,22 @@ async fn show_either(
             );
             Err(Problem::new(StatusCode::CONFLICT, "ambiguousId", detail))
         }
-        (Some(checkout), _) => Ok(checkout_json(&checkout, &url)),
-        (None, Some(checkout)) => order_in(&checkout, &id).ok_or_else(|| unknown("payment")),
+        (Some(checkout), _) => Ok(json(responses::Checkout::new(&checkout, &links))),
+        (None, Some(checkout)) => order_in(&checkout, &id).map(json).ok_or_else(|| unknown("payment")),
         (None, None) => {
             let found = checkouts::find(connection, &id)?.map_or(Ok(None), |id| find(connection, &caller, &id))?;
-            found.map(|checkout| checkout_json(&checkout, &url)).ok_or_else(|| unknown("payment"))
+            found.map(|checkout| json(responses::Checkout::new(&checkout, &links))).ok_or_else(|| unknown("payment"))
         }
     })
     .await
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ListQuery {
+    limit: Option<String>,
+    before: Option<String>,
+    status: Option<String>,
 }
 
 async fn list(
@@ -260,13 +269,11 @@ async fn list(
     headers: HeaderMap,
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
-    let (caller, url) = (api.caller(&headers)?, api.app.public_url.clone());
-    let mut fields = Fields::of_query(query.as_deref());
-    let limit = fields.optional("limit")?.map_or(Some(LONGEST_LIST), |limit| limit.parse().ok());
+    let (caller, links) = (api.caller(&headers)?, api.app.links.clone());
+    let ListQuery { limit, before, status } = requests::query(query.as_deref())?;
+    let limit = limit.map_or(Some(LONGEST_LIST), |limit| limit.parse().ok());
     let limit = limit.filter(|limit| (1..=LONGEST_LIST).contains(limit));
     let limit = limit.ok_or_else(|| Problem::field("limit", format!("must be 1 to {LONGEST_LIST}")))?;
-    let (before, status) = (fields.optional("before")?, fields.optional("status")?);
-    fields.finish()?;
     if status.as_deref().is_some_and(|status| !["OPEN", "PAID", "FAILED"].contains(&status)) {
         return Err(Problem::field("status", "must be OPEN, PAID or FAILED"));
     }
@@ -286,9 +293,11 @@ async fn list(
         ids.truncate(limit as usize);
         let mut found = Vec::new();
         for id in &ids {
-            found.extend(checkouts::load(connection, id)?.map(|checkout| checkout_json(&checkout, &url)));
+            found.extend(
+                checkouts::load(connection, id)?.map(|checkout| responses::Checkout::new(&checkout, &links)),
+            );
         }
-        Ok(json!({"checkouts": found, "next": ids.last().filter(|_| has_more)}))
+        Ok(CheckoutPage { checkouts: found, next: ids.pop().filter(|_| has_more).map(Id) })
     })
     .await
 }

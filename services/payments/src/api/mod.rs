@@ -4,16 +4,18 @@ mod accounts;
 mod buyers;
 mod checkouts;
 mod in_progress;
-mod json;
 mod once;
 mod openapi;
 mod pay_outs;
 mod problem;
 mod refunds;
 mod requests;
+pub(crate) mod responses;
+mod values;
 
 use crate::database::{Connection, DatabaseError};
 use crate::executor::{App, receive};
+use crate::provider::WebhookError;
 use crate::staff::reader::Reader;
 use axum::Router;
 use axum::body::Bytes;
@@ -23,12 +25,13 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use in_progress::InProgress;
-pub(crate) use json::{connected_account_json, dispute_json, order_json, pay_out_json};
 use once::Request;
 use problem::Problem;
+use responses::json;
 use ring::digest::{SHA256, digest};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 /// The longest body: a checkout with a hundred orders, or a webhook.
 const MAX_BODY: usize = 256 << 10;
@@ -126,11 +129,11 @@ impl Api {
     }
 
     /// Answers with what the work reads from the database.
-    async fn read(
+    async fn read<T: serde::Serialize + Send + 'static>(
         &self,
-        work: impl FnOnce(&mut Connection) -> Result<serde_json::Value, Problem> + Send + 'static,
+        work: impl FnOnce(&mut Connection) -> Result<T, Problem> + Send + 'static,
     ) -> Result<Response, Problem> {
-        Ok(json_response(200, self.app.database.run(work).await?.to_string()))
+        Ok(json_response(200, json(self.app.database.run(work).await?).to_string()))
     }
 
     /// Carries a request out once, and wakes the executor.
@@ -162,10 +165,18 @@ async fn webhook(
     }
     let signature = headers.get("Stripe-Signature").and_then(|value| value.to_str().ok()).unwrap_or_default();
     let now = app.now();
-    let event = app.provider.event(signature, &body, now).map_err(|error| {
-        tracing::warn!(provider, "a webhook is refused: {error}");
-        Problem::new(StatusCode::BAD_REQUEST, "invalidWebhook", error.to_string())
-    })?;
+    let event = match app.provider.event(signature, &body, now) {
+        Ok(event) => event,
+        // An error would make the provider send it again for days, and then disable the endpoint.
+        Err(WebhookError::OtherMode) => {
+            app.events_of_other_mode.fetch_add(1, Ordering::Relaxed);
+            return Ok(StatusCode::OK);
+        }
+        Err(error) => {
+            tracing::warn!(provider, "a webhook is refused: {error}");
+            return Err(Problem::new(StatusCode::BAD_REQUEST, "invalidWebhook", error.to_string()));
+        }
+    };
     let (content, clearing) = (String::from_utf8_lossy(&body).into_owned(), app.clearing());
     let store =
         move |connection: &mut Connection| receive(connection, &provider, &event, &content, &clearing, now);

@@ -1,12 +1,12 @@
 //! Money that leaves: pay-outs, their reversals, and disputes.
 
-use super::json::{dispute_json, pay_out_json, reversal_json};
 use super::once::Request;
 use super::problem::Problem;
-use super::requests::{Fields, NewReturn, check_amount, currency, id, payable, read_json, seller};
+use super::requests::{self, NewPayOut, NewReversal, check_amount, currency, payable, seller};
+use super::responses::{self, json};
+use super::values::Id;
 use super::{Api, Caller};
-use crate::card_numbers::is_bank_account_number;
-use crate::database::stories::{self, AttemptKind};
+use crate::database::stories::{self, Fact};
 use crate::database::{Connection, checkouts, connected_accounts, disputes, pay_outs};
 use crate::executor::flows::story_of;
 use crate::executor::pay_outs::account_refusal;
@@ -19,8 +19,6 @@ use axum::response::Response;
 use axum::routing::{get, post};
 use std::sync::Arc;
 
-/// The longest id of a provider for a connected account, a bank account or a card.
-pub(super) const LONGEST_DESTINATION: usize = 128;
 const DESTINATION: &str = "destination";
 
 pub(super) fn routes() -> Router<Api> {
@@ -29,20 +27,6 @@ pub(super) fn routes() -> Router<Api> {
         .route("/v1/pay-outs/{id}", get(show))
         .route("/v1/pay-outs/{id}/reversals", post(reverse))
         .route("/v1/disputes/{id}", get(show_dispute))
-}
-
-fn read_destination(fields: &mut Fields) -> Result<Option<String>, Problem> {
-    let Some(text) = fields.optional(DESTINATION)? else { return Ok(None) };
-    if is_bank_account_number(&text) {
-        let detail =
-            "must be an id of the provider, such as \"acct_1\", or be left out. The number was not kept";
-        return Err(Problem::field(DESTINATION, detail));
-    }
-    let is_token = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.' | b':');
-    if (1..=LONGEST_DESTINATION).contains(&text.len()) && text.bytes().all(is_token) {
-        return Ok(Some(text));
-    }
-    Err(Problem::field(DESTINATION, "is an id of the provider with up to 128 letters, digits, and - _ . :"))
 }
 
 /// Where an account's money goes. A seller who was onboarded here is never paid to another seller's connected account.
@@ -71,12 +55,11 @@ fn destination_of(
 
 async fn create(State(api): State<Api>, headers: HeaderMap, body: Bytes) -> Result<Response, Problem> {
     let (caller, app) = (api.pay_out_caller(&headers)?, &api.app);
-    let mut fields = Fields::of(read_json(&body)?, "the body")?;
-    let (id, account) = (id(&mut fields, "pay_out_id")?, seller("account", fields.text("account")?)?);
-    let currency = currency(&mut fields)?;
-    let amount = payable(&fields.text("amount")?, currency)?;
-    let named = read_destination(&mut fields)?;
-    fields.finish()?;
+    let wanted: NewPayOut = requests::read(&body)?;
+    let (id, account, currency) =
+        (wanted.pay_out_id.0, seller("account", wanted.account.0)?, currency(&wanted.currency)?);
+    let (amount, named) =
+        (payable(&wanted.amount.0, currency)?, wanted.destination.map(|destination| destination.0));
     check_amount(&*app.provider, amount, currency)?;
     let request = Request::new(caller.name.clone(), "/v1/pay-outs", &headers, &body, app.now())?;
     let (is_verified, now) = (app.policies.verification.is_some(), request.at);
@@ -92,8 +75,8 @@ async fn create(State(api): State<Api>, headers: HeaderMap, body: Bytes) -> Resu
             if pay_outs::create(connection, &wanted)? {
                 pay_outs::assign(connection, &id, &caller.name)?;
                 let text = format!("{} asks for the pay-out", caller.name);
-                stories::record(connection, &story_of::<PayOut>(&id), now, AttemptKind::Request, &text)?;
-                return Ok((201, pay_out_json(&wanted).to_string()));
+                stories::record(connection, &story_of::<PayOut>(&id), now, &Fact::ShopAsked.note(text))?;
+                return Ok((201, json(responses::PayOut::new(&wanted)).to_string()));
             }
         }
         let is_same = |known: &PayOut| {
@@ -106,7 +89,7 @@ async fn create(State(api): State<Api>, headers: HeaderMap, body: Bytes) -> Resu
             Problem::refused("payOutExists", "pay_out_id", detail)
         })?;
         pay_outs::assign(connection, &id, &caller.name)?;
-        Ok((200, pay_out_json(&known).to_string()))
+        Ok((200, json(responses::PayOut::new(&known)).to_string()))
     };
     api.answer(request, work).await
 }
@@ -127,8 +110,10 @@ async fn show(
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
     let caller = api.caller(&headers)?;
-    api.read(move |connection| find(connection, &caller, &id)?.as_ref().map(pay_out_json).ok_or_else(unknown))
-        .await
+    api.read(move |connection| {
+        find(connection, &caller, &id)?.as_ref().map(responses::PayOut::new).ok_or_else(unknown)
+    })
+    .await
 }
 
 /// Takes money back from a connected account, once for each `reversal_id`.
@@ -139,15 +124,15 @@ async fn reverse(
     body: Bytes,
 ) -> Result<Response, Problem> {
     let (caller, app) = (api.pay_out_caller(&headers)?, Arc::clone(&api.app));
-    let (wanted, now) = (NewReturn::read(&body, "reversal_id")?, app.now());
+    let (NewReversal { reversal_id: Id(name), amount }, now) = (requests::read(&body)?, app.now());
     let request =
         Request::new(caller.name.clone(), &format!("/v1/pay-outs/{id}/reversals"), &headers, &body, now)?;
     let work = move |connection: &mut Connection| {
         let before = find(connection, &caller, &id)?.ok_or_else(unknown)?;
         let mut pay_out = before.clone();
-        let amount = wanted.amount.as_deref().map(|amount| payable(amount, pay_out.currency)).transpose()?;
+        let amount = amount.map(|amount| payable(&amount.0, pay_out.currency)).transpose()?;
         amount.map_or(Ok(()), |amount| check_amount(&*app.provider, amount, pay_out.currency))?;
-        pay_out.request_reversal(&wanted.id, amount, now).map_err(|error| {
+        pay_out.request_reversal(&name, amount, now).map_err(|error| {
             let (code, field) = match error {
                 ReversalError::NotReversible | ReversalError::TooMany => ("notReversible", "pay_out_id"),
                 ReversalError::TooMuch => ("reversalTooLarge", "amount"),
@@ -158,12 +143,11 @@ async fn reverse(
         let is_new = pay_out != before;
         if is_new {
             pay_outs::store(connection, &before, &pay_out, &app.clearing(), now)?;
-            let text = format!("{} asks for the reversal {}", caller.name, wanted.id);
-            stories::record(connection, &story_of::<PayOut>(&id), now, AttemptKind::Request, &text)?;
+            let text = format!("{} asks for the reversal {name}", caller.name);
+            stories::record(connection, &story_of::<PayOut>(&id), now, &Fact::ShopAsked.note(text))?;
         }
-        let reversal =
-            pay_out.reversals.iter().find(|reversal| reversal.name == wanted.id).ok_or_else(unknown)?;
-        Ok((if is_new { 201 } else { 200 }, reversal_json(&pay_out, reversal).to_string()))
+        let reversal = pay_out.reversals.iter().find(|reversal| reversal.name == name).ok_or_else(unknown)?;
+        Ok((if is_new { 201 } else { 200 }, json(responses::Reversal::new(&pay_out, reversal)).to_string()))
     };
     api.answer(request, work).await
 }
@@ -183,7 +167,7 @@ async fn show_dispute(
         let unknown = || {
             Problem::new(StatusCode::NOT_FOUND, "unknownDispute", "this caller has no dispute with this id")
         };
-        dispute.as_ref().filter(|_| may_use).map(dispute_json).ok_or_else(unknown)
+        dispute.as_ref().filter(|_| may_use).map(responses::Dispute::new).ok_or_else(unknown)
     })
     .await
 }

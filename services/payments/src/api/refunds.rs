@@ -2,10 +2,11 @@
 
 use super::Api;
 use super::checkouts::{find_by_order, unknown};
-use super::json::refund_json;
 use super::once::Request;
 use super::problem::Problem;
-use super::requests::{NewReturn, check_amount, payable};
+use super::requests::{self, NewRefund, check_amount, payable};
+use super::responses::{Refund, json};
+use super::values::Id;
 use crate::database::{Connection, checkouts, disputes};
 use crate::pay_in::RefundError;
 use axum::Router;
@@ -28,37 +29,37 @@ async fn create(
     body: Bytes,
 ) -> Result<Response, Problem> {
     let (caller, app) = (api.caller(&headers)?, Arc::clone(&api.app));
-    let (wanted, now) = (NewReturn::read(&body, "refund_id")?, app.now());
+    let (NewRefund { refund_id: Id(id), amount, allow_debt }, now) = (requests::read(&body)?, app.now());
     let request =
         Request::new(caller.name.clone(), &format!("/v1/payments/{order}/refunds"), &headers, &body, now)?;
     let work = move |connection: &mut Connection| {
         let before = find_by_order(connection, &caller, &order)?.ok_or_else(|| unknown("payment order"))?;
         let (mut checkout, currency) = (before.clone(), before.currency);
-        let is_new = before.refunds.iter().all(|refund| refund.name != wanted.id);
+        let is_new = before.refunds.iter().all(|refund| refund.name != id);
         if is_new && disputes::is_disputed(connection, &before.id)? {
             let detail = "the buyer's bank has taken the money back: a refund would return it twice";
             return Err(Problem::refused("disputed", "payment_order_id", detail));
         }
-        let amount = wanted.amount.as_deref().map(|amount| payable(amount, currency)).transpose()?;
+        // An empty string is no amount: a form's empty field must not mean "all".
+        let amount = amount.map(|amount| payable(&amount.0, currency)).transpose()?;
         let refund =
-            checkout.request_refund(&wanted.id, &order, amount, now).cloned().map_err(
-                |error| match error {
-                    RefundError::NotPaid => {
-                        Problem::refused("notPaid", "payment_order_id", error.to_string())
-                    }
-                    RefundError::NameUsed => Problem::refused("refundExists", "refund_id", error.to_string()),
-                    RefundError::TooMuch { left } => Problem::refused(
-                        "refundTooLarge",
-                        "amount",
-                        format!("{error}: {} {currency}", left.to_text(currency)),
-                    ),
-                },
-            )?;
+            checkout.request_refund(&id, &order, amount, now).cloned().map_err(|error| match error {
+                RefundError::NotPaid => Problem::refused("notPaid", "payment_order_id", error.to_string()),
+                RefundError::NameUsed => Problem::refused("refundExists", "refund_id", error.to_string()),
+                RefundError::TooMuch { left } => Problem::refused(
+                    "refundTooLarge",
+                    "amount",
+                    format!("{error}: {} {currency}", left.to_text(currency)),
+                ),
+            })?;
         if is_new {
             check_amount(&*app.provider, checkout.amount_of(&refund), currency)?;
+            if allow_debt == Some(true) {
+                checkout.allow_debt(&id);
+            }
             checkouts::store(connection, &before, &checkout, &app.clearing(), now)?;
         }
-        Ok((if is_new { 201 } else { 200 }, refund_json(&checkout, &refund).to_string()))
+        Ok((if is_new { 201 } else { 200 }, json(Refund::new(&checkout, &refund)).to_string()))
     };
     api.answer(request, work).await
 }

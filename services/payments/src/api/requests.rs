@@ -1,6 +1,10 @@
-//! Reads the request for a payment field by field, so that errors name the field.
+//! The bodies and queries of requests. Errors name the field.
 
 use super::problem::Problem;
+use super::values::{
+    self, AccountName, BuyerName, Country, Destination, Email, Id, ItemName, OptionalUrl, PayableAmount,
+    Percentage, Url,
+};
 use crate::card_numbers::contains_card_number;
 use crate::executor::is_own_account;
 use crate::money::{Amount, Currency};
@@ -8,31 +12,157 @@ use crate::pay_in::{Order, Visit};
 use crate::policies::Share;
 use crate::provider::Provider;
 use axum::http::StatusCode;
-use serde_json::{Map, Value};
-use std::collections::BTreeSet;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use serde_path_to_error::Segment;
+use utoipa::ToSchema;
 
 /// Orders of one checkout. Providers show each to the buyer.
-pub(super) const MOST_ORDERS: usize = 100;
-pub(super) const LONGEST_ID: usize = 64;
-pub(super) const LONGEST_ACCOUNT: usize = 128;
-/// These are within the provider's limits.
-pub(super) const LONGEST_NAME: usize = 250;
-pub(super) const LONGEST_EMAIL: usize = 254;
-pub(super) const LONGEST_URL: usize = 2000;
+const MOST_ORDERS: usize = 100;
 
-/// A payment that a shop asks for.
-#[derive(Clone, Debug)]
-pub(crate) struct NewPayment {
-    pub(crate) checkout_id: String,
-    pub(crate) currency: Currency,
-    pub(crate) orders: Vec<Order>,
-    /// The marketplace's share of each order, where the shop names one.
-    pub(crate) shares: Vec<Option<Share>>,
-    pub(crate) visit: Visit,
-    pub(crate) buyer_account: String,
-    pub(crate) buyer_info: String,
-    pub(crate) seller_info: String,
-    pub(crate) credit_card_info: String,
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct NewCheckout {
+    checkout_id: Id,
+    /// All in one currency, each with its own id. The buyer pays their total at once.
+    #[schema(min_items = 1, max_items = 100)]
+    payment_orders: Vec<NewPaymentOrder>,
+    /// Where the buyer goes after the provider's page. Arriving there does not prove a payment.
+    return_url: Option<OptionalUrl>,
+    /// Where the back link of the provider's page leads.
+    cancel_url: Option<OptionalUrl>,
+    /// Prefilled on the provider's page.
+    buyer_email: Option<Email>,
+    buyer_account: Option<BuyerName>,
+    /// Any JSON. It is stored with the checkout.
+    #[serde(default)]
+    buyer_info: Value,
+    /// Any JSON. It is stored with the checkout.
+    #[serde(default)]
+    seller_info: Value,
+    /// Any JSON, such as a token, but never a card number. It is stored with the checkout.
+    #[serde(default)]
+    credit_card_info: Value,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct NewPaymentOrder {
+    payment_order_id: Id,
+    /// The credit account.
+    seller_account: AccountName,
+    amount: PayableAmount,
+    currency: values::Currency,
+    /// The item's name on the provider's page. Default: the order's id.
+    name: Option<ItemName>,
+    /// The marketplace's share. Needs `[commission]` in the configuration, which also sets the default.
+    commission: Option<Percentage>,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct NewRefund {
+    /// Unique within the checkout.
+    pub(super) refund_id: Id,
+    /// Default: all that is left of the order.
+    pub(super) amount: Option<PayableAmount>,
+    /// Refund the buyer even if the seller lacks the money, which then becomes a debt. Default: false.
+    pub(super) allow_debt: Option<bool>,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct NewPayOut {
+    pub(super) pay_out_id: Id,
+    /// The account that is debited.
+    pub(super) account: AccountName,
+    pub(super) amount: PayableAmount,
+    pub(super) currency: values::Currency,
+    /// Default: the seller's connected account.
+    pub(super) destination: Option<Destination>,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct NewReversal {
+    /// Unique within the pay-out.
+    pub(super) reversal_id: Id,
+    /// Default: all that is left of the pay-out.
+    pub(super) amount: Option<PayableAmount>,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct NewOnboardingLink {
+    /// Where the seller goes after the form, finished or not.
+    pub(super) return_url: Url,
+    /// Where the seller goes if the link is used or has expired. Create a new link there.
+    pub(super) refresh_url: Url,
+    /// The seller's country. Default: the operator's.
+    pub(super) country: Option<Country>,
+    /// Used only when a connected account is created.
+    pub(super) email: Option<Email>,
+    /// Stripe requires `recipient` for sellers outside the region that the operator's account can transfer to. Used only when a
+    /// connected account is created. Default: `full`.
+    pub(super) service_agreement: Option<ServiceAgreement>,
+    /// Create a new connected account if the present one is not in `country`. Default: false.
+    pub(super) replace: Option<bool>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum ServiceAgreement {
+    Full,
+    Recipient,
+}
+
+/// Reads a body.
+pub(super) fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, Problem> {
+    let value = read_json(body)?;
+    if !value.is_object() {
+        return Err(Problem::field("the body", "must be a JSON object"));
+    }
+    // serde would take the items of a list for the fields.
+    if value["payment_orders"].as_array().is_some_and(|orders| !orders.iter().all(Value::is_object)) {
+        return Err(Problem::field("payment_orders", "must be a list of JSON objects"));
+    }
+    typed(value)
+}
+
+/// Reads a query.
+pub(super) fn query<T: DeserializeOwned>(query: Option<&str>) -> Result<T, Problem> {
+    typed(form_urlencoded::parse(query.unwrap_or_default().as_bytes()).into_owned().collect())
+}
+
+fn typed<T: DeserializeOwned>(value: Value) -> Result<T, Problem> {
+    serde_path_to_error::deserialize(value).map_err(|error| {
+        let message = error.inner().to_string();
+        if let Some(name) = message.strip_prefix("missing field `") {
+            return Problem::field(name.trim_end_matches('`'), "is missing");
+        }
+        let mut keys = error
+            .path()
+            .iter()
+            .filter_map(|segment| if let Segment::Map { key } = segment { Some(key) } else { None });
+        let name: String = keys.next_back().map(|key| key.chars().take(64).collect()).unwrap_or_default();
+        let expected = message.rsplit_once(", expected ").map_or("", |(_, expected)| expected);
+        match message.split([':', '`']).next().unwrap_or_default().trim() {
+            "unknown field" => Problem::field(&name, "is not known here"),
+            "invalid type" if message.starts_with("invalid type: null") => {
+                Problem::field(&name, "is missing")
+            }
+            "invalid type" | "unknown variant" => {
+                Problem::field(&name, format!("must be {}", expected.replace("sequence", "list")))
+            }
+            _ => Problem::field(&name, message),
+        }
+    })
+}
+
+/// A field of which an empty string means the same as none, as forms send it.
+pub(super) fn filled(text: Option<String>) -> Option<String> {
+    text.filter(|text| !text.trim().is_empty())
 }
 
 /// Refuses a text with a card number. The text must not be logged.
@@ -58,203 +188,8 @@ fn refuse_hidden_card_numbers(value: &Value) -> Result<(), Problem> {
     }
 }
 
-pub(super) struct Fields(Map<String, Value>);
-
-impl Fields {
-    pub(super) fn of(value: Value, name: &str) -> Result<Self, Problem> {
-        if let Value::Object(fields) = value {
-            Ok(Self(fields))
-        } else {
-            Err(Problem::field(name, "must be a JSON object"))
-        }
-    }
-
-    pub(super) fn text(&mut self, name: &str) -> Result<String, Problem> {
-        match self.0.remove(name) {
-            Some(Value::String(text)) => Ok(text),
-            None | Some(Value::Null) => Err(Problem::field(name, "is missing")),
-            Some(_) => Err(Problem::field(name, "must be a string")),
-        }
-    }
-
-    pub(super) fn of_query(query: Option<&str>) -> Self {
-        let pairs = form_urlencoded::parse(query.unwrap_or_default().as_bytes());
-        Self(pairs.map(|(name, value)| (name.into_owned(), value.into())).collect())
-    }
-
-    pub(super) fn optional(&mut self, name: &str) -> Result<Option<String>, Problem> {
-        if self.0.get(name).is_none_or(Value::is_null) {
-            self.0.remove(name);
-            return Ok(None);
-        }
-        self.text(name).map(Some)
-    }
-
-    /// A field of which an empty string means the same as none, as forms send it.
-    fn filled(&mut self, name: &str) -> Result<Option<String>, Problem> {
-        Ok(self.optional(name)?.filter(|text| !text.is_empty()))
-    }
-
-    /// Any JSON, as the shop wrote it.
-    fn json(&mut self, name: &str) -> String {
-        self.0.remove(name).unwrap_or_default().to_string()
-    }
-
-    pub(super) fn finish(self) -> Result<(), Problem> {
-        let Some(name) = self.0.keys().next() else { return Ok(()) };
-        Err(Problem::field(&name.chars().take(64).collect::<String>(), "is not known here"))
-    }
-}
-
-pub(super) fn id(fields: &mut Fields, name: &str) -> Result<String, Problem> {
-    let id = fields.text(name)?;
-    let is_id = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.' | b':');
-    if (1..=LONGEST_ID).contains(&id.len()) && id.bytes().all(is_id) {
-        return Ok(id);
-    }
-    Err(Problem::field(name, "has 1 to 64 letters, digits, and - _ . : between them"))
-}
-
-/// The name of an account that receives or pays.
-pub(super) fn seller(name: &str, text: String) -> Result<String, Problem> {
-    let account = account(name, text)?;
-    if account.trim_matches(' ').is_empty() {
-        return Err(Problem::field(name, "is empty"));
-    }
-    if is_own_account(&account) {
-        let detail = format!("{account} is an account of the payment service: name a seller's account");
-        return Err(Problem::refused("reservedAccount", name, detail));
-    }
-    Ok(account)
-}
-
-/// An address to which a browser is sent.
-pub(super) fn url(fields: &mut Fields, name: &str) -> Result<Option<String>, Problem> {
-    let Some(text) = fields.filled(name)? else { return Ok(None) };
-    let rest = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"));
-    let has_host = rest.is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '['));
-    if has_host && text.len() <= LONGEST_URL && text.bytes().all(|b| b.is_ascii_graphic()) {
-        return Ok(Some(text));
-    }
-    let detail = format!(
-        "must begin with https:// or http:// and have up to {LONGEST_URL} characters; percent-encode spaces and non-ASCII"
-    );
-    Err(Problem::field(name, detail))
-}
-
-pub(super) fn email(fields: &mut Fields, name: &str) -> Result<Option<String>, Problem> {
-    let Some(text) = fields.filled(name)?.map(|text| text.trim().to_owned()) else { return Ok(None) };
-    let has_parts = text.rsplit_once('@').is_some_and(|(user, host)| !user.is_empty() && host.contains('.'));
-    if has_parts
-        && text.len() <= LONGEST_EMAIL
-        && !text.contains(|c: char| c.is_whitespace() || c.is_control())
-    {
-        return Ok(Some(text));
-    }
-    Err(Problem::field(name, "must be an e-mail address, such as \"anna@example.com\""))
-}
-
-/// Refuses an amount that the provider cannot move.
-pub(super) fn check_amount(
-    provider: &dyn Provider,
-    amount: Amount,
-    currency: Currency,
-) -> Result<(), Problem> {
-    provider
-        .refusal(amount, currency)
-        .map_or(Ok(()), |refusal| Err(Problem::field("amount", format!("is not possible: {refusal}"))))
-}
-
-/// A currency in the field of this name.
-pub(super) fn currency(fields: &mut Fields) -> Result<Currency, Problem> {
-    let code = fields.text("currency")?;
-    let currency = Currency::from_code(&code);
-    currency.ok_or_else(|| Problem::field("currency", "must be a code of ISO 4217, as in \"USD\""))
-}
-
-fn account(name: &str, text: String) -> Result<String, Problem> {
-    let is_account = text.chars().count() <= LONGEST_ACCOUNT && !text.contains(char::is_control);
-    if is_account {
-        Ok(text)
-    } else {
-        Err(Problem::field(name, "has up to 128 characters, and no control characters"))
-    }
-}
-
-impl NewPayment {
-    /// Reads the body.
-    pub(crate) fn read(body: &[u8]) -> Result<Self, Problem> {
-        let mut fields = Fields::of(read_json(body)?, "the body")?;
-        let checkout_id = id(&mut fields, "checkout_id")?;
-        let buyer_account = account("buyer_account", fields.optional("buyer_account")?.unwrap_or_default())?;
-        let visit = Visit {
-            return_url: url(&mut fields, "return_url")?,
-            cancel_url: url(&mut fields, "cancel_url")?,
-            buyer_email: email(&mut fields, "buyer_email")?,
-        };
-        let Some(Value::Array(items)) = fields.0.remove("payment_orders") else {
-            return Err(Problem::field("payment_orders", "must be a list"));
-        };
-        if !(1..=MOST_ORDERS).contains(&items.len()) {
-            return Err(Problem::field("payment_orders", "has 1 to 100 orders"));
-        }
-        let (mut orders, mut shares): (Vec<Order>, Vec<_>) = (Vec::new(), Vec::new());
-        let mut currencies = BTreeSet::new();
-        for item in items {
-            let (order, currency, share) = order(Fields::of(item, "payment_orders")?)?;
-            if orders.iter().any(|other| other.id == order.id) {
-                return Err(Problem::field("payment_order_id", format!("{} is given twice", order.id)));
-            }
-            currencies.insert(currency);
-            orders.push(order);
-            shares.push(share);
-        }
-        let mut currencies = currencies.into_iter();
-        let (Some(currency), None) = (currencies.next(), currencies.next()) else {
-            return Err(Problem::field(
-                "currency",
-                "must be the same in all orders of a checkout: the buyer pays once",
-            ));
-        };
-        let [buyer_info, seller_info, credit_card_info] =
-            ["buyer_info", "seller_info", "credit_card_info"].map(|name| fields.json(name));
-        fields.finish()?;
-        Ok(Self {
-            checkout_id,
-            currency,
-            orders,
-            shares,
-            visit,
-            buyer_account,
-            buyer_info,
-            seller_info,
-            credit_card_info,
-        })
-    }
-}
-
-/// A refund or a reversal that a caller asks for.
-#[derive(Clone, Debug)]
-pub(crate) struct NewReturn {
-    pub(crate) id: String,
-    /// All that is left without one.
-    pub(crate) amount: Option<String>,
-}
-
-impl NewReturn {
-    /// Reads the body.
-    pub(crate) fn read(body: &[u8], id_field: &str) -> Result<Self, Problem> {
-        let mut fields = Fields::of(read_json(body)?, "the body")?;
-        let id = id(&mut fields, id_field)?;
-        // An empty string is refused as an amount later: a form's empty field must not mean "all".
-        let amount = fields.optional("amount")?;
-        fields.finish()?;
-        Ok(Self { id, amount })
-    }
-}
-
 /// Reads JSON that holds no card number.
-pub(super) fn read_json(body: &[u8]) -> Result<Value, Problem> {
+fn read_json(body: &[u8]) -> Result<Value, Problem> {
     refuse_card_numbers(&String::from_utf8_lossy(body))?;
     let value: Value = serde_json::from_slice(body).map_err(|error| {
         Problem::new(
@@ -274,22 +209,92 @@ pub(crate) fn payable(text: &str, currency: Currency) -> Result<Amount, Problem>
     if amount.is_zero() { Err(Problem::field("amount", "must be above zero")) } else { Ok(amount) }
 }
 
-fn order(mut fields: Fields) -> Result<(Order, Currency, Option<Share>), Problem> {
-    let id = id(&mut fields, "payment_order_id")?;
-    let seller = seller("seller_account", fields.text("seller_account")?)?;
-    let name = fields.filled("name")?.filter(|name| !name.trim().is_empty());
-    if name
-        .as_ref()
-        .is_some_and(|name| name.chars().count() > LONGEST_NAME || name.contains(char::is_control))
-    {
-        return Err(Problem::field("name", format!("has up to {LONGEST_NAME} characters in one line")));
+/// Refuses an amount that the provider cannot move.
+pub(super) fn check_amount(
+    provider: &dyn Provider,
+    amount: Amount,
+    currency: Currency,
+) -> Result<(), Problem> {
+    provider
+        .refusal(amount, currency)
+        .map_or(Ok(()), |refusal| Err(Problem::field("amount", format!("is not possible: {refusal}"))))
+}
+
+/// The name of an account that receives or pays.
+pub(super) fn seller(name: &str, account: String) -> Result<String, Problem> {
+    values::check_account(&account).map_err(|problem| Problem::field(name, problem))?;
+    if is_own_account(&account) {
+        let detail = format!("{account} is an account of the payment service: name a seller's account");
+        return Err(Problem::refused("reservedAccount", name, detail));
     }
-    let currency = currency(&mut fields)?;
-    let amount = payable(&fields.text("amount")?, currency)?;
-    let share = fields.filled("commission")?.map(|share| Share::parse(&share)).transpose();
-    let share = share.map_err(|error| Problem::field("commission", format!(": {error}")))?;
-    fields.finish()?;
-    Ok((Order { name, ..Order::new(id, seller, amount) }, currency, share))
+    Ok(account)
+}
+
+pub(super) fn currency(code: &values::Currency) -> Result<Currency, Problem> {
+    Currency::from_code(&code.0)
+        .ok_or_else(|| Problem::field("currency", "must be a code of ISO 4217, as in \"USD\""))
+}
+
+/// A payment that a shop asks for.
+#[derive(Clone, Debug)]
+pub(crate) struct NewPayment {
+    pub(crate) checkout_id: String,
+    pub(crate) currency: Currency,
+    pub(crate) orders: Vec<Order>,
+    /// The marketplace's share of each order, where the shop names one.
+    pub(crate) shares: Vec<Option<Share>>,
+    pub(crate) visit: Visit,
+    pub(crate) buyer_account: String,
+    pub(crate) buyer_info: String,
+    pub(crate) seller_info: String,
+    pub(crate) credit_card_info: String,
+}
+
+impl NewPayment {
+    /// Reads the body, and checks the rules between its fields.
+    pub(crate) fn read(body: &[u8]) -> Result<Self, Problem> {
+        let body: NewCheckout = read(body)?;
+        let first = body.payment_orders.first().filter(|_| body.payment_orders.len() <= MOST_ORDERS);
+        let common = currency(
+            &first.ok_or_else(|| Problem::field("payment_orders", "has 1 to 100 orders"))?.currency,
+        )?;
+        let (mut orders, mut shares) = (Vec::<Order>::new(), Vec::new());
+        for order in body.payment_orders {
+            let (id, seller) = (order.payment_order_id.0, seller("seller_account", order.seller_account.0)?);
+            if orders.iter().any(|other| other.id == id) {
+                return Err(Problem::field("payment_order_id", format!("{id} is given twice")));
+            }
+            if currency(&order.currency)? != common {
+                return Err(Problem::field(
+                    "currency",
+                    "must be the same in all orders of a checkout: the buyer pays once",
+                ));
+            }
+            let share = order
+                .commission
+                .filter(|share| !share.0.is_empty())
+                .map(|share| Share::parse(&share.0))
+                .transpose();
+            shares.push(share.map_err(|error| Problem::field("commission", format!(": {error}")))?);
+            let name = filled(order.name.map(|name| name.0));
+            orders.push(Order { name, ..Order::new(id, seller, payable(&order.amount.0, common)?) });
+        }
+        Ok(Self {
+            checkout_id: body.checkout_id.0,
+            currency: common,
+            orders,
+            shares,
+            visit: Visit {
+                return_url: filled(body.return_url.map(|url| url.0)),
+                cancel_url: filled(body.cancel_url.map(|url| url.0)),
+                buyer_email: filled(body.buyer_email.map(|email| email.0.trim().to_owned())),
+            },
+            buyer_account: body.buyer_account.map(|name| name.0).unwrap_or_default(),
+            buyer_info: body.buyer_info.to_string(),
+            seller_info: body.seller_info.to_string(),
+            credit_card_info: body.credit_card_info.to_string(),
+        })
+    }
 }
 
 #[cfg(test)]

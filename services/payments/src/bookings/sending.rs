@@ -82,8 +82,7 @@ pub async fn send_open(
     now: impl Fn() -> Time,
 ) -> Result<(), String> {
     let open = database.run(statements::open_postings).await.map_err(|error| error.to_string())?;
-    for statements::OpenPosting { transaction_id, from, to, amount, currency } in open {
-        let transfer = Transfer { transaction_id, from, to, amount, currency };
+    for transfer in open {
         send(database, wallet, transfer, &now).await.map_err(|error| error.to_string())??;
     }
     Ok(())

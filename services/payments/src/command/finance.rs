@@ -6,6 +6,7 @@ use crate::bookings::{Author, Booking, BookingError, BookingStatus, Draft, sendi
 use crate::configuration::Configuration;
 use crate::database::account_statements::{self, Export, Parameters};
 use crate::database::{Connection, Database, DatabaseError, bookings};
+use crate::decisions::{self, DisputeDecision};
 use crate::exports;
 use crate::people::{self, open};
 use crate::wallet::HttpWallet;
@@ -38,6 +39,10 @@ pub(super) enum Command {
         #[command(flatten)]
         decision: DecisionArgs,
     },
+    /// Assigns a dispute to one order of its checkout, or says how much of it the provider has returned.
+    Dispute(DisputeArgs),
+    /// Writes off a debt at the expense of payments-fees. What the account has at that moment is collected first.
+    WriteOff(WriteOffArgs),
     /// Prints the statement of an account: its sales, commissions, refunds, disputes, pay-outs and bookings in a period.
     Statement(StatementArgs),
     /// Compares the payment database with the wallet: each transfer must be in both, and each balance must be the sum of its postings. The
@@ -69,6 +74,34 @@ pub(super) struct BookArgs {
     #[arg(long, value_name = "ACCOUNT")]
     to: Option<String>,
     /// The amount, in the currency of the mismatch. The default is the difference.
+    #[arg(long)]
+    amount: Option<String>,
+    #[command(flatten)]
+    decision: DecisionArgs,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct DisputeArgs {
+    /// The id of the dispute, from `disputes`.
+    dispute: String,
+    /// The order whose seller pays. The other sellers get back what they have paid.
+    #[arg(long, value_name = "ID", required_unless_present = "returned", conflicts_with = "returned")]
+    order: Option<String>,
+    /// What the provider has returned in all, in the payment's currency, if its transactions have several currencies.
+    #[arg(long, value_name = "AMOUNT")]
+    returned: Option<String>,
+    #[command(flatten)]
+    decision: DecisionArgs,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct WriteOffArgs {
+    /// The account, from `debtors`.
+    account: String,
+    /// The currency, if the account has debts in several.
+    #[arg(long, value_name = "CODE")]
+    currency: Option<String>,
+    /// The amount. The default is the whole debt.
     #[arg(long)]
     amount: Option<String>,
     #[command(flatten)]
@@ -115,6 +148,8 @@ pub(super) fn run(command: Command) -> anyhow::Result<ExitCode> {
             bookings::reverse(connection, &booking, author, people::now())
         }),
         Command::Close { mismatch, decision } => close(&mismatch, &decision),
+        Command::Dispute(args) => dispute(args),
+        Command::WriteOff(args) => write_off(&args),
         Command::Statement(args) => statement(args),
         Command::Compare(args) => compare(&args.config),
     }
@@ -144,6 +179,38 @@ fn close(mismatch: &str, decision: &DecisionArgs) -> anyhow::Result<ExitCode> {
     let (mut connection, _) = open(&decision.config.config)?;
     connection.transaction(|connection| bookings::close(connection, mismatch, &author, people::now()))?;
     print(b"the mismatch is closed\n")?;
+    Ok(ExitCode::SUCCESS)
+}
+
+fn dispute(DisputeArgs { dispute, order, returned, decision }: DisputeArgs) -> anyhow::Result<ExitCode> {
+    let (author, config) = (Author::new(&decision.by, &decision.why)?, &decision.config.config);
+    let wanted =
+        order.map_or_else(|| DisputeDecision::Returned(returned.unwrap_or_default()), DisputeDecision::Order);
+    let keeps_commission = Configuration::load(config)?.0.policies()?.keeps_commission();
+    let (mut connection, clearing) = open(config)?;
+    connection.transaction(|connection| {
+        decisions::dispute(
+            connection,
+            (&dispute, &wanted),
+            &author,
+            (&clearing, keeps_commission),
+            people::now(),
+        )
+    })?;
+    print(b"it is stored, and the service moves the money\n")?;
+    Ok(ExitCode::SUCCESS)
+}
+
+fn write_off(
+    WriteOffArgs { account, currency, amount, decision }: &WriteOffArgs,
+) -> anyhow::Result<ExitCode> {
+    let (author, wanted) =
+        (Author::new(&decision.by, &decision.why)?, [currency.as_deref(), amount.as_deref()]);
+    let (mut connection, _) = open(&decision.config.config)?;
+    let amount = connection.transaction(|connection| {
+        decisions::write_off(connection, account, wanted, &author, people::now())
+    })?;
+    print(format!("it is stored, and the service writes off {amount} of {account}\n").as_bytes())?;
     Ok(ExitCode::SUCCESS)
 }
 

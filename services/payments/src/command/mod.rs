@@ -58,7 +58,7 @@ enum Command {
         #[arg(long, default_value_t = 100)]
         limit: u32,
     },
-    /// Lists accounts that owe money after disputes, the oldest debts first.
+    /// Lists accounts that owe money after disputes and refunds, the oldest debts first.
     Debtors(ConfigArgs),
     /// Sets how far an account's owner is known, and so what the account may do.
     Verify(VerifyArgs),
@@ -211,7 +211,8 @@ fn serve(config: &Path) -> anyhow::Result<ExitCode> {
     node::logs::to_stderr();
     let (settings, secrets) = Configuration::load(config)?;
     node::Clock::start().restart_after_step().context("cannot start the thread that watches the clock")?;
-    let ended = crate::service::run(&settings, &secrets);
+    let ended =
+        crate::service::run(&settings, &secrets, people::system_time(), &node::args::become_service()?);
     // This writes the log's last lines too.
     let status = node::exit(Ok(()));
     ended.map(|()| status)

@@ -136,7 +136,12 @@ pub(super) fn run(args: &ReconcileArgs) -> anyhow::Result<ExitCode> {
 
 fn fetch(config: &Path, statements: Vec<Statement>, grace_days: i32) -> anyhow::Result<Outcome> {
     let (settings, secrets) = Configuration::load(config)?;
-    let (app, _) = service::connect(&settings, &secrets, Database::open(&settings.database)?)?;
+    let (app, _) = service::connect(
+        &settings,
+        &secrets,
+        Database::open(&settings.database)?,
+        crate::people::system_time(),
+    )?;
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start threads")?;
     let until = app.now().after(CLOCK_DIFFERENCE);

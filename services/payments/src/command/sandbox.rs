@@ -1,8 +1,9 @@
 //! `payments sandbox`.
 
-use crate::sandbox::{Faults, PayOutSchedule};
+use crate::{people, server};
 use anyhow::Context;
 use clap::Args;
+use payments_sandbox::{Faults, PayOutSchedule};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -55,7 +56,7 @@ pub(super) fn run(args: SandboxArgs) -> anyhow::Result<ExitCode> {
         seed: args.seed,
     };
     let SandboxArgs { key, webhook_url, webhook_secret, requests_per_second, pay_out_schedule, .. } = args;
-    let settings = crate::sandbox::Settings {
+    let settings = payments_sandbox::Settings {
         key,
         webhook_url,
         webhook_secret,
@@ -65,9 +66,14 @@ pub(super) fn run(args: SandboxArgs) -> anyhow::Result<ExitCode> {
     };
     let runtime = tokio::runtime::Runtime::new().context("cannot start threads")?;
     runtime.block_on(async {
-        let (address, work) = crate::sandbox::start(args.listen, args.journal.as_deref(), settings).await?;
+        let listener = server::listen(args.listen, "--listen").await?;
+        let address = listener.local_addr()?;
+        let (router, timers) =
+            payments_sandbox::open(address, args.journal.as_deref(), settings, people::system_time())?;
+        tokio::spawn(timers);
+        tokio::spawn(server::serve(listener, router, None));
         tracing::info!(%address, "the sandbox is ready");
-        tokio::select! { () = work => {}, result = tokio::signal::ctrl_c() => result? }
+        tokio::signal::ctrl_c().await?;
         Ok(ExitCode::SUCCESS)
     })
 }

@@ -66,13 +66,13 @@ fn last_state(connection: &mut Connection) -> Result<(i64, Sums), DatabaseError>
         &[],
     )?;
     let Some(row) = row else { return Ok((0, Sums::new())) };
-    let sums: BTreeMap<String, String> = serde_json::from_str(&row.get::<String>(1)?)
+    let sums: BTreeMap<String, String> = serde_json::from_str(&row.get::<String>("sums")?)
         .map_err(|error| DatabaseError::Content(error.to_string()))?;
     let amount = |(name, text): (String, String)| {
         let amount = Amount::parse(&text).map_err(|error| DatabaseError::Content(error.to_string()));
         Ok::<_, DatabaseError>((name, amount?))
     };
-    Ok((row.get(0)?, sums.into_iter().map(amount).collect::<Result<_, _>>()?))
+    Ok((row.get("wallet_position")?, sums.into_iter().map(amount).collect::<Result<_, _>>()?))
 }
 
 /// Compares a page of postings with the database, and marks what is in both. It ends before a transfer that the database may
@@ -120,11 +120,14 @@ fn mark_compared(connection: &mut Connection, id: &str, now: Time) -> Result<(),
 }
 
 fn read_entry(row: &Row) -> Result<Entry, DatabaseError> {
-    let (amount, code): (String, String) = (row.get(2)?, row.get(3)?);
-    let both = Amount::parse(&amount).ok().zip(Currency::from_code(&code));
-    let (amount, currency) =
-        both.ok_or_else(|| DatabaseError::Content(format!("{amount} {code} is no amount")))?;
-    Ok(Entry { debit: row.get(0)?, credit: row.get(1)?, amount, currency, checkout: row.get(4)? })
+    let (amount, currency) = (row.get("amount")?, row.get("currency")?);
+    Ok(Entry {
+        debit: row.get("debit_account")?,
+        credit: row.get("credit_account")?,
+        amount,
+        currency,
+        checkout: row.get("checkout_id")?,
+    })
 }
 
 /// Transfers that the wallet has confirmed, and that are not among its postings.
@@ -136,7 +139,8 @@ fn missing_in_wallet(connection: &mut Connection, now: Time) -> Result<Vec<Misma
         &[before.into(), MOST_DIFFERENCES.into()],
     )?;
     let mismatch_of = |row: &Row| {
-        let (entry, id, at) = (read_entry(row)?, row.get::<String>(5)?, row.get::<Time>(6)?);
+        let (entry, id, at) =
+            (read_entry(row)?, row.get::<String>("transaction_id")?, row.get::<Time>("confirmed_at")?);
         let explanation = format!(
             "the wallet has confirmed this transfer from {} to {} and does not have it: was its cluster restored?",
             entry.debit, entry.credit
@@ -178,8 +182,7 @@ fn finish(
 /// # Errors
 /// The database refuses it.
 pub fn last_time(connection: &mut Connection) -> Result<Option<Time>, DatabaseError> {
-    let row = connection.query_one("SELECT MAX(compared_at) FROM comparison", &[])?;
-    row.map(|row| row.get(0)).transpose().map(Option::flatten)
+    connection.value("SELECT MAX(compared_at) FROM comparison", &[])
 }
 
 /// Compares what has happened since the last time. `clearing` is the provider's account.
@@ -317,7 +320,7 @@ async fn close_settled(database: &Database, wallet: &HttpWallet, now: Time) -> R
             &[Class::WalletDiffers.name().into(), MOST_DIFFERENCES.into()],
         )?;
         rows.iter()
-            .map(|row| Ok((row.get(0)?, row.get(1)?)))
+            .map(|row| Ok((row.get("mismatch_id")?, row.get("reference")?)))
             .collect::<Result<Vec<(String, String)>, DatabaseError>>()
     };
     for (id, reference) in database.run(open).await.map_err(|error| error.to_string())? {

@@ -1,10 +1,17 @@
 //! Identity checks in the database, and how much accounts have received.
 
-use super::values::{amount_in, state};
-use super::{Connection, DatabaseError};
+use super::{Connection, DatabaseError, Row};
 use crate::money::{Amount, Currency};
-use crate::time::Time;
 use crate::verification::{Check, Level, Limits};
+
+fn check_of(row: &Row) -> Result<Check, DatabaseError> {
+    Ok(Check {
+        level: row.get("level")?,
+        changed_at: row.get("changed_at")?,
+        changed_by: row.get("changed_by")?,
+        reason: row.get("reason")?,
+    })
+}
 
 /// The state of an account's check. `None` if there was none.
 ///
@@ -15,15 +22,7 @@ pub fn load(connection: &mut Connection, account: &str) -> Result<Option<Check>,
         "SELECT level, changed_at, changed_by, reason FROM account_check WHERE account = $1",
         &[account.into()],
     )?;
-    let check = |row: super::Row| {
-        Ok(Check {
-            level: state(&row, 0, &Level::NAMES)?,
-            changed_at: row.get(1)?,
-            changed_by: row.get(2)?,
-            reason: row.get(3)?,
-        })
-    };
-    row.map(check).transpose()
+    row.as_ref().map(check_of).transpose()
 }
 
 /// Changes the state of an account's check, and keeps who has decided it.
@@ -60,11 +59,11 @@ pub fn received(
     account: &str,
     currency: Currency,
 ) -> Result<Amount, DatabaseError> {
-    let rows = connection.query(
+    let amounts = connection.column::<Amount>(
         "SELECT amount FROM payment_order WHERE seller_account = $1 AND currency = $2 AND payment_order_status <> 'FAILED'",
         &[account.into(), currency.code().into()],
     )?;
-    rows.iter().map(|row| amount_in(row, 0)).sum()
+    Ok(amounts.into_iter().sum())
 }
 
 /// Why one of these sellers cannot receive its money, with the account. The answer holds until the transaction ends.
@@ -103,14 +102,5 @@ pub fn changes(connection: &mut Connection, account: &str) -> Result<Vec<Check>,
         "SELECT level, changed_at, changed_by, reason FROM account_check_change WHERE account = $1 ORDER BY change_id",
         &[account.into()],
     )?;
-    let check = |row: &super::Row| {
-        let changed_at: Time = row.get(1)?;
-        Ok(Check {
-            level: state(row, 0, &Level::NAMES)?,
-            changed_at,
-            changed_by: row.get(2)?,
-            reason: row.get(3)?,
-        })
-    };
-    rows.iter().map(check).collect()
+    rows.iter().map(check_of).collect()
 }

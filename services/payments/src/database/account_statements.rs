@@ -1,6 +1,5 @@
 //! Reads the statement of an account from `ledger_entry`, a page at a time.
 
-use super::values::{amount_in, currency_in};
 use super::{Connection, DatabaseError, Row, Value};
 use crate::account_statement::output::{Format, Page};
 use crate::account_statement::{self, Balances, Entry, InvalidField, Line, Request, Totals};
@@ -22,7 +21,8 @@ pub enum StatementError {
 }
 
 /// The parameters of a statement as a user has typed them. Each may be empty.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Deserialize)]
+#[serde(default, deny_unknown_fields)]
 pub struct Parameters {
     /// The currency's code. It is needed unless the account has used exactly one.
     pub currency: String,
@@ -75,7 +75,7 @@ fn query_all(
 /// A query fails.
 pub fn currencies(connection: &mut Connection, account: &str) -> Result<Vec<Currency>, DatabaseError> {
     let rows = query_all(connection, queries!("DISTINCT currency", ""), &[account.into()])?;
-    let mut found = rows.iter().map(|row| currency_in(row, 0)).collect::<Result<Vec<_>, _>>()?;
+    let mut found = rows.iter().map(|row| row.get("currency")).collect::<Result<Vec<Currency>, _>>()?;
     found.sort_by(|a, b| a.code().cmp(b.code()));
     found.dedup();
     Ok(found)
@@ -125,16 +125,22 @@ fn totals(
     // common function that finds a character, so `ltrim` cuts off what precedes it.
     let queries = queries!(
         "CASE WHEN entry_id LIKE '%/%'
-              THEN substr(entry_id, 1, length(entry_id) - length(ltrim(entry_id, 'abcdefghijklmnopqrstuvwxyz0123456789-_')) + 1) ELSE '' END,
-         debit_account, credit_account, CAST(length(ltrim(ltrim(amount, '-0123456789'), '.')) AS BIGINT),
-         CAST(SUM(CAST(replace(amount, '.', '') AS BIGINT)) AS BIGINT)",
+              THEN substr(entry_id, 1, length(entry_id) - length(ltrim(entry_id, 'abcdefghijklmnopqrstuvwxyz0123456789-_')) + 1) ELSE '' END AS kind,
+         debit_account, credit_account, CAST(length(ltrim(ltrim(amount, '-0123456789'), '.')) AS BIGINT) AS decimals,
+         CAST(SUM(CAST(replace(amount, '.', '') AS BIGINT)) AS BIGINT) AS units",
         "AND currency = $2 AND confirmed_at >= $3 AND confirmed_at < $4 GROUP BY 1, 2, 3, 4"
     );
     let parameters = [(&request.account).into(), request.currency.code().into(), start.into(), end.into()];
     let entry = |row: &Row| {
-        let decimals = usize::try_from(row.get::<u32>(3)?).unwrap_or_default();
-        let amount = Amount::from_units(row.get(4)?, decimals);
-        Ok(Entry { id: row.get(0)?, debit: row.get(1)?, credit: row.get(2)?, amount, ..Entry::default() })
+        let decimals = usize::try_from(row.get::<u32>("decimals")?).unwrap_or_default();
+        let amount = Amount::from_units(row.get("units")?, decimals);
+        Ok(Entry {
+            id: row.get("kind")?,
+            debit: row.get("debit_account")?,
+            credit: row.get("credit_account")?,
+            amount,
+            ..Entry::default()
+        })
     };
     let rows = query_all(connection, queries, &parameters)?;
     let entries = rows.iter().map(entry).collect::<Result<Vec<_>, DatabaseError>>()?;
@@ -153,21 +159,21 @@ fn entries(
     limit: u32,
 ) -> Result<Vec<Entry>, DatabaseError> {
     let queries = queries!(
-        "entry_id, debit_account, credit_account, amount, confirmed_at, checkout_id, reason, COALESCE(transaction_id, entry_id)",
+        "entry_id, debit_account, credit_account, amount, confirmed_at, checkout_id, reason, COALESCE(transaction_id, entry_id) AS transaction_id",
         "AND currency = $2 AND confirmed_at >= $3 AND confirmed_at < $4 ORDER BY confirmed_at LIMIT $5"
     );
     let parameters =
         [(&request.account).into(), request.currency.code().into(), start.into(), end.into(), limit.into()];
     let entry = |row: &Row| {
         Ok(Entry {
-            id: row.get(0)?,
-            debit: row.get(1)?,
-            credit: row.get(2)?,
-            amount: amount_in(row, 3)?,
-            at: row.get(4)?,
-            checkout: row.get(5)?,
-            reason: row.get(6)?,
-            transaction_id: row.get(7)?,
+            id: row.get("entry_id")?,
+            debit: row.get("debit_account")?,
+            credit: row.get("credit_account")?,
+            amount: row.get("amount")?,
+            at: row.get("confirmed_at")?,
+            checkout: row.get("checkout_id")?,
+            reason: row.get("reason")?,
+            transaction_id: row.get("transaction_id")?,
         })
     };
     let rows = query_all(connection, queries, &parameters)?;

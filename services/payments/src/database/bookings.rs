@@ -3,8 +3,7 @@
 use super::ledger_entries::{self, LedgerEntry};
 use super::mismatches::{self, StoredMismatch};
 use super::reconciliations::expected::Subject;
-use super::stories::{self, AttemptKind};
-use super::values::{amount_in, currency_in, name_of, state};
+use super::stories::{self, Fact};
 use super::{Connection, DatabaseError, Row, debtors, statements};
 use crate::bookings::sending::Outcome;
 use crate::bookings::{Author, Booking, BookingError, BookingStatus, Draft};
@@ -26,18 +25,18 @@ macro_rules! select {
 fn booking_of(row: &Row) -> Result<Booking, DatabaseError> {
     Ok(Booking {
         transfer: Transfer {
-            transaction_id: row.get(0)?,
-            from: row.get(1)?,
-            to: row.get(2)?,
-            amount: amount_in(row, 3)?,
-            currency: currency_in(row, 4)?,
+            transaction_id: row.get("booking_id")?,
+            from: row.get("debit_account")?,
+            to: row.get("credit_account")?,
+            amount: row.get("amount")?,
+            currency: row.get("currency")?,
         },
-        mismatch: row.get(5)?,
-        reverses: row.get(6)?,
-        author: Author { name: row.get(7)?, reason: row.get(8)? },
-        booked_at: row.get(9)?,
-        status: state(row, 10, &BookingStatus::NAMES)?,
-        rejection: row.get(11)?,
+        mismatch: row.get("mismatch_id")?,
+        reverses: row.get("reverses")?,
+        author: Author { name: row.get("booked_by")?, reason: row.get("reason")? },
+        booked_at: row.get("booked_at")?,
+        status: row.get("booking_status")?,
+        rejection: row.get("rejection")?,
     })
 }
 
@@ -226,7 +225,7 @@ fn add(
         let Author { name, reason } = &author;
         let what =
             format!("{name} books {amount} {currency} from {from} to {to} ({transaction_id}): {reason}");
-        stories::record(connection, &story, now, AttemptKind::Operator, &what)?;
+        stories::record(connection, &story, now, &Fact::Operator.note(what))?;
     }
     let (mismatch, status) = (mismatch.id.clone(), BookingStatus::Pending);
     let booking = Booking { transfer, mismatch, reverses, author, booked_at: now, status, rejection: None };
@@ -295,7 +294,7 @@ pub fn finish(
     };
     connection.execute(
         "UPDATE booking SET booking_status = $2, rejection = $3 WHERE booking_id = $1",
-        &[id.into(), name_of(&BookingStatus::NAMES, status).into(), rejection.into()],
+        &[id.into(), status.into(), rejection.into()],
     )?;
     Ok(())
 }
@@ -313,11 +312,11 @@ fn finish_correction(
         Outcome::Rejected { is_final: false, .. } => return Ok(()),
         Outcome::Rejected { reason, .. } => reason,
     };
-    let removed = connection.query_one(
+    let removed = connection.value::<String>(
         "DELETE FROM ledger_entry WHERE transaction_id = $1 AND confirmed_at IS NULL RETURNING reason",
         &[id.into()],
     )?;
-    let Some(what) = removed.map(|row| row.get::<String>(0)).transpose()? else { return Ok(()) };
+    let Some(what) = removed else { return Ok(()) };
     let explanation = format!(
         "the wallet rejected the transfer from {from} to {to} for \"{what}\" ({reason}): correct the accounts, then book it by hand"
     );

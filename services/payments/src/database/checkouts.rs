@@ -1,14 +1,10 @@
 //! Pay-ins in the database: create, load, store, and who works at which.
 
 use super::ledger_entries::{self, LedgerEntry};
-use super::values::{
-    amount, amount_in, currency, currency_in, name_of, optional_amount, optional_state, state,
-};
 use super::{Connection, DatabaseError, Row, Value, debtors, refunds};
 use crate::executor::HELD;
-use crate::pay_in::{
-    Checkout, Commission, FailureCode, Held, Order, OrderStatus, Session, SessionState, Visit,
-};
+use crate::money::Amount;
+use crate::pay_in::{Checkout, Commission, FailureCode, Held, Order, OrderStatus, Session, Visit};
 use crate::time::Time;
 use std::time::Duration;
 
@@ -78,7 +74,7 @@ pub fn create(
                 (&order.seller).into(),
                 order.amount.to_text(checkout.currency).into(),
                 checkout.currency.code().into(),
-                name_of(&OrderStatus::NAMES, order.status).into(),
+                order.status.into(),
                 false.into(),
                 false.into(),
                 Value::Integer(0),
@@ -116,64 +112,66 @@ pub fn load(connection: &mut Connection, id: &str) -> Result<Option<Checkout>, D
          paid_currency FROM hosted_session WHERE checkout_id = $1 ORDER BY session_number",
         &key,
     )?;
-    let failure = optional_state(&event, 11, &FailureCode::NAMES)?.zip(event.get::<Option<String>>(12)?);
+    let failure =
+        event.get::<Option<FailureCode>>("failure_code")?.zip(event.get::<Option<String>>("failure_reason")?);
     Ok(Some(Checkout {
         id: id.to_owned(),
-        currency: currency_in(&event, 0)?,
+        currency: event.get("currency")?,
         orders: orders.iter().map(order_of).collect::<Result<_, _>>()?,
         sessions: sessions.iter().map(session_of).collect::<Result<_, _>>()?,
         refunds: refunds::load(connection, id)?,
-        visit: Visit { return_url: event.get(8)?, cancel_url: event.get(9)?, buyer_email: event.get(10)? },
+        visit: Visit {
+            return_url: event.get("return_url")?,
+            cancel_url: event.get("cancel_url")?,
+            buyer_email: event.get("buyer_email")?,
+        },
         failure: failure.map(|(code, reason)| code.because(reason)),
-        created_at: event.get(1)?,
-        pay_until: event.get(2)?,
-        accepted: event.get(3)?,
-        wants_page: event.get(4)?,
-        failures: event.get(5)?,
-        due: event.get(6)?,
-        stopped: event.get(7)?,
+        created_at: event.get("created_at")?,
+        pay_until: event.get("pay_until")?,
+        accepted: event.get("accepted_session")?,
+        wants_page: event.get("wants_page")?,
+        failures: event.get("failures")?,
+        due: event.get("due_at")?,
+        stopped: event.get("stopped")?,
     }))
 }
 
 fn order_of(row: &Row) -> Result<Order, DatabaseError> {
     Ok(Order {
-        id: row.get(0)?,
-        name: row.get(13)?,
-        seller: row.get(1)?,
-        amount: amount_in(row, 2)?,
-        commission: match (row.get(8)?, optional_amount(row, 9)?) {
+        id: row.get("payment_order_id")?,
+        name: row.get("item_name")?,
+        seller: row.get("seller_account")?,
+        amount: row.get("amount")?,
+        commission: match (row.get("commission_account")?, row.get::<Option<Amount>>("commission")?) {
             (Some(account), Some(amount)) => Some(Commission { account, amount }),
             _ => None,
         },
-        held: match (optional_amount(row, 10)?, row.get(11)?) {
+        held: match (row.get::<Option<Amount>>("held")?, row.get("held_until")?) {
             (Some(amount), Some(until)) => {
-                let is_released = row.get::<Option<bool>>(12)?.unwrap_or_default();
+                let is_released = row.get::<Option<bool>>("is_released")?.unwrap_or_default();
                 Some(Held { amount, until, is_released })
             }
             _ => None,
         },
-        status: state(row, 3, &OrderStatus::NAMES)?,
-        ledger_updated: row.get(4)?,
-        wallet_updated: row.get(5)?,
-        refused_credits: row.get(6)?,
-        refusal: row.get(7)?,
+        status: row.get("payment_order_status")?,
+        ledger_updated: row.get("ledger_updated")?,
+        wallet_updated: row.get("wallet_updated")?,
+        refused_credits: row.get("refused_credits")?,
+        refusal: row.get("refusal")?,
     })
 }
 
 fn session_of(row: &Row) -> Result<Session, DatabaseError> {
-    let paid = match (row.get::<Option<String>>(9)?, row.get::<Option<String>>(10)?) {
-        (Some(paid), Some(code)) => Some((amount(&paid)?, currency(&code)?)),
-        _ => None,
-    };
+    let paid = row.get::<Option<Amount>>("paid_amount")?.zip(row.get("paid_currency")?);
     Ok(Session {
-        number: row.get(0)?,
-        state: state(row, 1, &SessionState::NAMES)?,
-        token: row.get(3)?,
-        url: row.get(4)?,
-        requested_at: row.get(5)?,
-        polls: row.get(6)?,
-        next_poll: row.get(7)?,
-        payment: row.get(8)?,
+        number: row.get("session_number")?,
+        state: row.get("session_state")?,
+        token: row.get("provider_token")?,
+        url: row.get("url")?,
+        requested_at: row.get("requested_at")?,
+        polls: row.get("polls")?,
+        next_poll: row.get("next_poll")?,
+        payment: row.get("provider_payment")?,
         paid,
     })
 }
@@ -203,7 +201,7 @@ pub fn store(
             after.failures.into(),
             after.due.into(),
             after.stopped.clone().into(),
-            after.failure.as_ref().map(|failure| name_of(&FailureCode::NAMES, failure.code)).into(),
+            after.failure.as_ref().map(|failure| failure.code).into(),
             after.failure.as_ref().map(|failure| &failure.reason).into(),
         ],
     )?;
@@ -255,7 +253,7 @@ fn store_order(connection: &mut Connection, checkout: &Checkout, order: &Order) 
         &[
             (&order.id).into(),
             (&checkout.id).into(),
-            name_of(&OrderStatus::NAMES, order.status).into(),
+            order.status.into(),
             order.ledger_updated.into(),
             order.wallet_updated.into(),
             order.refused_credits.into(),
@@ -311,7 +309,7 @@ fn store_session(connection: &mut Connection, id: &str, session: &Session) -> Re
         &[
             id.into(),
             session.number.into(),
-            name_of(&SessionState::NAMES, session.state).into(),
+            session.state.into(),
             false.into(),
             session.token.clone().into(),
             session.url.clone().into(),
@@ -327,6 +325,7 @@ fn store_session(connection: &mut Connection, id: &str, session: &Session) -> Re
 }
 
 /// Takes checkouts that are due and that no other process works at. They are this process's until the lease ends.
+/// Those from before `unpaid_since` are taken only if they have a payment.
 ///
 /// # Errors
 /// The database refuses it.
@@ -335,14 +334,15 @@ pub fn claim(
     now: Time,
     lease: Duration,
     most: u32,
+    unpaid_since: Time,
 ) -> Result<Vec<String>, DatabaseError> {
-    let rows = connection.query(
+    connection.column(
         "UPDATE payment_event SET leased_until = $2 WHERE leased_until <= $1 AND checkout_id IN
-         (SELECT checkout_id FROM payment_event WHERE due_at <= $1 AND leased_until <= $1 ORDER BY due_at LIMIT $3)
+         (SELECT checkout_id FROM payment_event e WHERE due_at <= $1 AND leased_until <= $1 AND (created_at >= $4 OR EXISTS
+         (SELECT 1 FROM hosted_session s WHERE s.checkout_id = e.checkout_id AND s.provider_payment IS NOT NULL)) ORDER BY due_at LIMIT $3)
          RETURNING checkout_id",
-        &[now.into(), now.after(lease).into(), most.into()],
-    )?;
-    rows.iter().map(|row| row.get(0)).collect()
+        &[now.into(), now.after(lease).into(), most.into(), unpaid_since.into()],
+    )
 }
 
 /// Changes the end of the lease of checkout `$1` to `$2`.
@@ -385,7 +385,12 @@ pub fn list(
         "SELECT checkout_id, created_at, is_payment_done, stopped FROM payment_event ORDER BY created_at DESC LIMIT $1"
     };
     let summary = |row: &Row| {
-        Ok(Summary { id: row.get(0)?, created_at: row.get(1)?, is_done: row.get(2)?, stopped: row.get(3)? })
+        Ok(Summary {
+            id: row.get("checkout_id")?,
+            created_at: row.get("created_at")?,
+            is_done: row.get("is_payment_done")?,
+            stopped: row.get("stopped")?,
+        })
     };
     connection.query(sql, &[most.into()])?.iter().map(summary).collect()
 }
@@ -395,13 +400,12 @@ pub fn list(
 /// # Errors
 /// The database refuses it.
 pub fn find(connection: &mut Connection, id: &str) -> Result<Option<String>, DatabaseError> {
-    let row = connection.query_one(
+    connection.value(
         "SELECT checkout_id, 'a' FROM payment_event WHERE checkout_id = $1
          UNION SELECT checkout_id, 'b' FROM payment_order WHERE payment_order_id = $1
          UNION SELECT checkout_id, 'c' FROM hosted_session WHERE provider_token = $1 OR provider_payment = $1 ORDER BY 2",
         &[id.into()],
-    )?;
-    row.map(|row| row.get(0)).transpose()
+    )
 }
 
 /// The checkout of a payment order.
@@ -409,9 +413,7 @@ pub fn find(connection: &mut Connection, id: &str) -> Result<Option<String>, Dat
 /// # Errors
 /// The database refuses it.
 pub fn of_order(connection: &mut Connection, order: &str) -> Result<Option<String>, DatabaseError> {
-    let row = connection
-        .query_one("SELECT checkout_id FROM payment_order WHERE payment_order_id = $1", &[order.into()])?;
-    row.map(|row| row.get(0)).transpose()
+    connection.value("SELECT checkout_id FROM payment_order WHERE payment_order_id = $1", &[order.into()])
 }
 
 /// The checkout of a payment, by the provider's id.
@@ -419,9 +421,7 @@ pub fn of_order(connection: &mut Connection, order: &str) -> Result<Option<Strin
 /// # Errors
 /// The database refuses it.
 pub fn of_payment(connection: &mut Connection, payment: &str) -> Result<Option<String>, DatabaseError> {
-    let row = connection
-        .query_one("SELECT checkout_id FROM hosted_session WHERE provider_payment = $1", &[payment.into()])?;
-    row.map(|row| row.get(0)).transpose()
+    connection.value("SELECT checkout_id FROM hosted_session WHERE provider_payment = $1", &[payment.into()])
 }
 
 /// Who has sent a checkout. `None` if there is no such checkout, or if it is older than schema 3.
@@ -429,9 +429,7 @@ pub fn of_payment(connection: &mut Connection, payment: &str) -> Result<Option<S
 /// # Errors
 /// The database refuses it.
 pub fn caller(connection: &mut Connection, id: &str) -> Result<Option<String>, DatabaseError> {
-    let row =
-        connection.query_one("SELECT caller FROM payment_event WHERE checkout_id = $1", &[id.into()])?;
-    row.map(|row| row.get(0)).transpose().map(Option::flatten)
+    connection.value("SELECT caller FROM payment_event WHERE checkout_id = $1", &[id.into()])
 }
 
 /// A page of a caller's checkouts, or of all, the newest first.
@@ -454,18 +452,17 @@ pub struct Page {
 pub fn page(connection: &mut Connection, page: &Page) -> Result<Vec<String>, DatabaseError> {
     let text = |text: &Option<String>| Value::from(text.clone().unwrap_or_default());
     let before = connection
-        .query_one("SELECT created_at FROM payment_event WHERE checkout_id = $1", &[text(&page.before)])?;
+        .value("SELECT created_at FROM payment_event WHERE checkout_id = $1", &[text(&page.before)])?;
     // A letter sorts after every time.
-    let before = before.map_or(Ok("end".to_owned()), |row| row.get(0))?;
-    let rows = connection.query(
+    let before = before.unwrap_or_else(|| "end".to_owned());
+    connection.column(
         "SELECT checkout_id FROM payment_event e WHERE ($1 = '' OR caller = $1 OR caller IS NULL)
          AND created_at <= $2 AND (created_at < $2 OR checkout_id < $3)
          AND ($4 = '' OR $4 = CASE WHEN accepted_session IS NOT NULL THEN 'PAID' WHEN EXISTS (SELECT 1 FROM payment_order o
          WHERE o.checkout_id = e.checkout_id AND o.payment_order_status = 'FAILED') THEN 'FAILED' ELSE 'OPEN' END)
          ORDER BY created_at DESC, checkout_id DESC LIMIT $5",
         &[text(&page.caller), before.into(), text(&page.before), text(&page.status), page.limit.into()],
-    )?;
-    rows.iter().map(|row| row.get(0)).collect()
+    )
 }
 
 /// A seller's unpaid checkouts that were sent, and had their last page opened, before a time. The oldest come first.
@@ -478,15 +475,14 @@ pub fn unpaid(
     currency: &str,
     before: Time,
 ) -> Result<Vec<String>, DatabaseError> {
-    let rows = connection.query(
+    connection.column(
         "SELECT DISTINCT e.checkout_id, e.created_at FROM payment_order o JOIN payment_event e ON e.checkout_id = o.checkout_id
          WHERE o.seller_account = $1 AND o.currency = $2 AND o.payment_order_status IN ('NOT_STARTED', 'EXECUTING')
          AND e.accepted_session IS NULL AND e.created_at < $3
          AND NOT EXISTS (SELECT 1 FROM hosted_session s WHERE s.checkout_id = e.checkout_id AND s.requested_at >= $3)
          ORDER BY 2 LIMIT 1000",
         &[seller.into(), currency.into(), before.into()],
-    )?;
-    rows.iter().map(|row| row.get(0)).collect()
+    )
 }
 
 /// The hash of the request that made a checkout. No other transaction creates it until this one ends.
@@ -495,9 +491,7 @@ pub fn unpaid(
 /// The database refuses it.
 pub fn digest_of(connection: &mut Connection, id: &str) -> Result<Option<String>, DatabaseError> {
     connection.lock(&format!("checkout\n{id}"))?;
-    let row = connection
-        .query_one("SELECT request_digest FROM payment_event WHERE checkout_id = $1", &[id.into()])?;
-    row.map(|row| row.get(0)).transpose()
+    connection.value("SELECT request_digest FROM payment_event WHERE checkout_id = $1", &[id.into()])
 }
 
 /// Numbers for alerts.
@@ -518,22 +512,22 @@ pub struct Backlog {
 /// # Errors
 /// The database refuses it.
 pub fn backlog(connection: &mut Connection, now: Time) -> Result<Backlog, DatabaseError> {
-    let stopped = connection.query_one(
+    let stopped = connection.count(
         "SELECT COUNT(*) FROM (SELECT stopped FROM payment_event UNION ALL SELECT stopped FROM pay_out UNION ALL
          SELECT stopped FROM dispute UNION ALL SELECT stopped FROM debtor) AS work WHERE stopped IS NOT NULL",
         &[],
     )?;
     let due = connection.query_one(
-        "SELECT COUNT(*), MIN(due_at) FROM (SELECT due_at FROM payment_event UNION ALL SELECT due_at FROM pay_out UNION ALL
+        "SELECT COUNT(*) AS due, MIN(due_at) AS oldest FROM (SELECT due_at FROM payment_event UNION ALL SELECT due_at FROM pay_out UNION ALL
          SELECT due_at FROM dispute UNION ALL SELECT due_at FROM debtor) AS work WHERE due_at <= $1",
         &[now.into()],
     )?;
-    let evidence =
-        connection.query_one("SELECT COUNT(*) FROM dispute WHERE dispute_status = 'EVIDENCE_DUE'", &[])?;
+    let evidence_due =
+        connection.count("SELECT COUNT(*) FROM dispute WHERE dispute_status = 'EVIDENCE_DUE'", &[])?;
     Ok(Backlog {
-        evidence_due: evidence.map(|row| row.get(0)).transpose()?.unwrap_or_default(),
-        stopped: stopped.map(|row| row.get(0)).transpose()?.unwrap_or_default(),
-        due: due.as_ref().map(|row| row.get(0)).transpose()?.unwrap_or_default(),
-        oldest: due.map(|row| row.get(1)).transpose()?.flatten(),
+        evidence_due,
+        stopped,
+        due: due.as_ref().map(|row| row.get("due")).transpose()?.unwrap_or_default(),
+        oldest: due.map(|row| row.get("oldest")).transpose()?.flatten(),
     })
 }

@@ -3,8 +3,10 @@
 
 use super::DatabaseError;
 use super::postgres::PostgresConnection;
+use super::rows::{FromValue, Row};
 use crate::time::Time;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How long a statement waits for another process that writes.
@@ -69,70 +71,6 @@ impl From<Time> for Value {
 impl<T: Into<Value>> From<Option<T>> for Value {
     fn from(value: Option<T>) -> Self {
         value.map_or(Self::Null, Into::into)
-    }
-}
-
-/// What can be read from a column.
-pub trait FromValue: Sized {
-    /// The value, if it has this type.
-    fn from_value(value: &Value) -> Option<Self>;
-}
-
-impl FromValue for String {
-    fn from_value(value: &Value) -> Option<Self> {
-        if let Value::Text(text) = value { Some(text.clone()) } else { None }
-    }
-}
-
-impl FromValue for i64 {
-    fn from_value(value: &Value) -> Option<Self> {
-        if let Value::Integer(number) = value { Some(*number) } else { None }
-    }
-}
-
-impl FromValue for u32 {
-    fn from_value(value: &Value) -> Option<Self> {
-        i64::from_value(value)?.try_into().ok()
-    }
-}
-
-impl FromValue for bool {
-    fn from_value(value: &Value) -> Option<Self> {
-        match value {
-            Value::Boolean(flag) => Some(*flag),
-            // SQLite has no type for it.
-            Value::Integer(number) => Some(*number != 0),
-            _ => None,
-        }
-    }
-}
-
-impl FromValue for Time {
-    fn from_value(value: &Value) -> Option<Self> {
-        if let Value::Text(text) = value { Self::parse(text) } else { None }
-    }
-}
-
-impl<T: FromValue> FromValue for Option<T> {
-    fn from_value(value: &Value) -> Option<Self> {
-        if *value == Value::Null { Some(None) } else { T::from_value(value).map(Some) }
-    }
-}
-
-/// A row of a query.
-#[derive(Clone, Debug)]
-pub struct Row(Vec<Value>);
-
-impl Row {
-    /// The value of a column, from 0.
-    ///
-    /// # Errors
-    /// It has another type: somebody else has changed the table.
-    pub fn get<T: FromValue>(&self, column: usize) -> Result<T, DatabaseError> {
-        let value = self.0.get(column);
-        value
-            .and_then(T::from_value)
-            .ok_or_else(|| DatabaseError::Content(format!("column {column} holds {value:?}")))
     }
 }
 
@@ -248,19 +186,17 @@ impl Connection {
         match self {
             Self::Sqlite(connection) => {
                 let mut statement = bind(connection, sql, parameters)?;
-                let columns = statement.column_count();
+                let names: Arc<[String]> = statement.column_names().map(str::to_owned).collect();
                 let mut rows = statement.raw_query();
                 let mut found = Vec::new();
                 while let Some(row) = rows.next()? {
                     let value = |column| Ok(value_of_sqlite(row.get_ref(column)?));
-                    found.push(Row((0..columns).map(value).collect::<Result<_, rusqlite::Error>>()?));
+                    let values = (0..names.len()).map(value).collect::<Result<_, rusqlite::Error>>()?;
+                    found.push(Row { names: Arc::clone(&names), values });
                 }
                 Ok(found)
             }
-            Self::Postgres(connection) => {
-                let rows = connection.query(&sql.replace("{lock}", "FOR UPDATE"), parameters)?;
-                Ok(rows.into_iter().map(Row).collect())
-            }
+            Self::Postgres(connection) => connection.query(&sql.replace("{lock}", "FOR UPDATE"), parameters),
         }
     }
 
@@ -274,6 +210,38 @@ impl Connection {
         parameters: &[Value],
     ) -> Result<Option<Row>, DatabaseError> {
         Ok(self.query(sql, parameters)?.into_iter().next())
+    }
+
+    /// The values of a query with one column.
+    ///
+    /// # Errors
+    /// The database rejects it.
+    pub fn column<T: FromValue>(
+        &mut self,
+        sql: &'static str,
+        parameters: &[Value],
+    ) -> Result<Vec<T>, DatabaseError> {
+        self.query(sql, parameters)?.iter().map(|row| row.get(&row.names[0])).collect()
+    }
+
+    /// The first value of a query with one column. `None` without a row, or if it is null.
+    ///
+    /// # Errors
+    /// The database rejects it.
+    pub fn value<T: FromValue>(
+        &mut self,
+        sql: &'static str,
+        parameters: &[Value],
+    ) -> Result<Option<T>, DatabaseError> {
+        Ok(self.column::<Option<T>>(sql, parameters)?.into_iter().next().flatten())
+    }
+
+    /// The result of `SELECT COUNT(*)`.
+    ///
+    /// # Errors
+    /// The database rejects it.
+    pub fn count(&mut self, sql: &'static str, parameters: &[Value]) -> Result<i64, DatabaseError> {
+        Ok(self.value(sql, parameters)?.unwrap_or_default())
     }
 
     /// Waits until no other transaction holds the lock with this name, and holds it until this one ends.

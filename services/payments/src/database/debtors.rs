@@ -1,21 +1,23 @@
-//! What accounts owe after disputes.
+//! What accounts owe after disputes and refunds.
 
 use super::ledger_entries::{self, LedgerEntry};
-use super::values::{amount_in, currency_in, progress};
+use super::values::progress;
 use super::{Connection, DatabaseError, Row, Value};
 use crate::dispute::debt::Debtor;
-use crate::executor::DEBTS;
+use crate::executor::{DEBTS, FEES};
 use crate::money::{Amount, Currency};
 use crate::time::Time;
 
 fn debtor_of(row: &Row) -> Result<Debtor, DatabaseError> {
     Ok(Debtor {
-        account: row.get(0)?,
-        currency: currency_in(row, 1)?,
-        owed: amount_in(row, 2)?,
-        since: row.get(3)?,
-        collections: row.get(4)?,
-        progress: progress(row, 5)?,
+        account: row.get("account")?,
+        currency: row.get("currency")?,
+        owed: row.get("owed")?,
+        since: row.get("since")?,
+        collections: row.get("collections")?,
+        written_off: row.get("written_off")?,
+        write_off: row.get::<Option<Amount>>("write_off")?.zip(row.get("write_off_reason")?),
+        progress: progress(row)?,
     })
 }
 
@@ -29,14 +31,15 @@ pub fn load(
     currency: Currency,
 ) -> Result<Option<Debtor>, DatabaseError> {
     let row = connection.query_one(
-        "SELECT account, currency, owed, since, collections, failures, due_at, stopped FROM debtor
+        "SELECT account, currency, owed, since, collections, written_off, write_off, write_off_reason, failures, due_at, stopped
+         FROM debtor
          WHERE account = $1 AND currency = $2 {lock}",
         &[account.into(), currency.code().into()],
     )?;
     row.as_ref().map(debtor_of).transpose()
 }
 
-/// Stores it, with the entry of the ledger for what was collected.
+/// Stores it, with the entries of the ledger for what was collected and written off.
 ///
 /// # Errors
 /// The database refuses it.
@@ -47,8 +50,8 @@ pub fn store(
     now: Time,
 ) -> Result<(), DatabaseError> {
     connection.execute(
-        "UPDATE debtor SET owed = $3, since = $4, collections = $5, failures = $6, due_at = $7, stopped = $8
-         WHERE account = $1 AND currency = $2",
+        "UPDATE debtor SET owed = $3, since = $4, collections = $5, failures = $6, due_at = $7, stopped = $8,
+         written_off = $9, write_off = $10, write_off_reason = $11         WHERE account = $1 AND currency = $2",
         &[
             (&after.account).into(),
             after.currency.code().into(),
@@ -58,8 +61,27 @@ pub fn store(
             after.progress.failures.into(),
             after.progress.due.into(),
             after.progress.stopped.clone().into(),
+            after.written_off.to_text(after.currency).into(),
+            after.write_off.as_ref().map(|(amount, _)| amount.to_text(after.currency)).into(),
+            after.write_off.as_ref().map(|(_, reason)| reason).into(),
         ],
     )?;
+    let written_off = after.written_off - before.written_off;
+    if let Some((_, reason)) = &before.write_off {
+        let entry = LedgerEntry {
+            id: format!("write-off/{}", after.write_off_id()),
+            checkout: None,
+            seller: Some(&after.account),
+            debit: FEES,
+            credit: DEBTS,
+            amount: written_off,
+            currency: after.currency,
+            reason,
+            transaction_id: Some(after.write_off_id()),
+            confirmed_at: None,
+        };
+        ledger_entries::book(connection, entry, now)?;
+    }
     if after.collections == before.collections {
         return Ok(());
     }
@@ -70,7 +92,7 @@ pub fn store(
         seller: Some(&after.account),
         debit: &after.account,
         credit: DEBTS,
-        amount: before.owed - after.owed,
+        amount: before.owed - after.owed - written_off,
         currency: after.currency,
         reason: "a debt was collected",
         transaction_id: Some(transaction_id),
@@ -119,7 +141,8 @@ pub(super) fn wake(connection: &mut Connection, account: &str, now: Time) -> Res
 /// The database refuses it.
 pub fn list(connection: &mut Connection) -> Result<Vec<Debtor>, DatabaseError> {
     let rows = connection.query(
-        "SELECT account, currency, owed, since, collections, failures, due_at, stopped FROM debtor ORDER BY since, account",
+        "SELECT account, currency, owed, since, collections, written_off, write_off, write_off_reason, failures, due_at, stopped
+         FROM debtor ORDER BY since, account",
         &[],
     )?;
     let all: Vec<Debtor> = rows.iter().map(debtor_of).collect::<Result<_, _>>()?;
@@ -132,7 +155,8 @@ pub fn list(connection: &mut Connection) -> Result<Vec<Debtor>, DatabaseError> {
 /// The database refuses it.
 pub fn of_account(connection: &mut Connection, account: &str) -> Result<Vec<Debtor>, DatabaseError> {
     let rows = connection.query(
-        "SELECT account, currency, owed, since, collections, failures, due_at, stopped FROM debtor WHERE account = $1 ORDER BY currency",
+        "SELECT account, currency, owed, since, collections, written_off, write_off, write_off_reason, failures, due_at, stopped
+         FROM debtor WHERE account = $1 ORDER BY currency",
         &[account.into()],
     )?;
     let all: Vec<Debtor> = rows.iter().map(debtor_of).collect::<Result<_, _>>()?;

@@ -1,9 +1,9 @@
 //! Disputes in the database.
 
 use super::ledger_entries::{self, LedgerEntry};
-use super::values::{amount_in, currency_in, name_of, optional_amount, progress, state};
+use super::values::progress;
 use super::{Connection, DatabaseError, Row, Value, debtors};
-use crate::dispute::{Dispute, DisputeStatus, Part, PartState, divide};
+use crate::dispute::{Cost, Dispute, Part, PartState, Transaction, divide};
 use crate::executor::{DEBTS, FEES};
 use crate::money::Amount;
 use crate::pay_in::Order;
@@ -39,44 +39,79 @@ pub fn load(connection: &mut Connection, id: &str) -> Result<Option<Dispute>, Da
     let key = [id.into()];
     let row = connection.query_one(
         "SELECT dispute_id, provider_payment, checkout_id, amount, currency, fee, dispute_status, reason, evidence_due, searches, next_poll,
-         created_at, failures, due_at, stopped, is_foreign, returned_fee FROM dispute WHERE dispute_id = $1 {lock}",
+         created_at, failures, due_at, stopped, is_foreign, assigned_order FROM dispute WHERE dispute_id = $1 {lock}",
         &key,
     )?;
     let Some(row) = row else { return Ok(None) };
     let parts = connection.query(
-        "SELECT payment_order_id, account, amount, fee, part_state, taken, refusals, is_commission FROM dispute_part WHERE dispute_id = $1 ORDER BY position",
+        "SELECT payment_order_id, account, amount, fee, part_state, taken, refusals, is_commission, assignment, applied
+         FROM dispute_part WHERE dispute_id = $1 ORDER BY position",
         &key,
     )?;
-    let part = |row: &Row| {
+    let part = |part: &Row| {
         Ok(Part {
-            order: row.get(0)?,
-            account: row.get(1)?,
-            amount: amount_in(row, 2)?,
-            fee: amount_in(row, 3)?,
-            state: state(row, 4, &PartState::NAMES)?,
-            taken: amount_in(row, 5)?,
-            refusals: row.get(6)?,
-            is_commission: row.get(7)?,
+            order: part.get("payment_order_id")?,
+            account: part.get("account")?,
+            amount: part.get("amount")?,
+            fee: part.get("fee")?,
+            state: part.get("part_state")?,
+            taken: part.get("taken")?,
+            refusals: part.get("refusals")?,
+            is_commission: part.get("is_commission")?,
+            assignment: part.get("assignment")?,
+            applied: part.get("applied")?,
         })
     };
     Ok(Some(Dispute {
-        id: row.get(0)?,
-        payment: row.get(1)?,
-        checkout: row.get(2)?,
-        amount: amount_in(&row, 3)?,
-        currency: currency_in(&row, 4)?,
-        fee: optional_amount(&row, 5)?,
-        returned_fee: optional_amount(&row, 16)?,
-        status: state(&row, 6, &DisputeStatus::NAMES)?,
-        reason: row.get(7)?,
-        evidence_due: row.get(8)?,
+        id: row.get("dispute_id")?,
+        payment: row.get("provider_payment")?,
+        checkout: row.get("checkout_id")?,
+        amount: row.get("amount")?,
+        currency: row.get("currency")?,
+        fee: row.get::<Option<Amount>>("fee")?,
+        transactions: transactions(connection, id)?,
+        order: row.get("assigned_order")?,
+        status: row.get("dispute_status")?,
+        reason: row.get("reason")?,
+        evidence_due: row.get("evidence_due")?,
         parts: parts.iter().map(part).collect::<Result<_, DatabaseError>>()?,
-        is_foreign: row.get(15)?,
-        searches: row.get(9)?,
-        next_poll: row.get(10)?,
-        created_at: row.get(11)?,
-        progress: progress(&row, 12)?,
+        is_foreign: row.get("is_foreign")?,
+        searches: row.get("searches")?,
+        next_poll: row.get("next_poll")?,
+        created_at: row.get("created_at")?,
+        progress: progress(&row)?,
     }))
+}
+
+fn transactions(connection: &mut Connection, id: &str) -> Result<Vec<Transaction>, DatabaseError> {
+    let rows = connection.query(
+        "SELECT balance_amount, balance_currency, returned, returned_fee FROM dispute_transaction WHERE dispute_id = $1 ORDER BY position",
+        &[id.into()],
+    )?;
+    let transaction = |row: &Row| {
+        let in_balance = row.get::<Option<Amount>>("balance_amount")?.zip(row.get("balance_currency")?);
+        Ok(Transaction { in_balance, returned: row.get("returned")?, returned_fee: row.get("returned_fee")? })
+    };
+    rows.iter().map(transaction).collect()
+}
+
+fn store_transactions(connection: &mut Connection, dispute: &Dispute) -> Result<(), DatabaseError> {
+    for (position, Transaction { in_balance, returned, returned_fee }) in (0_i64..).zip(&dispute.transactions)
+    {
+        connection.execute(
+            "INSERT INTO dispute_transaction (dispute_id, position, balance_amount, balance_currency, returned, returned_fee)
+             VALUES ($1, $2, $3, $4, $5, $6) ON CONFLICT (dispute_id, position) DO UPDATE SET returned = excluded.returned",
+            &[
+                (&dispute.id).into(),
+                position.into(),
+                in_balance.map(|(amount, currency)| amount.to_text(currency)).into(),
+                in_balance.map(|(_, currency)| currency.to_string()).into(),
+                returned.map(|amount| amount.to_text(dispute.currency)).into(),
+                returned_fee.to_text(dispute.currency).into(),
+            ],
+        )?;
+    }
+    Ok(())
 }
 
 /// Stores what has changed since it was loaded, with the debts and the entries of the ledger that follow from it.
@@ -87,7 +122,7 @@ pub fn store(
     connection: &mut Connection,
     before: &Dispute,
     after: &Dispute,
-    accounts: [&str; 2],
+    clearing: &str,
     now: Time,
 ) -> Result<(), DatabaseError> {
     if before == after {
@@ -96,12 +131,13 @@ pub fn store(
     let text = |amount: Amount| amount.to_text(after.currency);
     connection.execute(
         "UPDATE dispute SET checkout_id = $2, fee = $3, dispute_status = $4, reason = $5, evidence_due = $6, searches = $7, next_poll = $8,
-         failures = $9, due_at = $10, stopped = $11, is_foreign = $12, amount = $13, returned_fee = $14 WHERE dispute_id = $1",
+         failures = $9, due_at = $10, stopped = $11, is_foreign = $12, amount = $13, returned_fee = $14, assigned_order = $15
+         WHERE dispute_id = $1",
         &[
             (&after.id).into(),
             after.checkout.clone().into(),
             after.fee.map(text).into(),
-            name_of(&DisputeStatus::NAMES, after.status).into(),
+            after.status.into(),
             (&after.reason).into(),
             after.evidence_due.into(),
             after.searches.into(),
@@ -111,18 +147,23 @@ pub fn store(
             after.progress.stopped.clone().into(),
             after.is_foreign.into(),
             text(after.amount).into(),
-            after.returned_fee.map(text).into(),
+            after.returned().map(|returned| text(returned.fee)).into(),
+            after.order.clone().into(),
         ],
     )?;
-    for (position, part) in (0_i64..).zip(&after.parts) {
-        let former = usize::try_from(position).ok().and_then(|position| before.parts.get(position));
+    if before.transactions != after.transactions {
+        store_transactions(connection, after)?;
+    }
+    for (position, (index, part)) in (0_i64..).zip(after.parts.iter().enumerate()) {
+        let former = before.parts.get(index);
         if former == Some(part) {
             continue;
         }
         connection.execute(
             "INSERT INTO dispute_part (dispute_id, position, payment_order_id, account, amount, fee, part_state, taken,
-             refusals, is_commission) VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10) ON CONFLICT (dispute_id, position)
-             DO UPDATE SET part_state = excluded.part_state, taken = excluded.taken, refusals = excluded.refusals",
+             refusals, is_commission, assignment, applied) VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12)
+             ON CONFLICT (dispute_id, position)
+             DO UPDATE SET part_state = excluded.part_state, taken = excluded.taken, refusals = excluded.refusals, applied = excluded.applied",
             &[
                 (&after.id).into(),
                 position.into(),
@@ -130,64 +171,99 @@ pub fn store(
                 (&part.account).into(),
                 text(part.amount).into(),
                 text(part.fee).into(),
-                name_of(&PartState::NAMES, part.state).into(),
+                part.state.into(),
                 text(part.taken).into(),
                 part.refusals.into(),
                 part.is_commission.into(),
+                part.assignment.into(),
+                part.applied.into(),
             ],
         )?;
-        let state = former.map_or(PartState::Due, |former| former.state);
-        if state < PartState::Settled && part.state >= PartState::Settled && !part.is_unowned() {
-            debtors::add(connection, &part.account, after.currency, part.debt(), now)?;
-        }
-        if part.state == PartState::GivenBack {
-            debtors::wake(connection, &part.account, now)?;
-        }
-        if state != part.state {
-            book(connection, after, part, accounts, now)?;
+        match former {
+            Some(former) if former.applied < part.applied => {
+                book_change(connection, after, former, before.next_change(index), clearing, now)?;
+            }
+            Some(former) if former.state != part.state => {
+                book_withdrawal(connection, after, part, clearing, now)?;
+            }
+            _ => {}
         }
     }
     Ok(())
 }
 
-/// Adds the ledger's entries for the last step of a part.
+/// The debit account, the credit account, the amount and the reason. An amount below zero goes the other way.
+type Entry<'a> = (&'a str, &'a str, Amount, &'a str);
+
+/// Books the step in which a part has paid, or the one in which the rest became a debt.
+fn book_withdrawal(
+    connection: &mut Connection,
+    dispute: &Dispute,
+    part: &Part,
+    clearing: &str,
+    now: Time,
+) -> Result<(), DatabaseError> {
+    let (step, entries) = match part.state {
+        PartState::Taken => ("take", vec![(&*part.account, clearing, part.taken, "a dispute")]),
+        _ if part.is_unowned() => {
+            ("settle", vec![(FEES, clearing, part.amount, "a dispute over money that no seller received")])
+        }
+        _ => {
+            debtors::add(connection, &part.account, dispute.currency, part.debt(), now)?;
+            let debt = (DEBTS, clearing, part.debt(), "the seller owes it after a dispute");
+            ("settle", vec![debt, (clearing, FEES, part.fee, "the fee of a dispute")])
+        }
+    };
+    book(connection, dispute, part, step, entries, now)
+}
+
+/// The account that gets or pays a change. What a seller is to pay becomes a debt, which is collected at once as far as it has money.
+pub(crate) fn account_for(part: &Part, change: Cost) -> &str {
+    if change.total().is_negative() && !part.is_unowned() { DEBTS } else { &part.account }
+}
+
+/// Books what a part got or paid for a later transaction of the provider, or for an assignment.
+fn book_change(
+    connection: &mut Connection,
+    dispute: &Dispute,
+    part: &Part,
+    change: Cost,
+    clearing: &str,
+    now: Time,
+) -> Result<(), DatabaseError> {
+    let account = account_for(part, change);
+    if account == DEBTS {
+        debtors::add(connection, &part.account, dispute.currency, -change.total(), now)?;
+    } else {
+        debtors::wake(connection, account, now)?;
+    }
+    let reason = match part.assignment {
+        0 if change.amount.is_negative() => "the provider has withdrawn more for a dispute",
+        0 => "the provider has returned disputed money",
+        _ => "a dispute was assigned to an order",
+    };
+    let entries =
+        vec![(clearing, account, change.amount, reason), (FEES, account, change.fee, "the fee of a dispute")];
+    book(connection, dispute, part, &part.next_step(), entries, now)
+}
+
 fn book(
     connection: &mut Connection,
     dispute: &Dispute,
     part: &Part,
-    [clearing, fees]: [&str; 2],
+    step: &str,
+    entries: Vec<Entry<'_>>,
     now: Time,
 ) -> Result<(), DatabaseError> {
-    let seller = part.account.as_str();
-    let (step, entries) = match part.state {
-        PartState::Due => return Ok(()),
-        PartState::Taken => ("take", vec![(seller, clearing, part.taken, "a dispute")]),
-        PartState::Settled if part.is_unowned() => {
-            ("settle", vec![(fees, clearing, part.amount, "a dispute over money that no seller received")])
-        }
-        PartState::Settled => (
-            "settle",
-            vec![
-                (DEBTS, clearing, part.debt(), "the seller owes it after a dispute"),
-                (clearing, fees, part.fee, "the fee of a dispute"),
-            ],
-        ),
-        PartState::GivenBack => (
-            "give-back",
-            vec![
-                (clearing, seller, part.amount, "a dispute was won"),
-                (fees, seller, dispute.returned_fee_of(part), "the fee of a dispute that was won"),
-            ],
-        ),
-    };
     for (index, (debit, credit, amount, reason)) in entries.into_iter().enumerate() {
+        let (debit, credit) = if amount.is_negative() { (credit, debit) } else { (debit, credit) };
         let entry = LedgerEntry {
             id: format!("dispute/{}/{}/{step}/{index}", dispute.id, part.name()),
             checkout: dispute.checkout.as_deref(),
-            seller: Some(seller).filter(|_| !part.is_unowned()),
+            seller: Some(&*part.account).filter(|_| !part.is_unowned()),
             debit,
             credit,
-            amount,
+            amount: amount.abs(),
             currency: dispute.currency,
             reason,
             transaction_id: Some(part.transaction_id(&dispute.id, step)),
@@ -198,13 +274,14 @@ fn book(
     Ok(())
 }
 
-/// The checkout of a payment, and who pays for the dispute.
+/// The checkout of a payment, and who pays for the dispute. An order that it is `about` pays the fee, and as much as it has of the payment.
 ///
 /// # Errors
 /// The database refuses it.
 pub fn locate(
     connection: &mut Connection,
     dispute: &Dispute,
+    about: Option<&str>,
     keeps_commission: bool,
     now: Time,
 ) -> Result<Option<(String, Vec<Part>)>, DatabaseError> {
@@ -217,7 +294,12 @@ pub fn locate(
     };
     let shares = checkout.dispute_shares(&dispute.payment, dispute.amount, now);
     let orders: Vec<_> = shares.into_iter().map(payer).collect();
-    let mut parts = divide(&orders, dispute.amount, fee, dispute.currency);
+    let (first, others): (Vec<_>, Vec<_>) =
+        orders.into_iter().partition(|(order, ..)| Some(&**order) == about);
+    let own = dispute.amount.min(first.iter().map(|(.., left)| *left).sum());
+    let own_fee = if own.is_zero() { Amount::ZERO } else { fee };
+    let mut parts = divide(&first, own, own_fee, dispute.currency);
+    parts.extend(divide(&others, dispute.amount - own, fee - own_fee, dispute.currency));
     if !keeps_commission {
         let split = |part: &mut Part| part.split_commission(checkout.order(&part.order)?, dispute.currency);
         let commissions: Vec<Part> = parts.iter_mut().filter_map(split).collect();
@@ -237,10 +319,10 @@ pub fn list(connection: &mut Connection, only_open: bool, most: u32) -> Result<V
     } else {
         "SELECT dispute_id FROM dispute ORDER BY created_at DESC LIMIT $1"
     };
-    let ids = connection.query(sql, &[most.into()])?;
+    let ids = connection.column::<String>(sql, &[most.into()])?;
     let mut found = Vec::new();
-    for row in &ids {
-        found.extend(load(connection, &row.get::<String>(0)?)?);
+    for id in &ids {
+        found.extend(load(connection, id)?);
     }
     Ok(found)
 }
@@ -250,9 +332,8 @@ pub fn list(connection: &mut Connection, only_open: bool, most: u32) -> Result<V
 /// # Errors
 /// The database refuses it.
 pub fn is_disputed(connection: &mut Connection, checkout: &str) -> Result<bool, DatabaseError> {
-    let row = connection.query_one(
+    Ok(connection.count(
         "SELECT COUNT(*) FROM dispute WHERE checkout_id = $1 AND dispute_status IN ('EVIDENCE_DUE', 'UNDER_REVIEW', 'LOST')",
         &[checkout.into()],
-    )?;
-    Ok(row.map(|row| row.get::<i64>(0)).transpose()?.unwrap_or_default() > 0)
+    )? > 0)
 }

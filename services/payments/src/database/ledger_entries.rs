@@ -108,14 +108,14 @@ pub fn recent_sales(
     )?;
     let mut left = std::collections::BTreeMap::<String, Amount>::new();
     for row in &received {
-        *left.entry(row.get(0)?).or_default() += super::values::amount_in(row, 1)?;
+        *left.entry(row.get("checkout_id")?).or_default() += row.get::<Amount>("amount")?;
     }
     for row in &returned {
         // Refunds and disputes of older payments take other money.
-        if let Some(left) = left.get_mut(&row.get::<String>(0)?) {
-            *left = (*left - super::values::amount_in(row, 1)?).max(Amount::ZERO);
+        if let Some(left) = left.get_mut(&row.get::<String>("checkout_id")?) {
+            *left = (*left - row.get::<Amount>("amount")?).max(Amount::ZERO);
         }
     }
-    let last = received.last().map(|row: &Row| row.get(2)).transpose()?;
+    let last = received.last().map(|row: &Row| row.get("booked_at")).transpose()?;
     Ok((left.values().copied().sum(), last))
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 const TIME_LIMIT: Duration = Duration::from_secs(6 * 3600);
 
 /// What each version adds. Released entries never change.
-pub const MIGRATIONS: [&str; 5] = [
+pub const MIGRATIONS: [&str; 6] = [
     include_str!("1.sql"),
     include_str!("2.sql"),
     include_str!("3.sql"),
@@ -17,6 +17,7 @@ pub const MIGRATIONS: [&str; 5] = [
         include_str!("5/reconciliation.sql"),
         include_str!("5/finance.sql")
     ),
+    include_str!("6.sql"),
 ];
 
 /// Brings the tables to the present version, in one transaction.
@@ -38,8 +39,7 @@ pub fn migrate_to(connection: &mut Connection, version: usize) -> Result<(), Dat
             connection.batch("SELECT pg_advisory_xact_lock(7061796)")?;
         }
         connection.batch("CREATE TABLE IF NOT EXISTS schema_version (version BIGINT PRIMARY KEY)")?;
-        let row = connection.query_one("SELECT MAX(version) FROM schema_version", &[])?;
-        let found = row.map(|row| row.get::<Option<i64>>(0)).transpose()?.flatten().unwrap_or(0);
+        let found = connection.value("SELECT MAX(version) FROM schema_version", &[])?.unwrap_or(0);
         let known = i64::try_from(MIGRATIONS.len()).unwrap_or(i64::MAX);
         if found > known {
             return Err(DatabaseError::TooNew { found, known });

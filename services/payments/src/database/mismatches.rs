@@ -1,6 +1,5 @@
 //! Mismatches as finance sees them: by their stored ids, a page at a time.
 
-use super::values::{currency_in, optional_amount, state};
 use super::{Connection, DatabaseError, Row};
 use crate::money::{Amount, Currency};
 use crate::reconciliation::Class;
@@ -45,7 +44,7 @@ macro_rules! select {
              found_at, closed_at, closed_because,
              (SELECT 'the booking by ' || b.booked_by || ' from ' || b.debit_account || ' to ' || b.credit_account
                   || ' was rejected by the wallet (' || b.rejection || ')'
-              FROM booking b WHERE b.mismatch_id = mismatch.mismatch_id ORDER BY b.booking_number DESC LIMIT 1)
+              FROM booking b WHERE b.mismatch_id = mismatch.mismatch_id ORDER BY b.booking_number DESC LIMIT 1) AS rejection
              FROM mismatch ",
             $rest
         )
@@ -53,24 +52,25 @@ macro_rules! select {
 }
 
 fn mismatch_of(row: &Row) -> Result<StoredMismatch, DatabaseError> {
-    let explanation: String = row.get(10)?;
-    let (closed_at, because): (Option<Time>, Option<String>) = (row.get(12)?, row.get(13)?);
+    let explanation: String = row.get("explanation")?;
+    let (closed_at, because): (Option<Time>, Option<String>) =
+        (row.get("closed_at")?, row.get("closed_because")?);
     Ok(StoredMismatch {
-        id: row.get(0)?,
-        class: state(row, 1, &Class::NAMES)?,
-        disposition: row.get(2)?,
-        date: row.get(3)?,
-        reference: row.get(4)?,
-        known: row.get(5)?,
-        currency: currency_in(row, 6)?,
-        in_ledger: optional_amount(row, 7)?,
-        in_file: optional_amount(row, 8)?,
-        statement: row.get(9)?,
-        explanation: match row.get::<Option<String>>(14)? {
+        id: row.get("mismatch_id")?,
+        class: row.get("class")?,
+        disposition: row.get("disposition")?,
+        date: row.get("happened_on")?,
+        reference: row.get("reference")?,
+        known: row.get("known")?,
+        currency: row.get("currency")?,
+        in_ledger: row.get::<Option<Amount>>("in_ledger")?,
+        in_file: row.get::<Option<Amount>>("in_file")?,
+        statement: row.get("statement_name")?,
+        explanation: match row.get::<Option<String>>("rejection")? {
             Some(rejection) => format!("{explanation}; {rejection}"),
             None => explanation,
         },
-        found_at: row.get(11)?,
+        found_at: row.get("found_at")?,
         closed_because: closed_at.map(|_| because.unwrap_or_else(|| "it was corrected".to_owned())),
     })
 }
@@ -115,11 +115,10 @@ pub(super) fn reopen(connection: &mut Connection, id: &str) -> Result<(), Databa
 /// # Errors
 /// The query fails.
 pub fn is_of_bank(connection: &mut Connection, statement: &str) -> Result<Option<bool>, DatabaseError> {
-    let row = connection.query_one(
+    let format = connection.value::<String>(
         "SELECT format FROM statement WHERE account || ' ' || statement_name = $1 LIMIT 1",
         &[statement.into()],
     )?;
-    let format: Option<String> = row.map(|row| row.get(0)).transpose()?;
     let banks = [Format::Camt053, Format::Mt940, Format::Bai2];
     Ok(format.map(|format| banks.iter().any(|bank| bank.name() == format)))
 }

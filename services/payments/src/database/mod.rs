@@ -11,8 +11,10 @@
 //! | `stories` | attempts, webhooks, idempotency keys: what happened |
 //! | `pay_outs`, `disputes`, `debtors` | the same for money that leaves |
 //! | `account_checks` | identity checks, and what accounts have received |
-//! | `ledger_entries`, `values` | the ledger's entries; how columns hold amounts and states |
+//! | `ledger_entries` | the ledger's entries |
+//! | `rows`, `values` | how columns hold amounts, states and groups of fields |
 //! | `reconciliations`, `statements` | what reconciliations have read; their mismatches and postings |
+//! | `installation`, `readings` | this installation's mark and key; how far the provider's lists are read |
 //! | `recovery` | what goes on when an outage is over |
 //! | `search`, `movements` | what staff look for: payments; pay-outs, refunds and disputes |
 //! | `mismatches`, `bookings`, `account_statements` | what finance looks at and books by hand; a seller's statement |
@@ -30,15 +32,18 @@ pub mod connected_accounts;
 pub mod connection;
 pub mod debtors;
 pub mod disputes;
+pub(crate) mod installation;
 pub mod ledger_entries;
 pub mod migrations;
 pub mod mismatches;
 pub mod movements;
 pub mod pay_outs;
 mod postgres;
+pub(crate) mod readings;
 pub mod reconciliations;
 pub mod recovery;
 mod refunds;
+mod rows;
 pub mod search;
 mod server_certificate;
 pub mod statements;
@@ -47,7 +52,8 @@ mod tls;
 pub(crate) mod values;
 mod workers;
 
-pub use connection::{Connection, Row, Value};
+pub use connection::{Connection, Value};
+pub use rows::{FromValue, Row};
 pub use workers::Database;
 
 /// Why the database did not do it.

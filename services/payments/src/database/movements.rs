@@ -1,7 +1,6 @@
 //! Pay-outs, refunds and disputes as staff look for them. States are read by their names, and nothing is locked.
 
 use super::search::{Search, amount_texts, seller_list};
-use super::values::{amount_in, currency_in, optional_amount};
 use super::{Connection, DatabaseError, Row, Value};
 use crate::account_statement::subject_of;
 use crate::money::{Amount, Currency};
@@ -154,54 +153,60 @@ fn queries(kind: Kind) -> (&'static str, &'static str) {
 fn movement_of(connection: &mut Connection, kind: Kind, row: &Row) -> Result<Movement, DatabaseError> {
     let mut movement = Movement {
         kind,
-        key: row.get(0)?,
-        id: row.get(1)?,
-        created_at: row.get(2)?,
-        amount: optional_amount(row, 3)?,
-        currency: currency_in(row, 4)?,
-        status: row.get(5)?,
-        accounts: row.get::<Option<String>>(6)?.into_iter().collect(),
-        checkout: row.get(7)?,
-        order: row.get(8)?,
-        provider_id: row.get(9)?,
-        reason: row.get::<Option<String>>(10)?.filter(|reason| !reason.is_empty()),
-        stopped: row.get(11)?,
-        destination: row.get(12)?,
-        fee: optional_amount(row, 13)?,
-        evidence_due: row.get(14)?,
+        key: row.get("row_key")?,
+        id: row.get("id")?,
+        created_at: row.get("created_at")?,
+        amount: row.get::<Option<Amount>>("amount")?,
+        currency: row.get("currency")?,
+        status: row.get("status")?,
+        accounts: row.get::<Option<String>>("account")?.into_iter().collect(),
+        checkout: row.get("checkout_id")?,
+        order: row.get("order_id")?,
+        provider_id: row.get("provider_id")?,
+        reason: row.get::<Option<String>>("reason")?.filter(|reason| !reason.is_empty()),
+        stopped: row.get("stopped")?,
+        destination: row.get("destination")?,
+        fee: row.get::<Option<Amount>>("fee")?,
+        evidence_due: row.get("evidence_due")?,
         shares: Vec::new(),
-        failure: row.get(15)?,
-        reversed: optional_amount(row, 16)?.filter(|reversed| !reversed.is_zero()),
+        failure: row.get("failure")?,
+        reversed: row.get::<Option<Amount>>("reversed")?.filter(|reversed| !reversed.is_zero()),
     };
     if kind == Kind::Dispute {
-        let sellers = connection.query(
+        movement.accounts = connection.column(
             "SELECT DISTINCT seller_account FROM payment_order WHERE checkout_id = $1 ORDER BY 1",
             &[movement.checkout.clone().into()],
         )?;
-        movement.accounts = sellers.iter().map(|row| row.get(0)).collect::<Result<_, _>>()?;
         let shares = connection.query(
-            "SELECT account, payment_order_id, amount, fee, part_state FROM dispute_part WHERE dispute_id = $1 ORDER BY position",
+            "SELECT account, payment_order_id, amount, fee, part_state FROM dispute_part WHERE dispute_id = $1
+             AND assignment = (SELECT MAX(assignment) FROM dispute_part WHERE dispute_id = $1) ORDER BY position",
             &[(&movement.key).into()],
         )?;
         let share = |row: &Row| {
-            let (amount, fee) = (amount_in(row, 2)?, amount_in(row, 3)?);
-            Ok(Share { account: row.get(0)?, order: row.get(1)?, amount, fee, state: row.get(4)? })
+            Ok(Share {
+                account: row.get("account")?,
+                order: row.get("payment_order_id")?,
+                amount: row.get("amount")?,
+                fee: row.get("fee")?,
+                state: row.get("part_state")?,
+            })
         };
         movement.shares = shares.iter().map(share).collect::<Result<_, DatabaseError>>()?;
+        movement.shares.retain(|share| !(share.amount + share.fee).is_zero());
     }
     Ok(movement)
 }
 
 /// The id of the movement that a wallet's transfer or a provider's reversal belongs to. Any other text stays as it is.
 fn main_id(connection: &mut Connection, text: &str) -> Result<String, DatabaseError> {
-    if let Some(row) =
-        connection.query_one("SELECT entry_id FROM ledger_entry WHERE transaction_id = $1", &[text.into()])?
+    if let Some(entry) = connection
+        .value::<String>("SELECT entry_id FROM ledger_entry WHERE transaction_id = $1", &[text.into()])?
     {
-        return Ok(subject_of(&row.get::<String>(0)?).1.to_owned());
+        return Ok(subject_of(&entry).1.to_owned());
     }
-    let row =
-        connection.query_one("SELECT pay_out_id FROM reversal WHERE provider_token = $1", &[text.into()])?;
-    row.map_or_else(|| Ok(text.to_owned()), |row| row.get(0))
+    let pay_out =
+        connection.value("SELECT pay_out_id FROM reversal WHERE provider_token = $1", &[text.into()])?;
+    Ok(pay_out.unwrap_or_else(|| text.to_owned()))
 }
 
 /// The reversals of a pay-out, the oldest first.
@@ -215,12 +220,12 @@ pub fn reversals(connection: &mut Connection, pay_out: &str) -> Result<Vec<Rever
     )?;
     let reversal = |row: &Row| {
         Ok(Reversal {
-            id: row.get(0)?,
-            created_at: row.get(1)?,
-            amount: amount_in(row, 2)?,
-            status: row.get(3)?,
-            provider_id: row.get(4)?,
-            failure: row.get(5)?,
+            id: row.get("reversal_name")?,
+            created_at: row.get("created_at")?,
+            amount: row.get("amount")?,
+            status: row.get("reversal_state")?,
+            provider_id: row.get("provider_token")?,
+            failure: row.get("failure")?,
         })
     };
     rows.iter().map(reversal).collect()
@@ -268,7 +273,7 @@ pub fn search(
 pub fn load(connection: &mut Connection, kind: Kind, key: &str) -> Result<Option<Movement>, DatabaseError> {
     let indexed = if kind == Kind::Refund { key.split('/').next().unwrap_or_default() } else { key };
     let rows = connection.query(queries(kind).1, &[indexed.into()])?;
-    let row = rows.iter().find(|row| row.get::<String>(0).is_ok_and(|found| found == key));
+    let row = rows.iter().find(|row| row.get::<String>("row_key").is_ok_and(|found| found == key));
     row.map(|row| movement_of(connection, kind, row)).transpose()
 }
 
@@ -289,8 +294,8 @@ pub fn of_checkout(
         Kind::Dispute => "SELECT dispute_id FROM dispute WHERE checkout_id = $1 ORDER BY created_at",
     };
     let mut found = Vec::new();
-    for row in connection.query(keys, &[checkout.into()])? {
-        found.extend(load(connection, kind, &row.get::<String>(0)?)?);
+    for key in connection.column::<String>(keys, &[checkout.into()])? {
+        found.extend(load(connection, kind, &key)?);
     }
     Ok(found)
 }

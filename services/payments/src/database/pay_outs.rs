@@ -1,11 +1,10 @@
 //! Pay-outs in the database.
 
 use super::ledger_entries::{self, LedgerEntry};
-use super::values::{
-    amount_in, currency_in, name_of, optional_amount, optional_state, progress, sending, state, with_sending,
-};
+use super::values::{progress, sending, with_sending};
 use super::{Connection, DatabaseError, Row, Value, debtors};
-use crate::pay_out::{PayOut, PayOutStatus, ProviderState, Reversal, ReversalState};
+use crate::money::Amount;
+use crate::pay_out::{PayOut, Reversal, ReversalState};
 use crate::time::Time;
 use crate::wallet::HoldState;
 
@@ -42,11 +41,10 @@ pub fn create(connection: &mut Connection, pay_out: &PayOut) -> Result<bool, Dat
 /// The database refuses it.
 pub fn queue_time(connection: &mut Connection, account: &str, now: Time) -> Result<Time, DatabaseError> {
     connection.lock(&format!("pay-outs\n{account}"))?;
-    let row = connection.query_one(
+    let last = connection.value::<Time>(
         "SELECT MAX(created_at) FROM pay_out WHERE account = $1 AND pay_out_status = 'REQUESTED'",
         &[account.into()],
     )?;
-    let last: Option<Time> = row.map(|row| row.get(0)).transpose()?.flatten();
     Ok(last.map_or(now, |last| now.max(Time(last.0 + 1))))
 }
 
@@ -67,8 +65,7 @@ pub fn assign(connection: &mut Connection, id: &str, caller: &str) -> Result<(),
 /// # Errors
 /// The database refuses it.
 pub fn caller(connection: &mut Connection, id: &str) -> Result<Option<String>, DatabaseError> {
-    let row = connection.query_one("SELECT caller FROM pay_out WHERE pay_out_id = $1", &[id.into()])?;
-    row.map(|row| row.get(0)).transpose().map(Option::flatten)
+    connection.value("SELECT caller FROM pay_out WHERE pay_out_id = $1", &[id.into()])
 }
 
 /// Loads a pay-out, and keeps other transactions from changing it until this one ends.
@@ -79,7 +76,7 @@ pub fn load(connection: &mut Connection, id: &str) -> Result<Option<PayOut>, Dat
     let row = connection.query_one(
         "SELECT pay_out_id, account, amount, currency, destination, hold_state, is_returned, is_refused, refused_returns, provider_state,
          reversed, provider_token, asked_since, polls, next_poll, reason, created_at, failures, due_at, stopped,
-         key_number, is_key_spent, sends, sent_at, is_unknown FROM pay_out WHERE pay_out_id = $1 {lock}",
+         key_number, is_key_spent, sends, sent_at, is_unknown, awaits_funds, source_balance FROM pay_out WHERE pay_out_id = $1 {lock}",
         &[id.into()],
     )?;
     let Some(mut pay_out) = row.as_ref().map(pay_out_of).transpose()? else { return Ok(None) };
@@ -96,39 +93,41 @@ pub fn load(connection: &mut Connection, id: &str) -> Result<Option<PayOut>, Dat
 
 fn reversal_of(row: &Row) -> Result<Reversal, DatabaseError> {
     Ok(Reversal {
-        name: row.get(0)?,
-        amount: amount_in(row, 1)?,
-        state: state(row, 2, &ReversalState::NAMES)?,
-        token: row.get(3)?,
-        failure: row.get(4)?,
-        refused_credits: row.get(5)?,
-        created_at: row.get(6)?,
-        sending: sending(row, 7)?,
+        name: row.get("reversal_name")?,
+        amount: row.get("amount")?,
+        state: row.get("reversal_state")?,
+        token: row.get("provider_token")?,
+        failure: row.get("failure")?,
+        refused_credits: row.get("refused_credits")?,
+        created_at: row.get("created_at")?,
+        sending: sending(row)?,
     })
 }
 
 fn pay_out_of(row: &Row) -> Result<PayOut, DatabaseError> {
     Ok(PayOut {
-        id: row.get(0)?,
-        account: row.get(1)?,
-        amount: amount_in(row, 2)?,
-        currency: currency_in(row, 3)?,
-        destination: row.get(4)?,
-        hold: optional_state(row, 5, &HoldState::NAMES)?,
-        is_returned: row.get(6)?,
-        is_refused: row.get(7)?,
-        refused_returns: row.get(8)?,
-        provider: state(row, 9, &ProviderState::NAMES)?,
-        reversed: optional_amount(row, 10)?.unwrap_or_default(),
+        id: row.get("pay_out_id")?,
+        account: row.get("account")?,
+        amount: row.get("amount")?,
+        currency: row.get("currency")?,
+        destination: row.get("destination")?,
+        hold: row.get("hold_state")?,
+        is_returned: row.get("is_returned")?,
+        is_refused: row.get("is_refused")?,
+        refused_returns: row.get("refused_returns")?,
+        provider: row.get("provider_state")?,
+        reversed: row.get::<Option<Amount>>("reversed")?.unwrap_or_default(),
         reversals: Vec::new(),
-        token: row.get(11)?,
-        since: row.get(12)?,
-        polls: row.get(13)?,
-        next_poll: row.get(14)?,
-        reason: row.get(15)?,
-        created_at: row.get(16)?,
-        progress: progress(row, 17)?,
-        sending: sending(row, 20)?,
+        awaits_funds: row.get("awaits_funds")?,
+        source: row.get("source_balance")?,
+        token: row.get("provider_token")?,
+        since: row.get("asked_since")?,
+        polls: row.get("polls")?,
+        next_poll: row.get("next_poll")?,
+        reason: row.get("reason")?,
+        created_at: row.get("created_at")?,
+        progress: progress(row)?,
+        sending: sending(row)?,
     })
 }
 
@@ -149,15 +148,16 @@ pub fn store(
     connection.execute(
         "UPDATE pay_out SET pay_out_status = $2, hold_state = $3, is_returned = $4, is_refused = $5, refused_returns = $6, provider_state = $7,
          reversed = $8, provider_token = $9, asked_since = $10, polls = $11, next_poll = $12, reason = $13, created_at = $14, failures = $15,
-         due_at = $16, stopped = $17, key_number = $18, is_key_spent = $19, sends = $20, sent_at = $21, is_unknown = $22 WHERE pay_out_id = $1",
+         due_at = $16, stopped = $17, awaits_funds = $18, source_balance = $19,
+         key_number = $20, is_key_spent = $21, sends = $22, sent_at = $23, is_unknown = $24 WHERE pay_out_id = $1",
         &with_sending(&[
             (&after.id).into(),
-            name_of(&PayOutStatus::NAMES, after.status()).into(),
-            after.hold.map(|hold| name_of(&HoldState::NAMES, hold)).into(),
+            after.status().into(),
+            after.hold.into(),
             after.is_returned.into(),
             after.is_refused.into(),
             after.refused_returns.into(),
-            name_of(&ProviderState::NAMES, after.provider).into(),
+            after.provider.into(),
             after.reversed.to_text(after.currency).into(),
             after.token.clone().into(),
             after.since.into(),
@@ -168,6 +168,8 @@ pub fn store(
             after.progress.failures.into(),
             after.progress.due.into(),
             after.progress.stopped.clone().into(),
+            after.awaits_funds.into(),
+            after.source.clone().into(),
         ], &after.sending),
     )?;
     for (position, reversal) in
@@ -214,7 +216,7 @@ fn store_reversal(
         (&reversal.name).into(),
         position.into(),
         reversal.amount.to_text(pay_out.currency).into(),
-        name_of(&ReversalState::NAMES, reversal.state).into(),
+        reversal.state.into(),
         reversal.token.clone().into(),
         reversal.failure.clone().into(),
         reversal.refused_credits.into(),
@@ -258,7 +260,7 @@ fn book_reversal(
 /// # Errors
 /// The database refuses it.
 pub fn must_wait(connection: &mut Connection, pay_out: &PayOut) -> Result<bool, DatabaseError> {
-    let row = connection.query_one(
+    Ok(connection.count(
         "SELECT COUNT(*) FROM pay_out WHERE account = $1 AND currency = $2 AND pay_out_status = 'REQUESTED' AND stopped IS NULL
          AND (created_at < $3 OR (created_at = $3 AND pay_out_id < $4))",
         &[
@@ -267,8 +269,7 @@ pub fn must_wait(connection: &mut Connection, pay_out: &PayOut) -> Result<bool, 
             pay_out.created_at.into(),
             (&pay_out.id).into(),
         ],
-    )?;
-    Ok(row.map(|row| row.get::<i64>(0)).transpose()?.unwrap_or_default() > 0)
+    )? > 0)
 }
 
 /// The pay-out with this id, or with this id of the provider.
@@ -276,9 +277,9 @@ pub fn must_wait(connection: &mut Connection, pay_out: &PayOut) -> Result<bool, 
 /// # Errors
 /// The database refuses it.
 pub fn find(connection: &mut Connection, id: &str) -> Result<Option<PayOut>, DatabaseError> {
-    let row = connection.query_one(
+    let id = connection.value::<String>(
         "SELECT pay_out_id FROM pay_out WHERE pay_out_id = $1 OR provider_token = $1",
         &[id.into()],
     )?;
-    row.map(|row| row.get::<String>(0)).transpose()?.map_or(Ok(None), |id| load(connection, &id))
+    id.map_or(Ok(None), |id| load(connection, &id))
 }

@@ -4,7 +4,8 @@
 //! transaction. That is what PgBouncer's transaction mode requires.
 
 use super::address::{Address, CONNECT_TIMEOUT, Roots, TlsSettings};
-use super::{DatabaseError, Value, tls};
+use super::{DatabaseError, Row, Value, tls};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::{Handle, Runtime};
 use tokio::task::JoinHandle;
@@ -180,15 +181,17 @@ impl PostgresConnection {
         })
     }
 
-    pub(super) fn query(
-        &mut self,
-        sql: &str,
-        parameters: &[Value],
-    ) -> Result<Vec<Vec<Value>>, DatabaseError> {
+    pub(super) fn query(&mut self, sql: &str, parameters: &[Value]) -> Result<Vec<Row>, DatabaseError> {
         let rows = self.request(self.statement_limit(), async |client| {
             client.query_typed(sql, &untyped(parameters)).await
         })?;
-        rows.into_iter().map(|row| (0..row.len()).map(|column| value_of(&row, column)).collect()).collect()
+        let columns = rows.first().map_or(&[][..], tokio_postgres::Row::columns);
+        let names: Arc<[String]> = columns.iter().map(|column| column.name().to_owned()).collect();
+        let read = |row| {
+            let values = (0..names.len()).map(|column| value_of(row, column)).collect::<Result<_, _>>()?;
+            Ok(Row { names: Arc::clone(&names), values })
+        };
+        rows.iter().map(read).collect()
     }
 }
 

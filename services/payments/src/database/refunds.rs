@@ -2,7 +2,7 @@
 
 use super::alerts::Alert;
 use super::ledger_entries::{self, LedgerEntry};
-use super::values::{name_of, optional_amount, optional_state, sending, state, with_sending};
+use super::values::{sending, with_sending};
 use super::{Connection, DatabaseError, Row, debtors};
 use crate::executor::{DEBTS, HELD};
 use crate::ids::uuid_of;
@@ -12,7 +12,7 @@ use crate::time::Time;
 
 pub(super) fn load(connection: &mut Connection, checkout: &str) -> Result<Vec<Refund>, DatabaseError> {
     let rows = connection.query(
-        "SELECT refund_number, session_number, amount, refund_state, is_owed, failed_attempts, provider_token, next_poll, created_at, reason,
+        "SELECT refund_number, session_number, amount, refund_state, may_owe, is_owed, failed_attempts, provider_token, next_poll, created_at, reason,
          refund_name, payment_order_id, is_debited, commission, held, failure, repayment, is_in_doubt,
          key_number, is_key_spent, sends, sent_at, is_unknown FROM refund WHERE checkout_id = $1 ORDER BY refund_number",
         &[checkout.into()],
@@ -22,25 +22,26 @@ pub(super) fn load(connection: &mut Connection, checkout: &str) -> Result<Vec<Re
 
 fn refund_of(row: &Row) -> Result<Refund, DatabaseError> {
     Ok(Refund {
-        number: row.get(0)?,
-        session: row.get(1)?,
-        amount: optional_amount(row, 2)?,
-        state: state(row, 3, &RefundState::NAMES)?,
-        is_owed: row.get(4)?,
-        failed_attempts: row.get(5)?,
-        token: row.get(6)?,
-        next_poll: row.get(7)?,
-        created_at: row.get(8)?,
-        reason: row.get(9)?,
-        name: row.get(10)?,
-        order: row.get(11)?,
-        is_debited: row.get(12)?,
-        commission: optional_amount(row, 13)?.unwrap_or_default(),
-        held: optional_amount(row, 14)?.unwrap_or_default(),
-        failure: row.get(15)?,
-        repayment: optional_state(row, 16, &Repayment::NAMES)?,
-        is_in_doubt: row.get(17)?,
-        sending: sending(row, 18)?,
+        number: row.get("refund_number")?,
+        session: row.get("session_number")?,
+        amount: row.get::<Option<Amount>>("amount")?,
+        state: row.get("refund_state")?,
+        may_owe: row.get("may_owe")?,
+        is_owed: row.get("is_owed")?,
+        failed_attempts: row.get("failed_attempts")?,
+        token: row.get("provider_token")?,
+        next_poll: row.get("next_poll")?,
+        created_at: row.get("created_at")?,
+        reason: row.get("reason")?,
+        name: row.get("refund_name")?,
+        order: row.get("payment_order_id")?,
+        is_debited: row.get("is_debited")?,
+        commission: row.get::<Option<Amount>>("commission")?.unwrap_or_default(),
+        held: row.get::<Option<Amount>>("held")?.unwrap_or_default(),
+        failure: row.get("failure")?,
+        repayment: row.get("repayment")?,
+        is_in_doubt: row.get("is_in_doubt")?,
+        sending: sending(row)?,
     })
 }
 
@@ -81,7 +82,7 @@ fn store_row(connection: &mut Connection, checkout: &Checkout, refund: &Refund) 
         refund.number.into(),
         refund.session.into(),
         refund.amount.map(text).into(),
-        name_of(&RefundState::NAMES, refund.state).into(),
+        refund.state.into(),
         refund.is_owed.into(),
         refund.failed_attempts.into(),
         refund.token.clone().into(),
@@ -94,17 +95,18 @@ fn store_row(connection: &mut Connection, checkout: &Checkout, refund: &Refund) 
         text(refund.commission).into(),
         Some(refund.held).filter(|held| !held.is_zero()).map(text).into(),
         refund.failure.clone().into(),
-        refund.repayment.map(|repayment| name_of(&Repayment::NAMES, repayment)).into(),
+        refund.repayment.into(),
         refund.is_in_doubt.into(),
+        refund.may_owe.into(),
     ];
     connection.execute(
         "INSERT INTO refund (checkout_id, refund_number, session_number, amount, refund_state, is_owed, failed_attempts, provider_token,
          next_poll, created_at, reason, refund_name, payment_order_id, is_debited, commission, held, failure, repayment, is_in_doubt,
-         key_number, is_key_spent, sends, sent_at, is_unknown)
-         VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19, $20, $21, $22, $23, $24)
+         may_owe, key_number, is_key_spent, sends, sent_at, is_unknown)
+         VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19, $20, $21, $22, $23, $24, $25)
          ON CONFLICT (checkout_id, refund_number) DO UPDATE SET refund_state = $5, is_owed = $6, provider_token = $8, next_poll = $9,
          is_debited = $14, held = $16, failure = $17, repayment = $18, is_in_doubt = $19,
-         key_number = $20, is_key_spent = $21, sends = $22, sent_at = $23, is_unknown = $24",
+         key_number = $21, is_key_spent = $22, sends = $23, sent_at = $24, is_unknown = $25",
         &with_sending(&parameters, &refund.sending),
     )?;
     Ok(())
@@ -166,7 +168,7 @@ impl Booking<'_> {
         Ok(())
     }
 
-    /// The wallet has refused the transfer of a refund that the provider has made. What was held back pays its part, and the
+    /// The wallet has refused the transfer of a refund that is made all the same. What was held back pays its part, and the
     /// rest becomes debts, which are collected at once as far as the accounts have money.
     fn debt(&self, connection: &mut Connection) -> Result<(), DatabaseError> {
         let kinds = [
@@ -221,10 +223,9 @@ fn book_unclaimed(
     now: Time,
 ) -> Result<(), DatabaseError> {
     let (id, currency, unclaimed) = (&checkout.id, checkout.currency, checkout.unclaimed());
-    let row =
-        connection.query_one("SELECT unclaimed FROM payment_event WHERE checkout_id = $1", &[id.into()])?;
-    let change =
-        unclaimed - row.map(|row| optional_amount(&row, 0)).transpose()?.flatten().unwrap_or_default();
+    let booked =
+        connection.value("SELECT unclaimed FROM payment_event WHERE checkout_id = $1", &[id.into()])?;
+    let change = unclaimed - booked.unwrap_or_default();
     if change.is_zero() {
         return Ok(());
     }

@@ -59,16 +59,12 @@ pub struct Found {
     pub orders: Vec<FoundOrder>,
 }
 
-fn amount_of(text: &str) -> Result<Amount, DatabaseError> {
-    Amount::parse(text).map_err(|error| DatabaseError::Content(format!("{text:?}: {error}")))
-}
-
 /// The checkouts that an id of the shop, the provider or the wallet belongs to.
 ///
 /// # Errors
 /// The database refuses it.
 pub fn by_id(connection: &mut Connection, id: &str) -> Result<Vec<String>, DatabaseError> {
-    let rows = connection.query(
+    connection.column(
         "SELECT checkout_id FROM payment_order WHERE payment_order_id = $1
          UNION SELECT checkout_id FROM payment_event WHERE checkout_id = $1
          UNION SELECT checkout_id FROM hosted_session WHERE provider_token = $1
@@ -80,8 +76,7 @@ pub fn by_id(connection: &mut Connection, id: &str) -> Result<Vec<String>, Datab
          UNION SELECT checkout_id FROM shop_event WHERE event_id = $1
          LIMIT 100",
         &[id.into()],
-    )?;
-    rows.iter().map(|row| row.get(0)).collect()
+    )
 }
 
 /// The strings that an amount may have in the tables: with the digits of each currency. They are empty without an amount.
@@ -167,24 +162,26 @@ fn one(connection: &mut Connection, id: &str) -> Result<Option<Found>, DatabaseE
 }
 
 fn found_of(connection: &mut Connection, row: &Row) -> Result<Found, DatabaseError> {
-    let (id, code): (String, String) = (row.get(0)?, row.get(2)?);
+    let id: String = row.get("checkout_id")?;
     let orders = connection.query(
         "SELECT payment_order_id, seller_account, amount, payment_order_status FROM payment_order WHERE checkout_id = $1 ORDER BY position",
         &[(&id).into()],
     )?;
     let order = |row: &Row| {
-        let (id, seller, amount, status) =
-            (row.get(0)?, row.get(1)?, amount_of(&row.get::<String>(2)?)?, row.get(3)?);
-        Ok::<_, DatabaseError>(FoundOrder { id, seller, amount, status })
+        Ok::<_, DatabaseError>(FoundOrder {
+            id: row.get("payment_order_id")?,
+            seller: row.get("seller_account")?,
+            amount: row.get("amount")?,
+            status: row.get("payment_order_status")?,
+        })
     };
     Ok(Found {
-        created_at: row.get(1)?,
-        currency: Currency::from_code(&code)
-            .ok_or_else(|| DatabaseError::Content(format!("unknown currency {code:?}")))?,
-        buyer: row.get(3)?,
-        provider: row.get(4)?,
-        stopped: row.get(5)?,
-        is_paid: row.get::<Option<u32>>(6)?.is_some(),
+        created_at: row.get("created_at")?,
+        currency: row.get("currency")?,
+        buyer: row.get("buyer_info")?,
+        provider: row.get("provider")?,
+        stopped: row.get("stopped")?,
+        is_paid: row.get::<Option<u32>>("accepted_session")?.is_some(),
         orders: orders.iter().map(order).collect::<Result<_, _>>()?,
         id,
     })
@@ -213,14 +210,14 @@ pub struct LedgerEntry {
 
 fn entry_of(row: &Row) -> Result<LedgerEntry, DatabaseError> {
     Ok(LedgerEntry {
-        from: row.get(0)?,
-        to: row.get(1)?,
-        amount: format!("{} {}", row.get::<String>(2)?, row.get::<String>(3)?),
-        reason: row.get(4)?,
-        booked_at: row.get(5)?,
-        transaction_id: row.get(6)?,
-        confirmed_at: row.get(7)?,
-        id: row.get(8)?,
+        from: row.get("debit_account")?,
+        to: row.get("credit_account")?,
+        amount: format!("{} {}", row.get::<String>("amount")?, row.get::<String>("currency")?),
+        reason: row.get("reason")?,
+        booked_at: row.get("booked_at")?,
+        transaction_id: row.get("transaction_id")?,
+        confirmed_at: row.get("confirmed_at")?,
+        id: row.get("entry_id")?,
     })
 }
 
@@ -263,7 +260,10 @@ pub fn ledger_entries_of_account(
 pub fn buyer_and_provider(connection: &mut Connection, id: &str) -> Result<(String, String), DatabaseError> {
     let row = connection
         .query_one("SELECT buyer_info, provider FROM payment_event WHERE checkout_id = $1", &[id.into()])?;
-    row.map_or_else(|| Ok((String::new(), String::new())), |row| Ok((row.get(0)?, row.get(1)?)))
+    row.map_or_else(
+        || Ok((String::new(), String::new())),
+        |row| Ok((row.get("buyer_info")?, row.get("provider")?)),
+    )
 }
 
 /// Milliseconds from a payment until its seller had the money, for the latest payments.
@@ -278,7 +278,7 @@ pub fn usual_times(connection: &mut Connection, most: u32) -> Result<Vec<i64>, D
     )?;
     let mut times = rows
         .iter()
-        .map(|row| Ok(row.get::<Time>(1)?.0 - row.get::<Time>(0)?.0))
+        .map(|row| Ok(row.get::<Time>("confirmed_at")?.0 - row.get::<Time>("booked_at")?.0))
         .collect::<Result<Vec<i64>, DatabaseError>>()?;
     times.sort_unstable();
     Ok(times)
@@ -309,12 +309,12 @@ pub fn slow(
 ) -> Result<Vec<Waiting>, DatabaseError> {
     let mut found = Vec::new();
     let rows = connection.query(
-        "SELECT checkout_id, MIN(booked_at) FROM ledger_entry WHERE confirmed_at IS NULL AND checkout_id IS NOT NULL AND booked_at < $1
+        "SELECT checkout_id, MIN(booked_at) AS since FROM ledger_entry WHERE confirmed_at IS NULL AND checkout_id IS NOT NULL AND booked_at < $1
          GROUP BY checkout_id ORDER BY 2 LIMIT $2",
         &[wallet.into(), most.into()],
     )?;
     for row in &rows {
-        found.push((row.get(0)?, row.get(1)?, WaitsFor::Wallet));
+        found.push((row.get("checkout_id")?, row.get("since")?, WaitsFor::Wallet));
     }
     let rows = connection.query(
         "SELECT checkout_id, requested_at, session_state FROM hosted_session WHERE session_state IN ('REQUESTED', 'PROCESSING')
@@ -322,8 +322,12 @@ pub fn slow(
         &[page.into(), bank.into(), most.into()],
     )?;
     for row in &rows {
-        let is_page = row.get::<String>(2)? == "REQUESTED";
-        found.push((row.get(0)?, row.get(1)?, if is_page { WaitsFor::Page } else { WaitsFor::Bank }));
+        let is_page = row.get::<String>("session_state")? == "REQUESTED";
+        found.push((
+            row.get("checkout_id")?,
+            row.get("requested_at")?,
+            if is_page { WaitsFor::Page } else { WaitsFor::Bank },
+        ));
     }
     found.sort_by_key(|(_, since, _)| *since);
     Ok(found)
@@ -350,17 +354,17 @@ pub struct Acceptance {
 /// The database refuses it.
 pub fn acceptance(connection: &mut Connection, since: Time) -> Result<Vec<Acceptance>, DatabaseError> {
     let rows = connection.query(
-        "SELECT substr(happened_at, 1, 10), provider, payment_method, COUNT(*), COUNT(CASE WHEN is_accepted THEN 1 END)
+        "SELECT substr(happened_at, 1, 10) AS tried_on, provider, payment_method, COUNT(*) AS tried, COUNT(CASE WHEN is_accepted THEN 1 END) AS accepted
          FROM charge_attempt WHERE happened_at >= $1 GROUP BY 1, 2, 3 ORDER BY 1 DESC, 2, 3",
         &[since.into()],
     )?;
     let acceptance = |row: &Row| {
         Ok(Acceptance {
-            day: row.get(0)?,
-            provider: row.get(1)?,
-            method: row.get(2)?,
-            tried: row.get(3)?,
-            accepted: row.get(4)?,
+            day: row.get("tried_on")?,
+            provider: row.get("provider")?,
+            method: row.get("payment_method")?,
+            tried: row.get("tried")?,
+            accepted: row.get("accepted")?,
         })
     };
     rows.iter().map(acceptance).collect()
@@ -375,9 +379,11 @@ pub fn declines(
     since: Time,
 ) -> Result<Vec<(String, String, i64)>, DatabaseError> {
     let rows = connection.query(
-        "SELECT payment_method, reason, COUNT(*) FROM charge_attempt WHERE happened_at >= $1 AND reason <> ''
+        "SELECT payment_method, reason, COUNT(*) AS declined FROM charge_attempt WHERE happened_at >= $1 AND reason <> ''
          GROUP BY 1, 2 ORDER BY 3 DESC LIMIT 20",
         &[since.into()],
     )?;
-    rows.iter().map(|row| Ok((row.get(0)?, row.get(1)?, row.get(2)?))).collect()
+    rows.iter()
+        .map(|row| Ok((row.get("payment_method")?, row.get("reason")?, row.get("declined")?)))
+        .collect()
 }

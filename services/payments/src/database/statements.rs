@@ -1,15 +1,10 @@
 //! The mismatches and postings that reconciliations leave, for those who close and send them.
 
 use super::{Connection, DatabaseError, Row, Value};
-use crate::money::{Amount, Currency};
+use crate::money::Amount;
 use crate::reconciliation::Mismatch;
 use crate::time::Time;
-
-fn money(amount: &str, code: &str) -> Result<(Amount, Currency), DatabaseError> {
-    let currency = Currency::from_code(code);
-    let both = Amount::parse(amount).ok().zip(currency);
-    both.ok_or_else(|| DatabaseError::Content(format!("{amount} {code} is no amount")))
-}
+use crate::wallet::Transfer;
 
 /// Adds a mismatch, unless it was found before.
 pub(crate) fn store_mismatch(
@@ -45,8 +40,7 @@ pub(crate) fn store_mismatch(
 /// # Errors
 /// The database refuses it.
 pub fn count_open(connection: &mut Connection) -> Result<i64, DatabaseError> {
-    let row = connection.query_one("SELECT COUNT(*) FROM mismatch WHERE closed_at IS NULL", &[])?;
-    row.map_or(Ok(0), |row| row.get(0))
+    connection.count("SELECT COUNT(*) FROM mismatch WHERE closed_at IS NULL", &[])
 }
 
 /// Closes a mismatch. `false` if there is no open one with this id.
@@ -66,34 +60,24 @@ pub fn close_mismatch(
     Ok(closed > 0)
 }
 
-/// A transfer of the ledger that the wallet has not confirmed.
-#[derive(Clone, Debug)]
-pub struct OpenPosting {
-    /// Its id.
-    pub transaction_id: String,
-    /// The account that pays.
-    pub from: String,
-    /// The account that receives.
-    pub to: String,
-    /// The amount.
-    pub amount: Amount,
-    /// The currency.
-    pub currency: Currency,
-}
-
 /// Postings of reconciliations that the wallet has not confirmed.
 ///
 /// # Errors
 /// The database refuses it.
-pub fn open_postings(connection: &mut Connection) -> Result<Vec<OpenPosting>, DatabaseError> {
+pub fn open_postings(connection: &mut Connection) -> Result<Vec<Transfer>, DatabaseError> {
     let rows = connection.query(
         "SELECT transaction_id, debit_account, credit_account, amount, currency FROM ledger_entry
          WHERE checkout_id IS NULL AND confirmed_at IS NULL ORDER BY booked_at LIMIT 100",
         &[],
     )?;
     let posting = |row: &Row| {
-        let (amount, currency) = money(&row.get::<String>(3)?, &row.get::<String>(4)?)?;
-        Ok(OpenPosting { transaction_id: row.get(0)?, from: row.get(1)?, to: row.get(2)?, amount, currency })
+        Ok(Transfer {
+            transaction_id: row.get("transaction_id")?,
+            from: row.get("debit_account")?,
+            to: row.get("credit_account")?,
+            amount: row.get("amount")?,
+            currency: row.get("currency")?,
+        })
     };
     rows.iter().map(posting).collect()
 }

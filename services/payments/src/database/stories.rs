@@ -4,69 +4,107 @@ use super::{Connection, DatabaseError, Row, Value};
 use crate::time::Time;
 use std::time::Duration;
 
-/// The kind of an attempt's row.
+/// The longest text of a note that is kept.
+const KEPT_TEXT: usize = 2000;
+
+/// What a row of a story records. Programs go by this, and never by the row's text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AttemptKind {
-    /// Something is asked of a provider or the wallet.
+pub enum Fact {
+    /// A step that has no other party. In older rows: any request.
     Request,
-    /// What came back, or that nothing did.
+    /// A shop asked for something.
+    ShopAsked,
+    /// The provider is asked.
+    AskedProvider,
+    /// The wallet is asked.
+    AskedWallet,
+    /// A result that is neither good nor bad. In older rows: any answer but the provider's.
     Answer,
-    /// The provider reports by itself.
+    /// The wallet has done it.
+    Done,
+    /// It is rejected for good.
+    Rejected,
+    /// There was no answer.
+    Unanswered,
+    /// The text is the status and the body of the provider's response.
+    Replied,
+    /// The text is an event of the provider.
     Webhook,
-    /// An operator did something.
+    /// A person did something.
     Operator,
 }
 
-impl AttemptKind {
-    fn name(self) -> &'static str {
+impl Fact {
+    /// All facts with their names in the database.
+    pub const NAMES: [(Self, &'static str); 11] = [
+        (Self::Request, "request"),
+        (Self::ShopAsked, "shop_asked"),
+        (Self::AskedProvider, "asked_provider"),
+        (Self::AskedWallet, "asked_wallet"),
+        (Self::Answer, "answer"),
+        (Self::Done, "done"),
+        (Self::Rejected, "rejected"),
+        (Self::Unanswered, "unanswered"),
+        (Self::Replied, "replied"),
+        (Self::Webhook, "webhook"),
+        (Self::Operator, "operator"),
+    ];
+
+    /// Its group, in the column `kind`.
+    #[must_use]
+    pub fn kind(self) -> Self {
         match self {
-            Self::Request => "request",
-            Self::Answer => "answer",
-            Self::Webhook => "webhook",
-            Self::Operator => "operator",
+            Self::Request | Self::ShopAsked | Self::AskedProvider | Self::AskedWallet => Self::Request,
+            Self::Answer | Self::Done | Self::Rejected | Self::Unanswered | Self::Replied => Self::Answer,
+            Self::Webhook | Self::Operator => self,
         }
+    }
+
+    /// This fact with its text for people.
+    #[must_use]
+    pub fn note(self, text: impl AsRef<str>) -> Note {
+        Note { fact: self, refund: None, text: text.as_ref().chars().take(KEPT_TEXT).collect() }
     }
 }
 
-/// Adds to the story of a checkout.
+/// A step of a story.
+#[derive(Clone, Debug)]
+pub struct Note {
+    /// What happened.
+    pub fact: Fact,
+    /// The number of the refund that a request is about.
+    pub refund: Option<u32>,
+    /// The details.
+    pub text: String,
+}
+
+/// Adds to the story of a checkout, a pay-out, a dispute or a debt.
 ///
 /// # Errors
-/// The database refuses it.
-pub fn record(
-    connection: &mut Connection,
-    checkout: &str,
-    now: Time,
-    kind: AttemptKind,
-    content: &str,
-) -> Result<(), DatabaseError> {
+/// The database rejects it.
+pub fn record(connection: &mut Connection, story: &str, now: Time, note: &Note) -> Result<(), DatabaseError> {
     connection.execute(
-        "INSERT INTO attempt (checkout_id, happened_at, kind, content) VALUES ($1, $2, $3, $4)",
-        &[checkout.into(), now.into(), kind.name().into(), content.into()],
+        "INSERT INTO attempt (checkout_id, happened_at, kind, fact, refund_number, content) VALUES ($1, $2, $3, $4, $5, $6)",
+        &[story.into(), now.into(), note.fact.kind().into(), note.fact.into(), note.refund.into(), (&note.text).into()],
     )?;
     Ok(())
 }
 
-/// A part of a story.
-#[derive(Clone, Debug)]
-pub struct Attempt {
-    /// When it happened.
-    pub at: Time,
-    /// Its kind.
-    pub kind: String,
-    /// What it was.
-    pub content: String,
-}
-
-/// The story of a checkout.
+/// The steps of a story, with their times.
 ///
 /// # Errors
-/// The database refuses it.
-pub fn story(connection: &mut Connection, checkout: &str) -> Result<Vec<Attempt>, DatabaseError> {
+/// The database rejects it.
+pub fn story(connection: &mut Connection, story: &str) -> Result<Vec<(Time, Note)>, DatabaseError> {
     let rows = connection.query(
-        "SELECT happened_at, kind, content FROM attempt WHERE checkout_id = $1 ORDER BY attempt_id",
-        &[checkout.into()],
+        "SELECT happened_at, COALESCE(fact, kind) AS fact, refund_number, content FROM attempt WHERE checkout_id = $1 ORDER BY attempt_id",
+        &[story.into()],
     )?;
-    rows.iter().map(|row| Ok(Attempt { at: row.get(0)?, kind: row.get(1)?, content: row.get(2)? })).collect()
+    let step = |row: &Row| {
+        let note =
+            Note { fact: row.get("fact")?, refund: row.get("refund_number")?, text: row.get("content")? };
+        Ok((row.get("happened_at")?, note))
+    };
+    rows.iter().map(step).collect()
 }
 
 /// A webhook that waits to be handled.
@@ -106,7 +144,7 @@ pub fn open_webhooks(connection: &mut Connection, checkout: &str) -> Result<Vec<
         "SELECT webhook_id, content FROM webhook WHERE checkout_id = $1 AND handled_at IS NULL ORDER BY received_at",
         &[checkout.into()],
     )?;
-    rows.iter().map(|row| Ok(Webhook { id: row.get(0)?, content: row.get(1)? })).collect()
+    rows.iter().map(|row| Ok(Webhook { id: row.get("webhook_id")?, content: row.get("content")? })).collect()
 }
 
 /// Marks a webhook as handled.
@@ -144,7 +182,11 @@ pub fn answer_of(
         &[caller.into(), key.into()],
     )?;
     row.map(|row: Row| {
-        Ok(KnownAnswer { request_digest: row.get(0)?, status: row.get(1)?, body: row.get(2)? })
+        Ok(KnownAnswer {
+            request_digest: row.get("request_digest")?,
+            status: row.get("status")?,
+            body: row.get("body")?,
+        })
     })
     .transpose()
 }
@@ -159,9 +201,9 @@ pub fn lock_key(connection: &mut Connection, caller: &str, key: &str) -> Result<
         return Ok(true);
     }
     let name = format!("{caller}\n{key}");
-    let row = connection
-        .query_one("SELECT pg_try_advisory_xact_lock(hashtextextended($1, 7061796))", &[name.into()])?;
-    row.map_or(Ok(true), |row| row.get(0))
+    let is_taken = connection
+        .value("SELECT pg_try_advisory_xact_lock(hashtextextended($1, 7061796))", &[name.into()])?;
+    Ok(is_taken.unwrap_or(true))
 }
 
 /// Keeps an answer for repeated requests.
@@ -188,64 +230,4 @@ pub fn keep_answer(
 /// The database refuses it.
 pub fn forget_answers(connection: &mut Connection, now: Time, age: Duration) -> Result<u64, DatabaseError> {
     connection.execute("DELETE FROM idempotency_key WHERE created_at < $1", &[Value::from(now.before(age))])
-}
-
-/// Up to when all that the provider did is known here. `None` in a database of an earlier release.
-///
-/// # Errors
-/// The database refuses it.
-pub fn read_until(connection: &mut Connection, provider: &str) -> Result<Option<Time>, DatabaseError> {
-    let row = connection
-        .query_one("SELECT read_until FROM provider_reading WHERE provider = $1", &[provider.into()])?;
-    row.map(|row| row.get(0)).transpose()
-}
-
-/// Notes that all that the provider did before `until` is known here. `false` if the time in the database is before
-/// `last`, which this process has seen there: then an older backup was restored.
-///
-/// # Errors
-/// The database refuses it.
-pub fn set_read_until(
-    connection: &mut Connection,
-    provider: &str,
-    last: Time,
-    until: Time,
-) -> Result<bool, DatabaseError> {
-    // Clocks of other instances may be ahead.
-    let changed = connection.execute(
-        "INSERT INTO provider_reading (provider, read_until) VALUES ($1, $3) ON CONFLICT (provider) DO UPDATE
-         SET read_until = CASE WHEN provider_reading.read_until < $3 THEN $3 ELSE provider_reading.read_until END
-         WHERE provider_reading.read_until >= $2",
-        &[provider.into(), last.into(), until.into()],
-    )?;
-    Ok(changed > 0)
-}
-
-/// When something was last recorded: what the provider did since may be missing in a restored backup.
-///
-/// # Errors
-/// The database refuses it.
-pub fn newest_request(connection: &mut Connection) -> Result<Option<Time>, DatabaseError> {
-    let row = connection.query_one("SELECT MAX(happened_at) FROM attempt", &[])?;
-    row.map(|row| row.get(0)).transpose().map(Option::flatten)
-}
-
-/// The mark of this installation at a provider. The first one is derived from the service's address, so that a database
-/// that is restored from any backup gets the same one; it stays when the address changes.
-///
-/// # Errors
-/// The database refuses it.
-pub fn installation_mark(
-    connection: &mut Connection,
-    provider: &str,
-    url: &str,
-) -> Result<String, DatabaseError> {
-    let derived = crate::ids::uuid_of(&["installation", provider, url]);
-    connection.execute(
-        "INSERT INTO installation (provider, mark) VALUES ($1, $2) ON CONFLICT DO NOTHING",
-        &[provider.into(), (&derived).into()],
-    )?;
-    let row =
-        connection.query_one("SELECT mark FROM installation WHERE provider = $1", &[provider.into()])?;
-    row.map_or(Ok(derived), |row| row.get(0))
 }

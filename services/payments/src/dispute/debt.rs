@@ -1,4 +1,5 @@
-//! Debts: what an account owes after disputes. Money that it receives later pays them first.
+//! Debts: what an account owes after disputes and refunds. Money that it receives later pays them first, unless finance writes
+//! them off.
 
 use crate::ids::uuid_of;
 use crate::money::{Amount, Currency};
@@ -23,6 +24,10 @@ pub struct Debtor {
     pub since: Time,
     /// Transfers that were tried. Each has an id of its own.
     pub collections: u32,
+    /// The sum of all write-offs.
+    pub written_off: Amount,
+    /// An amount to write off, and who wants it why. It waits for the next collection, since one may be in flight.
+    pub write_off: Option<(Amount, String)>,
     /// When it goes on.
     pub progress: Progress,
 }
@@ -37,8 +42,8 @@ pub struct Collect {
 /// What happened.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
-    /// The account has paid so much; zero if it has nothing.
-    Collected(Amount),
+    /// In the collection with this number, the account has paid so much; zero if it has nothing.
+    Collected(u32, Amount),
     /// It has nothing, and no transfer was tried.
     Empty,
     /// There is no answer, or one that says to try again.
@@ -60,6 +65,8 @@ impl Debtor {
             owed: Amount::ZERO,
             since: now,
             collections: 0,
+            written_off: Amount::ZERO,
+            write_off: None,
             progress: Progress::default(),
         }
     }
@@ -79,6 +86,18 @@ impl Debtor {
         self.progress.resume(now);
     }
 
+    /// Writes off up to this amount of what the account cannot pay now.
+    pub fn request_write_off(&mut self, amount: Amount, reason: String, now: Time) {
+        self.write_off = Some((amount, reason));
+        self.progress.resume(now);
+    }
+
+    /// The id of the transfer of the last write-off.
+    #[must_use]
+    pub fn write_off_id(&self) -> String {
+        uuid_of(&["write-off", &self.account, self.currency.code(), &self.written_off.to_plain_text()])
+    }
+
     /// Says what to do next. Store the state before you do it.
     pub fn plan(&mut self, now: Time) -> Option<Collect> {
         if self.progress.is_waiting(now) || !self.is_in_debt() {
@@ -96,24 +115,29 @@ impl Debtor {
 
     /// Takes an answer.
     pub fn handle(&mut self, now: Time, input: Input) {
-        match input {
+        let collected = match input {
             Input::Unanswered { reason, wait } => {
-                self.progress.retry_later(&self.account, now, &reason, wait);
+                return self.progress.retry_later(&self.account, now, &reason, wait);
             }
-            Input::Collected(amount) => {
-                self.progress.go_on(now);
+            // A process whose lease had ended reports what another one has stored.
+            Input::Collected(number, _) if number != self.collections => return,
+            Input::Collected(_, amount) => {
                 self.collections += 1;
-                self.owed = self.owed - amount;
-                if !self.is_in_debt() {
-                    self.progress = Progress::default();
-                } else if amount.is_zero() {
-                    self.progress.due = Some(now.after(PAUSE));
-                }
+                amount
             }
-            Input::Empty => {
-                self.progress.go_on(now);
-                self.progress.due = Some(now.after(PAUSE));
-            }
+            Input::Empty => Amount::ZERO,
+        };
+        self.progress.go_on(now);
+        self.owed = self.owed - collected;
+        if let Some((wanted, _)) = self.write_off.take() {
+            let amount = wanted.min(self.owed).max(Amount::ZERO);
+            self.written_off += amount;
+            self.owed = self.owed - amount;
+        }
+        if !self.is_in_debt() {
+            self.progress = Progress::default();
+        } else if collected.is_zero() {
+            self.progress.due = Some(now.after(PAUSE));
         }
     }
 }

@@ -5,7 +5,7 @@
 //! ```text
 //!   the provider withdraws the money ──▶ whose sale was it? ──▶ each seller pays its part and of the fee
 //!                                                                 │ what a seller lacks is a debt
-//!   LOST: nothing more   WON: they get back what returns ◀───────┘
+//!   each later transaction: they get their share of what returns ◀┘
 //! ```
 //!
 //! # Invariants
@@ -13,10 +13,11 @@
 //! - A dispute whose payment is unknown is stopped for an operator, never dropped.
 
 pub mod debt;
+mod parts;
 
-use crate::ids::uuid_of;
+pub use parts::{Cost, Part, PartState, divide};
+
 use crate::money::{Amount, Currency};
-use crate::pay_in::Order;
 use crate::progress::Progress;
 use crate::time::Time;
 use std::time::Duration;
@@ -62,124 +63,16 @@ impl DisputeStatus {
     }
 }
 
-/// How far a seller's part is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum PartState {
-    /// It is to be taken.
-    Due,
-    /// The seller has paid what it had.
-    Taken,
-    /// The rest is a debt, and the accounts of the service are balanced.
-    Settled,
-    /// The seller has what the provider returned.
-    GivenBack,
-}
-
-impl PartState {
-    /// All states with their names in the database.
-    pub const NAMES: [(Self, &'static str); 4] = [
-        (Self::Due, "DUE"),
-        (Self::Taken, "TAKEN"),
-        (Self::Settled, "SETTLED"),
-        (Self::GivenBack, "GIVEN_BACK"),
-    ];
-}
-
-/// What one seller pays.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Part {
-    /// The order. It is empty for money that no seller received, which the service's account for fees pays.
-    pub order: String,
-    /// The seller's account, or the marketplace's.
-    pub account: String,
-    /// It is the marketplace's part of the order.
-    pub is_commission: bool,
-    /// Its part of the disputed amount.
-    pub amount: Amount,
-    /// Its part of the fee.
-    pub fee: Amount,
-    /// How far it is.
-    pub state: PartState,
-    /// What the seller had. The rest is a debt.
-    pub taken: Amount,
-    /// Transfers that the wallet has refused for good. Their ids are used up.
-    pub refusals: u32,
-}
-
-impl Part {
-    /// Whether no seller received this money.
-    #[must_use]
-    pub fn is_unowned(&self) -> bool {
-        self.order.is_empty()
-    }
-
-    /// What distinguishes it from the dispute's other parts.
-    #[must_use]
-    pub fn name(&self) -> String {
-        if self.is_commission { format!("{}+commission", self.order) } else { self.order.clone() }
-    }
-
-    /// Splits off what the marketplace has received of this part. The fee stays with the seller.
-    #[must_use]
-    pub fn split_commission(&mut self, order: &Order, currency: Currency) -> Option<Self> {
-        let commission = order.commission.as_ref()?;
-        let amount = commission.amount.portion(self.amount.min(order.amount), order.amount, currency);
-        self.amount = self.amount - amount;
-        let account = commission.account.clone();
-        (!amount.is_zero()).then(|| Self {
-            account,
-            is_commission: true,
-            amount,
-            fee: Amount::ZERO,
-            ..self.clone()
-        })
-    }
-
-    /// All that the seller pays.
-    #[must_use]
-    pub fn total(&self) -> Amount {
-        self.amount + self.fee
-    }
-
-    /// What the seller owes afterwards.
-    #[must_use]
-    pub fn debt(&self) -> Amount {
-        self.total() - self.taken
-    }
-
-    /// The id of one of its transfers: `take`, `settle` or `give-back`.
-    #[must_use]
-    pub fn transaction_id(&self, dispute: &str, step: &str) -> String {
-        uuid_of(&["dispute", dispute, &self.name(), step, &self.refusals.to_string()])
-    }
-}
-
-/// Divides a disputed amount and its fee among orders, in proportion to what each seller has of them. No unit is lost.
-#[must_use]
-pub fn divide(
-    orders: &[(String, String, Amount)],
-    amount: Amount,
-    fee: Amount,
-    currency: Currency,
-) -> Vec<Part> {
-    let weights: Vec<Amount> = orders.iter().map(|(_, _, left)| *left).collect();
-    let amounts = amount.divide(&weights, currency).into_iter().zip(fee.divide(&weights, currency));
-    let part = |((order, account, _), (amount, fee)): (&(String, String, Amount), (Amount, Amount))| {
-        // The account for fees pays the provider's fee anyway, and may go below zero.
-        let (fee, state) =
-            if order.is_empty() { (Amount::ZERO, PartState::Taken) } else { (fee, PartState::Due) };
-        Part {
-            order: order.clone(),
-            account: account.clone(),
-            is_commission: false,
-            amount,
-            fee,
-            state,
-            taken: Amount::ZERO,
-            refusals: 0,
-        }
-    };
-    orders.iter().zip(amounts).map(part).filter(|part| !part.total().is_zero()).collect()
+/// A movement of the provider's balance for a dispute. The first one is the withdrawal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Transaction {
+    /// Its amount in the currency of the balance, without fees. `None` before schema 6.
+    pub in_balance: Option<(Amount, Currency)>,
+    /// What has come back of the disputed amount with it and the earlier ones. Below zero if more was withdrawn. `None` if
+    /// they have several currencies, until a person says how much it is.
+    pub returned: Option<Amount>,
+    /// The same for the fee.
+    pub returned_fee: Amount,
 }
 
 /// Money that a buyer's bank takes back.
@@ -197,8 +90,10 @@ pub struct Dispute {
     pub currency: Currency,
     /// The provider's fee; `None` until the provider has withdrawn the money.
     pub fee: Option<Amount>,
-    /// What the provider has returned of the fee; `None` until it has returned the disputed amount.
-    pub returned_fee: Option<Amount>,
+    /// The provider's transactions, the oldest first.
+    pub transactions: Vec<Transaction>,
+    /// The order to which staff have assigned it.
+    pub order: Option<String>,
     /// Its state.
     pub status: DisputeStatus,
     /// What the buyer says, in the provider's words.
@@ -228,8 +123,8 @@ pub enum Action {
     Take(usize),
     /// Book what is missing as a debt, and the fee.
     Settle(usize),
-    /// Give back what the provider has returned.
-    GiveBack(usize),
+    /// Follow the provider's next transaction: give back, or add a debt.
+    Adjust(usize),
     /// Ask the provider for its state.
     Ask,
 }
@@ -241,14 +136,14 @@ pub struct DisputeReport {
     pub id: String,
     /// The provider's id of the payment.
     pub payment: String,
-    /// What the provider has withdrawn, or the disputed amount before that.
+    /// What the provider has withdrawn at first, or the disputed amount before that.
     pub amount: Amount,
     /// The currency.
     pub currency: Currency,
     /// The fee, if the money was withdrawn.
     pub fee: Option<Amount>,
-    /// What has come back of the fee, if the money has.
-    pub returned_fee: Option<Amount>,
+    /// The provider's transactions, the oldest first.
+    pub transactions: Vec<Transaction>,
     /// Its state.
     pub status: DisputeStatus,
     /// What the buyer says.
@@ -272,8 +167,8 @@ pub enum Input {
     Taken(usize, Amount),
     /// The debt and the fee of this part are booked.
     Settled(usize),
-    /// The seller of this part has its money back.
-    GivenBack(usize),
+    /// This part has followed the provider's transaction at this position.
+    Adjusted(usize, u32),
     /// The wallet refuses a transfer of this part.
     TransferRefused(usize, String),
     /// The provider refuses something that it should do.
@@ -298,7 +193,8 @@ impl Dispute {
             amount: report.amount,
             currency: report.currency,
             fee: None,
-            returned_fee: None,
+            transactions: Vec::new(),
+            order: None,
             status: DisputeStatus::Inquiry,
             reason: String::new(),
             evidence_due: None,
@@ -313,15 +209,25 @@ impl Dispute {
         new
     }
 
-    /// What a seller gets back of its part of the fee. Providers often keep the fee of a dispute that was won.
+    /// What the provider has returned of the amount and of the fee. `None` until that is known of a second transaction.
     #[must_use]
-    pub fn returned_fee_of(&self, part: &Part) -> Amount {
-        let fee = self.fee.unwrap_or_default();
-        part.fee.portion(
-            self.returned_fee.unwrap_or_default().clamp(Amount::ZERO, fee.abs()),
-            fee,
-            self.currency,
-        )
+    pub fn returned(&self) -> Option<Cost> {
+        let mut later = self.transactions.iter().skip(1).rev();
+        later.find_map(|last| Some(Cost { amount: last.returned?, fee: last.returned_fee }))
+    }
+
+    /// Whether a person must say how much the provider has returned.
+    #[must_use]
+    pub fn needs_returned_amount(&self) -> bool {
+        self.transactions.iter().any(|transaction| transaction.returned.is_none())
+    }
+
+    /// A person says how much the provider has returned in all.
+    pub fn set_returned(&mut self, amount: Amount, now: Time) {
+        for transaction in &mut self.transactions {
+            transaction.returned.get_or_insert(amount);
+        }
+        self.resume(now);
     }
 
     /// Says what to do next. Store the state before you do it.
@@ -364,17 +270,22 @@ impl Dispute {
             return Some(Action::Locate);
         }
         for (index, part) in self.parts.iter().enumerate() {
+            let next = self.transactions.get(part.applied as usize);
             match part.state {
                 PartState::Due => return Some(Action::Take(index)),
                 PartState::Taken => return Some(Action::Settle(index)),
-                PartState::Settled if self.returned_fee.is_some() => {
-                    return Some(Action::GiveBack(index));
-                }
+                _ if next.is_some_and(|next| next.returned.is_some()) => return Some(Action::Adjust(index)),
                 PartState::Settled | PartState::GivenBack => {}
             }
         }
-        let awaits_money =
-            self.status == DisputeStatus::Won && self.fee.is_some() && self.returned_fee.is_none();
+        if self.needs_returned_amount() {
+            self.progress.stop(format!(
+                "the provider's transactions have several currencies: look up how much of the disputed amount it has returned, then run `payments dispute {} --returned AMOUNT`",
+                self.id
+            ));
+            return None;
+        }
+        let awaits_money = self.status == DisputeStatus::Won && self.transactions.len() == 1;
         if !self.status.is_open() && !awaits_money {
             // Nothing more happens, unless a file says so.
             self.next_poll = self.next_poll.filter(|at| *at <= now);
@@ -412,7 +323,14 @@ impl Dispute {
                 advance(index, PartState::Due, PartState::Taken, Some(amount));
             }
             Input::Settled(index) => advance(index, PartState::Taken, PartState::Settled, None),
-            Input::GivenBack(index) => advance(index, PartState::Settled, PartState::GivenBack, None),
+            Input::Adjusted(index, position) => {
+                if self.parts.get(index).is_some_and(|part| part.applied == position) {
+                    let is_back = position > 0 && self.cost(index, position + 1).amount.is_zero();
+                    let part = &mut self.parts[index];
+                    part.applied += 1;
+                    part.state = if is_back { PartState::GivenBack } else { PartState::Settled };
+                }
+            }
             Input::TransferRefused(index, reason) => {
                 if let Some(part) = self.parts.get_mut(index) {
                     part.refusals += 1;
@@ -435,7 +353,8 @@ impl Dispute {
         if self.fee.is_none() {
             (self.amount, self.fee) = (report.amount, report.fee);
         }
-        self.returned_fee = self.returned_fee.or(report.returned_fee);
+        let known = self.transactions.len();
+        self.transactions.extend(report.transactions.into_iter().skip(known));
         if self.checkout.is_some() {
             self.next_poll = Some(now.after(POLL));
         }

@@ -2,6 +2,7 @@
 
 use super::flows::{Flow, House, unanswered};
 use super::{App, DEBTS, FEES, provider_calls};
+use crate::database::stories::{Fact, Note};
 use crate::database::{Connection, DatabaseError, debtors, disputes};
 use crate::dispute::debt::{self, Collect, Debtor};
 use crate::dispute::{Action, Dispute, Input, Part};
@@ -32,7 +33,7 @@ impl Flow for Dispute {
         house: &House,
         now: Time,
     ) -> Result<(), DatabaseError> {
-        disputes::store(connection, before, self, [&house.clearing, FEES], now)?;
+        disputes::store(connection, before, self, &house.clearing, now)?;
         events::publish_dispute(connection, before, self, now)
     }
 
@@ -48,74 +49,65 @@ impl Flow for Dispute {
         self.progress.stopped.as_deref()
     }
 
-    fn describe(&self, action: &Action) -> String {
-        let account = |index: &usize| self.parts.get(*index).map_or("", |part| &part.account);
+    fn describe(&self, action: &Action) -> Note {
+        let account = |index: &usize| &self.parts[*index].account;
         match action {
-            Action::Locate => format!("whose sale was {}?", self.payment),
-            Action::Take(index) => format!("take the disputed money from {}", account(index)),
-            Action::Settle(index) => format!("book the fee, and what {} lacks as a debt", account(index)),
-            Action::GiveBack(index) => format!("give the money back to {}", account(index)),
-            Action::Ask => "what is the state of the dispute?".to_owned(),
+            Action::Locate => Fact::Request.note(format!("whose sale was {}?", self.payment)),
+            Action::Take(index) => {
+                Fact::AskedWallet.note(format!("take the disputed money from {}", account(index)))
+            }
+            Action::Settle(index) => {
+                Fact::AskedWallet.note(format!("book the fee, and what {} lacks as a debt", account(index)))
+            }
+            Action::Adjust(index) => {
+                let change = self.next_change(*index).total();
+                let (amount, currency) = (change.abs().to_text(self.currency), self.currency);
+                let what = if change.is_negative() { "add to the debt of" } else { "give back to" };
+                Fact::AskedWallet.note(format!("{what} {}: {amount} {currency}", account(index)))
+            }
+            Action::Ask => Fact::AskedProvider.note("what is the state of the dispute?"),
         }
     }
 
-    async fn carry_out(&self, app: &App, action: &Action) -> (Input, String) {
-        let part_of = |index: &usize| self.parts.get(*index).cloned();
-        let result = match action {
+    async fn carry_out(&self, app: &App, action: &Action) -> (Input, Note) {
+        let result = match *action {
             Action::Locate => locate(self, app).await,
             Action::Ask => return ask(self, app).await,
-            Action::Take(index) => match part_of(index) {
-                Some(part) => take(self, app, &part).await.map(|taken| Input::Taken(*index, taken)),
-                None => Err(missing()),
-            },
-            Action::Settle(index) => match part_of(index) {
-                Some(part) => settle(self, app, &part, *index).await,
-                None => Err(missing()),
-            },
-            Action::GiveBack(index) => match part_of(index) {
-                Some(part) => give_back(self, app, &part, *index).await,
-                None => Err(missing()),
-            },
+            Action::Take(index) => {
+                take(self, app, &self.parts[index]).await.map(|taken| Input::Taken(index, taken))
+            }
+            Action::Settle(index) => settle(self, app, index).await,
+            Action::Adjust(index) => adjust(self, app, index).await,
         };
-        match result {
-            Ok(input) => {
-                let text = match &input {
-                    Input::Located(checkout, _) => format!("it belongs to {checkout}"),
-                    Input::NotLocated => "the payment is not known".to_owned(),
-                    Input::Taken(_, amount) => {
-                        format!("the seller has paid {} {}", amount.to_text(self.currency), self.currency)
-                    }
-                    Input::TransferRefused(_, reason) | Input::Refused(reason) => reason.clone(),
-                    _ => "the wallet has done it".to_owned(),
-                };
-                (input, text)
-            }
-            Err(answer) => {
-                let text = unanswered(&answer);
-                (Input::Unanswered { reason: answer.reason, wait: answer.wait }, text)
-            }
-        }
+        let input = result.unwrap_or_else(|NoAnswer { reason, wait }| Input::Unanswered { reason, wait });
+        let note = match &input {
+            Input::Located(checkout, _) => Fact::Answer.note(format!("it belongs to {checkout}")),
+            Input::NotLocated => Fact::Answer.note("the payment is not known"),
+            Input::Taken(_, amount) => Fact::Done.note(format!(
+                "the seller has paid {} {}",
+                amount.to_text(self.currency),
+                self.currency
+            )),
+            Input::TransferRefused(_, reason) => Fact::Rejected.note(reason),
+            Input::Unanswered { reason, .. } => unanswered(reason),
+            _ => Fact::Done.note("the wallet has done it"),
+        };
+        (input, note)
     }
-}
-
-/// Parts are never removed, so this does not happen.
-fn missing() -> NoAnswer {
-    NoAnswer { reason: "the dispute has no such part".to_owned(), wait: None }
 }
 
 async fn locate(dispute: &Dispute, app: &App) -> Result<Input, NoAnswer> {
     let (wanted, now) = (dispute.clone(), app.now());
-    let keeps_commission =
-        app.policies.commission.as_ref().is_some_and(|policy| policy.is_kept_after_dispute);
+    let keeps_commission = app.policies.keeps_commission();
     let found = app
         .database
-        .run(move |connection| disputes::locate(connection, &wanted, keeps_commission, now))
+        .run(move |connection| disputes::locate(connection, &wanted, None, keeps_commission, now))
         .await;
     let found = found.map_err(|error: DatabaseError| NoAnswer { reason: error.to_string(), wait: None })?;
     Ok(found.map_or(Input::NotLocated, |(checkout, parts)| Input::Located(checkout, parts)))
 }
 
-async fn ask(dispute: &Dispute, app: &App) -> (Input, String) {
+async fn ask(dispute: &Dispute, app: &App) -> (Input, Note) {
     let read = |reply: &_| Answer::Input(app.provider.dispute_answer(reply));
     let unanswered = |reason| Input::Unanswered { reason, wait: None };
     provider_calls::ask(app, app.provider.dispute_request(&dispute.id), read, unanswered).await
@@ -160,7 +152,8 @@ async fn take(dispute: &Dispute, app: &App, part: &Part) -> Result<Amount, NoAns
 }
 
 /// The clearing account gets the disputed amount in all, the account for fees the fee, and the rest is a debt.
-async fn settle(dispute: &Dispute, app: &App, part: &Part, index: usize) -> Result<Input, NoAnswer> {
+async fn settle(dispute: &Dispute, app: &App, index: usize) -> Result<Input, NoAnswer> {
+    let part = &dispute.parts[index];
     let payer = if part.is_unowned() { FEES } else { DEBTS };
     let legs = vec![
         (payer.to_owned(), -part.debt()),
@@ -171,15 +164,16 @@ async fn settle(dispute: &Dispute, app: &App, part: &Part, index: usize) -> Resu
     move_legs(app, &transfer, index, Input::Settled(index)).await
 }
 
-async fn give_back(dispute: &Dispute, app: &App, part: &Part, index: usize) -> Result<Input, NoAnswer> {
-    let fee = dispute.returned_fee_of(part);
+async fn adjust(dispute: &Dispute, app: &App, index: usize) -> Result<Input, NoAnswer> {
+    let (part, change) = (&dispute.parts[index], dispute.next_change(index));
     let legs = vec![
-        (app.clearing(), -part.amount),
-        (FEES.to_owned(), -fee),
-        (part.account.clone(), part.amount + fee),
+        (app.clearing(), -change.amount),
+        (FEES.to_owned(), -change.fee),
+        (disputes::account_for(part, change).to_owned(), change.total()),
     ];
-    let transfer = LegsTransfer::new(part.transaction_id(&dispute.id, "give-back"), legs, dispute.currency);
-    move_legs(app, &transfer, index, Input::GivenBack(index)).await
+    let transfer =
+        LegsTransfer::new(part.transaction_id(&dispute.id, &part.next_step()), legs, dispute.currency);
+    move_legs(app, &transfer, index, Input::Adjusted(index, part.applied)).await
 }
 
 async fn move_legs(app: &App, transfer: &LegsTransfer, index: usize, done: Input) -> Result<Input, NoAnswer> {
@@ -241,11 +235,11 @@ impl Flow for Debtor {
         self.progress.stopped.as_deref()
     }
 
-    fn describe(&self, action: &Collect) -> String {
-        format!("collect the debt of {} ({})", self.account, action.transaction_id)
+    fn describe(&self, action: &Collect) -> Note {
+        Fact::AskedWallet.note(format!("collect the debt of {} ({})", self.account, action.transaction_id))
     }
 
-    async fn carry_out(&self, app: &App, action: &Collect) -> (debt::Input, String) {
+    async fn carry_out(&self, app: &App, action: &Collect) -> (debt::Input, Note) {
         let transfer = Transfer {
             transaction_id: action.transaction_id.clone(),
             from: self.account.clone(),
@@ -259,22 +253,20 @@ impl Flow for Debtor {
             if !is_known && available.is_none_or(|available| available <= Amount::ZERO) {
                 return Ok(debt::Input::Empty);
             }
-            take_available(app, &transfer).await.map(debt::Input::Collected)
+            take_available(app, &transfer)
+                .await
+                .map(|amount| debt::Input::Collected(self.collections, amount))
         };
-        match collect.await {
-            Ok(input) => {
-                let text = match input {
-                    debt::Input::Collected(amount) => {
-                        format!("{} {} collected", amount.to_text(self.currency), self.currency)
-                    }
-                    _ => "the account has no money".to_owned(),
-                };
-                (input, text)
+        let input = collect
+            .await
+            .unwrap_or_else(|NoAnswer { reason, wait }| debt::Input::Unanswered { reason, wait });
+        let note = match &input {
+            debt::Input::Collected(_, amount) => {
+                Fact::Done.note(format!("{} {} collected", amount.to_text(self.currency), self.currency))
             }
-            Err(answer) => {
-                let text = unanswered(&answer);
-                (debt::Input::Unanswered { reason: answer.reason, wait: answer.wait }, text)
-            }
-        }
+            debt::Input::Empty => Fact::Answer.note("the account has no money"),
+            debt::Input::Unanswered { reason, .. } => unanswered(reason),
+        };
+        (input, note)
     }
 }

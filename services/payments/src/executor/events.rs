@@ -1,10 +1,9 @@
 //! What the provider reports by itself: stored, then applied to its checkout, pay-out, dispute or connected account.
 
 use super::flows::{self, Flow, House};
-use super::shorten;
 use crate::charges;
 use crate::database::alerts::Alert;
-use crate::database::stories::{self, AttemptKind};
+use crate::database::stories::{self, Fact};
 use crate::database::{Connection, DatabaseError, checkouts, connected_accounts, disputes, pay_outs};
 use crate::dispute::{self, Dispute};
 use crate::pay_in::{Checkout, Input, RefundReport, SessionReport, SessionState};
@@ -66,7 +65,7 @@ pub fn receive(
         _ => Handled::Done,
     };
     if let Handled::InStory(story) = &handled {
-        stories::record(connection, story, now, AttemptKind::Webhook, &shorten(content))?;
+        stories::record(connection, story, now, &Fact::Webhook.note(content))?;
     }
     if handled != Handled::Later {
         stories::finish_webhook(connection, &event.id, now)?;
@@ -177,7 +176,7 @@ pub(super) fn replay_refunds(
         .sort_by(|(one, _), (other, _)| (one.created_at, &one.token).cmp(&(other.created_at, &other.token)));
     for (report, webhook) in &waiting {
         checkout.handle(now, Input::Refund(report.clone()));
-        stories::record(connection, &checkout.id, now, AttemptKind::Webhook, &shorten(&webhook.content))?;
+        stories::record(connection, &checkout.id, now, &Fact::Webhook.note(&webhook.content))?;
         stories::finish_webhook(connection, &webhook.id, now)?;
     }
     Ok(!waiting.is_empty())

@@ -2,14 +2,14 @@
 //! table, and how an action is carried out.
 
 use super::leases::{self, LEASE};
-use super::{App, CONCURRENCY, KEPT_TEXT};
-use crate::database::stories::{self, AttemptKind};
+use super::{App, CONCURRENCY};
+use crate::database::stories::{self, Fact, Note};
 use crate::database::{Connection, DatabaseError};
 use crate::dispute::Dispute;
 use crate::dispute::debt::Debtor;
 use crate::pay_out::PayOut;
+use crate::provider::Listing;
 use crate::time::Time;
-use crate::wallet::NoAnswer;
 use std::fmt::Debug;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
@@ -43,13 +43,10 @@ pub(crate) trait Flow: Clone + Send + Sync + 'static {
     fn handle(&mut self, now: Time, input: Self::Input);
     fn stopped(&self) -> Option<&str>;
     /// An action in words, for the story.
-    fn describe(&self, action: &Self::Action) -> String;
+    fn describe(&self, action: &Self::Action) -> Note;
     /// Does it, and returns the answer with its text for the story.
-    fn carry_out(
-        &self,
-        app: &App,
-        action: &Self::Action,
-    ) -> impl Future<Output = (Self::Input, String)> + Send;
+    fn carry_out(&self, app: &App, action: &Self::Action)
+    -> impl Future<Output = (Self::Input, Note)> + Send;
 }
 
 /// The key of a story.
@@ -76,7 +73,10 @@ pub(crate) fn apply<F: Flow>(
 /// Begins to work at everything that is due.
 pub(super) async fn start_due(app: &Arc<App>, places: &Arc<Semaphore>) -> Result<(), DatabaseError> {
     claim::<PayOut>(app, places).await?;
-    claim::<Dispute>(app, places).await?;
+    // Who pays a dispute depends on the payments and refunds that a restored backup lacks.
+    if [Listing::Pages, Listing::Refunds].into_iter().all(|listing| app.catch_up.has_read(listing)) {
+        claim::<Dispute>(app, places).await?;
+    }
     claim::<Debtor>(app, places).await
 }
 
@@ -87,8 +87,7 @@ async fn claim<F: Flow>(app: &Arc<App>, places: &Arc<Semaphore>) -> Result<(), D
     }
     let now = app.now();
     let claim = move |connection: &mut Connection| {
-        let rows = connection.query(F::CLAIM, &[now.into(), now.after(LEASE).into(), free.into()])?;
-        rows.iter().map(|row| row.get::<String>(0)).collect::<Result<Vec<_>, DatabaseError>>()
+        connection.column::<String>(F::CLAIM, &[now.into(), now.after(LEASE).into(), free.into()])
     };
     for id in app.database.run(claim).await? {
         let Ok(place) = Arc::clone(places).acquire_owned().await else { return Ok(()) };
@@ -106,15 +105,14 @@ async fn claim<F: Flow>(app: &Arc<App>, places: &Arc<Semaphore>) -> Result<(), D
 
 /// Works at one until it has to wait.
 async fn work<F: Flow>(app: &App, id: &str) -> Result<(), DatabaseError> {
-    let mut answered: Option<(F::Input, String)> = None;
+    let mut answered: Option<(F::Input, Note)> = None;
     loop {
         let step = |now| {
             let (id, house, answered) = (id.to_owned(), app.house(), answered.clone());
             move |connection: &mut Connection| advance::<F>(connection, &id, answered, &house, now)
         };
         let Some((state, action)) = leases::store(app, step).await? else { return Ok(()) };
-        let (input, text) = leases::renewed(app, F::LEASE, id, state.carry_out(app, &action)).await;
-        answered = Some((input, text.chars().take(KEPT_TEXT).collect()));
+        answered = Some(leases::renewed(app, F::LEASE, id, state.carry_out(app, &action)).await);
     }
 }
 
@@ -122,14 +120,14 @@ async fn work<F: Flow>(app: &App, id: &str) -> Result<(), DatabaseError> {
 fn advance<F: Flow>(
     connection: &mut Connection,
     id: &str,
-    answered: Option<(F::Input, String)>,
+    answered: Option<(F::Input, Note)>,
     house: &House,
     now: Time,
 ) -> Result<Option<(F, F::Action)>, DatabaseError> {
     let Some(before) = F::load(connection, id)? else { return Ok(None) };
     let (story, mut after) = (story_of::<F>(id), before.clone());
-    if let Some((input, text)) = answered {
-        stories::record(connection, &story, now, AttemptKind::Answer, &text)?;
+    if let Some((input, note)) = answered {
+        stories::record(connection, &story, now, &note)?;
         after.handle(now, input);
     }
     let action = after.plan(now);
@@ -140,12 +138,12 @@ fn advance<F: Flow>(
         tracing::error!(kind = F::KIND, id, "it is stopped: {reason}");
     }
     if let Some(action) = &action {
-        stories::record(connection, &story, now, AttemptKind::Request, &after.describe(action))?;
+        stories::record(connection, &story, now, &after.describe(action))?;
     }
     Ok(action.map(|action| (after, action)))
 }
 
-/// The text for a story when the wallet did not answer.
-pub(super) fn unanswered(answer: &NoAnswer) -> String {
-    format!("no answer of the wallet: {}", answer.reason)
+/// The note for a story when the wallet did not answer.
+pub(super) fn unanswered(reason: &str) -> Note {
+    Fact::Unanswered.note(format!("no answer of the wallet: {reason}"))
 }

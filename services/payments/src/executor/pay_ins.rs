@@ -1,10 +1,11 @@
 //! Carries out the steps of checkouts: pages, credits and refunds.
 
 use super::events::replay_refunds;
+use super::flows::unanswered;
 use super::held::{held_before, hold_back, move_money};
 use super::leases::{self, LEASE};
 use super::{App, HELD, provider_calls, seller_checks};
-use crate::database::stories::{self, AttemptKind};
+use crate::database::stories::{self, Fact, Note};
 use crate::database::{Connection, DatabaseError, checkouts};
 use crate::money::Amount;
 use crate::pay_in::{Action, Checkout, FailureCode, Input, Order, Refund};
@@ -70,19 +71,19 @@ pub fn advance(
 
 /// Works at one checkout until it has to wait.
 pub(super) async fn work(app: &Arc<App>, id: &str) -> Result<(), DatabaseError> {
-    let mut answered: Option<(Input, String)> = None;
+    let mut answered: Option<(Input, Note)> = None;
     let policy = app.policies.pay_out.as_ref().and_then(|policy| policy.hold_back);
     loop {
         let step = |now| {
             let (id, app, last) = (id.to_owned(), Arc::clone(app), answered.clone());
             move |connection: &mut Connection| {
-                let (input, text) = last.unzip();
-                if let Some(text) = text {
-                    stories::record(connection, &id, now, AttemptKind::Answer, &text)?;
+                let (input, note) = last.unzip();
+                if let Some(note) = note {
+                    stories::record(connection, &id, now, &note)?;
                 }
                 let next = advance(connection, &*app.provider, &id, input, &app.clearing(), policy, now)?;
                 if let Some((_, action)) = &next {
-                    stories::record(connection, &id, now, AttemptKind::Request, &describe(action))?;
+                    stories::record(connection, &id, now, &describe(action))?;
                 }
                 Ok(next)
             }
@@ -94,8 +95,8 @@ pub(super) async fn work(app: &Arc<App>, id: &str) -> Result<(), DatabaseError> 
 }
 
 /// An action for people.
-fn describe(action: &Action) -> String {
-    match action {
+fn describe(action: &Action) -> Note {
+    let text = match action {
         Action::OpenSession { number, .. } => format!("open page {number}"),
         Action::AskSession { number, token } => format!("what is the state of page {number}? ({token})"),
         Action::ExpireSession { number, token } => format!("close page {number} ({token})"),
@@ -113,20 +114,31 @@ fn describe(action: &Action) -> String {
         }
         Action::FindRefund { number, .. } => format!("does the provider know refund {number}?"),
         Action::SendRefund { number, payment, .. } => format!("refund {number} of {payment}"),
-    }
+    };
+    let (fact, refund) = match action {
+        Action::OpenSession { .. } | Action::AskSession { .. } | Action::ExpireSession { .. } => {
+            (Fact::AskedProvider, None)
+        }
+        Action::Credit { .. } | Action::Release { .. } => (Fact::AskedWallet, None),
+        Action::Debit { number, .. } | Action::Repay { number, .. } => (Fact::AskedWallet, Some(*number)),
+        Action::FindRefund { number, .. } | Action::SendRefund { number, .. } => {
+            (Fact::AskedProvider, Some(*number))
+        }
+    };
+    Note { refund, ..fact.note(text) }
 }
 
 /// What the wallet's answer means, and its text for the payment's story.
-fn answer_of(answer: WalletAnswer, done: Input, refused: impl FnOnce(String) -> Input) -> (Input, String) {
+fn answer_of(answer: WalletAnswer, done: Input, refused: impl FnOnce(String) -> Input) -> (Input, Note) {
     match answer {
-        WalletAnswer::Done => (done, "the wallet has done it".to_owned()),
+        WalletAnswer::Done => (done, Fact::Done.note("the wallet has done it")),
         WalletAnswer::Refused(reason) => {
-            let text = format!("the wallet refuses: {reason}");
-            (refused(reason), text)
+            let note = Fact::Rejected.note(format!("the wallet refuses: {reason}"));
+            (refused(reason), note)
         }
         WalletAnswer::Unanswered { reason, wait } => {
-            let text = format!("no answer of the wallet: {reason}");
-            (Input::Unanswered { reason, wait }, text)
+            let note = unanswered(&reason);
+            (Input::Unanswered { reason, wait }, note)
         }
     }
 }
@@ -155,7 +167,7 @@ async fn move_in_wallet(
     checkout: &Checkout,
     action: &Action,
     transfer: Transfer,
-) -> (Input, String) {
+) -> (Input, Note) {
     let (order, commission, held) = match action {
         Action::Debit { number, .. } | Action::Repay { number, .. } => {
             let refund = refund_of(checkout, *number);
@@ -201,22 +213,22 @@ async fn move_in_wallet(
         }
         _ => {
             let reason = "it is nothing for the wallet".to_owned();
-            (Input::Unanswered { reason: reason.clone(), wait: None }, reason)
+            (Input::Unanswered { reason: reason.clone(), wait: None }, Fact::Answer.note(reason))
         }
     }
 }
 
 /// A refund that failed before a backup was restored must not be sent again: the seller has its money back.
-async fn has_ended(app: &App, checkout: &Checkout, number: u32) -> Option<(Input, String)> {
+async fn has_ended(app: &App, checkout: &Checkout, number: u32) -> Option<(Input, Note)> {
     let refund = refund_of(checkout, number).filter(|refund| refund.order.is_some())?;
     match app.wallet.find(&refund.repayment_id(&checkout.id)).await {
         Ok(known) => known.map(|_| {
             let reason = "it failed before the database was restored".to_owned();
-            (Input::RefundRefused(number, reason.clone()), reason)
+            (Input::RefundRefused(number, reason.clone()), Fact::Rejected.note(reason))
         }),
         Err(NoAnswer { reason, wait }) => {
-            let text = format!("no answer of the wallet: {reason}");
-            Some((Input::Unanswered { reason, wait }, text))
+            let note = unanswered(&reason);
+            Some((Input::Unanswered { reason, wait }, note))
         }
     }
 }
@@ -225,7 +237,7 @@ fn refund_of(checkout: &Checkout, number: u32) -> Option<&Refund> {
     checkout.refunds.iter().find(|refund| refund.number == number)
 }
 
-async fn carry_out(app: &App, checkout: &Checkout, action: &Action) -> (Input, String) {
+async fn carry_out(app: &App, checkout: &Checkout, action: &Action) -> (Input, Note) {
     if let Some(transfer) = transfer_of(app, checkout, action) {
         return move_in_wallet(app, checkout, action, transfer).await;
     }

@@ -2,6 +2,7 @@
 
 use super::flows::{Flow, House, unanswered};
 use super::{App, is_own_account, provider_calls};
+use crate::database::stories::{Fact, Note};
 use crate::database::{Connection, DatabaseError, account_checks, debtors, ledger_entries, pay_outs};
 use crate::money::Amount;
 use crate::pay_out::{Action, Input, PayOut, ProviderState};
@@ -48,25 +49,38 @@ impl Flow for PayOut {
         self.progress.stopped.as_deref()
     }
 
-    fn describe(&self, action: &Action) -> String {
+    fn describe(&self, action: &Action) -> Note {
         let Self { account, destination, .. } = self;
-        match action {
+        let text = match action {
             Action::Hold => format!("withhold the money of {account} ({})", self.hold_id()),
             Action::Post => format!("transfer the withheld money of {account}"),
             Action::Release => format!("release the withheld money of {account}"),
             Action::Return { transaction_id } => format!("return the money to {account} ({transaction_id})"),
             Action::Find => "does the provider know the pay-out?".to_owned(),
-            Action::Send { .. } => format!("pay out to {destination}"),
+            Action::AskBalance => "which of its balances has the money?".to_owned(),
+            Action::Send { .. } => match &self.source {
+                Some(source) => format!("pay out to {destination}, from the balance {source}"),
+                None => format!("pay out to {destination}"),
+            },
             Action::Ask { token } => format!("what is the state of the pay-out? ({token})"),
             Action::ListReversals => "which reversals does the provider know?".to_owned(),
             Action::SendReversal { name, .. } => format!("take money back from {destination} ({name})"),
             Action::CreditReversal { transaction_id, .. } => {
                 format!("return the money to {account} ({transaction_id})")
             }
-        }
+        };
+        let is_of_wallet = matches!(
+            action,
+            Action::Hold
+                | Action::Post
+                | Action::Release
+                | Action::Return { .. }
+                | Action::CreditReversal { .. }
+        );
+        if is_of_wallet { Fact::AskedWallet.note(text) } else { Fact::AskedProvider.note(text) }
     }
 
-    async fn carry_out(&self, app: &App, action: &Action) -> (Input, String) {
+    async fn carry_out(&self, app: &App, action: &Action) -> (Input, Note) {
         let input = match action {
             Action::Hold => hold(self, app).await,
             Action::Post => end_hold(self, app, HoldState::Posted).await,
@@ -87,39 +101,35 @@ impl Flow for PayOut {
                 Ok(_) => Err(NoAnswer { reason: "the wallet does not show the hold".to_owned(), wait: None }),
                 Err(unanswered) => Err(unanswered),
             },
-            Action::Find | Action::Ask { .. } | Action::ListReversals | Action::SendReversal { .. } => {
+            Action::Find
+            | Action::AskBalance
+            | Action::Ask { .. }
+            | Action::ListReversals
+            | Action::SendReversal { .. } => {
                 return ask(self, app, action).await;
             }
         };
-        match input {
-            Ok(input) => {
-                let text = describe_answer(&input);
-                (input, text)
-            }
-            Err(answer) => {
-                let text = unanswered(&answer);
-                (Input::Unanswered { reason: answer.reason, wait: answer.wait }, text)
-            }
-        }
+        let input = input.unwrap_or_else(|NoAnswer { reason, wait }| Input::Unanswered { reason, wait });
+        let note = describe_answer(&input);
+        (input, note)
     }
 }
 
-fn describe_answer(input: &Input) -> String {
+fn describe_answer(input: &Input) -> Note {
     match input {
-        Input::Hold(HoldState::Held, _) => "the money is withheld".to_owned(),
-        Input::Hold(HoldState::Posted, _) => "the withheld money was transferred".to_owned(),
-        Input::Hold(HoldState::Released, _) => "the withheld money was released".to_owned(),
-        Input::NotHeld(reason) => format!("the money is not withheld: {reason}"),
-        Input::Returned | Input::ReversalCredited(_) => "the money is in the wallet again".to_owned(),
+        Input::Hold(HoldState::Held, _) => Fact::Done.note("the money is withheld"),
+        Input::Hold(HoldState::Posted, _) => Fact::Done.note("the withheld money was transferred"),
+        Input::Hold(HoldState::Released, _) => Fact::Done.note("the withheld money was released"),
+        Input::NotHeld(reason) => Fact::Rejected.note(format!("the money is not withheld: {reason}")),
         Input::WalletRefused(reason) | Input::ReversalCreditRefused(_, reason) => {
-            format!("the wallet refuses: {reason}")
+            Fact::Rejected.note(format!("the wallet refuses: {reason}"))
         }
-        Input::Unanswered { reason, .. } => format!("no answer: {reason}"),
-        _ => String::new(),
+        Input::Unanswered { reason, .. } => unanswered(reason),
+        _ => Fact::Done.note("the money is in the wallet again"),
     }
 }
 
-async fn ask(pay_out: &PayOut, app: &App, action: &Action) -> (Input, String) {
+async fn ask(pay_out: &PayOut, app: &App, action: &Action) -> (Input, Note) {
     let read = |reply: &_| app.provider.pay_out_answer(pay_out, action, reply);
     let unanswered = |reason| Input::Unanswered { reason, wait: None };
     provider_calls::ask(app, app.provider.pay_out_request(pay_out, action), read, unanswered).await

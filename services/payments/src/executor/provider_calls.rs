@@ -1,6 +1,7 @@
 //! Requests to the provider: paced below its rate limit, and repeated at once where that is safe.
 
-use super::{App, shorten};
+use super::App;
+use crate::database::stories::{Fact, Note};
 use crate::provider::{AccountAction, AccountAnswer, Answer, Reply, Request};
 use std::num::NonZeroU32;
 use std::sync::{Mutex, PoisonError};
@@ -97,14 +98,14 @@ pub(super) async fn ask<I>(
     mut request: Request,
     read: impl Fn(&Reply) -> Answer<I>,
     unanswered: impl FnOnce(String) -> I,
-) -> (I, String) {
+) -> (I, Note) {
     let mut reason = "the provider's list does not end".to_owned();
     for _ in 0..MOST_REQUESTS {
         match send(app, &request).await.map(|reply| (read(&reply), reply)) {
             Ok((Answer::Input(input), reply)) => {
                 return (
                     input,
-                    shorten(&format!("{} {}", reply.status, String::from_utf8_lossy(&reply.body))),
+                    Fact::Replied.note(format!("{} {}", reply.status, String::from_utf8_lossy(&reply.body))),
                 );
             }
             Ok((Answer::Next(next), _)) => request = next,
@@ -114,8 +115,8 @@ pub(super) async fn ask<I>(
             }
         }
     }
-    let text = format!("no answer of the provider: {reason}");
-    (unanswered(reason), text)
+    let note = Fact::Unanswered.note(format!("no answer of the provider: {reason}"));
+    (unanswered(reason), note)
 }
 
 /// Asks the provider about sellers' accounts.

@@ -4,6 +4,8 @@
 //! at once, which passes the same checks as the real transfer: account, status, currency, and the clearing account's overdraft.
 
 use super::App;
+use super::flows::unanswered;
+use crate::database::stories::{Fact, Note};
 use crate::ids::uuid_of;
 use crate::money::Currency;
 use crate::pay_in::{Checkout, FailureCode, Input};
@@ -35,7 +37,7 @@ impl CheckedSellers {
 }
 
 /// Why the page with this number is not opened, or not yet.
-pub(super) async fn obstacle(app: &App, checkout: &Checkout, number: u32) -> Option<(Input, String)> {
+pub(super) async fn obstacle(app: &App, checkout: &Checkout, number: u32) -> Option<(Input, Note)> {
     let sellers =
         checkout.orders.iter().map(|order| (&order.seller, order.amount - order.commission_amount()));
     let commissions = checkout.orders.iter().filter_map(|order| order.commission.as_ref());
@@ -59,15 +61,15 @@ pub(super) async fn obstacle(app: &App, checkout: &Checkout, number: u32) -> Opt
             }
             WalletAnswer::Refused(reason) => return Some(refusal(&transfer, &reason, number)),
             WalletAnswer::Unanswered { reason, wait } => {
-                let text = format!("no answer of the wallet: {reason}");
-                return Some((Input::Unanswered { reason, wait }, text));
+                let note = unanswered(&reason);
+                return Some((Input::Unanswered { reason, wait }, note));
             }
         }
     }
     None
 }
 
-fn refusal(transfer: &Transfer, reason: &str, number: u32) -> (Input, String) {
+fn refusal(transfer: &Transfer, reason: &str, number: u32) -> (Input, Note) {
     let Transfer { from, to, currency, .. } = transfer;
     let remedy = if reason.contains("insufficientFunds") {
         format!("an operator must let {from} go below zero (lockstep account NUMBER open --overdraft)")
@@ -78,10 +80,8 @@ fn refusal(transfer: &Transfer, reason: &str, number: u32) -> (Input, String) {
     };
     let text = format!("the wallet cannot credit {to} in {currency} ({reason}): {remedy}");
     // Shops often open a seller's account while they send its first checkout.
-    let input = if number == 1 && reason.contains("unknownAccount") {
-        Input::Unanswered { reason: text.clone(), wait: None }
-    } else {
-        Input::PageRefused(number, FailureCode::WalletRefused.because(&text))
-    };
-    (input, text)
+    if number == 1 && reason.contains("unknownAccount") {
+        return (Input::Unanswered { reason: text.clone(), wait: None }, Fact::Answer.note(text));
+    }
+    (Input::PageRefused(number, FailureCode::WalletRefused.because(&text)), Fact::Rejected.note(text))
 }

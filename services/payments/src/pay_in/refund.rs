@@ -57,7 +57,9 @@ pub struct Refund {
     pub order: Option<String>,
     /// Whether the seller has returned it, if there is one.
     pub is_debited: bool,
-    /// The provider has made the refund and the seller lacked the money, which became a debt.
+    /// The shop wants it made even if the seller lacks the money.
+    pub may_owe: bool,
+    /// The seller lacked the money, which became a debt.
     pub is_owed: bool,
     /// The page whose money it is.
     pub session: u32,
@@ -173,6 +175,13 @@ impl Checkout {
         Ok(refund)
     }
 
+    /// Lets a new refund become a debt if the seller lacks the money.
+    pub fn allow_debt(&mut self, name: &str) {
+        if let Some(refund) = self.refunds.iter_mut().find(|refund| refund.name == name) {
+            refund.may_owe = true;
+        }
+    }
+
     /// The marketplace's part of a further refund. It is in proportion to all refunds that count, so that the last one
     /// returns the last unit too.
     pub(super) fn commission_of(&self, order: &Order, amount: Amount, counts: fn(&Refund) -> bool) -> Amount {
@@ -226,6 +235,7 @@ impl Checkout {
             name,
             order: None,
             is_debited: true,
+            may_owe: false,
             is_owed: false,
             session,
             amount,

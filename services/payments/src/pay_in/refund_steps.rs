@@ -105,8 +105,8 @@ impl Checkout {
 
     pub(super) fn refuse_debit(&mut self, number: u32, reason: &str) {
         let Some(refund) = self.refund_mut(number).filter(|refund| !refund.is_debited) else { return };
-        if refund.token.is_some() {
-            // The provider has made it without asking.
+        // With a token, the provider has made it without asking.
+        if refund.may_owe || refund.token.is_some() {
             (refund.is_debited, refund.is_owed) = (true, true);
             return;
         }

@@ -1,6 +1,6 @@
 //! The states of a pay-out, what it asks for, and what it is told.
 
-use super::ReversalReport;
+use super::{Funds, ReversalReport};
 use crate::money::{Amount, Currency};
 use crate::time::Time;
 use crate::wallet::HoldState;
@@ -77,6 +77,8 @@ pub enum Action {
     },
     /// Look for the pay-out at the provider by our reference.
     Find,
+    /// Ask the provider which of its source balances has the money.
+    AskBalance,
     /// Send it to the provider.
     Send {
         /// The number of the idempotency key.
@@ -151,13 +153,12 @@ pub enum Input {
     Unknown,
     /// The provider refuses to pay.
     SendRefused(String),
-    /// The provider has stored an error under the idempotency key.
-    KeySpent {
-        /// The error.
-        reason: String,
-        /// Whether the error says that nothing was done.
-        had_no_effect: bool,
-    },
+    /// The provider has stored an error under the idempotency key, which leaves open what was done.
+    KeySpent(String),
+    /// The provider's balance is too low. That error is stored under the key too.
+    LacksFunds(String),
+    /// The provider's balances in the pay-out's currency. `None` if it does not show them.
+    Balance(Option<Vec<Funds>>),
     /// All reversals that the provider has.
     Reversals(Vec<ReversalReport>),
     /// The provider has made a reversal.

@@ -16,9 +16,11 @@
 //! - The provider is asked by our reference before anything is sent, so a restored backup pays nothing again.
 //! - Money is released only once it is certain that the provider does not pay.
 
+mod funds;
 mod messages;
 mod reversal;
 
+pub use funds::Funds;
 pub use messages::{Action, Input, PayOutReport, PayOutStatus, ProviderState};
 pub use reversal::{Reversal, ReversalError, ReversalReport, ReversalState};
 
@@ -65,6 +67,10 @@ pub struct PayOut {
     pub token: Option<String>,
     /// The attempts to send it.
     pub sending: Sending,
+    /// The provider's balance was too low, and is asked for before the next attempt.
+    pub awaits_funds: bool,
+    /// The source balance that pays it. It changes only while the idempotency key is spent.
+    pub source: Option<String>,
     /// How much of it the provider reports as reversed.
     pub reversed: Amount,
     /// Money that is taken back from the connected account.
@@ -107,6 +113,8 @@ impl PayOut {
             provider: ProviderState::Unsent,
             token: None,
             sending: Sending::default(),
+            awaits_funds: false,
+            source: None,
             reversed: Amount::ZERO,
             reversals: Vec::new(),
             since: now,
@@ -183,6 +191,10 @@ impl PayOut {
         }
         let Some(hold) = self.hold else { return Some(Action::Hold) };
         match (hold, self.provider) {
+            (HoldState::Held, P::Unsent) if self.awaits_funds => {
+                let action = if self.sending.is_absent { Action::AskBalance } else { Action::Find };
+                self.next_poll.is_none_or(|at| at <= now).then_some(action)
+            }
             (HoldState::Held, P::Unsent | P::Refused) => {
                 match self.sending.next(now, self.provider == P::Refused) {
                     Step::Wait(until) => {
@@ -241,7 +253,11 @@ impl PayOut {
         match input {
             // Otherwise the pauses between attempts would never grow: the question before each attempt is answered.
             Input::Unknown | Input::Reversals(_) => self.progress.proceed(now),
-            Input::Unanswered { .. } | Input::KeySpent { .. } | Input::ReversalKeySpent(..) => {}
+            Input::Unanswered { .. }
+            | Input::KeySpent(_)
+            | Input::LacksFunds(_)
+            | Input::Balance(_)
+            | Input::ReversalKeySpent(..) => {}
             _ => self.progress.go_on(now),
         }
         match input {
@@ -274,8 +290,17 @@ impl PayOut {
                     self.reason = Some(reason);
                 }
             }
-            Input::KeySpent { reason, had_no_effect } => {
-                self.sending.spend_key(had_no_effect);
+            Input::LacksFunds(reason) if self.provider == ProviderState::Unsent => {
+                self.lack_funds(now, reason);
+            }
+            Input::Balance(funds) if self.provider == ProviderState::Unsent && self.awaits_funds => {
+                self.handle_balance(now, funds.as_deref());
+            }
+            // It was given up meanwhile, or another process was faster.
+            Input::LacksFunds(_) => self.sending.spend_key(true),
+            Input::Balance(_) => {}
+            Input::KeySpent(reason) => {
+                self.sending.spend_key(false);
                 self.progress.retry_later(&self.id, now, &reason, None);
                 if self.provider == ProviderState::Unsent {
                     self.reason = Some(reason);

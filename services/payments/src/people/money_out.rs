@@ -3,7 +3,7 @@
 use super::{now, open};
 use crate::command::print;
 use crate::configuration::{Configuration, OperatorEntry};
-use crate::database::stories::{self, AttemptKind};
+use crate::database::stories::{self, Fact};
 use crate::database::values::name_of;
 use crate::database::{Connection, account_checks, debtors, disputes, pay_outs};
 use crate::dispute::{Dispute, DisputeStatus};
@@ -26,13 +26,14 @@ const LONGEST_REASON: usize = 32;
 /// A line for each pay-out and dispute that waits for an operator.
 pub(super) fn stopped(connection: &mut Connection, text: &mut String) -> anyhow::Result<()> {
     let rows = connection.query(
-        "SELECT 'pay-out', pay_out_id, created_at, stopped FROM pay_out WHERE stopped IS NOT NULL
+        "SELECT 'pay-out' AS kind, pay_out_id AS id, created_at, stopped FROM pay_out WHERE stopped IS NOT NULL
          UNION ALL SELECT 'dispute', dispute_id, created_at, stopped FROM dispute WHERE stopped IS NOT NULL
          UNION ALL SELECT 'debt of', account, since, stopped FROM debtor WHERE stopped IS NOT NULL ORDER BY 3 DESC",
         &[],
     )?;
     for row in &rows {
-        let [kind, id, at, reason] = [row.get::<String>(0)?, row.get(1)?, row.get(2)?, row.get(3)?];
+        let [kind, id, at, reason] =
+            [row.get::<String>("kind")?, row.get("id")?, row.get("created_at")?, row.get("stopped")?];
         let _ = writeln!(text, "{at} {kind} {id} stopped: {reason}");
     }
     Ok(())
@@ -112,7 +113,7 @@ pub(crate) fn resume(
     } else {
         return Ok(false);
     };
-    stories::record(connection, &story, now, AttemptKind::Operator, &text)?;
+    stories::record(connection, &story, now, &Fact::Operator.note(text))?;
     Ok(true)
 }
 

@@ -49,6 +49,10 @@ pub struct ConnectedAccount {
     pub token: String,
     /// The seller's account in the wallet, if this installation created it.
     pub account: Option<String>,
+    /// How many of the seller's connected accounts it has replaced.
+    pub generation: u32,
+    /// Its country, which never changes.
+    pub country: Option<String>,
     /// The seller has finished the provider's form.
     pub has_details: bool,
     /// It can receive pay-outs.
@@ -68,6 +72,8 @@ pub enum AccountAction<'a> {
     Create {
         /// The seller's account in the wallet.
         account: &'a str,
+        /// How many of the seller's connected accounts it replaces.
+        generation: u32,
         /// The seller's country; the operator's without one.
         country: Option<&'a str>,
         /// The seller's e-mail address.
@@ -99,6 +105,8 @@ pub enum AccountAnswer {
     Link(String, Time),
     /// Whether the provider pays the balance out by itself.
     Schedule(bool),
+    /// The connected account was deleted, or does not belong to this platform any more.
+    Gone,
     /// The provider refuses, for this reason.
     Refused(String),
     /// There is no answer, for this reason.
@@ -159,6 +167,33 @@ pub enum Listing {
     Events,
 }
 
+impl Listing {
+    /// All of them, in the order in which they are read: what depends on payments comes after these.
+    pub const ALL: [Self; 7] = [
+        Self::Pages,
+        Self::Refunds,
+        Self::PayOuts,
+        Self::Transfers,
+        Self::Accounts,
+        Self::Events,
+        Self::Disputes,
+    ];
+
+    /// Its name in the database and for people.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Pages => "checkout sessions",
+            Self::PayOuts => "payouts",
+            Self::Disputes => "disputes",
+            Self::Refunds => "refunds",
+            Self::Transfers => "transfers",
+            Self::Accounts => "accounts",
+            Self::Events => "events",
+        }
+    }
+}
+
 /// A part of what a provider has done since some time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sweep {
@@ -180,6 +215,9 @@ pub enum WebhookError {
     /// The body is no event.
     #[error("the body is no event")]
     Malformed,
+    /// It is a test event and the key is a live one, or the reverse.
+    #[error("its livemode is not that of provider_key")]
+    OtherMode,
 }
 
 /// A protocol of a payment provider.

@@ -1,7 +1,7 @@
 //! Stripe's protocol.
 
 mod accounts;
-pub(crate) mod amounts;
+mod amounts;
 mod disputes;
 mod errors;
 mod pay_outs;
@@ -15,6 +15,7 @@ use super::{
 };
 use crate::dispute;
 use crate::ids::uuid_of;
+use crate::links::Links;
 use crate::money::{Amount, Currency};
 use crate::pay_in::{Action, Checkout, Input, SessionReport, SessionState};
 use crate::pay_out::{self, PayOut};
@@ -48,8 +49,9 @@ pub struct Stripe {
     webhook_secrets: Vec<String>,
     /// Distinguishes this installation's objects and idempotency keys from those of other programs with the same account.
     mark: String,
-    /// The address of this service for buyers.
-    public_url: String,
+    links: Links,
+    /// Whether the key is a live one, if its prefix says so.
+    is_live: Option<bool>,
 }
 
 impl std::fmt::Debug for Stripe {
@@ -114,8 +116,13 @@ fn created_since(since: Time) -> String {
 impl Stripe {
     /// The protocol; webhooks may be signed with any of these secrets.
     #[must_use]
-    pub fn new(webhook_secrets: Vec<String>, mark: String, public_url: String) -> Self {
-        Self { webhook_secrets, mark, public_url }
+    pub fn new(key: &str, webhook_secrets: Vec<String>, mark: String, links: Links) -> Self {
+        let is_live = match key.splitn(3, '_').collect::<Vec<_>>()[..] {
+            ["sk" | "rk", "live", _] => Some(true),
+            ["sk" | "rk", "test", _] => Some(false),
+            _ => None,
+        };
+        Self { webhook_secrets, mark, links, is_live }
     }
 
     /// A request that creates an object with this installation's mark, once for each key.
@@ -237,6 +244,10 @@ impl Provider for Stripe {
 
     fn read_event(&self, body: &[u8]) -> Result<Event, WebhookError> {
         let event: Value = serde_json::from_slice(body).map_err(|_| WebhookError::Malformed)?;
+        // A live Connect endpoint also receives the test events of connected accounts.
+        if self.is_live.zip(event["livemode"].as_bool()).is_some_and(|(key, event)| key != event) {
+            return Err(WebhookError::OtherMode);
+        }
         // Emulators of Stripe leave the id out: then the same body is the same event.
         let by_content = || uuid_of(&["event", &String::from_utf8_lossy(body)]);
         let id = text(&event, "id").map_or_else(by_content, str::to_owned);

@@ -1,6 +1,6 @@
 //! What a shop is told, and to which of its addresses it is still to be sent.
 
-use crate::api::{connected_account_json, dispute_json, order_json, pay_out_json};
+use crate::api::responses;
 use crate::database::values::name_of;
 use crate::database::{Connection, DatabaseError, Value, connected_accounts, pay_outs};
 use crate::dispute::{Dispute, DisputeStatus};
@@ -77,7 +77,7 @@ pub fn publish_pay_out(
                 (&subject, caller),
                 kind,
                 &[&subject, &reversal.name],
-                &pay_out_json(after),
+                &responses::PayOut::new(after),
                 now,
             )?;
         }
@@ -93,7 +93,7 @@ pub fn publish_pay_out(
         return Ok(());
     }
     let (subject, caller) = (story_of::<PayOut>(&after.id), pay_outs::caller(connection, &after.id)?);
-    insert(connection, (&subject, caller), kind, &[&subject], &pay_out_json(after), now)
+    insert(connection, (&subject, caller), kind, &[&subject], &responses::PayOut::new(after), now)
 }
 
 /// Stores an event for the caller who onboarded a seller, when the provider reports a change of its connected account.
@@ -109,7 +109,7 @@ pub fn publish_account(
     let Some((account, caller)) = connected_accounts::owner_of(connection, &connected.token)? else {
         return Ok(());
     };
-    let data = json!({"account": account, "connected_account": connected_account_json(connected)});
+    let data = responses::AccountUpdate::new(&account, connected);
     insert(connection, (&format!("account/{account}"), caller), "account.updated", &[cause], &data, now)
 }
 
@@ -128,7 +128,7 @@ pub fn publish_dispute(
         return Ok(());
     }
     let kind = format!("dispute.{}", name_of(&DisputeStatus::NAMES, after.status).to_lowercase());
-    insert(connection, (checkout, None), &kind, &[&after.id], &dispute_json(after), now)
+    insert(connection, (checkout, None), &kind, &[&after.id], &responses::Dispute::new(after), now)
 }
 
 fn add(
@@ -140,7 +140,7 @@ fn add(
     now: Time,
 ) -> Result<(), DatabaseError> {
     let Some(data) = checkout.orders.iter().find(|candidate| candidate.id == order) else { return Ok(()) };
-    let data = order_json(checkout, data);
+    let data = responses::PaymentOrder::new(checkout, data);
     insert(connection, (&checkout.id, None), kind, &[&checkout.id, order, cause], &data, now)
 }
 
@@ -151,7 +151,7 @@ fn insert(
     (subject, caller): (&str, Option<String>),
     kind: &str,
     cause: &[&str],
-    data: &serde_json::Value,
+    data: &impl serde::Serialize,
     now: Time,
 ) -> Result<(), DatabaseError> {
     let id = format!("msg_{}", uuid_of(&[&["event", kind], cause].concat()));
@@ -194,12 +194,12 @@ pub fn plan_deliveries(
     now: Time,
 ) -> Result<usize, DatabaseError> {
     let rows = connection.query(
-        "SELECT s.event_id, COALESCE(s.caller, e.caller) FROM shop_event s LEFT JOIN payment_event e ON e.checkout_id = s.checkout_id
+        "SELECT s.event_id, COALESCE(s.caller, e.caller) AS caller FROM shop_event s LEFT JOIN payment_event e ON e.checkout_id = s.checkout_id
          WHERE s.is_new ORDER BY s.created_at LIMIT $1",
         &[BATCH.into()],
     )?;
     for row in &rows {
-        let (id, caller): (String, Option<String>) = (row.get(0)?, row.get(1)?);
+        let (id, caller): (String, Option<String>) = (row.get("event_id")?, row.get("caller")?);
         for (shop, url) in addresses.iter().filter(|(shop, _)| Some(shop) == caller.as_ref()) {
             connection.execute(
                 "INSERT INTO shop_delivery (event_id, url, caller, attempts, due_at, last_answer) VALUES ($1, $2, $3, $4, $5, $6)
@@ -245,11 +245,11 @@ pub fn claim(
     )?;
     let mut due = Vec::new();
     for row in &rows {
-        let event: String = row.get(0)?;
+        let event: String = row.get("event_id")?;
         let content =
-            connection.query_one("SELECT content FROM shop_event WHERE event_id = $1", &[(&event).into()])?;
+            connection.value("SELECT content FROM shop_event WHERE event_id = $1", &[(&event).into()])?;
         let Some(content) = content else { continue };
-        due.push(DueDelivery { event, content: content.get(0)?, attempts: row.get(1)? });
+        due.push(DueDelivery { event, content, attempts: row.get("attempts")? });
     }
     Ok(due)
 }
@@ -337,17 +337,17 @@ pub fn deliveries(
     let rows = connection.query(sql, &[checkout.unwrap_or_default().into(), most.into()])?;
     let delivery = |row: &crate::database::Row| {
         Ok(Delivery {
-            event: row.get(0)?,
-            kind: row.get(1)?,
-            checkout: row.get(2)?,
-            caller: row.get(3)?,
-            url: row.get(4)?,
-            created_at: row.get(5)?,
-            attempts: row.get(6)?,
-            due: row.get(7)?,
-            answer: row.get(8)?,
-            delivered_at: row.get(9)?,
-            stopped: row.get(10)?,
+            event: row.get("event_id")?,
+            kind: row.get("kind")?,
+            checkout: row.get("checkout_id")?,
+            caller: row.get("caller")?,
+            url: row.get("url")?,
+            created_at: row.get("created_at")?,
+            attempts: row.get("attempts")?,
+            due: row.get("due_at")?,
+            answer: row.get("last_answer")?,
+            delivered_at: row.get("delivered_at")?,
+            stopped: row.get("stopped")?,
         })
     };
     rows.iter().map(delivery).collect()
@@ -371,9 +371,7 @@ pub fn resend(
     if changed == 0 {
         return Ok(None);
     }
-    let row =
-        connection.query_one("SELECT checkout_id FROM shop_event WHERE event_id = $1", &[event.into()])?;
-    row.map(|row| row.get(0)).transpose()
+    connection.value("SELECT checkout_id FROM shop_event WHERE event_id = $1", &[event.into()])
 }
 
 /// Numbers for alerts: deliveries that are stopped, and since when the oldest of the others is due.
@@ -381,12 +379,10 @@ pub fn resend(
 /// # Errors
 /// The database refuses it.
 pub fn backlog(connection: &mut Connection, now: Time) -> Result<(i64, Option<Time>), DatabaseError> {
-    let stopped =
-        connection.query_one("SELECT COUNT(*) FROM shop_delivery WHERE stopped IS NOT NULL", &[])?;
+    let stopped = connection.count("SELECT COUNT(*) FROM shop_delivery WHERE stopped IS NOT NULL", &[])?;
     let oldest =
-        connection.query_one("SELECT MIN(due_at) FROM shop_delivery WHERE due_at <= $1", &[now.into()])?;
-    let stopped = stopped.map(|row| row.get(0)).transpose()?.unwrap_or_default();
-    Ok((stopped, oldest.map(|row| row.get(0)).transpose()?.flatten()))
+        connection.value("SELECT MIN(due_at) FROM shop_delivery WHERE due_at <= $1", &[now.into()])?;
+    Ok((stopped, oldest))
 }
 
 /// Forgets events that are older than this, unless they are still to be delivered.

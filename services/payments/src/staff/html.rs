@@ -21,7 +21,7 @@ const SECURITY: [(HeaderName, &str); 4] = [
 ];
 
 /// The pages in the navigation: path, name, and the least role.
-const PAGES: [(&str, &str, Role); 11] = [
+const PAGES: [(&str, &str, Role); 12] = [
     ("/", "Payments", Role::Support),
     ("/refunds", "Refunds", Role::Support),
     ("/disputes", "Disputes", Role::Support),
@@ -30,6 +30,7 @@ const PAGES: [(&str, &str, Role); 11] = [
     ("/slow", "Slow", Role::Support),
     ("/stopped", "Stopped", Role::Support),
     ("/webhooks", "Webhooks", Role::Support),
+    ("/debts", "Debts", Role::Finance),
     ("/mismatches", "Mismatches", Role::Finance),
     ("/bookings", "Bookings", Role::Finance),
     ("/acceptance", "Acceptance", Role::Support),

@@ -7,6 +7,7 @@
 //! | `payments`, `story` | search, slow payments; a payment from beginning to end |
 //! | `movements`, `movement_story` | lists of pay-outs, refunds and disputes; one of them from beginning to end |
 //! | `queues` | what waits for people: stopped work, webhooks |
+//! | `decisions` | debts and write-offs; assigning a dispute |
 //! | `mismatches` | mismatches, and the bookings that close them |
 //! | `statements` | the statement of an account |
 //! | `reports` | acceptance rates, and payments for spreadsheets |
@@ -16,6 +17,7 @@
 //! - Each action needs a form of the member's own session, and is recorded with the member's name.
 
 pub mod access;
+mod decisions;
 mod html;
 mod mismatches;
 mod movement_story;
@@ -130,6 +132,9 @@ pub(crate) fn router(pages: Pages) -> Router {
         .route("/webhooks", get(queues::webhooks))
         .route("/webhooks/resend", post(queues::resend_webhook))
         .merge(movements::router())
+        .route("/disputes/{id}/decide", post(decisions::dispute))
+        .route("/debts", get(decisions::debts))
+        .route("/debts/write-off", post(decisions::write_off))
         .route("/debts/resend", post(queues::resend_debt))
         .route("/statement", get(statements::show))
         .route("/statement.csv", get(statements::file))

@@ -8,14 +8,15 @@ use super::story::{self, MOST_DELIVERIES, Step};
 use super::{Failure, Pages, Visitor, encode, reason, redirect};
 use crate::account_statement::{is_of_refund, subject_of};
 use crate::database::movements::{self, Kind, Movement, Reversal, Share};
-use crate::database::stories::{self, Attempt};
-use crate::database::{Connection, DatabaseError, search};
+use crate::database::stories::{self, Fact, Note};
+use crate::database::{Connection, DatabaseError, disputes, search};
 use crate::dispute::Dispute;
 use crate::executor::flows::story_of;
 use crate::money::Currency;
 use crate::pay_out::PayOut;
 use crate::people::money_out;
 use crate::shop_webhooks::events;
+use crate::time::Time;
 use axum::body::Bytes;
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -28,21 +29,17 @@ fn not_found(kind: Kind) -> Failure {
 }
 
 /// The steps of a checkout that are about one of its refunds: requests that name it, their answers, and the provider's events.
-fn about_refund(attempts: Vec<Attempt>, refund: &Movement) -> Vec<Attempt> {
-    let number = refund.key.rsplit('/').next().unwrap_or_default();
-    let names_it = |content: &str| {
-        let words: Vec<&str> = content.split(|c: char| !c.is_alphanumeric()).collect();
-        words.windows(2).any(|pair| pair == ["refund", number])
-    };
+fn about_refund(attempts: Vec<(Time, Note)>, refund: &Movement) -> Vec<(Time, Note)> {
+    let number = refund.key.rsplit('/').next().and_then(|number| number.parse().ok());
     let mut is_asked = false;
-    let is_about = |attempt: &Attempt| match attempt.kind.as_str() {
-        "request" => {
-            is_asked = names_it(&attempt.content);
+    let is_about = |(at, note): &(Time, Note)| match note.fact.kind() {
+        Fact::Request => {
+            is_asked = note.refund == number;
             is_asked
         }
-        "answer" => is_asked,
-        "operator" => attempt.at >= refund.created_at,
-        _ => refund.provider_id.as_ref().is_some_and(|id| attempt.content.contains(&format!("\"{id}\""))),
+        Fact::Answer => is_asked,
+        Fact::Operator => *at >= refund.created_at,
+        _ => refund.provider_id.as_ref().is_some_and(|id| note.text.contains(&format!("\"{id}\""))),
     };
     attempts.into_iter().filter(is_about).collect()
 }
@@ -128,11 +125,12 @@ pub(super) async fn show(
         let Some(movement) = movements::load(connection, kind, &key)? else { return Ok(None) };
         let reversals =
             if kind == Kind::PayOut { movements::reversals(connection, &key)? } else { Vec::new() };
-        Ok(Some((steps(connection, &movement)?, reversals, movement)))
+        let dispute = if kind == Kind::Dispute { disputes::load(connection, &key)? } else { None };
+        Ok(Some((steps(connection, &movement)?, reversals, dispute, movement)))
     };
     let member = &visitor.member;
     let found = pages.0.reader.run(look).await?.filter(|(.., movement)| is_seen(member, movement));
-    let (mut steps, reversals, movement) = found.ok_or_else(|| not_found(kind))?;
+    let (mut steps, reversals, dispute, movement) = found.ok_or_else(|| not_found(kind))?;
     let (is_whole, currency) = (is_whole(member, &movement), movement.currency);
     let plain = |value: &Option<String>| value.as_ref().map(|value| text(value).to_string());
     let mut html = actions(&visitor, &movement);
@@ -169,6 +167,7 @@ pub(super) async fn show(
         html +=
             &format!("<h2>Who pays</h2>{}", table(&["Account", "Order", "Amount", "Fee", "State"], &shares));
     }
+    html.extend(dispute.map(|dispute| super::decisions::dispute_forms(&visitor, &dispute)));
     html += &reversal_table(&reversals, currency);
     if !member.sellers.is_empty() {
         // The provider answers with lists that have other sellers' pay-outs and refunds.

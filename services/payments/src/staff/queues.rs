@@ -6,7 +6,7 @@ use super::payments::{link, moment};
 use super::{Failure, Pages, Visitor, encode, field, movements, reason, redirect};
 use crate::database::movements::{self as found_movements, Kind};
 use crate::database::search::{self, Search};
-use crate::database::stories::{self, AttemptKind};
+use crate::database::stories::{self, Fact};
 use crate::database::{Connection, DatabaseError, checkouts, debtors};
 use crate::dispute::debt::Debtor;
 use crate::executor::flows::{self, House};
@@ -86,7 +86,7 @@ pub(super) async fn resend_debt(
             return Ok(false);
         }
         let what = format!("{} resumes it", visitor.member.name);
-        stories::record(connection, &flows::story_of::<Debtor>(&id), now, AttemptKind::Operator, &what)?;
+        stories::record(connection, &flows::story_of::<Debtor>(&id), now, &Fact::Operator.note(what))?;
         Ok::<_, DatabaseError>(true)
     };
     if !pages.0.app.database.run(work).await? {
@@ -191,7 +191,7 @@ pub(super) async fn resend_webhook(
     let work = move |connection: &mut Connection| {
         let Some(checkout) = events::resend(connection, &event, &url, now)? else { return Ok(false) };
         let what = format!("{by} sends the webhook {event} to {url} again");
-        stories::record(connection, &checkout, now, AttemptKind::Operator, &what)?;
+        stories::record(connection, &checkout, now, &Fact::Operator.note(what))?;
         Ok::<_, DatabaseError>(true)
     };
     if pages.0.app.database.run(work).await? {

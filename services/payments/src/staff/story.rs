@@ -8,7 +8,7 @@ use super::{Failure, Pages, Visitor, encode, movements};
 use crate::charges::{self, Charge};
 use crate::database::movements::{Kind, Movement, of_checkout};
 use crate::database::search::{self, LedgerEntry};
-use crate::database::stories::{self, Attempt};
+use crate::database::stories::{self, Fact, Note};
 use crate::database::{Connection, DatabaseError, checkouts};
 use crate::pay_in::{Checkout, OrderStatus, RefundState, SessionState};
 use crate::shop_webhooks::events::{self, Delivery};
@@ -26,7 +26,7 @@ struct Story {
     checkout: Checkout,
     buyer: String,
     provider: String,
-    attempts: Vec<Attempt>,
+    attempts: Vec<(Time, Note)>,
     entries: Vec<LedgerEntry>,
     charges: Vec<Charge>,
     deliveries: Vec<Delivery>,
@@ -117,9 +117,10 @@ fn steps(story: &Story) -> Vec<Step> {
     steps
 }
 
-pub(super) fn attempt_step(attempt: &Attempt) -> Step {
-    let (sentence, tone) = words::attempt(&attempt.kind, &attempt.content);
-    (attempt.at, sentence, tone, attempt.content.clone())
+pub(super) fn attempt_step((at, note): &(Time, Note)) -> Step {
+    let (sentence, tone) = words::note(note);
+    let is_of_provider = matches!(note.fact, Fact::Replied | Fact::Webhook);
+    (*at, sentence, tone, if is_of_provider { note.text.clone() } else { String::new() })
 }
 
 pub(super) fn entry_steps(entry: &LedgerEntry) -> Vec<Step> {

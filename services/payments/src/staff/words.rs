@@ -1,5 +1,6 @@
 //! The steps of a payment in plain words.
 
+use crate::database::stories::{Fact, Note};
 use serde_json::Value;
 
 /// How a step is shown.
@@ -17,119 +18,37 @@ fn plain(text: impl Into<String>) -> Words {
     (text.into(), Tone::Plain)
 }
 
-/// Describes a row of the table `attempt`.
-pub(super) fn attempt(kind: &str, content: &str) -> Words {
-    match kind {
-        "request" => plain(request(content)),
-        "answer" => answer(content),
-        "webhook" => webhook(content),
-        "operator" => plain(format!("Staff: {content}.")),
-        _ => plain(content),
-    }
-}
-
-/// The text between two others.
-fn between<'a>(text: &'a str, start: &str, end: &str) -> Option<&'a str> {
-    let rest = text.strip_prefix(start)?;
-    rest.split_once(end).map(|(found, _)| found)
-}
-
-/// Who carries out the other requests, by their first words.
-const PARTIES: [(&str, &str); 11] = [
-    ("withhold ", "wallet"),
-    ("transfer ", "wallet"),
-    ("release ", "wallet"),
-    ("return the money ", "wallet"),
-    ("take the disputed ", "wallet"),
-    ("book ", "wallet"),
-    ("give the money ", "wallet"),
-    ("pay out ", "provider"),
-    ("take money back ", "provider"),
-    ("what is the state ", "provider"),
-    ("which reversals ", "provider"),
-];
-
-fn request(content: &str) -> String {
-    let text = content;
-    if let Some(page) = text.strip_prefix("open page ") {
-        return format!("We asked the provider to open payment page {page} for the buyer.");
-    }
-    if let Some(what) = between(text, "does the provider know ", "?") {
-        return format!(
-            "We asked the provider whether it knows {what}, before sending anything that it may have done already."
-        );
-    }
-    if let Some(page) = between(text, "what is the state of page ", "?") {
-        return format!("We asked the provider what became of payment page {page}.");
-    }
-    if let Some(page) = between(text, "close page ", " (") {
-        return format!(
-            "We asked the provider to close payment page {page}, so that it cannot be paid any more."
-        );
-    }
-    if let Some((order, seller)) =
-        between(text, "transfer the money of ", " (").and_then(|rest| rest.split_once(" to "))
-    {
-        return format!("We asked the wallet to pay the seller {seller} for order {order}.");
-    }
-    if let Some((refund, seller)) =
-        between(text, "take the money for refund ", " (").and_then(|rest| rest.split_once(" from "))
-    {
-        return format!(
-            "We asked the wallet to take the money for refund {refund} back from the seller {seller}."
-        );
-    }
-    if let Some((refund, payment)) = text.strip_prefix("refund ").and_then(|rest| rest.split_once(" of ")) {
-        return format!(
-            "We asked the provider to return money to the buyer (refund {refund} of its payment {payment})."
-        );
-    }
-    if let Some(reason) = text.strip_prefix("the checkout is cancelled: ") {
-        return format!("The checkout was cancelled: {reason}.");
-    }
-    if text.contains(" asks for ") {
-        return format!("The shop {text}.");
-    }
-    let (action, _id) = text.split_once(" (").unwrap_or((text, ""));
-    let party = PARTIES.iter().find(|(start, _)| action.starts_with(start));
-    match party {
-        Some((_, party)) if action.ends_with('?') => format!("We asked the {party}: {action}"),
-        Some((_, party)) => format!("We asked the {party} to {action}."),
-        None => format!("We asked: {text}{}", if text.contains('?') { "" } else { "." }),
-    }
-}
-
-fn answer(content: &str) -> Words {
-    if content == "the wallet has done it" {
-        return ("The wallet has moved the money.".to_owned(), Tone::Good);
-    }
-    if let Some(reason) = content.strip_prefix("the wallet refuses: ") {
-        return (format!("The wallet refuses, and will not do it later either: {reason}."), Tone::Bad);
-    }
-    if content.starts_with("no answer") {
-        return (
-            format!(
-                "There was {content}. It may have been done all the same, so we ask before we repeat it."
-            ),
+/// Describes a step of a story.
+pub(super) fn note(Note { fact, text, .. }: &Note) -> Words {
+    match fact {
+        Fact::Request => plain(format!("The service: {text}")),
+        Fact::ShopAsked => plain(format!("The shop {text}.")),
+        Fact::AskedProvider => plain(format!("We asked the provider: {text}")),
+        Fact::AskedWallet => plain(format!("We asked the wallet: {text}")),
+        Fact::Answer => plain(format!("Answer: {text}.")),
+        Fact::Done => (format!("Done: {text}."), Tone::Good),
+        Fact::Rejected => (format!("Rejected for good: {text}."), Tone::Bad),
+        Fact::Unanswered => (
+            format!("There was {text}. It may have been done all the same, so we ask before we repeat it."),
             Tone::Bad,
-        );
+        ),
+        Fact::Replied => reply(text),
+        Fact::Webhook => webhook(text),
+        Fact::Operator => plain(format!("Staff: {text}.")),
     }
-    let is_status = |(status, _): &(&str, &str)| status.len() == 3 && status.parse::<u16>().is_ok();
-    let Some((status, body)) = content.split_once(' ').filter(is_status) else {
-        return plain(format!("Answer: {content}."));
-    };
-    if !status.starts_with('2') {
-        let message = serde_json::from_str::<Value>(body).ok();
-        let message = message.as_ref().and_then(|body| body.get("error")?.get("message")?.as_str());
-        return (
-            format!("The provider answers with an error ({status}): {}", message.unwrap_or(body)),
-            Tone::Bad,
-        );
-    }
-    match serde_json::from_str::<Value>(body) {
-        Ok(body) => object(&body, "The provider answers: "),
+}
+
+fn reply(response: &str) -> Words {
+    let (status, body) = response.split_once(' ').unwrap_or((response, ""));
+    let json = serde_json::from_str::<Value>(body).unwrap_or_default();
+    match json {
+        _ if !status.starts_with('2') => {
+            let message = json["error"]["message"].as_str().unwrap_or(body);
+            (format!("The provider answers with an error ({status}): {message}"), Tone::Bad)
+        }
         // Long answers are cut off.
-        Err(_) => plain("The provider has answered."),
+        Value::Null => plain("The provider has answered."),
+        _ => object(&json, "The provider answers: "),
     }
 }
 
@@ -159,6 +78,7 @@ fn object(object: &Value, begin: &str) -> Words {
         ("dispute", status, _) => {
             (format!("the state of the dispute is \"{}\"", status.replace('_', " ")), Tone::Plain)
         }
+        ("balance", ..) => ("its balance".to_owned(), Tone::Plain),
         ("list", ..) => {
             let count = object.get("data").and_then(Value::as_array).map_or(0, Vec::len);
             let text = if count == 0 { "it knows none".to_owned() } else { format!("a list of {count}") };
@@ -219,47 +139,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_request_of_the_executor_has_a_sentence() {
-        for (content, expected) in [
-            ("open page 1", "open payment page 1"),
-            ("does the provider know page 2?", "whether it knows page 2"),
-            ("what is the state of page 1? (cs_1)", "became of payment page 1"),
-            ("close page 1 (cs_1)", "close payment page 1,"),
-            ("transfer the money of o-1 to alice (0-1)", "pay the seller alice for order o-1."),
-            ("take the money for refund 1 from alice (0-1)", "refund 1 back from the seller alice."),
-            ("does the provider know refund 1?", "whether it knows refund 1"),
-            ("shop asks for the pay-out", "The shop shop asks for the pay-out."),
-            ("withhold the money of bob (0-1)", "the wallet to withhold the money of bob."),
-            ("what is the state of the pay-out? (po_1)", "the provider: what is the state of the pay-out?"),
-            ("refund 1 of pi_1", "refund 1 of its payment pi_1"),
-        ] {
-            let (text, _) = attempt("request", content);
-            assert!(text.contains(expected) && !text.starts_with("We asked: "), "{text}");
-        }
-    }
-
-    #[test]
     fn answers_and_webhooks_say_what_they_mean() {
         for (kind, content, expected, tone) in [
             (
-                "answer",
+                Fact::Replied,
                 "200 {\"object\": \"checkout.session\", \"status\": \"open\", \"payment_status\": \"unpaid\"}",
                 "open",
                 Tone::Plain,
             ),
-            ("answer", "200 {\"object\": \"checkout.session\", \"status\"", "has answered", Tone::Plain),
-            ("answer", "404 {\"error\": {\"message\": \"No such page\"}}", "No such page", Tone::Bad),
-            ("answer", "no answer of the provider: timeout", "may have been done", Tone::Bad),
+            (Fact::Replied, "200 {\"object\": \"checkout.session\", \"status\"", "has answered", Tone::Plain),
+            (Fact::Replied, "404 {\"error\": {\"message\": \"No such page\"}}", "No such page", Tone::Bad),
+            (Fact::Unanswered, "no answer of the provider: timeout", "may have been done", Tone::Bad),
             (
-                "webhook",
+                Fact::Webhook,
                 "{\"data\": {\"object\": {\"object\": \"checkout.session\", \"status\": \"complete\", \"payment_status\": \"paid\"}}}",
                 "by itself: the buyer has paid.",
                 Tone::Good,
             ),
-            ("answer", "the money is withheld", "Answer: the money", Tone::Plain),
-            ("webhook", "{", "by itself", Tone::Plain),
+            (Fact::Answer, "the money is withheld", "Answer: the money", Tone::Plain),
+            (Fact::Webhook, "{", "by itself", Tone::Plain),
         ] {
-            let (text, found) = attempt(kind, content);
+            let (text, found) = note(&kind.note(content));
             assert!(text.contains(expected) && found == tone, "{text} {found:?}");
         }
     }

@@ -48,7 +48,7 @@ impl World {
     async fn open(&self, body: &Value) -> Value {
         let (status, answer) = self.post("/v1/payments", body).await;
         assert_eq!(status, 201, "{answer}");
-        let path = format!("/pay/{}", body["checkout_id"].as_str().unwrap());
+        let path = self.payment_path(body["checkout_id"].as_str().unwrap()).await;
         until(self, "a page", async || self.ask("GET", &path, "").await.status == 303).await;
         let page = self.location(&path).await;
         self.at_provider(&format!("checkout/sessions/{}", page.rsplit('/').next().unwrap())).await
@@ -539,7 +539,10 @@ async fn a_shop_shapes_the_page_and_cancels_and_lists_its_checkouts() {
     let shown = world.http.send("GET", page["url"].as_str().unwrap(), &[], String::new()).await.unwrap();
     assert!(String::from_utf8_lossy(&shown.body).contains("Tea &lt;pot&gt; für zwei"));
     world.press(&page, "result=pay").await;
-    assert_eq!(world.location("/return/c-1").await, body["return_url"]);
+    assert_eq!(
+        world.location(&world.payment_path("c-1").await.replace("/pay/", "/return/")).await,
+        body["return_url"]
+    );
     world.wait_for_balance("alice", "20").await;
     assert_eq!(world.post("/v1/checkouts/c-1/cancel", &Value::Null).await.1["code"], "alreadyPaid");
 
@@ -548,7 +551,10 @@ async fn a_shop_shapes_the_page_and_cancels_and_lists_its_checkouts() {
     let back =
         world.http.send("GET", page["cancel_url"].as_str().unwrap(), &[], String::new()).await.unwrap();
     let back = String::from_utf8(back.body).unwrap();
-    assert!(back.contains("/pay/c-2\">Pay now") && !back.contains("refresh"), "{back}");
+    assert!(
+        back.contains(&format!("{}\">Pay now", world.payment_path("c-2").await)) && !back.contains("refresh"),
+        "{back}"
+    );
     for _ in 0..2 {
         let (status, cancelled) = world.post("/v1/checkouts/c-2/cancel", &Value::Null).await;
         assert_eq!((status, &cancelled["payment_orders"][0]["failure_code"]), (200, &json!("cancelled")));

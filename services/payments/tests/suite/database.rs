@@ -6,6 +6,7 @@ use payments::database::migrations::{MIGRATIONS, migrate};
 use payments::database::reconciliations::expected;
 use payments::database::stories::{self, KnownAnswer};
 use payments::database::{Connection, Database, DatabaseError, Value};
+use payments::dispute::Transaction;
 use payments::money::{Amount, Currency};
 use payments::pay_in::{
     Action, Checkout, Input, Order, RefundReport, RefundState, SessionReport, SessionState,
@@ -113,10 +114,14 @@ fn a_checkout_is_loaded_as_it_was_stored_at_every_step() {
 
         // The ledger has an entry for each seller; the first one is confirmed.
         let rows = connection
-            .query("SELECT credit_account, amount, confirmed_at IS NULL FROM ledger_entry ORDER BY credit_account", &[])
+            .query("SELECT credit_account, amount, confirmed_at IS NULL AS is_open FROM ledger_entry ORDER BY credit_account", &[])
             .unwrap();
-        let rows: Vec<(String, String, bool)> =
-            rows.iter().map(|row| (row.get(0).unwrap(), row.get(1).unwrap(), row.get(2).unwrap())).collect();
+        let rows: Vec<(String, String, bool)> = rows
+            .iter()
+            .map(|row| {
+                (row.get("credit_account").unwrap(), row.get("amount").unwrap(), row.get("is_open").unwrap())
+            })
+            .collect();
         assert_eq!(rows, [("alice".into(), "12.50".into(), false), ("bob".into(), "0.05".into(), true)]);
         for id in ["c-1", "c-1-bob", "cs_1", "pi_1"] {
             assert_eq!(checkouts::find(&mut connection, id).unwrap().as_deref(), Some("c-1"), "{id}");
@@ -207,7 +212,11 @@ fn money_that_leaves_is_loaded_as_it_was_stored_at_every_step() {
             amount: amount("12.55"),
             currency: eur,
             fee: Some(amount("15")),
-            returned_fee: None,
+            transactions: vec![Transaction {
+                in_balance: Some((amount("-12.55"), eur)),
+                returned: Some(Amount::ZERO),
+                returned_fee: Amount::ZERO,
+            }],
             status: DisputeStatus::EvidenceDue,
             reason: "fraudulent".to_owned(),
             evidence_due: Some(NOW),
@@ -216,8 +225,9 @@ fn money_that_leaves_is_loaded_as_it_was_stored_at_every_step() {
         let mut present = Dispute::new(report, NOW);
         assert!(disputes::create(&mut connection, &present).unwrap());
         let created = disputes::load(&mut connection, "dp_1").unwrap().unwrap();
-        disputes::store(&mut connection, &created, &present, ["clearing-sandbox", "fees"], NOW).unwrap();
-        let (located, parts) = disputes::locate(&mut connection, &present, false, NOW).unwrap().unwrap();
+        disputes::store(&mut connection, &created, &present, "clearing-sandbox", NOW).unwrap();
+        let (located, parts) =
+            disputes::locate(&mut connection, &present, None, false, NOW).unwrap().unwrap();
         assert_eq!((located.as_str(), parts.len()), ("c-1", 2));
         for input in [
             News::Located(located, parts),
@@ -230,7 +240,7 @@ fn money_that_leaves_is_loaded_as_it_was_stored_at_every_step() {
         ] {
             let before = present.clone();
             present.handle(NOW, input);
-            disputes::store(&mut connection, &before, &present, ["clearing-sandbox", "fees"], NOW).unwrap();
+            disputes::store(&mut connection, &before, &present, "clearing-sandbox", NOW).unwrap();
             assert_eq!(disputes::load(&mut connection, "dp_1").unwrap().as_ref(), Some(&present));
         }
         let debts = debtors::list(&mut connection).unwrap();
@@ -239,7 +249,7 @@ fn money_that_leaves_is_loaded_as_it_was_stored_at_every_step() {
         assert_eq!(disputes::list(&mut connection, true, 9).unwrap().len(), 1);
         let alice = debtors::load(&mut connection, "alice", eur).unwrap().unwrap();
         let mut paid_back = alice.clone();
-        paid_back.handle(NOW, payments::dispute::debt::Input::Collected(alice.owed));
+        paid_back.handle(NOW, payments::dispute::debt::Input::Collected(alice.collections, alice.owed));
         debtors::store(&mut connection, &alice, &paid_back, NOW).unwrap();
         assert_eq!(debtors::load(&mut connection, "alice", eur).unwrap(), Some(paid_back));
 
@@ -284,7 +294,8 @@ fn a_checkout_belongs_to_one_process_until_its_lease_ends() {
             assert!(checkouts::create(&mut connection, &checkout(id), &details()).unwrap());
         }
         let lease = Duration::from_secs(30);
-        let mut claim = |now: Time, most| checkouts::claim(&mut connection, now, lease, most).unwrap().len();
+        let mut claim =
+            |now: Time, most| checkouts::claim(&mut connection, now, lease, most, Time(0)).unwrap().len();
         assert_eq!((claim(Time(NOW.0 - 1), 9), claim(NOW, 2), claim(NOW, 9), claim(NOW, 9)), (0, 2, 1, 0));
         assert_eq!(claim(NOW.after(lease), 9), 3);
     });
@@ -352,13 +363,48 @@ fn work_in_progress_of_schema_4_is_neither_repeated_nor_settled_without_a_person
 }
 
 #[test]
+fn disputes_of_schema_5_are_neither_returned_twice_nor_forgotten() {
+    with_databases(|address| {
+        let mut connection = Connection::open(address).unwrap();
+        payments::database::migrations::migrate_to(&mut connection, 5).unwrap();
+        let cases = [
+            ("open", "NULL", "SETTLED", None),
+            ("won", "'15.00'", "GIVEN_BACK", None),
+            ("half", "'0.00'", "SETTLED", Some("10")),
+        ];
+        for (id, returned_fee, state, _) in cases {
+            let status = if id == "open" { "LOST" } else { "WON" };
+            let rows = format!(
+                "INSERT INTO dispute (dispute_id, provider_payment, checkout_id, amount, currency, fee, returned_fee, dispute_status, reason, searches,
+                 created_at, failures, leased_until, is_foreign) VALUES ('{id}', 'pi', 'c', '10.00', 'EUR', '15.00', {returned_fee}, '{status}', '', 0,
+                 '{NOW}', 0, '{NOW}', FALSE);
+                 INSERT INTO dispute_part (dispute_id, position, payment_order_id, account, amount, fee, part_state, taken, refusals, is_commission)
+                 VALUES ('{id}', 0, 'o', 'alice', '10.00', '15.00', '{state}', '25.00', 0, FALSE)"
+            );
+            connection.batch(&rows).unwrap();
+        }
+        migrate(&mut connection).unwrap();
+        for (id, _, _, due) in cases {
+            let mut dispute = payments::database::disputes::load(&mut connection, id).unwrap().unwrap();
+            let returns = dispute.plan(NOW).map(|_| dispute.next_change(0).total());
+            assert_eq!(returns, due.map(|due| Amount::parse(due).unwrap()), "{id}");
+            assert!(
+                due.is_none() || dispute.parts[0].next_step() == "give-back",
+                "the wallet may know the transfer by this id"
+            );
+        }
+    });
+}
+
+#[test]
 fn released_migrations_never_change_and_later_versions_are_refused() {
     // The digest of each released file. Add one for a new version; never change one.
-    const RELEASED: [&str; 4] = [
+    const RELEASED: [&str; 5] = [
         "225d72a5-1e0a-82be-b343-25844f106854",
         "28d4aa7e-daad-82da-916c-c1f711bf3d4b",
         "acb78f1b-8660-8644-9735-affb1a3b504d",
         "4d31e483-e513-8183-ba34-80632dbf15e3",
+        "d2368352-2d0d-8510-95a3-6b08a7be22fe",
     ];
     let digests: Vec<String> =
         MIGRATIONS[..RELEASED.len()].iter().map(|sql| payments::ids::uuid_of(&[sql])).collect();
@@ -400,10 +446,7 @@ fn work_that_fails_is_undone_and_does_not_disturb_others() {
             for (index, task) in tasks.into_iter().enumerate() {
                 assert_eq!(task.await.unwrap(), index % 3 != 0);
             }
-            let count = |connection: &mut Connection| {
-                let row = connection.query_one("SELECT COUNT(*) FROM webhook", &[])?;
-                row.unwrap().get::<i64>(0)
-            };
+            let count = |connection: &mut Connection| connection.count("SELECT COUNT(*) FROM webhook", &[]);
             assert_eq!(database.run(count).await.unwrap(), 133);
         });
     });

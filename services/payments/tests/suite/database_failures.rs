@@ -21,7 +21,7 @@ fn block_on<T>(test: impl Future<Output = T>) -> T {
 }
 
 fn number(connection: &mut Connection, sql: &'static str) -> Result<i64, DatabaseError> {
-    connection.query_one(sql, &[])?.unwrap().get(0)
+    connection.count(sql, &[])
 }
 
 fn contains(bytes: &[u8], text: &str) -> bool {
@@ -249,7 +249,7 @@ fn a_zero_byte_is_stored_as_a_replacement_character() {
     let answer = ["200 ok\0'\\".into()];
     connection.execute("INSERT INTO t VALUES ($1)", &answer).unwrap();
     let row = connection.query_one("SELECT answer FROM t WHERE answer = $1", &answer).unwrap().unwrap();
-    assert_eq!(row.get::<String>(0).unwrap(), "200 ok\u{fffd}'\\");
+    assert_eq!(row.get::<String>("answer").unwrap(), "200 ok\u{fffd}'\\");
 }
 
 struct PgBouncer(Child);

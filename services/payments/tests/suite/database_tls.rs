@@ -97,7 +97,7 @@ impl Site<'_> {
 
     /// Whether the connection is encrypted.
     fn connect(&self, host: &str, query: &str) -> Result<bool, DatabaseError> {
-        Connection::open(&self.url(host, query))?.query_one(IS_ENCRYPTED, &[])?.unwrap().get(0)
+        Connection::open(&self.url(host, query))?.value(IS_ENCRYPTED, &[]).map(Option::unwrap)
     }
 
     fn check(&self, cases: &[(&str, &str, Option<bool>)]) {

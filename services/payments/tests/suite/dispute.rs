@@ -2,7 +2,9 @@
 //! the buyers' banks have taken back, once; and what a seller lacks is its debt until it is paid.
 
 use payments::dispute::debt::{self, Debtor};
-use payments::dispute::{Action, Dispute, DisputeReport, DisputeStatus, Input, Part, PartState, divide};
+use payments::dispute::{
+    Action, Dispute, DisputeReport, DisputeStatus, Input, Part, PartState, Transaction, divide,
+};
 use payments::money::{Amount, Currency};
 use payments::time::Time;
 use rand::rngs::SmallRng;
@@ -55,7 +57,7 @@ impl World {
             amount: cents(random.random_range(1..10_000)),
             currency: usd(),
             fee: None,
-            returned_fee: None,
+            transactions: Vec::new(),
             status: DisputeStatus::Inquiry,
             reason: "fraudulent".to_owned(),
             evidence_due: None,
@@ -128,15 +130,15 @@ impl World {
                 self.transfer(&part.transaction_id(&dispute.id, "settle"), legs);
                 Input::Settled(*index)
             }
-            Action::GiveBack(index) => {
-                let part = part(index);
+            Action::Adjust(index) => {
+                let (part, change) = (part(index), dispute.next_change(*index));
                 let legs = vec![
-                    ("clearing".to_owned(), -part.amount),
-                    ("fees".to_owned(), -dispute.returned_fee_of(&part)),
-                    (part.account.clone(), part.amount + dispute.returned_fee_of(&part)),
+                    ("clearing".to_owned(), -change.amount),
+                    ("fees".to_owned(), -change.fee),
+                    (part.account.clone(), change.total()),
                 ];
-                self.transfer(&part.transaction_id(&dispute.id, "give-back"), legs);
-                Input::GivenBack(*index)
+                self.transfer(&part.transaction_id(&dispute.id, &part.next_step()), legs);
+                Input::Adjusted(*index, part.applied)
             }
         }
     }
@@ -182,6 +184,7 @@ impl World {
             1 => {
                 let index = self.random.random_range(0..3);
                 let report = &mut self.reports[index];
+                let (amount, count) = (report.amount, report.transactions.len());
                 report.status = match report.status {
                     DisputeStatus::Inquiry => DisputeStatus::EvidenceDue,
                     DisputeStatus::EvidenceDue => DisputeStatus::UnderReview,
@@ -190,11 +193,23 @@ impl World {
                     decided => decided,
                 };
                 report.fee = (report.status > DisputeStatus::InquiryClosed).then(|| cents(1500));
-                // The provider keeps the fee of the first dispute.
-                report.returned_fee = report
-                    .fee
-                    .filter(|_| report.status == DisputeStatus::Won)
-                    .map(|fee| if index == 0 { Amount::ZERO } else { fee });
+                // The provider keeps the fee of the first dispute, and returns the last one in two parts.
+                let mut add = |returned, returned_fee| {
+                    report.transactions.push(Transaction {
+                        in_balance: None,
+                        returned: Some(returned),
+                        returned_fee,
+                    });
+                };
+                match (report.status, count) {
+                    (DisputeStatus::EvidenceDue, 0) => add(Amount::ZERO, Amount::ZERO),
+                    (DisputeStatus::Won, 1) if index == 2 => {
+                        add(amount.portion(cents(1), cents(3), usd()), Amount::ZERO);
+                    }
+                    (DisputeStatus::Won, 1) => add(amount, cents(if index == 0 { 0 } else { 1500 })),
+                    (DisputeStatus::Won, 2) if index == 2 => add(amount, cents(1500)),
+                    _ => {}
+                }
             }
             2 if self.fails && self.chance(0.1) => {
                 self.database = self.backup.clone();
@@ -250,7 +265,11 @@ impl World {
                 if self.fails && self.chance(0.2) {
                     continue;
                 }
-                debtor.handle(self.now, debt::Input::Collected(taken));
+                let collected = debt::Input::Collected(debtor.collections, taken);
+                // After a lease has ended, two processes report the same transfer.
+                for _ in 0..if self.fails && self.chance(0.1) { 2 } else { 1 } {
+                    debtor.handle(self.now, collected.clone());
+                }
                 self.database.debtors.insert(account, debtor);
             }
         }
@@ -258,36 +277,26 @@ impl World {
 
     fn check(&self) {
         let balance = |account: &str| self.balances.get(account).copied().unwrap_or_default();
-        let (mut owed, mut lost, mut fees) = (Amount::ZERO, Amount::ZERO, Amount::ZERO);
+        let [mut owed, mut lost, mut fees, mut all_paid] = [Amount::ZERO; 4];
+        for report in &self.reports {
+            let dispute = &self.database.disputes[&report.id];
+            assert!(dispute.progress.stopped.is_none(), "{dispute:#?}");
+            if let Some(last) = report.transactions.last() {
+                lost += report.amount - last.returned.unwrap();
+                fees += report.fee.unwrap() - last.returned_fee;
+            }
+        }
         for seller in SELLERS {
             let debt = self.database.debtors.get(seller).map_or(Amount::ZERO, |debtor| debtor.owed);
-            let cost = |dispute: &Dispute, part: &Part| match part.state {
-                PartState::GivenBack if dispute.id == "dp_0" => part.fee,
-                PartState::GivenBack => Amount::ZERO,
-                _ => part.total(),
-            };
-            let parts = self
-                .database
-                .disputes
-                .values()
-                .flat_map(|dispute| dispute.parts.iter().map(move |part| (dispute, part)));
-            let paid: Amount = parts
-                .filter(|(_, part)| part.account == seller)
-                .map(|(dispute, part)| cost(dispute, part))
-                .sum();
-            let income = self.income.get(seller).copied().unwrap_or_default();
-            assert_eq!(balance(seller) - debt, income - paid, "{seller}");
+            // A third of each dispute's cost, and at most a cent more or less for each amount that is divided.
+            let paid = self.income.get(seller).copied().unwrap_or_default() - (balance(seller) - debt);
+            assert!((paid + paid + paid - lost - fees).abs() <= cents(3 * 12), "{seller}");
+            all_paid += paid;
             assert!(!balance(seller).is_negative() && !debt.is_negative(), "{seller}");
             assert!(balance(seller).is_zero() || debt.is_zero(), "{seller} has money and owes some");
             owed += debt;
         }
-        for report in &self.reports {
-            let dispute = &self.database.disputes[&report.id];
-            assert!(dispute.progress.stopped.is_none(), "{dispute:#?}");
-            let is_taken = report.fee.is_some() && report.status != DisputeStatus::Won;
-            lost += if is_taken { report.amount } else { Amount::ZERO };
-            fees += report.fee.unwrap_or_default() - report.returned_fee.unwrap_or_default();
-        }
+        assert_eq!(all_paid, lost + fees);
         assert_eq!((balance("debts"), balance("clearing"), balance("fees")), (-owed, lost, fees));
     }
 }
@@ -345,7 +354,7 @@ fn a_dispute_whose_payment_is_unknown_waits_for_an_operator() {
         amount: cents(100),
         currency: usd(),
         fee: Some(cents(1500)),
-        returned_fee: None,
+        transactions: Vec::new(),
         status: DisputeStatus::EvidenceDue,
         reason: "general".to_owned(),
         evidence_due: None,

@@ -4,6 +4,7 @@
 
 mod account_statement;
 mod business_events;
+mod catch_up;
 mod comparison;
 mod database;
 mod database_concurrency;
@@ -11,10 +12,13 @@ mod database_failures;
 mod database_tls;
 mod dispute;
 mod emulate;
+mod marketplace;
 mod money_out;
+mod month;
 mod openapi;
 mod pay_in;
 mod pay_out;
+mod privacy;
 mod reconciliation;
 mod reconciliation_fetch;
 mod reconciliation_history;
@@ -22,6 +26,5 @@ mod reconciliation_property;
 mod sandbox;
 mod service;
 mod staff;
-mod statements;
 mod stripe;
 mod support;

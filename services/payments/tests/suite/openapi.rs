@@ -147,7 +147,7 @@ impl Session {
         let mut database =
             Connection::open(self.world.directory.path().join("payments.db").to_str().unwrap()).unwrap();
         let rows = database.query("SELECT content FROM shop_event", &[]).unwrap();
-        rows.iter().map(|row| serde_json::from_str(&row.get::<String>(0).unwrap()).unwrap()).collect()
+        rows.iter().map(|row| serde_json::from_str(&row.get::<String>("content").unwrap()).unwrap()).collect()
     }
 
     async fn wait_for_event(&self, kind: &str) -> Value {
@@ -164,10 +164,11 @@ impl Session {
     /// Runs the examples of the document: a payment, a refund, onboarding, a pay-out and a reversal.
     async fn run_examples(&self) {
         self.post("/v1/payments", "", 201).await;
-        while self.world.ask("GET", "/pay/c-1", "").await.status != 303 {
+        let path = self.world.payment_path("c-1").await;
+        while self.world.ask("GET", &path, "").await.status != 303 {
             pause().await;
         }
-        self.call("GET /pay/{id}", "c-1", &Value::Null, 303).await;
+        self.call("GET /pay/{id}", &path["/pay/".len()..], &Value::Null, 303).await;
         while !self.world.pay("c-1").await {
             pause().await;
         }
@@ -287,7 +288,8 @@ async fn examples_responses_and_webhooks_fit_their_schemas() {
         .call("POST /v1/payments", "", &json!({"checkout_id": "c-2", "payment_orders": [order]}), 201)
         .await;
     session.post("/v1/checkouts/{id}/cancel", "c-2", 200).await;
-    session.call("GET /return/{id}", "c-1", &Value::Null, 303).await;
+    let path = session.world.payment_path("c-1").await;
+    session.call("GET /return/{id}", &path["/pay/".len()..], &Value::Null, 303).await;
     let too_much = json!({"pay_out_id": "p-2", "account": "alice", "amount": "900", "currency": "EUR"});
     session.call("POST /v1/pay-outs", "", &too_much, 201).await;
     session.wait_for_event("pay_out.refused").await;

@@ -328,6 +328,12 @@ impl World {
                     .position(is_it)
                     .map_or(Input::Unknown, |index| Input::Report(self.report(index)))
             }
+            Action::AskBalance => {
+                let (enough, is_pending) = (Amount::from_minor(cents, usd()), self.fails(0.5));
+                let (available, pending) =
+                    if is_pending { (Amount::ZERO, enough) } else { (enough, Amount::ZERO) };
+                Input::Balance(Some(vec![payments::pay_out::Funds { source: None, available, pending }]))
+            }
             Action::Ask { token } => {
                 Input::Report(self.report(token.strip_prefix("po_").unwrap().parse().unwrap()))
             }
@@ -341,7 +347,13 @@ impl World {
                         .clone()
                         .map_or_else(|error| error, |index| Input::Report(self.report(index)));
                 }
-                let error = |had_no_effect| Input::KeySpent { reason: "an error".to_owned(), had_no_effect };
+                let error = |lacks_funds| {
+                    if lacks_funds {
+                        Input::LacksFunds("too low".to_owned())
+                    } else {
+                        Input::KeySpent("an error".to_owned())
+                    }
+                };
                 if self.fails(0.25) {
                     // The balance is too low, or the provider fails before it has done anything.
                     let error = error(self.random.random_bool(0.5));
@@ -490,18 +502,22 @@ fn the_pauses_grow_although_the_question_before_each_attempt_is_answered() {
     let mut pay_out = PayOut::new("p".into(), "alice".into(), amount, usd(), "acct_1".into(), now);
     pay_out.handle(now, Input::Hold(HoldState::Held, now));
     let mut keys = Vec::new();
+    // The balance seems sufficient, and every transfer is rejected all the same.
+    let funds = payments::pay_out::Funds { source: None, available: amount, pending: Amount::ZERO };
     while let Some(due) = pay_out.progress.due {
         now = due;
-        assert_eq!(pay_out.plan(now), Some(Action::Find));
-        pay_out.handle(now, Input::Unknown);
-        let Some(Action::Send { key }) = pay_out.plan(now) else { panic!("it is sent") };
-        keys.push(key);
-        pay_out.handle(
-            now,
-            Input::KeySpent { reason: "the balance is too low".to_owned(), had_no_effect: true },
-        );
+        let input = match pay_out.plan(now) {
+            Some(Action::Find) => Input::Unknown,
+            Some(Action::AskBalance) => Input::Balance(Some(vec![funds.clone()])),
+            Some(Action::Send { key }) => {
+                keys.push(key);
+                Input::LacksFunds("the balance is too low".to_owned())
+            }
+            other => panic!("{other:?}"),
+        };
+        pay_out.handle(now, input);
     }
-    assert_eq!(keys, (0..10).collect::<Vec<_>>());
+    assert_eq!(keys, (0..11).collect::<Vec<_>>());
     assert!((15 * HOUR..21 * HOUR).contains(&(now.0 - START)), "{now}");
     assert!(pay_out.progress.stopped.unwrap().contains("balance"));
 }

@@ -12,9 +12,9 @@ use payments::reconciliation::{
 use payments::statement::{Spelling, Statement};
 use std::io::Cursor;
 
-const STRIPE: &str = include_str!("../statements/stripe.csv");
-const LEDGER: &str = include_str!("../statements/ledger.csv");
-const MT940: &str = include_str!("../statements/bank.sta");
+const STRIPE: &str = include_str!("../../statements/tests/files/stripe.csv");
+const LEDGER: &str = include_str!("../../statements/tests/files/ledger.csv");
+const MT940: &str = include_str!("../../statements/tests/files/bank.sta");
 
 fn entries() -> Vec<Entry> {
     ledger_file::read(&mut Cursor::new(LEDGER), Spelling::default()).unwrap()

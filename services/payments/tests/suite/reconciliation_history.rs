@@ -309,7 +309,7 @@ fn what_was_read_before_schema_5_stays_read() {
         migrate_to(&mut connection, 4).unwrap();
         // The digest that the last release has computed for it.
         let (bank, digest) = (
-            include_str!("../statements/bank.xml"),
+            include_str!("../../statements/tests/files/bank.xml"),
             "ed8e99f2ffd1483163ca424b06e977b77e510a668537fa3a1e6a449588b6113d",
         );
         assert_eq!(statements(bank)[0].digest(), digest);

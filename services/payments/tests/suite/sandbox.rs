@@ -1,7 +1,8 @@
 //! The sandbox over HTTP: headers, faults, pages and the wallet. The provider's rules have their tests beside its code.
 
 use crate::support::world::pause;
-use payments::sandbox::{self, Faults, PayOutSchedule, Settings};
+use payments::time::{Time, TimeSource};
+use payments_sandbox::{Faults, PayOutSchedule, Settings};
 use serde_json::{Value, json};
 use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -51,8 +52,12 @@ impl Sandbox {
             pay_out_schedule: PayOutSchedule::Manual,
             faults,
         };
-        let (address, work) = sandbox::start("127.0.0.1:0".parse().unwrap(), None, settings).await.unwrap();
-        tokio::spawn(work);
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let (address, clock) = (listener.local_addr().unwrap(), node::Clock::start());
+        let clock = TimeSource::new(move || Time((clock.now().0 / 1_000_000) as i64));
+        let (router, timers) = payments_sandbox::open(address, None, settings, clock).unwrap();
+        tokio::spawn(timers);
+        tokio::spawn(axum::serve(listener, router).into_future());
         Self { address, _webhooks: webhooks }
     }
 

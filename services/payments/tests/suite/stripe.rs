@@ -1,6 +1,7 @@
 //! Stripe's protocol: what its answers mean.
 
 use payments::dispute::DisputeStatus;
+use payments::links::Links;
 use payments::money::{Amount, Currency};
 use payments::pay_in::{Action, Input, SessionState};
 use payments::pay_out::{self, PayOut, ProviderState};
@@ -10,7 +11,33 @@ use payments::time::Time;
 use serde_json::{Value, json};
 
 fn stripe() -> Stripe {
-    Stripe::new(Vec::new(), "ours".to_owned(), "https://pay.example".to_owned())
+    with_key("key")
+}
+
+fn with_key(key: &str) -> Stripe {
+    Stripe::new(
+        key,
+        Vec::new(),
+        "ours".to_owned(),
+        Links::new("https://pay.example".to_owned(), "secret", Time(0)),
+    )
+}
+
+#[test]
+fn an_events_mode_is_checked_only_if_the_key_names_one() {
+    for (key, accepted) in [
+        ("sk_live_1", [false, true]),
+        ("rk_live_1", [false, true]),
+        ("rk_test_1", [true, false]),
+        ("live_key_1", [true, true]),
+    ] {
+        let event = |is_live| json!({"id": "evt_1", "livemode": is_live, "data": {"object": {}}}).to_string();
+        assert_eq!(
+            [false, true].map(|is_live| with_key(key).read_event(event(is_live).as_bytes()).is_ok()),
+            accepted,
+            "{key}"
+        );
+    }
 }
 
 fn reply(status: u16, body: &Value) -> Reply {
@@ -122,9 +149,9 @@ fn a_pay_out_is_found_by_our_reference_and_sent_with_its_key() {
     assert!(matches!(refused, Answer::Input(pay_out::Input::SendRefused(_))));
     // The provider's balance may suffice tomorrow.
     let later = answer(&send, 400, &refusal("balance_insufficient"));
-    assert!(matches!(later, Answer::Input(pay_out::Input::KeySpent { had_no_effect: true, .. })));
+    assert!(matches!(later, Answer::Input(pay_out::Input::LacksFunds(_))));
     let fault = answer(&send, 500, &refusal("none"));
-    assert!(matches!(fault, Answer::Input(pay_out::Input::KeySpent { had_no_effect: false, .. })));
+    assert!(matches!(fault, Answer::Input(pay_out::Input::KeySpent(_))));
     let busy = Reply { should_retry: Some(true), ..reply(400, &refusal("lock_timeout")) };
     assert!(matches!(
         stripe.pay_out_answer(&pay_out, &send, &busy),
@@ -169,12 +196,15 @@ fn a_dispute_has_its_fee_once_the_money_was_withdrawn() {
         assert_eq!((report.status, report.fee), (state, fee), "{status}");
         assert_eq!((report.payment.as_str(), report.evidence_due), ("pi_1", Some(Time(1_799_000_000_000))));
     }
-    for (amount, fee, returned) in [(1250, -1500, Some("15")), (1250, 0, Some("0")), (600, 0, None)] {
-        let transactions = json!([withdrawn[0], {"amount": amount, "fee": fee, "currency": "eur"}]);
-        assert_eq!(
-            event("won", &transactions).returned_fee,
-            returned.map(|fee| Amount::parse(fee).expect("an amount"))
-        );
+    for (cents, fee, returned) in [
+        (1250, -1500, ["12.50", "15"]),
+        (1250, 0, ["12.50", "0"]),
+        (600, 0, ["6", "0"]),
+        (-50, 0, ["-0.50", "0"]),
+    ] {
+        let last = event("won", &json!([withdrawn[0], {"amount": cents, "fee": fee, "currency": "eur"}]))
+            .transactions[1];
+        assert_eq!([last.returned, Some(last.returned_fee)], returned.map(|text| Amount::parse(text).ok()));
     }
     let less = event("lost", &json!([{"amount": -1000, "fee": 1500, "currency": "eur"}]));
     assert_eq!(Ok(less.amount), Amount::parse("10"), "what was withdrawn counts");
@@ -229,8 +259,13 @@ fn a_refused_page_carries_the_providers_reason() {
 #[test]
 fn a_connected_account_requests_card_payments_unless_it_is_a_recipient() {
     for is_recipient in [false, true] {
-        let create =
-            AccountAction::Create { account: "alice", country: Some("US"), email: None, is_recipient };
+        let create = AccountAction::Create {
+            account: "alice",
+            generation: 0,
+            country: Some("US"),
+            email: None,
+            is_recipient,
+        };
         let form = stripe().account_request(create).form;
         let has = |name: &str, value: &str| {
             form_urlencoded::parse(form.as_bytes()).any(|pair| pair == (name.into(), value.into()))

@@ -116,6 +116,7 @@ pub fn run(args: &DemoArgs) -> anyhow::Result<()> {
         gateways: args.gateways.unwrap_or(preset.gateways),
         drop: args.loss.clone(),
         fault_seed: args.drive.seed,
+        has_euros: args.payments.is_some(),
         ..preset
     };
     if args.wallet {

@@ -4,7 +4,7 @@
 use super::buyers::{AfterSale, Purchase, SELLERS, Shop, money, seller_name};
 use super::operator::{Awaited, Operator};
 use super::provider_report::ProviderReport;
-use super::services::path_of;
+use super::services::{Services, path_of};
 use super::{Movements, PaymentReport};
 use anyhow::Context;
 use serde_json::{Value, json};
@@ -34,10 +34,21 @@ pub(super) fn run(
     report.turned_away = shop.purchases.iter().filter(|purchase| purchase.has_missing_seller()).count();
     report.left = shop.purchases.len() - shop.paid().count() - report.turned_away;
     let mut steps = AfterSales { operator, shop, movements: &mut report.movements, claims: [0; SELLERS] };
+    steps.claims[0] = super::first_sales::CLAIM;
     if steps.credit_sellers()? && steps.refund()? && steps.dispute()? && steps.pay_sellers()? {
         steps.pay_platform()?;
     }
     Ok(steps.claims)
+}
+
+/// The seller follows a link to the provider, which then lets the platform transfer money to the seller.
+pub(super) fn onboard(services: &Services, account: &str) -> anyhow::Result<()> {
+    let body =
+        json!({"return_url": "https://shop.example/done", "refresh_url": "https://shop.example/again"});
+    let link =
+        services.shop().succeed("POST", &format!("/v1/accounts/{account}/onboarding"), &body.to_string())?;
+    let path = link["url"].as_str().and_then(path_of).with_context(|| format!("no link: {link}"))?;
+    services.buyer().succeed("POST", path, "").map(drop)
 }
 
 fn checkout(purchase: &Purchase, is_done: fn(&Value) -> bool) -> Awaited {
@@ -153,15 +164,6 @@ impl AfterSales<'_, '_, '_> {
         self.operator.wait_for("decisions of disputes", open)
     }
 
-    /// The seller follows a link to the provider, which then lets the platform transfer money to the seller.
-    fn onboard(&self, account: &str) -> anyhow::Result<()> {
-        let body =
-            json!({"return_url": "https://shop.example/done", "refresh_url": "https://shop.example/again"});
-        let path = format!("/v1/accounts/{account}/onboarding");
-        let link = self.operator.services.shop().succeed("POST", &path, &body.to_string())?;
-        self.submit(link["url"].as_str().and_then(path_of).with_context(|| format!("no link: {link}"))?, "")
-    }
-
     fn pay_sellers(&mut self) -> anyhow::Result<bool> {
         let (mut shop, mut paid) = (self.operator.services.shop(), Vec::new());
         for seller in 0..SELLERS {
@@ -169,7 +171,7 @@ impl AfterSales<'_, '_, '_> {
             if cents < 2 {
                 continue;
             }
-            self.onboard(&account)?;
+            onboard(self.operator.services, &account)?;
             for number in 0..PAY_OUTS {
                 let id = format!("p-{account}-{number}");
                 let body =

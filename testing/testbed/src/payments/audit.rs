@@ -5,7 +5,9 @@ use super::after_sales::Claims;
 use super::buyers::{Shop, money, seller_name};
 use super::provider_report::{ProviderReport, cents};
 use super::services::{Client, Services};
-use super::{BANK, CLEARING, DEBTS, FEES, OTHER_PROGRAM, PaymentReport, wait_until};
+use super::{
+    BANK, CLEARING, CONVERSIONS, DEBTS, FEES, OTHER_PROGRAM, PaymentReport, first_sales, wait_until,
+};
 use anyhow::Context;
 use launcher::LocalCluster;
 use std::collections::BTreeMap;
@@ -48,6 +50,12 @@ fn compare_charges(file: &ProviderReport, buyers: &Shop, report: &mut PaymentRep
             report.movements.foreign.add(line.gross);
         } else {
             checkouts.entry(&line.checkout).or_default().push(line.gross);
+        }
+    }
+    for (id, ..) in first_sales::SALES {
+        match checkouts.remove(id).unwrap_or_default()[..] {
+            [_] => {}
+            ref charges => report.charged_twice.push(format!("{id}: {charges:?} cents")),
         }
     }
     for purchase in &buyers.purchases {
@@ -120,14 +128,28 @@ fn read_accounts(
     wallet: &mut Client,
     report: &mut PaymentReport,
 ) -> anyhow::Result<()> {
-    let mut balance = |account: &str| {
+    let mut balance_in = |account: &str, currency: &str| {
         let found = wallet.succeed("GET", &format!("/v1/wallet/accounts/{account}"), "")?;
         // A kill can leave the hold open with which the service tries a seller. It expires by itself.
-        let part = |name: &str| found["balances"][0][name].as_str().map_or(Ok(0), cents);
+        let found = found["balances"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .find(|balance| balance["currency"] == currency);
+        let part = |name: &str| found.unwrap_or(&serde_json::Value::Null)[name].as_str().map_or(Ok(0), cents);
         anyhow::Ok(part("available")? + part("withheld")?)
     };
     let (mut shop, mut sellers) = (services.shop(), 0);
     report.wrong.clear();
+    for (name, euros) in
+        [(&*seller_name(0), first_sales::PRICE), (CONVERSIONS, -first_sales::PRICE), (CLEARING, 0)]
+    {
+        let found = balance_in(name, "EUR")?;
+        report.wrong.extend(
+            (found != euros).then(|| format!("{name} has {} EUR, not {}", money(found), money(euros))),
+        );
+    }
+    let mut balance = |account: &str| balance_in(account, "USD");
     for (seller, claim) in claims.iter().enumerate() {
         let name = seller_name(seller);
         let found = balance(&name)?;
@@ -142,6 +164,7 @@ fn read_accounts(
         ("the sellers", sellers),
         ("the sellers' debts", balance(DEBTS)?),
         ("the other program, booked by finance", balance(OTHER_PROGRAM)?),
+        ("the platform: for the euros that a seller has", balance(CONVERSIONS)?),
         ("the platform: fees", balance(FEES)?),
         ("the platform: paid to its bank", balance(BANK)?),
     ];

@@ -6,6 +6,7 @@ mod after_sales;
 mod audit;
 mod buyers;
 mod database_server;
+mod first_sales;
 mod operator;
 mod progress;
 mod provider_report;
@@ -35,8 +36,9 @@ const CLEARING: &str = "clearing-sandbox";
 const FEES: &str = "payments-fees";
 const BANK: &str = "payments-bank";
 const DEBTS: &str = "payments-debts";
+const CONVERSIONS: &str = "payments-fx";
 /// They may go below zero.
-const HOUSE_ACCOUNTS: [&str; 4] = [CLEARING, FEES, BANK, DEBTS];
+const HOUSE_ACCOUNTS: [&str; 5] = [CLEARING, FEES, BANK, DEBTS, CONVERSIONS];
 /// The account to which finance books the sales of the other program.
 const OTHER_PROGRAM: &str = "other-program";
 /// Threads that serve buyers.
@@ -83,6 +85,8 @@ impl Share {
 pub struct Movements {
     /// What buyers have paid.
     pub charged: Share,
+    /// What the provider has given for payments in euros.
+    pub converted: Share,
     /// What another program has sold with the same account at the provider.
     pub foreign: Share,
     /// Refunds by the shop.
@@ -106,10 +110,11 @@ pub struct Movements {
 impl Movements {
     /// Each kind with its name and its effect on the balance.
     #[must_use]
-    pub fn rows(&self) -> [(&'static str, Share); 10] {
+    pub fn rows(&self) -> [(&'static str, Share); 11] {
         let out = |share: Share| Share { cents: -share.cents, ..share };
         [
             ("paid by buyers", self.charged),
+            ("paid in euros, converted", self.converted),
             ("sales of another program", self.foreign),
             ("refunded by the shop", out(self.refunded)),
             ("refunded in the provider's dashboard", out(self.dashboard_refunded)),
@@ -168,7 +173,7 @@ impl PaymentReport {
     }
 }
 
-/// Runs the trial in a directory, with the binaries of another one.
+/// Runs the trial in a directory, with the binaries of another one. The cluster needs [`launcher::LocalPlan::has_euros`].
 ///
 /// # Errors
 /// Something does not recover, or gives an answer that it must not give.
@@ -196,8 +201,12 @@ pub fn run(
 
     let shop = Shop::new(trial.payments, trial.seed);
     let clock = cluster.clock();
+    let (mut progress, mut report) = (Progress::new(out, clock), PaymentReport::default());
+    let mut operator = Operator::new(cluster, &mut services, shutdown, &mut progress);
+    let has_started = first_sales::run(&mut operator, &mut report.movements)?;
+    operator.finish(&mut report);
+    ensure!(has_started, "the first sales are stuck: {:?}", report.stuck);
     let (began, is_stopped) = (clock.now(), AtomicBool::new(false));
-    let mut progress = Progress::new(out, clock);
     let mut chaos = Chaos {
         random: SmallRng::seed_from_u64(trial.seed),
         ended: EndedProcesses::new(),
@@ -220,9 +229,8 @@ pub fn run(
         }
         killed
     })?;
-    let (took, killed) = (clock.now().since(began), chaos.killed);
+    (report.took, report.killed) = (clock.now().since(began), chaos.killed);
     progress.line("all buyers are done")?;
-    let mut report = PaymentReport { took, killed, ..PaymentReport::default() };
     let mut operator = Operator::new(cluster, &mut services, shutdown, &mut progress);
     let claims = after_sales::run(&mut operator, &shop, &mut report)?;
     operator.finish(&mut report);

@@ -105,8 +105,8 @@ impl<'a, 'b> Operator<'a, 'b> {
     }
 
     pub(super) fn finish(self, report: &mut PaymentReport) {
-        report.alerts = self.alerted.len();
-        report.hurried = self.hurried.difference(&self.alerted).count();
-        report.stuck = self.stuck;
+        report.alerts += self.alerted.len();
+        report.hurried += self.hurried.difference(&self.alerted).count();
+        report.stuck.extend(self.stuck);
     }
 }

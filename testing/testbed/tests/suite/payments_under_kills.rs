@@ -8,7 +8,7 @@ use testbed::payments::{self, PaymentTrial};
 
 #[test]
 fn every_cent_is_explained_although_all_parts_are_killed() {
-    let plan = LocalPlan { webs: 1, gateways: 2, sessions: 1, ..LocalPlan::default() };
+    let plan = LocalPlan { webs: 1, gateways: 2, sessions: 1, has_euros: true, ..LocalPlan::default() };
     let mut cluster = Cluster::start(&plan);
     let directory = tempfile::tempdir().unwrap();
     let trial = PaymentTrial { payments: 30, seed: 20_261_224 };

@@ -240,7 +240,7 @@ fn the_one_program_and_the_separate_binaries_give_the_same_answers() {
     let installed = Installation::new();
     let journal = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/journal/tests/data/wire-2/frames");
     let statement =
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../services/payments/tests/statements/bank.sta");
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../services/payments/statements/tests/files/bank.sta");
     let (journal, statement) = (journal.to_str().unwrap(), statement.to_str().unwrap());
     for (command, binary, arguments, status) in [
         ("log", "logger", &["verify", journal][..], 0),

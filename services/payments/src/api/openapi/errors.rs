@@ -40,6 +40,7 @@ const CODES: &[(u16, &str, &str)] = &[
     (422, "notReversible", "The pay-out is not a paid transfer to a connected account, or has too many reversals."),
     (422, "reversalExists", "The `reversal_id` was used for another reversal of this pay-out."),
     (422, "reversalTooLarge", "The amount exceeds what is left of the pay-out."),
+    (422, "wrongCountry", "The connected account is in another country. `replace` creates a new one."),
     (422, "providerRefused", "The provider rejected the request. `detail` has its reason."),
     (429, "requestInProgress", "A request with this `Idempotency-Key` is in progress."),
     (503, "unavailable", "The database, the wallet or the provider does not respond. Repeat the request."),

@@ -1,4 +1,4 @@
-//! The OpenAPI 3.1 document. Limits and status names come from the code; `tests/suite/openapi.rs` checks the rest against it.
+//! The OpenAPI 3.1 document. Its schemas derive from the types; `tests/suite/openapi.rs` checks the operations against the service.
 
 mod errors;
 mod operations;

@@ -1,12 +1,22 @@
 //! The endpoints.
 
 use super::errors;
-use super::schemas::{date, named, string};
+use super::schemas::{date, of, string};
 use crate::api::checkouts::LONGEST_LIST;
 use crate::api::once::RULES;
+use crate::api::requests::{NewCheckout, NewOnboardingLink, NewPayOut, NewRefund, NewReversal};
+use crate::api::responses::{
+    Account, Checkout, CheckoutPage, CheckoutStatus, Dispute, OnboardingLink, PayOut, PaymentOrder, Refund,
+    Reversal, Statement,
+};
+use crate::api::values::{AccountName, Currency, Id};
 use crate::database::account_statements::{DEFAULT_PAGE_ENTRIES, MAX_PAGE_ENTRIES};
+use crate::links::SECRET;
 use serde_json::{Value, json};
+use utoipa::ToSchema;
 
+const IN_LINKS: &str =
+    "It is part of the link, and required if the checkout has `buyer_email` or `return_url`.";
 const REPEATED: &str = "It exists already with the same fields. This is its current state.";
 
 /// An operation under construction.
@@ -55,7 +65,7 @@ impl Operation {
     }
 
     fn id(self, example: &str) -> Self {
-        self.path_parameter("id", &named("Id"), example)
+        self.path_parameter("id", &of::<Id>(), example)
     }
 
     fn query(mut self, name: &str, schema: &Value, description: &str) -> Self {
@@ -88,8 +98,8 @@ impl Operation {
         .errors(&["invalidField", "cardNumber", "idempotencyKeyReused", "requestInProgress"])
     }
 
-    fn body(mut self, schema: &str, example: &Value) -> Self {
-        self.json["requestBody"] = json!({"required": true, "content": {"application/json": {"schema": named(schema), "example": example}}});
+    fn body<T: ToSchema>(mut self, example: &Value) -> Self {
+        self.json["requestBody"] = json!({"required": true, "content": {"application/json": {"schema": of::<T>(), "example": example}}});
         self.errors(&["malformedRequest", "invalidField", "bodyTooLarge", "cardNumber"])
     }
 
@@ -98,10 +108,10 @@ impl Operation {
         self
     }
 
-    fn returns(self, status: u16, schema: &str, description: &str) -> Self {
+    fn returns<T: ToSchema>(self, status: u16, description: &str) -> Self {
         self.response(
             status,
-            json!({"description": description, "content": {"application/json": {"schema": named(schema)}}}),
+            json!({"description": description, "content": {"application/json": {"schema": of::<T>()}}}),
         )
     }
 
@@ -138,60 +148,60 @@ fn payments() -> Vec<Operation> {
         Operation::new("post", "/v1/payments", "createCheckout", "Create a checkout")
             .describe("Send the buyer to its `payment_url`. Deliver when an order is `SUCCESS`: wait for the webhook, or poll.")
             .idempotent()
-            .body("NewCheckout", &json!({
+            .body::<NewCheckout>(&json!({
                 "checkout_id": "c-1", "buyer_email": "buyer@example.com", "return_url": "https://shop.example/thanks", "cancel_url": "https://shop.example/cart",
                 "payment_orders": [{"payment_order_id": "o-1", "name": "Teapot", "seller_account": "alice", "amount": "100.00", "currency": "EUR"}],
             }))
-            .returns(201, "Checkout", "The checkout is stored.")
+            .returns::<Checkout>(201, "The checkout is stored.")
             .example(json!({
                 "checkout_id": "c-1", "checkout_status": "OPEN", "created_at": "2026-12-24T09:30:00.000Z", "pay_until": "2026-12-25T09:30:00.000Z",
-                "payment_url": "https://pay.shop.example/pay/c-1", "is_payment_done": false,
+                "payment_url": "https://pay.shop.example/pay/c-1?secret=Wq3kX0vZ8bT1nR5yLm7cJd2H", "is_payment_done": false,
                 "payment_orders": [{
                     "payment_order_id": "o-1", "checkout_id": "c-1", "name": "Teapot", "seller_account": "alice", "amount": "100.00", "currency": "EUR",
                     "commission": null, "held_amount": "0.00", "held_until": null, "payment_order_status": "NOT_STARTED",
                     "failure_code": null, "failure_reason": null, "ledger_updated": false, "wallet_updated": false, "refunds": [],
                 }],
             }))
-            .returns(200, "Checkout", REPEATED)
+            .returns::<Checkout>(200, REPEATED)
             .errors(&["reservedAccount", "checkoutExists", "orderExists", "amountTooSmall", "notVerified"]),
         Operation::new("get", "/v1/checkouts", "listCheckouts", "List checkouts")
-            .query("status", &named("CheckoutStatus"), "Only checkouts with this status.")
+            .query("status", &of::<CheckoutStatus>(), "Only checkouts with this status.")
             .query("limit", &json!({"type": "integer", "minimum": 1, "maximum": LONGEST_LIST, "default": LONGEST_LIST}), "Checkouts per page.")
-            .query("before", &named("Id"), "The `next` of the previous page.")
-            .returns(200, "CheckoutPage", "A page of the caller's checkouts."),
+            .query("before", &of::<Id>(), "The `next` of the previous page.")
+            .returns::<CheckoutPage>(200, "A page of the caller's checkouts."),
         Operation::new("get", "/v1/checkouts/{id}", "getCheckout", "Get a checkout")
             .id("c-1")
-            .returns(200, "Checkout", "The checkout.")
+            .returns::<Checkout>(200, "The checkout.")
             .errors(&["unknownPayment"]),
         Operation::new("post", "/v1/checkouts/{id}/cancel", "cancelCheckout", "Cancel an unpaid checkout")
             .describe("Its orders fail with the code `cancelled`. A payment that still arrives is refunded.")
             .id("c-1")
             .idempotent()
-            .returns(200, "Checkout", "The checkout is cancelled, or had failed before.")
+            .returns::<Checkout>(200, "The checkout is cancelled, or had failed before.")
             .errors(&["unknownPayment", "alreadyPaid"]),
         Operation::new("get", "/v1/payment-orders/{id}", "getPaymentOrder", "Get a payment order and its refunds")
             .id("o-1")
-            .returns(200, "PaymentOrder", "The order.")
+            .returns::<PaymentOrder>(200, "The order.")
             .errors(&["unknownPayment"]),
         Operation::new("get", "/v1/payments/{id}", "findPayment", "Get a checkout or an order")
             .describe("The id is that of a checkout, of an order, or the provider's id of a checkout session or payment.")
             .path_parameter("id", &string(), "o-1")
             .response(200, json!({"description": "The order for an order's id, otherwise the checkout.",
-                "content": {"application/json": {"schema": {"oneOf": [named("Checkout"), named("PaymentOrder")]}}}}))
+                "content": {"application/json": {"schema": {"oneOf": [of::<Checkout>(), of::<PaymentOrder>()]}}}}))
             .errors(&["unknownPayment", "ambiguousId"]),
         Operation::new("post", "/v1/payments/{id}/refunds", "createRefund", "Refund a payment order")
             .describe("The id in the path is the order's. The seller is debited first, then the provider refunds the buyer.")
             .id("o-1")
             .idempotent()
-            .body("NewRefund", &json!({"refund_id": "r-1", "amount": "2.50"}))
-            .returns(201, "Refund", "The refund is stored.")
+            .body::<NewRefund>(&json!({"refund_id": "r-1", "amount": "2.50"}))
+            .returns::<Refund>(201, "The refund is stored.")
             .example(json!({"refund_id": "r-1", "payment_order_id": "o-1", "amount": "2.50", "currency": "EUR", "refund_status": "REQUESTED", "failure_reason": null}))
-            .returns(200, "Refund", REPEATED)
+            .returns::<Refund>(200, REPEATED)
             .errors(&["unknownPayment", "notPaid", "disputed", "refundExists", "refundTooLarge"]),
         Operation::new("get", "/v1/disputes/{id}", "getDispute", "Get a dispute")
             .describe("The `dispute.*` webhooks carry its id.")
             .path_parameter("id", &string(), "dp_1")
-            .returns(200, "Dispute", "The dispute.")
+            .returns::<Dispute>(200, "The dispute.")
             .errors(&["unknownDispute"]),
     ]
 }
@@ -202,26 +212,26 @@ fn pay_outs() -> Vec<Operation> {
         Operation::new("post", "/v1/pay-outs", "createPayOut", "Pay a seller")
             .describe("The balance is checked after the response: a pay-out that exceeds it becomes `REFUSED`.")
             .idempotent()
-            .body("NewPayOut", &json!({"pay_out_id": "p-1", "account": "alice", "amount": "50.00", "currency": "EUR"}))
-            .returns(201, "PayOut", "The pay-out is stored.")
+            .body::<NewPayOut>(&json!({"pay_out_id": "p-1", "account": "alice", "amount": "50.00", "currency": "EUR"}))
+            .returns::<PayOut>(201, "The pay-out is stored.")
             .example(json!({
                 "pay_out_id": "p-1", "account": "alice", "amount": "50.00", "currency": "EUR", "destination": "acct_1",
                 "pay_out_status": "REQUESTED", "reason": null, "created_at": "2026-12-24T09:30:00.000Z", "reversals": [],
             }))
-            .returns(200, "PayOut", REPEATED)
+            .returns::<PayOut>(200, REPEATED)
             .errors(&["payOutsDisabled", "notPermitted", "reservedAccount", "notPayable", "notConnected", "wrongDestination", "payOutExists"]),
         Operation::new("get", "/v1/pay-outs/{id}", "getPayOut", "Get a pay-out and its reversals")
             .id("p-1")
-            .returns(200, "PayOut", "The pay-out.")
+            .returns::<PayOut>(200, "The pay-out.")
             .errors(&["unknownPayOut"]),
         Operation::new("post", "/v1/pay-outs/{id}/reversals", "createReversal", "Take money back from a connected account")
             .describe("The money returns to the seller's account in the wallet.")
             .id("p-1")
             .idempotent()
-            .body("NewReversal", &json!({"reversal_id": "v-1", "amount": "10.00"}))
-            .returns(201, "Reversal", "The reversal is stored.")
+            .body::<NewReversal>(&json!({"reversal_id": "v-1", "amount": "10.00"}))
+            .returns::<Reversal>(201, "The reversal is stored.")
             .example(json!({"reversal_id": "v-1", "pay_out_id": "p-1", "amount": "10.00", "currency": "EUR", "reversal_status": "REQUESTED", "failure_reason": null}))
-            .returns(200, "Reversal", REPEATED)
+            .returns::<Reversal>(200, REPEATED)
             .errors(&["payOutsDisabled", "notPermitted", "unknownPayOut", "notReversible", "reversalExists", "reversalTooLarge"]),
     ]
 }
@@ -233,24 +243,24 @@ fn accounts() -> Vec<Operation> {
         Operation::new("get", "/v1/accounts/{account}", "getAccount", "Get a seller's verification level, debts and connected account")
             .describe("A name that the service has never seen is an unverified account without debts.")
             .path_parameter("account", &string(), "alice")
-            .returns(200, "Account", "The account."),
+            .returns::<Account>(200, "The account."),
         Operation::new("post", "/v1/accounts/{account}/onboarding", "createOnboardingLink", "Create a link to the provider's form for a seller")
-            .describe("The first request also creates the seller's connected account. Every request returns a new link.")
-            .path_parameter("account", &named("AccountName"), "alice")
-            .body("NewOnboardingLink", &json!({"return_url": "https://shop.example/seller", "refresh_url": "https://shop.example/seller/onboard", "country": "DE"}))
-            .returns(201, "OnboardingLink", "The link.")
+            .describe("The first request also creates the seller's connected account, and so does the first one after the provider has deleted it. Every request returns a new link.")
+            .path_parameter("account", &of::<AccountName>(), "alice")
+            .body::<NewOnboardingLink>(&json!({"return_url": "https://shop.example/seller", "refresh_url": "https://shop.example/seller/onboard", "country": "DE"}))
+            .returns::<OnboardingLink>(201, "The link.")
             .example(json!({"url": "https://provider.example/setup/1", "expires_at": "2026-12-24T09:35:00.000Z", "connected_account": "acct_1"}))
-            .errors(&["payOutsDisabled", "notPermitted", "unknownAccount", "reservedAccount", "providerRefused"]),
+            .errors(&["payOutsDisabled", "notPermitted", "unknownAccount", "reservedAccount", "wrongCountry", "providerRefused"]),
         Operation::new("get", "/v1/accounts/{account}/statement", "getStatement", "Get a seller's statement")
             .describe("It shows the payments of all callers, so with several callers only `admin_callers` may read it.")
-            .path_parameter("account", &named("AccountName"), "alice")
-            .query("currency", &named("Currency"), "Required unless the account has used exactly one.")
+            .path_parameter("account", &of::<AccountName>(), "alice")
+            .query("currency", &of::<Currency>(), "Required unless the account has used exactly one.")
             .query("from", &date(), "The first day, in UTC. Default: the first of the month of `until`.")
             .query("until", &date(), "The last day, in UTC. Default: today.")
             .query("limit", &limit, "Ledger entries per page. An entry can have two lines.")
             .query("after", &string(), "The `next` of the previous page.")
             .allow_empty_query()
-            .returns(200, "Statement", "A page of the statement.")
+            .returns::<Statement>(200, "A page of the statement.")
             .errors(&["notPermitted", "reservedAccount"]),
     ]
 }
@@ -264,6 +274,7 @@ fn public() -> Vec<Operation> {
         .without_token()
         .path_parameter("provider", &string(), "sandbox")
         .header(json!({"name": "Stripe-Signature", "in": "header", "required": true, "schema": string()}))
+        .response(200, json!({"description": "The event is ignored: its `livemode` is not that of the key."}))
         .response(204, json!({"description": "The event is stored."}))
         .errors(&["invalidWebhook", "unknownProvider", "bodyTooLarge"]);
     webhook.json["requestBody"] = json!({"required": true, "content": {"application/json": {"schema": {"type": "object"}}}});
@@ -276,12 +287,14 @@ fn public() -> Vec<Operation> {
             .describe("This is a checkout's `payment_url`.")
             .without_token()
             .id("c-1")
+            .query(SECRET, &string(), IN_LINKS)
             .response(303, redirect("To the provider's page."))
             .response(200, page.clone())
             .errors(&["unknownPayment"]),
         Operation::new("get", "/return/{id}", "returnFromProvider", "Receive a buyer's browser from the provider's page")
             .without_token()
             .id("c-1")
+            .query(SECRET, &string(), IN_LINKS)
             .response(303, redirect("To the checkout's `return_url`."))
             .response(200, page)
             .errors(&["unknownPayment"]),

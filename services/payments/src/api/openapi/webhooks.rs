@@ -1,28 +1,32 @@
 //! The webhooks that shops receive.
 
-use super::schemas::{named, object, string};
+use super::schemas::{of, string};
+use crate::api::responses::{AccountUpdate, Dispute, PayOut, PaymentOrder};
+use crate::api::values::Time;
 use serde_json::{Value, json};
 
-/// Each type of event with the schema of its `data` and its meaning.
-const EVENTS: &[(&str, &str, &str)] = &[
-    ("payment_order.succeeded", "PaymentOrder", "The buyer has paid and the seller is credited"),
-    ("payment_order.failed", "PaymentOrder", "The order has failed"),
-    ("refund.done", "PaymentOrder", "The provider has refunded the buyer"),
-    ("refund.failed", "PaymentOrder", "A refund has failed, possibly after it was done"),
-    ("refund.refused", "PaymentOrder", "The seller lacks the money for a refund"),
-    ("pay_out.paid", "PayOut", "The destination has the money"),
-    ("pay_out.failed", "PayOut", "The provider could not pay"),
-    ("pay_out.refused", "PayOut", "The wallet or the pay-out rules rejected the pay-out"),
-    ("pay_out.returned", "PayOut", "The bank returned the pay-out, or all of it was reversed"),
-    ("reversal.done", "PayOut", "The money of a reversal is back in the wallet"),
-    ("reversal.failed", "PayOut", "The provider rejected a reversal"),
-    ("account.updated", "AccountUpdate", "A connected account that this caller onboarded has changed"),
-    ("dispute.inquiry", "Dispute", "The buyer's bank asks about a payment"),
-    ("dispute.inquiry_closed", "Dispute", "The inquiry ended without a dispute"),
-    ("dispute.evidence_due", "Dispute", "A payment is disputed, and evidence is due"),
-    ("dispute.under_review", "Dispute", "The bank is reviewing the evidence"),
-    ("dispute.lost", "Dispute", "The buyer keeps the money"),
-    ("dispute.won", "Dispute", "The sellers get the money back"),
+/// A type of event, the schema of its `data`, and its meaning.
+type Event = (&'static str, fn() -> Value, &'static str);
+
+const EVENTS: &[Event] = &[
+    ("payment_order.succeeded", of::<PaymentOrder>, "The buyer has paid and the seller is credited"),
+    ("payment_order.failed", of::<PaymentOrder>, "The order has failed"),
+    ("refund.done", of::<PaymentOrder>, "The provider has refunded the buyer"),
+    ("refund.failed", of::<PaymentOrder>, "A refund has failed, possibly after it was done"),
+    ("refund.refused", of::<PaymentOrder>, "The seller lacks the money for a refund"),
+    ("pay_out.paid", of::<PayOut>, "The destination has the money"),
+    ("pay_out.failed", of::<PayOut>, "The provider could not pay"),
+    ("pay_out.refused", of::<PayOut>, "The wallet or the pay-out rules rejected the pay-out"),
+    ("pay_out.returned", of::<PayOut>, "The bank returned the pay-out, or all of it was reversed"),
+    ("reversal.done", of::<PayOut>, "The money of a reversal is back in the wallet"),
+    ("reversal.failed", of::<PayOut>, "The provider rejected a reversal"),
+    ("account.updated", of::<AccountUpdate>, "A connected account that this caller onboarded has changed"),
+    ("dispute.inquiry", of::<Dispute>, "The buyer's bank asks about a payment"),
+    ("dispute.inquiry_closed", of::<Dispute>, "The inquiry ended without a dispute"),
+    ("dispute.evidence_due", of::<Dispute>, "A payment is disputed, and evidence is due"),
+    ("dispute.under_review", of::<Dispute>, "The bank is reviewing the evidence"),
+    ("dispute.lost", of::<Dispute>, "The buyer keeps the money"),
+    ("dispute.won", of::<Dispute>, "The sellers get back what the provider returns"),
 ];
 
 const SIGNATURE: &str = "`v1,` and the Base64 HMAC-SHA256 of `ID.TIMESTAMP.BODY`, as in Standard Webhooks. \
@@ -30,16 +34,15 @@ const SIGNATURE: &str = "`v1,` and the Base64 HMAC-SHA256 of `ID.TIMESTAMP.BODY`
 
 pub(super) fn webhooks() -> Value {
     let header = |name: &str, description: &str| json!({"name": name, "in": "header", "required": true, "schema": string(), "description": description});
-    let webhook = |&(kind, data, summary): &(&'static str, &str, &str)| {
-        let schema = object([
-            ("type", json!({"type": "string", "const": kind}), ""),
-            (
-                "timestamp",
-                named("Time"),
-                "When it happened. Events can arrive in any order, and more than once.",
-            ),
-            ("data", named(data), "The state at that time."),
-        ]);
+    let webhook = |&(kind, data, summary): &Event| {
+        let (mut timestamp, mut data) = (of::<Time>(), data());
+        timestamp["description"] =
+            "When it happened. Events can arrive in any order, and more than once.".into();
+        data["description"] = "The state at that time.".into();
+        let properties =
+            json!({"type": {"type": "string", "const": kind}, "timestamp": timestamp, "data": data});
+        let schema =
+            json!({"type": "object", "required": ["data", "timestamp", "type"], "properties": properties});
         let operation = json!({
             "operationId": kind,
             "summary": summary,

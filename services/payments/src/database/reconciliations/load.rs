@@ -1,13 +1,14 @@
 //! Reads what earlier reconciliations have left.
 
 use super::open_lines::{self, format_named, line_key};
-use super::{BATCH, date_in, fetched, for_each_row};
-use crate::database::values::{amount_in, currency, currency_in, optional_amount, state};
+use super::{BATCH, fetched, for_each_row};
+use crate::database::values::currency;
 use crate::database::{Connection, DatabaseError, Row};
+use crate::money::Amount;
 use crate::reconciliation::history::{
     Booking, LineId, LineRecord, OpenLine, PayOut, Revisable, StoredMismatches,
 };
-use crate::reconciliation::{Class, Disposition, Files, History, Mismatch};
+use crate::reconciliation::{Disposition, Files, History, Mismatch};
 use crate::statement::StatementNumber;
 use crate::statement::continuity::Summary;
 use jiff::ToSpan;
@@ -43,26 +44,28 @@ fn statements(connection: &mut Connection) -> Result<Vec<Summary>, DatabaseError
                opening_balance, closing_balance, counted, file_created, is_correction, converted_from, reconciliation_number
                FROM statement WHERE statement_digest > $1 ORDER BY statement_digest LIMIT $2";
     let mut found = Vec::new();
-    for_each_row(connection, sql, &["".into()], &[], |row| {
-        let page = row.get(6)?;
-        let converted_from = row.get::<Option<String>>(14)?.unwrap_or_default();
+    for_each_row(connection, sql, &[("statement_digest", "".into())], &[], |row| {
+        let page = row.get("page")?;
+        let converted_from = row.get::<Option<String>>("converted_from")?.unwrap_or_default();
         let summary = Summary {
-            key: row.get(0)?,
-            format: format_named(&row.get::<String>(1)?)?,
-            account: row.get(2)?,
-            currency: currency_in(row, 3)?,
-            name: row.get(4)?,
-            number: row.get::<Option<u32>>(5)?.map(|number| StatementNumber { number, page }),
-            first: date_in(row, 7)?,
-            last: date_in(row, 8)?,
-            opening: optional_amount(row, 9)?,
-            closing: optional_amount(row, 10)?,
-            counted: optional_amount(row, 11)?,
-            created: row.get(12)?,
-            replaces: row.get::<Option<bool>>(13)?.unwrap_or_default(),
+            key: row.get("statement_digest")?,
+            format: format_named(&row.get::<String>("format")?)?,
+            account: row.get("account")?,
+            currency: row.get("currency")?,
+            name: row.get("statement_name")?,
+            number: row
+                .get::<Option<u32>>("statement_number")?
+                .map(|number| StatementNumber { number, page }),
+            first: row.get("first_day")?,
+            last: row.get("last_day")?,
+            opening: row.get::<Option<Amount>>("opening_balance")?,
+            closing: row.get::<Option<Amount>>("closing_balance")?,
+            counted: row.get::<Option<Amount>>("counted")?,
+            created: row.get("file_created")?,
+            replaces: row.get::<Option<bool>>("is_correction")?.unwrap_or_default(),
             converted_from: converted_from.split_whitespace().map(currency).collect::<Result<_, _>>()?,
         };
-        found.push((row.get::<Option<i64>>(15)?, summary));
+        found.push((row.get::<Option<i64>>("reconciliation_number")?, summary));
         Ok(())
     })?;
     found.sort_by_key(|(number, _)| *number);
@@ -83,17 +86,19 @@ fn lines(
             Ok::<_, DatabaseError>(Box::new(Revisable {
                 day: id(day)?,
                 created: row
-                    .get::<String>(4)?
+                    .get::<String>("file_created")?
                     .split(',')
                     .filter(|created| !created.is_empty())
                     .map(str::to_owned)
                     .collect(),
-                fee: amount_in(row, 5)?,
+                fee: row.get("fee")?,
             }))
         };
-        let revisable = row.get::<Option<String>>(3)?.map(revisable).transpose()?;
-        records
-            .push((id(row.get(0)?)?, LineRecord { count: row.get(1)?, is_itemized: row.get(2)?, revisable }));
+        let revisable = row.get::<Option<String>>("account_day")?.map(revisable).transpose()?;
+        records.push((
+            id(row.get("line_id")?)?,
+            LineRecord { count: row.get("occurrences")?, is_itemized: row.get("is_itemized")?, revisable },
+        ));
         Ok(())
     };
     // With an array, PostgreSQL uses the index even before it has statistics of the table.
@@ -111,7 +116,7 @@ fn lines(
     let by_day = "SELECT line_id, occurrences, is_itemized, account_day, file_created, fee FROM counted_line
                   WHERE account_day = $3 AND line_id > $1 ORDER BY line_id LIMIT $2";
     for day in files.corrected_days() {
-        for_each_row(connection, by_day, &["".into()], &[day.to_string().into()], &mut add)?;
+        for_each_row(connection, by_day, &[("line_id", "".into())], &[day.to_string().into()], &mut add)?;
     }
     Ok(records)
 }
@@ -121,7 +126,7 @@ fn open(connection: &mut Connection, since: Date) -> Result<Vec<OpenLine<'static
                AND (NOT is_closed OR booked_on >= $3 OR (SELECT closed_at FROM mismatch m WHERE m.mismatch_id = l.mismatch_id) IS NULL)
                ORDER BY line_key LIMIT $2";
     let mut lines: Vec<OpenLine<'static>> = Vec::new();
-    for_each_row(connection, sql, &["".into()], &[since.to_string().into()], |row| {
+    for_each_row(connection, sql, &[("line_key", "".into())], &[since.to_string().into()], |row| {
         let mut line = open_lines::from_row(row)?;
         if let Some(previous) = lines.last().filter(|previous| previous.origin == line.origin) {
             line.origin = Arc::clone(&previous.origin);
@@ -135,41 +140,41 @@ fn open(connection: &mut Connection, since: Date) -> Result<Vec<OpenLine<'static
 
 fn pay_outs(connection: &mut Connection) -> Result<Vec<PayOut>, DatabaseError> {
     let sql = "SELECT pay_out_id, currency, pay_out_references, left_on, stated, itemized, is_finished, bank_line, received, is_accepted,
-               withdrawals, mismatch_id FROM provider_pay_out WHERE (pay_out_id, currency) > ($1, $2) ORDER BY pay_out_id, currency LIMIT $3";
+               withdrawals, mismatch_id, is_in_ledger FROM provider_pay_out WHERE (pay_out_id, currency) > ($1, $2) ORDER BY pay_out_id, currency LIMIT $3";
     let mut pay_outs = Vec::new();
-    for_each_row(connection, sql, &["".into(), "".into()], &[], |row| {
-        let bank_line = row.get::<Option<String>>(7)?.map(|key| line_key(&key)).transpose()?;
+    for_each_row(connection, sql, &[("pay_out_id", "".into()), ("currency", "".into())], &[], |row| {
+        let bank_line = row.get::<Option<String>>("bank_line")?.map(|key| line_key(&key)).transpose()?;
         pay_outs.push(PayOut {
-            id: row.get(0)?,
-            currency: currency_in(row, 1)?,
-            references: row.get::<String>(2)?.split('\n').map(str::to_owned).collect(),
-            date: date_in(row, 3)?,
-            stated: optional_amount(row, 4)?,
-            itemized: amount_in(row, 5)?,
-            is_finished: row.get(6)?,
-            arrival: bank_line.zip(optional_amount(row, 8)?),
-            is_accepted: row.get(9)?,
-            withdrawals: row.get(10)?,
-            mismatch: row.get(11)?,
+            id: row.get("pay_out_id")?,
+            currency: row.get("currency")?,
+            references: row.get::<String>("pay_out_references")?.split('\n').map(str::to_owned).collect(),
+            date: row.get("left_on")?,
+            stated: row.get::<Option<Amount>>("stated")?,
+            itemized: row.get("itemized")?,
+            is_finished: row.get("is_finished")?,
+            arrival: bank_line.zip(row.get::<Option<Amount>>("received")?),
+            is_in_ledger: row.get("is_in_ledger")?,
+            is_accepted: row.get("is_accepted")?,
+            withdrawals: row.get("withdrawals")?,
+            mismatch: row.get("mismatch_id")?,
         });
         Ok(())
     })?;
     Ok(pay_outs)
 }
 
-/// Reads the columns 1 to 10 of the queries below.
 fn mismatch(row: &Row) -> Result<Mismatch, DatabaseError> {
     Ok(Mismatch {
-        class: state(row, 1, &Class::NAMES)?,
-        disposition: state(row, 2, &Disposition::NAMES)?,
-        date: date_in(row, 3)?,
-        reference: row.get(4)?,
-        known: row.get(5)?,
-        currency: currency_in(row, 6)?,
-        in_ledger: optional_amount(row, 7)?,
-        in_file: optional_amount(row, 8)?,
-        statement: row.get(9)?,
-        explanation: row.get(10)?,
+        class: row.get("class")?,
+        disposition: row.get("disposition")?,
+        date: row.get("happened_on")?,
+        reference: row.get("reference")?,
+        known: row.get("known")?,
+        currency: row.get("currency")?,
+        in_ledger: row.get::<Option<Amount>>("in_ledger")?,
+        in_file: row.get::<Option<Amount>>("in_file")?,
+        statement: row.get("statement_name")?,
+        explanation: row.get("explanation")?,
         line: None,
     })
 }
@@ -181,10 +186,10 @@ fn mismatches(connection: &mut Connection) -> Result<StoredMismatches, DatabaseE
                WHERE mismatch_id > $1 AND NOT is_closed_by_file AND class <> 'wallet_differs' AND statement_name <> 'payments'
                ORDER BY mismatch_id LIMIT $2";
     let mut stored = StoredMismatches::default();
-    for_each_row(connection, sql, &["".into()], &[], |row| {
-        let id: String = row.get(0)?;
-        stored.explained.extend(row.get::<bool>(12)?.then(|| id.clone()));
-        match (state(row, 2, &Disposition::NAMES)?.is_open(), row.get::<Option<String>>(11)?) {
+    for_each_row(connection, sql, &[("mismatch_id", "".into())], &[], |row| {
+        let id: String = row.get("mismatch_id")?;
+        stored.explained.extend(row.get::<bool>("is_explained")?.then(|| id.clone()));
+        match (row.get::<Disposition>("disposition")?.is_open(), row.get::<Option<String>>("closed_at")?) {
             (true, None) => stored.open.push((id, mismatch(row)?)),
             (true, Some(_)) => stored.closed_by_people.push(id),
             (false, _) => stored.automatic.push(id),
@@ -197,19 +202,19 @@ fn mismatches(connection: &mut Connection) -> Result<StoredMismatches, DatabaseE
 
 fn bookings(connection: &mut Connection) -> Result<Vec<Booking>, DatabaseError> {
     let sql = "SELECT b.booking_id, m.class, m.disposition, m.happened_on, m.reference, m.known, m.currency, m.in_ledger, m.in_file,
-               m.statement_name, m.explanation, m.mismatch_id, b.amount, b.currency FROM booking b JOIN mismatch m ON m.mismatch_id = b.mismatch_id
+               m.statement_name, m.explanation, m.mismatch_id, b.amount, b.currency AS booked_currency FROM booking b JOIN mismatch m ON m.mismatch_id = b.mismatch_id
                WHERE b.booking_id > $1 AND b.reverses IS NULL AND b.booking_status IN ('PENDING', 'DONE') AND m.statement_name <> 'payments'
                AND NOT EXISTS (SELECT 1 FROM booking r WHERE r.mismatch_id = b.mismatch_id AND r.reverses = b.booking_id
                                AND r.booking_status IN ('PENDING', 'DONE'))
                ORDER BY b.booking_id LIMIT $2";
     let mut bookings = Vec::new();
-    for_each_row(connection, sql, &["".into()], &[], |row| {
+    for_each_row(connection, sql, &[("booking_id", "".into())], &[], |row| {
         bookings.push(Booking {
-            id: row.get(0)?,
+            id: row.get("booking_id")?,
             mismatch: mismatch(row)?,
-            mismatch_id: row.get(11)?,
-            amount: amount_in(row, 12)?,
-            currency: currency_in(row, 13)?,
+            mismatch_id: row.get("mismatch_id")?,
+            amount: row.get("amount")?,
+            currency: row.get("booked_currency")?,
         });
         Ok(())
     })?;

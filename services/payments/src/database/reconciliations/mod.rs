@@ -37,7 +37,6 @@ pub use steps::{Step, steps};
 use super::{Connection, DatabaseError, Row, Value};
 use crate::reconciliation::history::LineId;
 use crate::time::Time;
-use jiff::civil::Date;
 use node::Clock;
 use std::ops::Range;
 use std::time::Duration;
@@ -56,30 +55,23 @@ impl Dialects {
     }
 }
 
-fn date_in(row: &Row, column: usize) -> Result<Date, DatabaseError> {
-    let text: String = row.get(column)?;
-    text.parse().map_err(|_| DatabaseError::Content(format!("{text:?} is no day")))
-}
-
-/// Reads a long result in batches. The query's first columns are its key, of the types of `start`. Its parameters are
+/// Reads a long result in batches. `start` has the columns of its key, with values before all rows. The query's parameters are
 /// the key after which it continues, the limit, and `parameters`.
 fn for_each_row(
     connection: &mut Connection,
     sql: &'static str,
-    start: &[Value],
+    start: &[(&str, Value)],
     parameters: &[Value],
     mut visit: impl FnMut(&Row) -> Result<(), DatabaseError>,
 ) -> Result<(), DatabaseError> {
-    let mut all = [start, &[BATCH.into()], parameters].concat();
+    let mut all: Vec<Value> = start.iter().map(|(_, value)| value.clone()).chain([BATCH.into()]).collect();
+    all.extend_from_slice(parameters);
     loop {
         let rows = connection.query(sql, &all)?;
         rows.iter().try_for_each(&mut visit)?;
         let Some(last) = rows.last().filter(|_| rows.len() == BATCH as usize) else { return Ok(()) };
-        for (column, key) in all.iter_mut().enumerate().take(start.len()) {
-            *key = match key {
-                Value::Integer(_) => last.get::<i64>(column)?.into(),
-                _ => last.get::<String>(column)?.into(),
-            };
+        for (key, (column, _)) in all.iter_mut().zip(start) {
+            *key = last.get(column)?;
         }
     }
 }
@@ -132,8 +124,8 @@ impl Run {
         ask: AskProvider<'_>,
     ) -> Result<Self, DatabaseError> {
         // In this order: what is committed after the number was read makes this run fail at its own commit.
-        let last = connection.query_one("SELECT MAX(reconciliation_number) FROM reconciliation", &[])?;
-        let last = last.map(|row| row.get::<Option<i64>>(0)).transpose()?.flatten().unwrap_or(0);
+        let last =
+            connection.value("SELECT MAX(reconciliation_number) FROM reconciliation", &[])?.unwrap_or(0);
         while in_turn(connection, convert_old_lines)? {}
         complete(connection, ask)?;
         Ok(Self { number: last + 1, id, steps: 0 })
@@ -180,7 +172,7 @@ impl Run {
 /// The oldest step of a committed reconciliation, or of a run that lost its number to one.
 fn next_step(connection: &mut Connection) -> Result<Option<Row>, DatabaseError> {
     connection.query_one(
-        "SELECT s.reconciliation_number, s.run_id, s.step_number, r.run_id, r.reconciled_at FROM reconciliation_step s
+        "SELECT s.reconciliation_number, s.run_id, s.step_number, r.run_id AS committed_run, r.reconciled_at FROM reconciliation_step s
          JOIN reconciliation r ON r.reconciliation_number = s.reconciliation_number
          ORDER BY s.reconciliation_number, s.run_id, s.step_number LIMIT 1",
         &[],
@@ -201,15 +193,19 @@ pub fn is_incomplete(connection: &mut Connection) -> Result<bool, DatabaseError>
 /// The database refuses it.
 pub fn advance(connection: &mut Connection, ask: AskProvider<'_>) -> Result<bool, DatabaseError> {
     let Some(next) = next_step(connection)? else { return Ok(false) };
-    let (run_id, at): (String, Time) = (next.get(1)?, next.get(4)?);
-    let is_committed = run_id == next.get::<String>(3)?;
-    let key = [next.get::<i64>(0)?.into(), run_id.into(), next.get::<i64>(2)?.into()];
+    let (run_id, at): (String, Time) = (next.get("run_id")?, next.get("reconciled_at")?);
+    let is_committed = run_id == next.get::<String>("committed_run")?;
+    let key = [
+        next.get::<i64>("reconciliation_number")?.into(),
+        run_id.into(),
+        next.get::<i64>("step_number")?.into(),
+    ];
     in_turn(connection, |connection| {
         let sql = "DELETE FROM reconciliation_step WHERE reconciliation_number = $1 AND run_id = $2 AND step_number = $3
                    RETURNING step_kind, content";
         match connection.query_one(sql, &key)? {
             Some(row) if is_committed => {
-                steps::apply(connection, &row.get::<String>(0)?, row.get(1)?, at, ask)
+                steps::apply(connection, &row.get::<String>("step_kind")?, row.get("content")?, at, ask)
             }
             _ => Ok(()),
         }
@@ -233,7 +229,7 @@ fn convert_old_lines(connection: &mut Connection) -> Result<bool, DatabaseError>
          (SELECT line_identity FROM statement_line WHERE NOT is_copied LIMIT $1 {lock}) RETURNING line_identity",
         &[BATCH.into()],
     )?;
-    let id = |row: &Row| Ok([LineId::of(&row.get::<String>(0)?).to_string()]);
+    let id = |row: &Row| Ok([LineId::of(&row.get::<String>("line_identity")?).to_string()]);
     let ids = old.iter().map(id).collect::<Result<Vec<_>, DatabaseError>>()?;
     // Their pay-outs may have arrived long ago, and must not be awaited again.
     let sql = over_rows!(
@@ -249,12 +245,11 @@ fn convert_old_lines(connection: &mut Connection) -> Result<bool, DatabaseError>
 /// # Errors
 /// The database refuses it.
 pub fn last_time(connection: &mut Connection) -> Result<Option<Time>, DatabaseError> {
-    let row = connection.query_one(
+    connection.value(
         "SELECT COALESCE((SELECT MAX(reconciled_at) FROM reconciliation WHERE has_provider_data),
          (SELECT MAX(read_at) FROM statement WHERE format IN ('Stripe', 'Adyen')))",
         &[],
-    )?;
-    row.map_or(Ok(None), |row| row.get(0))
+    )
 }
 
 /// The period that was fetched from the provider's API, and when that was last done.
@@ -263,12 +258,12 @@ pub fn last_time(connection: &mut Connection) -> Result<Option<Time>, DatabaseEr
 /// The database refuses it.
 pub fn fetched(connection: &mut Connection) -> Result<Option<(Range<Time>, Time)>, DatabaseError> {
     let row = connection.query_one(
-        "SELECT MIN(fetched_from), MAX(fetched_until), MAX(reconciled_at) FROM reconciliation WHERE fetched_until IS NOT NULL",
+        "SELECT MIN(fetched_from) AS began, MAX(fetched_until) AS ended, MAX(reconciled_at) AS fetched_at FROM reconciliation WHERE fetched_until IS NOT NULL",
         &[],
     )?;
     let Some(row) = row else { return Ok(None) };
-    let Some(from) = row.get::<Option<Time>>(0)? else { return Ok(None) };
-    Ok(Some((from..row.get(1)?, row.get(2)?)))
+    let Some(from) = row.get::<Option<Time>>("began")? else { return Ok(None) };
+    Ok(Some((from..row.get("ended")?, row.get("fetched_at")?)))
 }
 
 /// When the first checkout or pay-out was requested.
@@ -276,9 +271,8 @@ pub fn fetched(connection: &mut Connection) -> Result<Option<(Range<Time>, Time)
 /// # Errors
 /// The database refuses it.
 pub fn first_payment(connection: &mut Connection) -> Result<Option<Time>, DatabaseError> {
-    let row = connection.query_one(
+    connection.value(
         "SELECT MIN(first) FROM (SELECT MIN(created_at) AS first FROM payment_event UNION SELECT MIN(created_at) FROM pay_out) firsts",
         &[],
-    )?;
-    row.map_or(Ok(None), |row| row.get(0))
+    )
 }

@@ -1,6 +1,5 @@
 //! The stored form of an open line.
 
-use super::date_in;
 use crate::database::values::{amount, currency, name_of, value_of};
 use crate::database::{DatabaseError, Row};
 use crate::reconciliation::history::{LineKey, MismatchName, OpenLine, Origin};
@@ -68,14 +67,13 @@ pub(super) fn line_key(text: &str) -> Result<LineKey, DatabaseError> {
     LineKey::parse(text).ok_or_else(|| DatabaseError::Content(format!("{text:?} is no key of a line")))
 }
 
-/// Reads the columns of `open_line`, in their order.
 pub(super) fn from_row(row: &Row) -> Result<OpenLine<'static>, DatabaseError> {
-    let content: Content<'_> = serde_json::from_str(&row.get::<String>(4)?)
+    let content: Content<'_> = serde_json::from_str(&row.get::<String>("content")?)
         .map_err(|error| DatabaseError::Content(format!("an open line: {error}")))?;
     let original =
         content.original.map(|(text, code)| Ok::<_, DatabaseError>((amount(&text)?, currency(&code)?)));
     Ok(OpenLine {
-        key: line_key(&row.get::<String>(0)?)?,
+        key: line_key(&row.get::<String>("line_key")?)?,
         origin: Arc::new(Origin {
             format: format_named(&content.format)?,
             account: content.account.into_owned(),
@@ -85,7 +83,7 @@ pub(super) fn from_row(row: &Row) -> Result<OpenLine<'static>, DatabaseError> {
         }),
         line: Cow::Owned(Line {
             position: content.line,
-            date: date_in(row, 1)?,
+            date: row.get("booked_on")?,
             kind: value_of(&LineKind::NAMES, &content.kind)?,
             net: amount(&content.net)?,
             fee: amount(&content.fee)?,
@@ -95,8 +93,10 @@ pub(super) fn from_row(row: &Row) -> Result<OpenLine<'static>, DatabaseError> {
             description: content.description.into_owned(),
             pay_out: None,
         }),
-        mismatch: row.get::<Option<String>>(2)?.map(|id| MismatchName { id, ordinal: content.ordinal }),
+        mismatch: row
+            .get::<Option<String>>("mismatch_id")?
+            .map(|id| MismatchName { id, ordinal: content.ordinal }),
         is_booked: content.is_booked,
-        is_closed: row.get(3)?,
+        is_closed: row.get("is_closed")?,
     })
 }

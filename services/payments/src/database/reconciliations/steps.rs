@@ -67,8 +67,9 @@ const KINDS: [(&str, bool, Dialects); 9] = [
         false,
         over_rows!(
             "INSERT INTO provider_pay_out (pay_out_id, currency, pay_out_references, left_on, stated, itemized, is_finished, bank_line, received,
-             is_accepted, withdrawals, mismatch_id) SELECT value->>0, value->>1, value->>2, value->>3, value->>4, value->>5,
-             CAST(value->>6 AS BIGINT) = 1, value->>7, value->>8, CAST(value->>9 AS BIGINT) = 1, CAST(value->>10 AS BIGINT), value->>11 FROM",
+             is_accepted, withdrawals, mismatch_id, is_in_ledger) SELECT value->>0, value->>1, value->>2, value->>3, value->>4, value->>5,
+             CAST(value->>6 AS BIGINT) = 1, value->>7, value->>8, CAST(value->>9 AS BIGINT) = 1, CAST(value->>10 AS BIGINT), value->>11,
+             COALESCE(CAST(value->>12 AS BIGINT), 0) = 1 FROM",
             "WHERE TRUE ON CONFLICT (pay_out_id, currency) DO UPDATE SET left_on = excluded.left_on, stated = excluded.stated,
              itemized = excluded.itemized, is_finished = excluded.is_finished, bank_line = excluded.bank_line, received = excluded.received,
              is_accepted = excluded.is_accepted, withdrawals = excluded.withdrawals, mismatch_id = excluded.mismatch_id"
@@ -235,6 +236,7 @@ fn pay_out_row(pay_out: &PayOut) -> impl Serialize {
         u8::from(pay_out.is_accepted),
         pay_out.withdrawals,
         &pay_out.mismatch,
+        u8::from(pay_out.is_in_ledger),
     )
 }
 

@@ -1,6 +1,6 @@
 //! Stripe Connect: the sellers' accounts, and the platform's own pay-out schedule.
 
-use super::errors::{Error, classify, reason};
+use super::errors::{Error, classify, error_of, reason};
 use super::{MARK, Stripe, encode, get, metadata, post, success, text, time};
 use crate::provider::{AccountAction, AccountAnswer, ConnectedAccount, Reply, Request};
 use serde_json::Value;
@@ -15,6 +15,8 @@ pub(super) fn report(stripe: &Stripe, value: &Value) -> Option<ConnectedAccount>
         account: metadata(value, "account")
             .filter(|_| stripe.is_marked(value) == Some(true))
             .map(str::to_owned),
+        generation: metadata(value, "generation").and_then(|number| number.parse().ok()).unwrap_or_default(),
+        country: text(value, "country").map(str::to_owned),
         has_details: value["details_submitted"] == true,
         can_receive: value["capabilities"]["transfers"] == "active",
         reaches_bank: value["payouts_enabled"] == true,
@@ -26,7 +28,7 @@ pub(super) fn report(stripe: &Stripe, value: &Value) -> Option<ConnectedAccount>
 pub(super) fn request(stripe: &Stripe, action: AccountAction<'_>) -> Request {
     match action {
         // Without an idempotency key: a second account whose link no seller gets stays empty.
-        AccountAction::Create { account, country, email, is_recipient } => {
+        AccountAction::Create { account, generation, country, email, is_recipient } => {
             // Under the full agreement Stripe rejects `transfers` alone in some countries (US, BR), and for platforms that it has
             // not approved for that. A recipient cannot have `card_payments`.
             let agreement = if is_recipient {
@@ -34,12 +36,13 @@ pub(super) fn request(stripe: &Stripe, action: AccountAction<'_>) -> Request {
             } else {
                 ("capabilities[card_payments][requested]", "true")
             };
-            let mark = format!("metadata[{MARK}]");
+            let (mark, generation) = (format!("metadata[{MARK}]"), generation.to_string());
             let fixed = [
                 ("type", "express"),
                 ("capabilities[transfers][requested]", "true"),
                 agreement,
                 ("metadata[account]", account),
+                ("metadata[generation]", &generation),
                 (&mark, &stripe.mark),
             ];
             let optional = [country.map(|country| ("country", country)), email.map(|email| ("email", email))];
@@ -60,7 +63,9 @@ pub(super) fn request(stripe: &Stripe, action: AccountAction<'_>) -> Request {
 }
 
 pub(super) fn answer(stripe: &Stripe, action: AccountAction<'_>, response: &Reply) -> AccountAnswer {
+    let (error, is_question) = (error_of(response), matches!(action, AccountAction::Ask(_)));
     let read = |body: Value| match action {
+        AccountAction::Ask(_) if body["deleted"] == true => Some(AccountAnswer::Gone),
         AccountAction::Create { .. } | AccountAction::Ask(_) => {
             report(stripe, &body).map(AccountAnswer::Account)
         }
@@ -73,7 +78,12 @@ pub(super) fn answer(stripe: &Stripe, action: AccountAction<'_>, response: &Repl
         }
     };
     success(response).and_then(read).unwrap_or_else(|| match classify(response) {
+        _ if is_question && matches!(text(&error, "code"), Some("account_invalid" | "resource_missing")) => {
+            AccountAnswer::Gone
+        }
         Error::Refused => AccountAnswer::Refused(reason(response)),
+        // The platform or its key lacks a permission, which the message names.
+        _ if response.status == 403 && error.is_object() => AccountAnswer::Refused(reason(response)),
         _ => AccountAnswer::Unanswered(reason(response)),
     })
 }

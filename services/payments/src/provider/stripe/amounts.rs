@@ -2,16 +2,8 @@
 
 use super::text;
 use crate::money::{Amount, Currency};
+use crate::statement::stripe_api::digits;
 use serde_json::Value;
-
-/// Digits of amounts at Stripe. They differ from ISO 4217 for some currencies.
-pub(crate) fn digits(currency: Currency) -> usize {
-    match currency.code() {
-        "ISK" | "UGX" => 2,
-        "MGA" => 0,
-        _ => currency.digits(),
-    }
-}
 
 /// The currency of an object.
 pub(super) fn currency_of(value: &Value) -> Option<Currency> {

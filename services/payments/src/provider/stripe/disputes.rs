@@ -3,12 +3,63 @@
 use super::amounts::{amount_in, currency_of};
 use super::errors::{Error, classify, reason};
 use super::{id_of, success, text, time};
-use crate::dispute::{DisputeReport, DisputeStatus, Input};
+use crate::dispute::{DisputeReport, DisputeStatus, Input, Transaction};
+use crate::money::{Amount, Currency};
 use crate::provider::Reply;
 use crate::time::Time;
 use serde_json::Value;
 
 pub(super) const ADDRESS: &str = "/v1/disputes";
+
+/// A balance transaction.
+struct Movement {
+    created: Option<Time>,
+    amount: Amount,
+    fee: Amount,
+    currency: Currency,
+}
+
+/// The first withdrawal, then the other transactions in the order of time. Empty until money was withdrawn.
+fn movements(dispute: &Value) -> Option<Vec<Movement>> {
+    let read = |value: &Value| {
+        let currency = currency_of(value)?;
+        let fee = amount_in(value, "fee", currency).unwrap_or_default();
+        Some(Movement {
+            created: time(value, "created"),
+            amount: amount_in(value, "amount", currency)?,
+            fee,
+            currency,
+        })
+    };
+    let mut all: Vec<Movement> =
+        dispute["balance_transactions"].as_array().into_iter().flatten().map(read).collect::<Option<_>>()?;
+    all.sort_by_key(|movement| movement.created);
+    match all.iter().position(|movement| movement.amount.is_negative()) {
+        Some(first) => all[..=first].rotate_right(1),
+        None => all.clear(),
+    }
+    Some(all)
+}
+
+/// The first withdrawal stands for the disputed amount. What the later transactions change is converted at that rate, so the
+/// share that the sellers get back is the share that the provider has returned.
+fn transactions(movements: &[Movement], disputed: Amount, currency: Currency) -> Vec<Transaction> {
+    let of = |(position, movement): (usize, &Movement)| {
+        let (first, later) = (&movements[0], &movements[1..=position]);
+        let net: Amount = later.iter().map(|later| later.amount).sum();
+        let units =
+            |amount: Amount| Amount::from_minor(amount.abs().to_units(3).unwrap_or_default(), currency);
+        let share = disputed.portion(units(net), units(first.amount), currency);
+        let is_comparable = later.iter().all(|later| later.currency == first.currency);
+        let fees = later.iter().filter(|later| later.currency == currency).map(|later| -later.fee);
+        Transaction {
+            in_balance: Some((movement.amount, movement.currency)),
+            returned: is_comparable.then(|| if net.is_negative() { -share } else { share.min(disputed) }),
+            returned_fee: fees.sum(),
+        }
+    };
+    movements.iter().enumerate().map(of).collect()
+}
 
 pub(super) fn report(value: &Value) -> Option<DisputeReport> {
     let status = match text(value, "status")? {
@@ -20,30 +71,18 @@ pub(super) fn report(value: &Value) -> Option<DisputeReport> {
         _ => DisputeStatus::EvidenceDue,
     };
     let currency = currency_of(value)?;
-    // One transaction takes the money, a second one returns it.
-    let transaction = |sign: i64| {
-        let mut all = value["balance_transactions"].as_array().into_iter().flatten();
-        all.find(|transaction| transaction["amount"].as_i64().is_some_and(|amount| amount.signum() == sign))
-    };
+    let movements = movements(value)?;
     // Sellers pay in the payment's currency. A fee in another one stays with the service.
-    let part = |transaction: &Value, name: &str| {
-        amount_in(transaction, name, currency).filter(|_| currency_of(transaction) == Some(currency))
-    };
-    let withdrawn = transaction(-1).and_then(|withdrawal| part(withdrawal, "amount"));
-    // If only a part comes back, the sellers get nothing by this route, and the reconciliation lists the difference.
-    let is_whole = |reinstatement: &&Value| {
-        withdrawn.zip(part(reinstatement, "amount")).is_none_or(|(out, back)| !(out + back).is_negative())
-    };
+    let unconverted = movements.first().filter(|first| first.currency == currency);
+    let amount = unconverted.map(|first| -first.amount).or_else(|| amount_in(value, "amount", currency))?;
     Some(DisputeReport {
         id: text(value, "id")?.to_owned(),
         // Payments of older programs have a charge only.
         payment: id_of(value, "payment_intent").or_else(|| id_of(value, "charge"))?,
-        amount: withdrawn.map(|amount| -amount).or_else(|| amount_in(value, "amount", currency))?,
+        amount,
         currency,
-        fee: transaction(-1).map(|withdrawal| part(withdrawal, "fee").unwrap_or_default()),
-        returned_fee: transaction(1)
-            .filter(is_whole)
-            .map(|reinstatement| -part(reinstatement, "fee").unwrap_or_default()),
+        fee: movements.first().map(|_| unconverted.map(|first| first.fee).unwrap_or_default()),
+        transactions: transactions(&movements, amount, currency),
         status,
         reason: text(value, "reason").unwrap_or("general").to_owned(),
         evidence_due: time(&value["evidence_details"], "due_by").filter(|due| *due > Time(0)),

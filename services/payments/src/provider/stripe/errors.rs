@@ -17,7 +17,7 @@ pub(super) enum Error {
     Passing,
 }
 
-fn error_of(response: &Reply) -> Value {
+pub(super) fn error_of(response: &Reply) -> Value {
     let mut body = serde_json::from_slice::<Value>(&response.body).unwrap_or_default();
     body.get_mut("error").map(Value::take).unwrap_or_default()
 }
@@ -37,9 +37,9 @@ pub(super) fn classify(response: &Reply) -> Error {
     }
 }
 
-/// Stripe's own words for an error.
+/// Stripe's own words for an error. The remedy is often at their end.
 pub(super) fn reason(response: &Reply) -> String {
     let error = error_of(response);
     let message = error["message"].as_str().unwrap_or("without a reason");
-    format!("{}: {}", response.status, message.chars().take(300).collect::<String>())
+    format!("{}: {message}", response.status)
 }

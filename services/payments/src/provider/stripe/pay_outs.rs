@@ -3,12 +3,15 @@
 use super::amounts::{amount_in, currency_of, units};
 use super::errors::{Error, classify, reason};
 use super::{Stripe, created_since, encode, get, id_of, list, metadata, next_page, success, text, time};
-use crate::pay_out::{Action, Input, PayOut, PayOutReport, ProviderState, ReversalReport};
+use crate::money::Currency;
+use crate::pay_out::{Action, Funds, Input, PayOut, PayOutReport, ProviderState, ReversalReport};
 use crate::provider::{Answer, Reply, Request};
 use serde_json::Value;
 
 pub(super) const PAYOUTS: &str = "/v1/payouts";
 pub(super) const TRANSFERS: &str = "/v1/transfers";
+/// The values of `source_type`. Stripe takes from the first one unless a request names another.
+const SOURCES: [&str; 3] = ["card", "bank_account", "fpx"];
 
 /// A payout or transfer that this installation has sent. The provider's account may have others.
 pub(super) fn report(stripe: &Stripe, value: &Value) -> Option<PayOutReport> {
@@ -61,6 +64,7 @@ pub(super) fn request(stripe: &Stripe, pay_out: &PayOut, action: &Action) -> Req
     let reversals = || format!("{TRANSFERS}/{}/reversals", pay_out.token.as_deref().unwrap_or_default());
     match action {
         Action::Find => find(pay_out, None),
+        Action::AskBalance => get("/v1/balance".to_owned()),
         Action::Ask { token } => get(format!("{address}/{token}")),
         Action::Send { key } => {
             let (amount, currency) =
@@ -73,9 +77,11 @@ pub(super) fn request(stripe: &Stripe, pay_out: &PayOut, action: &Action) -> Req
                 ("metadata[pay_out_id]", &pay_out.id),
                 ("metadata[account]", &pay_out.account),
             ];
-            let form = encode(
-                fields.into_iter().chain(pay_out.is_transfer().then_some(("transfer_group", &*group))),
-            );
+            let optional = [
+                pay_out.is_transfer().then_some(("transfer_group", &*group)),
+                pay_out.source.as_deref().map(|source| ("source_type", source)),
+            ];
+            let form = encode(fields.into_iter().chain(optional.into_iter().flatten()));
             stripe.create(address.to_owned(), &format!("pay-out/{}/{key}", pay_out.id), &form)
         }
         Action::ListReversals => list(&reversals(), &[], None),
@@ -94,6 +100,31 @@ pub(super) fn request(stripe: &Stripe, pay_out: &PayOut, action: &Action) -> Req
     }
 }
 
+/// The source balances in a currency.
+fn funds(balance: &Value, currency: Currency) -> Option<Vec<Funds>> {
+    let of = |state: &str| balance[state].as_array()?.iter().find(|part| currency_of(part) == Some(currency));
+    let (available, pending) =
+        (of("available").unwrap_or(&Value::Null), of("pending").unwrap_or(&Value::Null));
+    let amount = |part: &Value, name: &str| amount_in(part, name, currency).unwrap_or_default();
+    let has_money = |source: &&str| {
+        [available, pending].iter().any(|part| !amount(&part["source_types"], source).is_zero())
+    };
+    let of_source = |source: &str| Funds {
+        source: Some(source.to_owned()),
+        available: amount(&available["source_types"], source),
+        pending: amount(&pending["source_types"], source),
+    };
+    let mut all: Vec<Funds> = SOURCES.into_iter().filter(has_money).map(of_source).collect();
+    if all.is_empty() {
+        all.push(Funds {
+            source: None,
+            available: amount(available, "amount"),
+            pending: amount(pending, "amount"),
+        });
+    }
+    balance["available"].is_array().then_some(all)
+}
+
 /// The answer to a successful request.
 fn read(stripe: &Stripe, pay_out: &PayOut, action: &Action, body: &Value) -> Option<Answer<Input>> {
     let own = |item: &Value| report(stripe, item).filter(|report| report.id == pay_out.id);
@@ -104,6 +135,7 @@ fn read(stripe: &Stripe, pay_out: &PayOut, action: &Action, body: &Value) -> Opt
             (None, Some(last)) => return Some(Answer::Next(find(pay_out, Some(last)))),
             (None, None) => Input::Unknown,
         },
+        Action::AskBalance => Input::Balance(funds(body, pay_out.currency)),
         Action::ListReversals if next_page(body).is_some() => {
             Input::Refused("the transfer has more than 100 reversals: book them by hand".to_owned())
         }
@@ -123,7 +155,12 @@ pub(super) fn answer(stripe: &Stripe, pay_out: &PayOut, action: &Action, respons
     let reason = reason(response);
     Answer::Input(match (action, classify(response)) {
         (Action::Send { .. }, Error::Refused) => Input::SendRefused(reason),
-        (Action::Send { .. }, Error::KeySpent { had_no_effect }) => Input::KeySpent { reason, had_no_effect },
+        (Action::Send { .. }, Error::KeySpent { had_no_effect: true }) => Input::LacksFunds(reason),
+        (Action::Send { .. }, Error::KeySpent { .. }) => Input::KeySpent(reason),
+        // A restricted key may lack the permission.
+        (Action::AskBalance, error) if error == Error::Refused || response.status == 403 => {
+            Input::Balance(None)
+        }
         // The connected account may never have the money again, so the caller decides about another attempt.
         (Action::SendReversal { name, .. }, Error::Refused | Error::KeySpent { had_no_effect: true }) => {
             Input::ReversalRefused(name.clone(), reason)

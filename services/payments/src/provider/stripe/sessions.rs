@@ -16,10 +16,6 @@ pub(super) fn checkout_of(value: &Value) -> Option<&str> {
     metadata(value, "checkout_id").or_else(|| text(value, "client_reference_id"))
 }
 
-fn return_url(stripe: &Stripe, checkout: &str) -> String {
-    format!("{}/return/{checkout}", stripe.public_url)
-}
-
 pub(super) fn report(stripe: &Stripe, value: &Value) -> Option<SessionReport> {
     if text(value, "mode").is_some_and(|mode| mode != "payment") {
         return None;
@@ -35,7 +31,7 @@ pub(super) fn report(stripe: &Stripe, value: &Value) -> Option<SessionReport> {
         },
     };
     let leads_here = || {
-        let expected = metadata(value, "checkout_id").map(|checkout| return_url(stripe, checkout));
+        let expected = metadata(value, "checkout_id").map(|checkout| stripe.links.plain_return(checkout));
         expected.is_some_and(|expected| text(value, "success_url") == Some(&expected))
     };
     Some(SessionReport {
@@ -57,9 +53,9 @@ pub(super) fn open(
     key: &str,
     expires_at: Time,
 ) -> Request {
-    let (currency, number, return_url) =
-        (checkout.currency, number.to_string(), return_url(stripe, &checkout.id));
-    let cancel_url = checkout.visit.cancel_url.clone().unwrap_or_else(|| format!("{return_url}?back"));
+    let (currency, number, [return_url, back_url]) =
+        (checkout.currency, number.to_string(), stripe.links.to_return(checkout));
+    let cancel_url = checkout.visit.cancel_url.clone().unwrap_or(back_url);
     let mut form = Serializer::new(String::new());
     form.append_pair("mode", "payment")
         .append_pair("client_reference_id", &checkout.id)

@@ -256,3 +256,35 @@ fn a_failed_refund_and_a_reversed_transfer_are_on_the_pages_and_the_statement() 
         assert!(world.output(&["compare"]).contains(" 0 differences"));
     });
 }
+
+#[test]
+fn only_finance_assigns_a_dispute_and_writes_off_a_debt() {
+    let world = World::start(SETTINGS, "");
+    let dispute = format!("/disputes/{}", trade(&world));
+    let [support, finance, restricted] = ["sue", "fred", "rita"].map(|name| world.session(name));
+    let assign = |session: &str| {
+        world.form(session, "/", &format!("{dispute}/decide"), "order=o-alice&reason=her+parcel")
+    };
+    let write_off = |session: &str| {
+        world.form(
+            session,
+            "/",
+            "/debts/write-off",
+            "account=bob&currency=EUR&amount=1.00&reason=%3Cb%3Esmall",
+        )
+    };
+    for session in [&support, &restricted] {
+        assert!(!world.page(session, &dispute).body.contains("Assign to"));
+        assert_eq!(
+            [assign(session).status, write_off(session).status, world.page(session, "/debts").status],
+            [403; 3]
+        );
+    }
+    assert!(world.page(&finance, &dispute).body.contains("<option>o-alice</option>"));
+    assert!(world.page(&finance, "/debts").body.contains("Write off"));
+    assert_eq!([write_off(&finance).status, assign(&finance).status], [303; 2]);
+    assert!(world.page(&finance, &dispute).body.contains("fred assigns it to the order o-alice: her parcel"));
+    wait::until("the statement has the write-off", || {
+        world.page(&finance, "/statement?account=bob").body.contains("written off by fred: &lt;b&gt;small")
+    });
+}

@@ -204,7 +204,7 @@ impl Books {
 
     /// The first column of each row.
     pub(crate) fn column(&mut self, sql: &'static str, parameters: &[Value]) -> Vec<String> {
-        self.connection.query(sql, parameters).unwrap().iter().map(|row| row.get(0).unwrap()).collect()
+        self.connection.column(sql, parameters).unwrap()
     }
 
     /// Reconciles these files at once, and checks that the outcome has the mismatches that the database has.

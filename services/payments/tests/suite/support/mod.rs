@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
 
 pub(crate) mod books;
+pub(crate) mod embedded;
 pub(crate) mod world;
 
 use std::os::unix::fs::{MetadataExt, PermissionsExt};

@@ -58,6 +58,20 @@ impl World {
 
     /// Starts both, with another provider than the sandbox, whose wallet is used all the same.
     pub(crate) async fn start_with(
+        addresses: [String; 3],
+        database: &str,
+        faults: &[&'static str],
+        settings: &str,
+    ) -> Self {
+        let mut world = Self::prepare(addresses, database, faults, settings);
+        world.start_sandbox();
+        world.processes[1] = Some(world.spawn(&["serve"]));
+        world.wait_until_ready().await;
+        world
+    }
+
+    /// Writes the files, and starts nothing.
+    pub(super) fn prepare(
         [service, sandbox, provider]: [String; 3],
         database: &str,
         faults: &[&'static str],
@@ -76,12 +90,7 @@ impl World {
         std::fs::write(&path, secrets).unwrap();
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o600)).unwrap();
         let http = HttpClient::new().unwrap();
-        let mut world =
-            Self { directory, http, service, sandbox, faults: faults.to_vec(), processes: [None, None] };
-        world.start_sandbox();
-        world.processes[1] = Some(world.spawn(&["serve"]));
-        world.wait_until_ready().await;
-        world
+        Self { directory, http, service, sandbox, faults: faults.to_vec(), processes: [None, None] }
     }
 
     pub(crate) fn command(&self, arguments: &[&str]) -> Command {
@@ -221,9 +230,16 @@ impl World {
         self.wait_for(&format!("/v1/payments/{id}-0"), "payment_order_status", "SUCCESS").await;
     }
 
+    /// The path and query of a checkout's `payment_url`.
+    pub(crate) async fn payment_path(&self, checkout: &str) -> String {
+        let found = self.get(&format!("/v1/checkouts/{checkout}")).await;
+        let path = found["payment_url"].as_str().and_then(|url| url.split_once(&self.service));
+        path.map_or_else(|| format!("/pay/{checkout}"), |(_, path)| path.to_owned())
+    }
+
     /// The buyer pays. `false` if there is no page yet.
     pub(crate) async fn pay(&self, checkout: &str) -> bool {
-        if self.ask("GET", &format!("/pay/{checkout}"), "").await.status != 303 {
+        if self.ask("GET", &self.payment_path(checkout).await, "").await.status != 303 {
             return false;
         }
         let shown = self.output(&["show", checkout]);

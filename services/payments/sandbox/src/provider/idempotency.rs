@@ -1,0 +1,105 @@
+//! Idempotency keys: the first result under a key is repeated for a day, whether it was a success or an error.
+
+use super::{ApiError, ApiResult, Change, DAY_SECONDS, Params, Provider};
+use serde::{Deserialize, Serialize};
+
+const MAX_KEY_CHARS: usize = 255;
+
+#[derive(Debug)]
+pub(crate) struct Request<'a> {
+    pub(crate) method: &'a str,
+    pub(crate) path: &'a str,
+    pub(crate) params: Params,
+    pub(crate) idempotency_key: Option<String>,
+    /// Makes a `POST` that succeeds end with a 500.
+    pub(crate) fails_after_work: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Answer {
+    pub(crate) status: u16,
+    pub(crate) body: String,
+    pub(crate) should_retry: Option<bool>,
+    #[serde(skip)]
+    pub(crate) is_replayed: bool,
+}
+
+impl From<ApiError> for Answer {
+    fn from(error: ApiError) -> Self {
+        let body = error.json().to_string();
+        Self { status: error.status, body, should_retry: error.should_retry, is_replayed: false }
+    }
+}
+
+impl From<ApiResult> for Answer {
+    fn from(result: ApiResult) -> Self {
+        match result {
+            Ok(body) => Self { status: 200, body: body.to_string(), should_retry: None, is_replayed: false },
+            Err(error) => error.into(),
+        }
+    }
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct StoredAnswer {
+    pub(super) key: String,
+    path: String,
+    params: Params,
+    created: i64,
+    answer: Answer,
+}
+
+impl StoredAnswer {
+    pub(super) fn new(key: &str, path: &str, params: &Params, created: i64, answer: &Answer) -> Self {
+        let (key, path) = (key.to_owned(), path.to_owned());
+        Self { key, path, params: params.clone(), created, answer: answer.clone() }
+    }
+}
+
+/// A 500 for the next `POST` to a path.
+#[derive(Debug)]
+pub(crate) struct PlannedError {
+    pub(crate) path: String,
+    /// Whether the request has its effect all the same.
+    pub(crate) is_executed: bool,
+}
+
+impl Provider {
+    pub(crate) fn answer(&mut self, request: &Request<'_>) -> Answer {
+        if request.method != "POST" {
+            return self.execute(request).into();
+        }
+        let Some(key) = &request.idempotency_key else { return self.execute_with_faults(request).into() };
+        if key.chars().count() > MAX_KEY_CHARS {
+            return ApiError::rejected("Idempotency keys are up to 255 characters long.").into();
+        }
+        if let Some(first) =
+            self.answers.get(key).filter(|first| self.seconds() < first.created + DAY_SECONDS)
+        {
+            if first.path != request.path || first.params != request.params {
+                return ApiError::key_reused(key).into();
+            }
+            return Answer { is_replayed: true, ..first.answer.clone() };
+        }
+        let result = self.execute_with_faults(request);
+        let is_stored = result.as_ref().err().is_none_or(|error| error.is_stored);
+        let answer = Answer::from(result);
+        if is_stored {
+            let stored = StoredAnswer::new(key, request.path, &request.params, self.seconds(), &answer);
+            self.record(Change::Answer(stored));
+        }
+        answer
+    }
+
+    fn execute_with_faults(&mut self, request: &Request<'_>) -> ApiResult {
+        if let Some(index) = self.planned_errors.iter().position(|planned| planned.path == request.path) {
+            if self.planned_errors.remove(index).is_executed {
+                // The 500 hides the result, whatever it is.
+                let _ = self.execute(request);
+            }
+            return Err(ApiError::internal());
+        }
+        let object = self.execute(request)?;
+        if request.fails_after_work { Err(ApiError::internal()) } else { Ok(object) }
+    }
+}

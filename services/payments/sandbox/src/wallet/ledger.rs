@@ -1,0 +1,222 @@
+//! The accounts and transfers of the sandbox's wallet. Each `transaction_id` counts once.
+
+use payments_values::money::Amount;
+use payments_values::time::Time;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Whether an account may go below zero, as an operator would set the service's accounts up.
+pub(super) fn has_overdraft(account: &str) -> bool {
+    account.starts_with("clearing-") || (account.starts_with("payments-") && account != "payments-held")
+}
+
+/// The state of a hold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Hold {
+    Held,
+    Posted,
+    Voided,
+    Expired,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Transfer {
+    pub(super) transaction_id: String,
+    pub(super) from: String,
+    pub(super) to: String,
+    pub(super) amount: String,
+    pub(super) currency: String,
+    /// A refusal uses the id up too.
+    pub(super) refusal: Option<String>,
+    /// What was available, if the transfer asked for no more than that.
+    #[serde(default)]
+    pub(super) moved: Option<String>,
+    /// Accounts and amounts of a transfer with several legs; `from`, `to` and `amount` are empty.
+    #[serde(default)]
+    pub(super) legs: Vec<(String, String)>,
+    #[serde(default)]
+    pub(super) hold: Option<Hold>,
+    #[serde(default)]
+    pub(super) at: i64,
+    /// Seconds after which a hold expires.
+    pub(super) timeout: Option<u32>,
+    /// When a hold was posted, voided or expired.
+    pub(super) ended_at: Option<i64>,
+}
+
+pub(super) fn amount_of(text: &str) -> Amount {
+    Amount::parse(text).unwrap_or_default()
+}
+
+impl Transfer {
+    /// What each account has received or paid, or will if the hold is posted.
+    pub(super) fn parts(&self) -> Vec<(String, Amount)> {
+        if !self.legs.is_empty() {
+            return self.legs.iter().map(|(account, amount)| (account.clone(), amount_of(amount))).collect();
+        }
+        let amount = amount_of(self.moved.as_ref().unwrap_or(&self.amount));
+        vec![(self.from.clone(), -amount), (self.to.clone(), amount)]
+    }
+
+    /// The postings of its latest step, as the real wallet has them: a hold and its void concern only the payer.
+    fn postings(&self) -> Vec<Posting> {
+        let parts = self.parts();
+        let posting = |index: usize, kind, amount, available, withheld| Posting {
+            account: parts[index].0.clone(),
+            other_account: self.legs.is_empty().then(|| parts[1 - index].0.clone()),
+            kind,
+            amount,
+            change: Funds { available, withheld },
+        };
+        let (amount, zero) = (parts[1].1, Amount::ZERO);
+        match self.hold {
+            _ if self.refusal.is_some() => Vec::new(),
+            None => (0..parts.len())
+                .map(|leg| posting(leg, "transfer", parts[leg].1, parts[leg].1, zero))
+                .collect(),
+            Some(Hold::Held) => vec![posting(0, "hold", -amount, -amount, amount)],
+            Some(Hold::Posted) => {
+                vec![posting(0, "post", -amount, zero, -amount), posting(1, "post", amount, amount, zero)]
+            }
+            Some(Hold::Voided) => vec![posting(0, "void", amount, amount, -amount)],
+            Some(Hold::Expired) => vec![posting(0, "expire", amount, amount, -amount)],
+        }
+    }
+
+    /// Whether another request asks for the same.
+    pub(super) fn is_same(&self, other: &Self) -> bool {
+        (&self.from, &self.to, &self.amount, &self.currency, &self.legs, self.hold.is_some())
+            == (&other.from, &other.to, &other.amount, &other.currency, &other.legs, other.hold.is_some())
+            && self.timeout == other.timeout
+    }
+
+    pub(super) fn status(&self) -> &'static str {
+        match self.hold {
+            _ if self.refusal.is_some() => "refused",
+            None => "done",
+            Some(Hold::Held) => "held",
+            Some(Hold::Posted) => "posted",
+            Some(Hold::Voided) => "voided",
+            Some(Hold::Expired) => "expired",
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Funds {
+    pub(super) available: Amount,
+    pub(super) withheld: Amount,
+}
+
+impl Funds {
+    fn add(&mut self, change: Self) {
+        self.available += change.available;
+        self.withheld += change.withheld;
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Posting {
+    pub(super) account: String,
+    pub(super) other_account: Option<String>,
+    pub(super) kind: &'static str,
+    pub(super) amount: Amount,
+    change: Funds,
+}
+
+/// A transfer, a hold, or the end of a hold.
+#[derive(Debug)]
+pub(super) struct Step {
+    pub(super) transaction_id: Option<String>,
+    pub(super) hold_id: Option<String>,
+    pub(super) currency: String,
+    pub(super) at: i64,
+    /// Each posting with the account's funds after it.
+    pub(super) postings: Vec<(Posting, Funds)>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Ledger {
+    pub(super) accounts: BTreeSet<String>,
+    pub(super) transfers: BTreeMap<String, Transfer>,
+    /// By account and currency.
+    balances: BTreeMap<(String, String), Funds>,
+    /// When holds expire, and their ids.
+    timeouts: BTreeSet<(i64, String)>,
+    /// Positions count from 1.
+    pub(super) log: Vec<Step>,
+}
+
+impl Ledger {
+    pub(crate) fn open(&mut self, account: String) {
+        self.accounts.insert(account);
+    }
+
+    /// Applies a transfer or hold, or the end of a hold.
+    pub(crate) fn apply(&mut self, transfer: Transfer) {
+        let id = transfer.transaction_id.clone();
+        let mut postings = Vec::new();
+        for posting in transfer.postings() {
+            let funds =
+                self.balances.entry((posting.account.clone(), transfer.currency.clone())).or_default();
+            funds.add(posting.change);
+            postings.push((posting, *funds));
+        }
+        if let Some(timeout) = transfer.timeout.filter(|_| transfer.status() == "held") {
+            self.timeouts.insert((transfer.at + i64::from(timeout) * 1000, id.clone()));
+        }
+        let (transaction_id, hold_id) = match transfer.hold {
+            None | Some(Hold::Held) => (Some(id.clone()), None),
+            Some(Hold::Expired) => (None, Some(id.clone())),
+            // A web node makes an id for the request that ends a hold.
+            Some(_) => (Some(format!("end-{}", self.log.len())), Some(id.clone())),
+        };
+        if !postings.is_empty() {
+            let (currency, at) = (transfer.currency.clone(), transfer.ended_at.unwrap_or(transfer.at));
+            self.log.push(Step { transaction_id, hold_id, currency, at, postings });
+        }
+        self.transfers.insert(id, transfer);
+    }
+
+    /// The end of the next hold whose timeout has passed.
+    pub(crate) fn next_expiry(&mut self, now: Time) -> Option<Transfer> {
+        while self.timeouts.first()?.0 <= now.0 {
+            let (_, id) = self.timeouts.pop_first()?;
+            if let Some(open) = self.transfers.get(&id).filter(|hold| hold.status() == "held") {
+                return Some(Transfer { hold: Some(Hold::Expired), ended_at: Some(now.0), ..open.clone() });
+            }
+        }
+        None
+    }
+
+    /// The funds of an account in each currency, now or after a position.
+    pub(super) fn funds(&self, account: &str, position: Option<usize>) -> BTreeMap<&str, Funds> {
+        let Some(position) = position else {
+            let own = self.balances.iter().filter(|((name, _), _)| name == account);
+            return own.map(|((_, code), funds)| (code.as_str(), *funds)).collect();
+        };
+        let mut found = BTreeMap::new();
+        for step in self.log.iter().take(position) {
+            let own = step.postings.iter().filter(|(posting, _)| posting.account == account);
+            found.extend(own.map(|(_, funds)| (step.currency.as_str(), *funds)));
+        }
+        found
+    }
+
+    pub(super) fn balance(&self, account: &str, currency: &str) -> Amount {
+        self.balances.get(&(account.to_owned(), currency.to_owned())).copied().unwrap_or_default().available
+    }
+
+    pub(super) fn refusal(&self, transfer: &Transfer) -> Option<&'static str> {
+        let parts = transfer.parts();
+        if parts.iter().any(|(account, _)| !self.accounts.contains(account)) {
+            return Some("unknownAccount");
+        }
+        let lacks = |(account, amount): &(String, Amount)| {
+            amount.is_negative()
+                && !has_overdraft(account)
+                && self.balance(account, &transfer.currency) + *amount < Amount::ZERO
+        };
+        parts.iter().any(lacks).then_some("insufficientFunds")
+    }
+}

@@ -1,0 +1,15 @@
+//! What responses and webhooks show. The OpenAPI document takes its schemas from these types and their comments.
+
+mod accounts;
+mod pay_outs;
+mod payments;
+
+pub(super) use accounts::ConnectedAccount;
+pub(crate) use accounts::{Account, AccountUpdate, Debt, OnboardingLink, Statement};
+pub(crate) use pay_outs::{PayOut, Reversal};
+pub(crate) use payments::{Checkout, CheckoutPage, CheckoutStatus, Dispute, PaymentOrder, Refund};
+
+/// A response as JSON.
+pub(crate) fn json(response: impl serde::Serialize) -> serde_json::Value {
+    serde_json::to_value(response).expect("the keys of responses are strings")
+}

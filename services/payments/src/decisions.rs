@@ -1,0 +1,114 @@
+//! What finance decides about disputes and debts, from a terminal or on the staff pages. The service carries it out.
+
+use crate::bookings::Author;
+use crate::database::stories::{self, Fact};
+use crate::database::{Connection, debtors, disputes};
+use crate::dispute::Dispute;
+use crate::dispute::debt::Debtor;
+use crate::executor::flows::story_of;
+use crate::money::{Amount, Currency};
+use crate::time::Time;
+use anyhow::{Context, bail, ensure};
+
+/// A decision about a dispute.
+#[derive(Clone, Debug)]
+pub(crate) enum DisputeDecision {
+    /// It is about this order.
+    Order(String),
+    /// The provider has returned so much in all.
+    Returned(String),
+}
+
+fn amount_of(field: &str, text: &str, currency: Currency, most: Amount) -> anyhow::Result<Amount> {
+    let amount = Amount::parse_payable(text, currency)
+        .with_context(|| format!("{field} must be a number such as 12.50"))?;
+    ensure!(amount <= most, "{field} can be at most {} {currency}", most.to_text(currency));
+    Ok(amount)
+}
+
+fn record(
+    connection: &mut Connection,
+    story: &str,
+    author: &Author,
+    what: &str,
+    now: Time,
+) -> anyhow::Result<()> {
+    let note = Fact::Operator.note(format!("{} {what}: {}", author.name, author.reason));
+    Ok(stories::record(connection, story, now, &note)?)
+}
+
+/// Stores a decision about a dispute.
+pub(crate) fn dispute(
+    connection: &mut Connection,
+    (id, decision): (&str, &DisputeDecision),
+    author: &Author,
+    (clearing, keeps_commission): (&str, bool),
+    now: Time,
+) -> anyhow::Result<()> {
+    let before =
+        disputes::load(connection, id)?.with_context(|| format!("there is no dispute with the id {id:?}"))?;
+    let mut after = before.clone();
+    let what = match decision {
+        DisputeDecision::Order(order) if before.order.as_ref() == Some(order) => return Ok(()),
+        DisputeDecision::Order(order) => {
+            ensure!(
+                !before.parts.is_empty(),
+                "nobody pays for this dispute yet: assign it once the provider has withdrawn the money"
+            );
+            let (checkout, parts) =
+                disputes::locate(connection, &before, Some(order), keeps_commission, now)?
+                    .unwrap_or_default();
+            let has_money = parts.iter().any(|part| !part.is_unowned() && part.order == *order);
+            ensure!(
+                has_money,
+                "the checkout {checkout} has no order {order:?} with money of the disputed payment"
+            );
+            after.assign(order, parts, now);
+            format!("assigns it to the order {order}")
+        }
+        DisputeDecision::Returned(text) => {
+            ensure!(
+                before.needs_returned_amount(),
+                "the provider's transactions of this dispute already say how much it has returned"
+            );
+            let amount = amount_of("the returned amount", text, before.currency, before.amount)?;
+            after.set_returned(amount, now);
+            format!("says that {} {} were returned", amount.to_text(before.currency), before.currency)
+        }
+    };
+    disputes::store(connection, &before, &after, clearing, now)?;
+    record(connection, &story_of::<Dispute>(id), author, &what, now)
+}
+
+/// Stores a write-off, of the whole debt without an amount, and returns its amount with the currency.
+pub(crate) fn write_off(
+    connection: &mut Connection,
+    account: &str,
+    [currency, amount]: [Option<&str>; 2],
+    author: &Author,
+    now: Time,
+) -> anyhow::Result<String> {
+    let mut debts = debtors::of_account(connection, account)?;
+    debts.retain(|debt| currency.is_none_or(|code| code.eq_ignore_ascii_case(debt.currency.code())));
+    let currency = match &debts[..] {
+        [debt] => debt.currency,
+        [] => bail!("{account} has no such debt: `payments debtors` lists all"),
+        _ => bail!("{account} has debts in several currencies: name one with --currency"),
+    };
+    let before = debtors::load(connection, account, currency)?.context("the debt is gone")?;
+    let amount =
+        amount.map_or(Ok(before.owed), |text| amount_of("the amount", text, currency, before.owed))?;
+    ensure!(amount > Amount::ZERO, "the amount must be above zero");
+    let mut after = before.clone();
+    after.request_write_off(amount, format!("written off by {}: {}", author.name, author.reason), now);
+    debtors::store(connection, &before, &after, now)?;
+    let text = format!("{} {currency}", amount.to_text(currency));
+    record(
+        connection,
+        &story_of::<Debtor>(&format!("{currency}/{account}")),
+        author,
+        &format!("writes off {text}"),
+        now,
+    )?;
+    Ok(text)
+}

@@ -1,0 +1,99 @@
+//! Reads one of the provider's lists, and treats its objects like webhooks.
+
+use super::{App, receive, send};
+use crate::database::readings::{self, Reading};
+use crate::database::{Connection, DatabaseError, checkouts};
+use crate::pay_in::Input;
+use crate::provider::{Event, Listing, Report};
+use crate::time::Time;
+
+/// Whether the database has this page or refund, in this state or a later one. That is so for nearly all of them, and a start must
+/// not take minutes for it.
+fn is_known(connection: &mut Connection, event: &Event) -> Result<bool, DatabaseError> {
+    if let Some(Report::Refund(report)) = &event.report {
+        let Some(id) = checkouts::of_payment(connection, &report.payment)? else { return Ok(false) };
+        let checkout = checkouts::load(connection, &id)?;
+        let mut known = checkout.iter().flat_map(|checkout| &checkout.refunds);
+        return Ok(
+            known.any(|known| known.token.as_ref() == Some(&report.token) && known.state == report.state)
+        );
+    }
+    let (Some(id), Some(Input::Session(page))) = (&event.checkout, &event.input) else { return Ok(false) };
+    let checkout = checkouts::load(connection, id)?;
+    let mut known = checkout.iter().flat_map(|checkout| &checkout.sessions);
+    Ok(known.any(|known| known.token.as_ref() == Some(&page.token) && known.state >= page.state))
+}
+
+/// Reads a list from where the database says, and returns up to when it is known now.
+pub(super) async fn read_missing(app: &App, listing: Listing) -> Result<Time, String> {
+    loop {
+        let key = readings::key(&app.provider_name, listing);
+        let stored = app.database.run(move |connection| readings::load(connection, &key)).await;
+        let reading =
+            stored.map_err(|error| error.to_string())?.ok_or("the table provider_reading lacks its row")?;
+        let is_resumed = reading.position.is_some();
+        let until = read(app, listing, reading, true).await?;
+        // What is newer than the beginning of a resumed reading is still missing.
+        if !is_resumed {
+            return Ok(until);
+        }
+    }
+}
+
+/// Reads a list once more, in case webhooks were lost, and returns when it began.
+pub(super) async fn read_again(app: &App, listing: Listing, since: Time) -> Result<Time, String> {
+    read(app, listing, Reading { until: since, position: None }, false).await
+}
+
+async fn read(app: &App, listing: Listing, reading: Reading, stores_position: bool) -> Result<Time, String> {
+    let (began, mut after) = reading.position.unzip();
+    let (began, since, mut may_restart) = (began.unwrap_or(app.now()), reading.until, after.is_some());
+    loop {
+        let response = send(app, &app.provider.sweep(listing, since, after.as_deref())).await?;
+        let is_rejected = matches!(response.status, 400 | 403 | 404);
+        // The object after which it resumes may have been deleted.
+        if std::mem::take(&mut may_restart) && is_rejected {
+            after = None;
+            continue;
+        }
+        let sweep = match app.provider.read_sweep(listing, &response) {
+            Some(sweep) => sweep,
+            // A restricted key lacks the permission for what the service is not used for.
+            None if is_rejected && listing != Listing::Pages => {
+                tracing::warn!(
+                    ?listing,
+                    status = response.status,
+                    "the provider rejects a list, so lost webhooks about these stay lost"
+                );
+                Default::default()
+            }
+            None => {
+                let body = String::from_utf8_lossy(&response.body).chars().take(300).collect::<String>();
+                return Err(format!("the provider answers {} {body}", response.status));
+            }
+        };
+        after.clone_from(&sweep.next);
+        let (clearing, provider, now) = (app.clearing(), app.provider_name.clone(), app.now());
+        let store = move |connection: &mut Connection| {
+            // What belongs to no known checkout is kept until the shop sends its request again.
+            for (event, content) in &sweep.events {
+                if !is_known(connection, event)? {
+                    receive(connection, &provider, event, content, &clearing, now)?;
+                }
+            }
+            let key = readings::key(&provider, listing);
+            match sweep.next {
+                _ if !stores_position => Ok(true),
+                Some(last) => readings::set_position(connection, &key, Some((began, last))).map(|()| true),
+                None => readings::advance(connection, &key, since, began),
+            }
+        };
+        if !app.database.run(store).await.map_err(|error| error.to_string())? {
+            return Err("an older backup was restored meanwhile".to_owned());
+        }
+        app.wake.notify_one();
+        if after.is_none() {
+            return Ok(began);
+        }
+    }
+}

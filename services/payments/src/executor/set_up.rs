@@ -1,0 +1,45 @@
+//! The service's own accounts in the wallet, and settings at the provider that would harm sellers.
+
+use super::provider_calls::ask_about_account;
+use super::{App, BANK, CONVERSIONS, DEBTS, FEES, HELD};
+use crate::database::readings;
+use crate::provider::{AccountAction, AccountAnswer};
+use crate::wallet::WalletAnswer;
+use std::sync::atomic::Ordering;
+
+pub(super) async fn open_accounts(app: &App) -> Result<(), String> {
+    let newest = app.database.run(readings::newest_step).await.map_err(|error| error.to_string())?;
+    // Few installations need the account for conversions, so an upgrade does not add it to their wallets.
+    let optional = newest.is_none().then_some(CONVERSIONS);
+    for account in [&*app.clearing(), FEES, BANK, DEBTS, HELD].into_iter().chain(optional) {
+        match app.wallet.open_account(account).await {
+            WalletAnswer::Done => {}
+            WalletAnswer::Refused(reason) | WalletAnswer::Unanswered { reason, .. } => {
+                return Err(format!("the wallet does not open the account {account}: {reason}"));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Warns of what an operator must change.
+pub(super) async fn check(app: &App) {
+    for account in [&*app.clearing(), FEES, BANK, DEBTS] {
+        if let Ok(Some(number)) = app.wallet.lacks_overdraft(account).await {
+            tracing::warn!(
+                "the account {account} must be allowed to go below zero: lockstep account {number} open --overdraft"
+            );
+        }
+    }
+    if app.policies.pay_out.is_none() {
+        return;
+    }
+    if let AccountAnswer::Schedule(sweeps) = ask_about_account(app, AccountAction::AskSchedule).await {
+        app.provider_sweeps.store(sweeps, Ordering::Relaxed);
+        if sweeps {
+            tracing::warn!(
+                "the provider pays its whole balance to your bank automatically, the sellers' money included, so their pay-outs will fail: set its payout schedule to manual"
+            );
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! The addresses to which buyers are sent. Shops number their checkouts, so an id alone must not lead to a buyer's data.
+
+use crate::pay_in::Checkout;
+use crate::staff::access::is_equal;
+use crate::time::Time;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use ring::hmac;
+use std::time::Duration;
+
+/// The query parameter.
+pub const SECRET: &str = "secret";
+const SECRET_BYTES: usize = 18;
+/// How long after `pay_until` a buyer may still come back from the provider's page.
+const RETURN_TIME: Duration = Duration::from_secs(3600);
+
+/// Makes and checks the links of one installation.
+#[derive(Clone, Debug)]
+pub struct Links {
+    url: String,
+    key: hmac::Key,
+    /// Checkouts from before this time were made by a release whose links had no secret.
+    since: Time,
+}
+
+impl Links {
+    /// Links to the service at this address.
+    #[must_use]
+    pub fn new(url: String, key: &str, since: Time) -> Self {
+        Self { url, key: hmac::Key::new(hmac::HMAC_SHA256, key.as_bytes()), since }
+    }
+
+    /// The `payment_url` of a checkout.
+    #[must_use]
+    pub fn to_pay(&self, checkout: &Checkout) -> String {
+        format!("{}/pay/{}?{SECRET}={}", self.url, checkout.id, self.secret(checkout))
+    }
+
+    /// Where the provider sends the buyer afterwards, and where its back link leads.
+    #[must_use]
+    pub fn to_return(&self, checkout: &Checkout) -> [String; 2] {
+        let plain = self.plain_return(&checkout.id);
+        // A request for a page that is repeated across an upgrade must stay the same.
+        if checkout.created_at < self.since {
+            return [plain.clone(), format!("{plain}?back")];
+        }
+        let link = format!("{plain}?{SECRET}={}", self.secret(checkout));
+        [link.clone(), format!("{link}&back")]
+    }
+
+    /// The address for coming back, without a secret.
+    #[must_use]
+    pub fn plain_return(&self, checkout: &str) -> String {
+        format!("{}/return/{checkout}", self.url)
+    }
+
+    /// Whether a visitor with this secret may see a checkout.
+    #[must_use]
+    pub fn admits(&self, checkout: &Checkout, secret: Option<&str>, now: Time) -> bool {
+        let is_private = checkout.visit.buyer_email.is_some() || checkout.visit.return_url.is_some();
+        let has_plain_link = checkout.created_at < self.since && now < checkout.pay_until.after(RETURN_TIME);
+        !is_private || has_plain_link || secret.is_some_and(|secret| is_equal(secret, &self.secret(checkout)))
+    }
+
+    fn secret(&self, checkout: &Checkout) -> String {
+        URL_SAFE_NO_PAD.encode(&hmac::sign(&self.key, checkout.id.as_bytes()).as_ref()[..SECRET_BYTES])
+    }
+}

@@ -1,0 +1,131 @@
+//! Debts and their write-offs, and the forms by which finance decides about a dispute.
+
+use super::access::Role;
+use super::html::{money, table, text};
+use super::payments::moment;
+use super::{Failure, Form, Pages, Visitor, encode, field, reason, redirect};
+use crate::bookings::Author;
+use crate::database::{Connection, debtors};
+use crate::decisions::{self, DisputeDecision};
+use crate::dispute::Dispute;
+use crate::dispute::debt::Debtor;
+use axum::body::Bytes;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use axum::response::Response;
+use std::collections::BTreeSet;
+
+fn form(visitor: &Visitor, action: &str, fields: &str, button: &str) -> String {
+    format!(
+        "<form class=act method=post action=\"{action}\">{}{fields}\
+         <label class=wide>Reason<input name=reason required maxlength=400></label><button>{button}</button></form>",
+        visitor.hidden()
+    )
+}
+
+/// Stores the decision in a form of finance, and returns to a page.
+async fn decide(
+    (pages, visitor, body): (&Pages, &Visitor, &[u8]),
+    next: &str,
+    work: impl FnOnce(&mut Connection, &Form, &Author) -> anyhow::Result<()> + Send + 'static,
+) -> Result<Response, Failure> {
+    visitor.require(Role::Finance, "/debts")?;
+    let form = visitor.form(body)?;
+    let author = Author { name: visitor.member.name.clone(), reason: reason(&form)? };
+    let done = pages.0.app.database.run(move |connection| work(connection, &form, &author)).await;
+    done.map_err(|error| Failure::new(StatusCode::CONFLICT, &format!("{error:#}")))?;
+    pages.0.app.wake.notify_one();
+    Ok(redirect(next))
+}
+
+pub(super) async fn debts(State(pages): State<Pages>, visitor: Visitor) -> Result<Response, Failure> {
+    visitor.require(Role::Finance, "/debts")?;
+    let row = |debt: &Debtor| {
+        let (account, currency, owed) =
+            (text(&debt.account), debt.currency, debt.owed.to_text(debt.currency));
+        let fields = format!(
+            "<input type=hidden name=account value=\"{account}\"><input type=hidden name=currency value={currency}>\
+             <label>Amount<input name=amount value=\"{owed}\" required inputmode=decimal></label>"
+        );
+        let action = match &debt.write_off {
+            Some((amount, _)) => format!("{} are being written off", money(*amount, currency)),
+            None => form(&visitor, "/debts/write-off", &fields, "Write off"),
+        };
+        let statement = format!(
+            "<a href=\"/statement?account={}&amp;currency={currency}\">{account}</a>",
+            encode(&debt.account)
+        );
+        vec![moment(debt.since), statement, money(debt.owed, currency), action]
+    };
+    let rows: Vec<_> = pages.0.reader.run(debtors::list).await?.iter().map(row).collect();
+    let content = if rows.is_empty() {
+        "<p class=good>Nobody owes money.</p>".to_owned()
+    } else {
+        table(&["Since (UTC)", "Seller", "Debt", ""], &rows)
+    };
+    Ok(visitor.page("Debts", "/debts", &content))
+}
+
+pub(super) async fn write_off(
+    State(pages): State<Pages>,
+    visitor: Visitor,
+    body: Bytes,
+) -> Result<Response, Failure> {
+    let now = pages.0.app.now();
+    decide((&pages, &visitor, &body), "/debts", move |connection, form, author| {
+        let wanted = ["currency", "amount"].map(|name| Some(field(form, name)));
+        decisions::write_off(connection, field(form, "account"), wanted, author, now).map(drop)
+    })
+    .await
+}
+
+/// The forms that apply to a dispute.
+pub(super) fn dispute_forms(visitor: &Visitor, dispute: &Dispute) -> String {
+    let mut html = String::new();
+    if visitor.require(Role::Finance, "/debts").is_err() {
+        return html;
+    }
+    let action = format!("/disputes/{}/decide", encode(&dispute.id));
+    if dispute.needs_returned_amount() {
+        let fields = format!(
+            "<label>Returned in all, in {}<input name=returned required inputmode=decimal></label>",
+            dispute.currency
+        );
+        html += &form(visitor, &action, &fields, "Give back");
+    }
+    let orders: BTreeSet<_> =
+        dispute.parts.iter().filter(|part| !part.is_unowned()).map(|part| &part.order).collect();
+    if orders.len() > 1 {
+        let options: String =
+            orders.iter().map(|order| format!("<option>{}</option>", text(order))).collect();
+        html += &form(
+            visitor,
+            &action,
+            &format!("<label>Order<select name=order>{options}</select></label>"),
+            "Assign to this order",
+        );
+    }
+    html
+}
+
+pub(super) async fn dispute(
+    State(pages): State<Pages>,
+    visitor: Visitor,
+    Path(id): Path<String>,
+    body: Bytes,
+) -> Result<Response, Failure> {
+    let app = &pages.0.app;
+    let (clearing, keeps_commission, now) = (app.clearing(), app.policies.keeps_commission(), app.now());
+    decide(
+        (&pages, &visitor, &body),
+        &format!("/disputes/{}", encode(&id)),
+        move |connection, form, author| {
+            let decision = match form.get("order") {
+                Some(order) => DisputeDecision::Order(order.clone()),
+                None => DisputeDecision::Returned(field(form, "returned").to_owned()),
+            };
+            decisions::dispute(connection, (&id, &decision), author, (&clearing, keeps_commission), now)
+        },
+    )
+    .await
+}

@@ -1,0 +1,305 @@
+//! Which mismatches appear, stay and close. One that a person has closed never opens again.
+
+use super::counting::Counted;
+use super::history::{Booking, MismatchName, Origin, Resolution, StoredMismatches};
+use super::{Class, Disposition, Map, Mismatch, Outcome};
+use crate::statement::Line;
+use crate::statement::continuity::{self, Gap, Summary};
+use payments_values::money::Amount;
+use std::collections::BTreeSet;
+
+/// The statement of mismatches that are about a booking by hand.
+const BOOKINGS: &str = "bookings by hand";
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum State {
+    /// The index in [`Findings::earlier`].
+    Open(usize),
+    ClosedByPerson,
+    Automatic,
+    /// This reconciliation has raised or closed it.
+    Handled,
+}
+
+pub(super) struct Findings {
+    states: Map<String, State>,
+    /// The earlier mismatches that are still open.
+    earlier: Vec<Option<(String, Mismatch)>>,
+    raised: Vec<Mismatch>,
+    /// The last ordinal that was tried for mismatches that equal the one with this id.
+    ordinals: Map<String, u32>,
+    explained: BTreeSet<String>,
+    /// The gaps that exist now, and the titles of the statements whose gaps cannot be found again.
+    gaps: BTreeSet<String>,
+    old_statements: BTreeSet<String>,
+    /// The entries that are booked, and that no file contains.
+    unreported: BTreeSet<String>,
+    resolutions: Vec<(String, Resolution)>,
+    resolved: usize,
+}
+
+impl Mismatch {
+    /// A mismatch about a line, without an entry of the ledger.
+    pub(super) fn of_line(
+        origin: &Origin,
+        line: &Line,
+        class: Class,
+        disposition: Disposition,
+        explanation: String,
+    ) -> Self {
+        Self {
+            class,
+            disposition,
+            statement: format!("{} {}", origin.account, origin.name),
+            line: Some(line.position),
+            date: line.date,
+            reference: line.references.first().or(line.id.as_ref()).unwrap_or(&line.description).clone(),
+            known: None,
+            currency: origin.currency,
+            in_ledger: None,
+            in_file: Some(line.gross()),
+            explanation,
+        }
+    }
+
+    fn of_statement(
+        summary: &Summary,
+        reference: String,
+        in_file: Option<Amount>,
+        explanation: String,
+    ) -> Self {
+        Self {
+            class: Class::Gap,
+            disposition: Disposition::Finance,
+            statement: summary.title(),
+            line: None,
+            date: summary.first,
+            reference,
+            known: None,
+            currency: summary.currency,
+            in_ledger: None,
+            in_file,
+            explanation,
+        }
+    }
+
+    /// Equal mismatches would share one id, and one row in the database.
+    fn with_ordinal(mut self, ordinal: u32) -> Self {
+        if ordinal > 1 {
+            self.reference = format!("{} ({ordinal})", self.reference);
+        }
+        self
+    }
+}
+
+impl Findings {
+    pub(super) fn new(stored: StoredMismatches) -> Self {
+        let StoredMismatches { open, closed_by_people, automatic, explained } = stored;
+        let mut states = Map::default();
+        states.extend(open.iter().enumerate().map(|(index, (id, _))| (id.clone(), State::Open(index))));
+        states.extend(closed_by_people.into_iter().map(|id| (id, State::ClosedByPerson)));
+        states.extend(automatic.into_iter().map(|id| (id, State::Automatic)));
+        let mut findings = Self {
+            states,
+            earlier: open.into_iter().map(Some).collect(),
+            raised: Vec::new(),
+            ordinals: Map::default(),
+            explained: explained.into_iter().collect(),
+            gaps: BTreeSet::new(),
+            old_statements: BTreeSet::new(),
+            unreported: BTreeSet::new(),
+            resolutions: Vec::new(),
+            resolved: 0,
+        };
+        // Undoing a booking opens its mismatch, which a file may have explained since.
+        for id in findings.explained.clone() {
+            findings.resolve(&id, Resolution::Explained);
+        }
+        findings
+    }
+
+    pub(super) fn is_closed_by_person(&self, id: &str) -> bool {
+        self.states.get(id) == Some(&State::ClosedByPerson)
+    }
+
+    /// Whether it is open, or a person has closed it.
+    pub(super) fn was_reported(&self, id: &str) -> bool {
+        matches!(self.states.get(id), Some(State::Open(_) | State::ClosedByPerson))
+    }
+
+    /// Adds a mismatch that is new, even if an equal one exists.
+    pub(super) fn raise(&mut self, mut mismatch: Mismatch) -> MismatchName {
+        let mut name = MismatchName { id: mismatch.id(), ordinal: 1 };
+        if self.states.contains_key(&name.id) {
+            let last = self.ordinals.entry(name.id.clone()).or_insert(1);
+            while self.states.contains_key(&name.id) {
+                *last += 1;
+                name = MismatchName { id: mismatch.clone().with_ordinal(*last).id(), ordinal: *last };
+            }
+            mismatch = mismatch.with_ordinal(name.ordinal);
+        }
+        self.states.insert(name.id.clone(), State::Handled);
+        self.raised.push(mismatch);
+        name
+    }
+
+    /// Replaces the mismatch of a line by what is known now.
+    pub(super) fn update(&mut self, before: &MismatchName, mismatch: Mismatch) -> MismatchName {
+        let now = mismatch.clone().with_ordinal(before.ordinal);
+        let is_same = now.id() == before.id;
+        match self.states.get(&before.id) {
+            Some(&State::Open(index)) if is_same && now.disposition.is_open() => {
+                let stored =
+                    self.earlier[index].take().map(|(_, stored)| Mismatch { line: now.line, ..stored });
+                if stored.as_ref() == Some(&now) {
+                    self.earlier[index] = Some((before.id.clone(), now));
+                } else {
+                    self.raised.push(now);
+                }
+            }
+            Some(State::Automatic) if is_same && !now.disposition.is_open() => self.raised.push(now),
+            _ => {
+                self.resolve(&before.id, Resolution::Superseded);
+                return self.raise(mismatch);
+            }
+        }
+        before.clone()
+    }
+
+    /// Closes a mismatch if it is open. That it is explained is recorded even if a person has closed it.
+    pub(super) fn resolve(&mut self, id: &str, resolution: Resolution) {
+        let Some(state) = self.states.get_mut(id) else { return };
+        let is_news = resolution == Resolution::Explained && self.explained.insert(id.to_owned());
+        if let State::Open(index) = *state {
+            (self.earlier[index], *state) = (None, State::Handled);
+            self.resolved += 1;
+        } else if !(is_news && *state == State::ClosedByPerson) {
+            return;
+        }
+        self.resolutions.push((id.to_owned(), resolution));
+    }
+
+    /// Reports a condition that each reconciliation finds again, unless it was reported before. Returns the id.
+    fn report(&mut self, mismatch: Mismatch) -> String {
+        let id = mismatch.id();
+        if self.was_reported(&id) { id } else { self.raise(mismatch).id }
+    }
+
+    /// Notes that no file contains this entry, and reports it if it is overdue.
+    pub(super) fn of_unreported_entry(&mut self, id: &str, overdue: Option<Mismatch>) {
+        self.unreported.insert(id.to_owned());
+        if let Some(mismatch) = overdue {
+            self.report(mismatch);
+        }
+    }
+
+    /// Reports what the files alone show.
+    pub(super) fn of_files(&mut self, counted: &Counted<'_>) {
+        for gap in continuity::gaps(&counted.statements) {
+            let id = self.report(describe(&gap));
+            self.gaps.insert(id);
+        }
+        let old = counted.statements.iter().filter(|summary| summary.counted.is_none());
+        self.old_statements = old.map(Summary::title).collect();
+        for summary in &counted.unapplied_corrections {
+            let explanation = "the bank has corrected or deleted a day that an earlier release has read: compare both \
+                               files, and undo by hand what was booked for withdrawn lines";
+            let reference = format!("correction of {}", summary.name);
+            self.raise(Mismatch::of_statement(summary, reference, None, explanation.to_owned()));
+        }
+        for (origin, line) in &counted.duplicates {
+            let explanation = "the file contains this line twice; it is counted once".to_owned();
+            self.raise(Mismatch::of_line(
+                origin,
+                line,
+                Class::DuplicateLine,
+                Disposition::Corrected,
+                explanation,
+            ));
+        }
+    }
+
+    /// Whether a mismatch is about a gap or a missing entry that is gone.
+    fn is_gone(&self, id: &str, mismatch: &Mismatch) -> bool {
+        match (mismatch.class, &mismatch.known) {
+            (Class::Gap, _) => !self.gaps.contains(id) && !self.old_statements.contains(&mismatch.statement),
+            (Class::MissingInFile, Some(entry)) => !self.unreported.contains(entry),
+            _ => false,
+        }
+    }
+
+    /// Closes what is gone, and reports money that was booked by hand and then by a file. Call it last.
+    pub(super) fn of_bookings(&mut self, bookings: &[Booking]) {
+        let mut doubled = BTreeSet::new();
+        for Booking { id, mismatch_id, mismatch, amount, currency } in bookings {
+            // A booking may itself close a mismatch about a booking.
+            if mismatch.statement != BOOKINGS
+                && (self.explained.contains(mismatch_id) || self.is_gone(mismatch_id, mismatch))
+            {
+                doubled.insert(self.report(Mismatch {
+                    class: Class::DuplicateLine,
+                    disposition: Disposition::Finance,
+                    statement: BOOKINGS.to_owned(),
+                    line: None,
+                    date: mismatch.date,
+                    reference: id.clone(),
+                    known: None,
+                    currency: *currency,
+                    in_ledger: Some(*amount),
+                    in_file: None,
+                    explanation: format!(
+                        "{} was booked by hand, and a later file explains or withdraws it: undo the booking with `payments reverse-booking {id}`",
+                        mismatch.reference
+                    ),
+                }));
+            }
+        }
+        let is_gone = |(id, mismatch): &&(String, Mismatch)| {
+            self.is_gone(id, mismatch) || (mismatch.statement == BOOKINGS && !doubled.contains(id))
+        };
+        let gone: Vec<String> =
+            self.earlier.iter().flatten().filter(is_gone).map(|(id, _)| id.clone()).collect();
+        gone.iter().for_each(|id| self.resolve(id, Resolution::Explained));
+    }
+
+    /// Adds the mismatches to the outcome, and returns those that no longer stand.
+    pub(super) fn finish(mut self, outcome: &mut Outcome) -> Vec<(String, Resolution)> {
+        let earlier: Vec<Mismatch> =
+            self.earlier.into_iter().flatten().map(|(_, mismatch)| mismatch).collect();
+        (outcome.earlier_mismatches, outcome.resolved) = (earlier.len(), self.resolved);
+        self.raised.splice(..0, earlier);
+        outcome.mismatches = self.raised;
+        self.resolutions
+    }
+}
+
+fn describe(gap: &Gap<'_>) -> Mismatch {
+    match *gap {
+        Gap::Missing { before, next, difference } => {
+            let change = match difference.filter(|difference| !difference.is_zero()) {
+                Some(amount) => {
+                    format!(
+                        "the balance changes by {} {} in between",
+                        amount.to_text(next.currency),
+                        next.currency
+                    )
+                }
+                None => "the balances agree, but numbers are missing".to_owned(),
+            };
+            let explanation = format!(
+                "statements are missing between {} ({}) and {} ({}): {change}. Get the files of these days and read them too",
+                before.name, before.last, next.name, next.first
+            );
+            Mismatch::of_statement(next, format!("{} to {}", before.name, next.name), difference, explanation)
+        }
+        Gap::Miscounted { last, difference } => {
+            let explanation = format!(
+                "statements up to {} overlap, and their lines, each counted once, miss its closing balance by {} {}: compare the files",
+                last.name,
+                difference.to_text(last.currency),
+                last.currency
+            );
+            Mismatch::of_statement(last, format!("overlap at {}", last.name), Some(difference), explanation)
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! Differences between files and ledger.
+
+use jiff::civil::Date;
+use payments_values::ids::uuid_of;
+use payments_values::money::{Amount, Currency};
+
+/// What is wrong.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Class {
+    /// The file has money that the ledger lacks.
+    MissingInLedger,
+    /// The ledger has money that no file contains.
+    MissingInFile,
+    /// The amounts differ.
+    Amount,
+    /// The fees differ.
+    Fee,
+    /// The currencies differ.
+    Currency,
+    /// One is a credit and the other a debit.
+    Direction,
+    /// The file contains a movement twice.
+    DuplicateLine,
+    /// A refund that the ledger does not know.
+    UnknownRefund,
+    /// A chargeback that the ledger does not know.
+    UnknownChargeback,
+    /// The bank received another amount than the provider paid out, or nothing.
+    PayOutDiffers,
+    /// Statements are missing between two files.
+    Gap,
+    /// The wallet and the payment database differ.
+    WalletDiffers,
+}
+
+impl Class {
+    /// All classes with their names for programs.
+    pub const NAMES: [(Self, &'static str); 12] = [
+        (Self::MissingInLedger, "missing_in_ledger"),
+        (Self::MissingInFile, "missing_in_file"),
+        (Self::Amount, "amount"),
+        (Self::Fee, "fee"),
+        (Self::Currency, "currency"),
+        (Self::Direction, "direction"),
+        (Self::DuplicateLine, "duplicate_line"),
+        (Self::UnknownRefund, "unknown_refund"),
+        (Self::UnknownChargeback, "unknown_chargeback"),
+        (Self::PayOutDiffers, "pay_out_differs"),
+        (Self::Gap, "gap"),
+        (Self::WalletDiffers, "wallet_differs"),
+    ];
+
+    /// Its name for programs.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        Self::NAMES.iter().find(|(class, _)| *class == self).map_or("", |(_, name)| name)
+    }
+}
+
+/// What happens to a mismatch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Disposition {
+    /// It is corrected without people.
+    Corrected,
+    /// The provider must be asked for the outcome of the payment `known`. That corrects it.
+    AskProvider,
+    /// The finance team decides, with what is known.
+    Finance,
+    /// Nothing is known about it.
+    Unexplained,
+}
+
+impl Disposition {
+    /// All of them with their names for programs.
+    pub const NAMES: [(Self, &'static str); 4] = [
+        (Self::Corrected, "corrected"),
+        (Self::AskProvider, "ask_provider"),
+        (Self::Finance, "finance"),
+        (Self::Unexplained, "unexplained"),
+    ];
+
+    /// Its name for programs.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        Self::NAMES.iter().find(|(disposition, _)| *disposition == self).map_or("", |(_, name)| name)
+    }
+
+    /// Whether people must do something.
+    #[must_use]
+    pub fn is_open(self) -> bool {
+        matches!(self, Self::Finance | Self::Unexplained)
+    }
+}
+
+/// A difference between files and ledger.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Mismatch {
+    /// What is wrong.
+    pub class: Class,
+    /// What happens to it.
+    pub disposition: Disposition,
+    /// The account and the statement.
+    pub statement: String,
+    /// The line of the file.
+    pub line: Option<usize>,
+    /// The day.
+    pub date: Date,
+    /// What the file calls it.
+    pub reference: String,
+    /// The entry of the ledger that it belongs to.
+    pub known: Option<String>,
+    /// The currency of the amounts.
+    pub currency: Currency,
+    /// The amount in the ledger.
+    pub in_ledger: Option<Amount>,
+    /// The amount in the file.
+    pub in_file: Option<Amount>,
+    /// What is known, and what to do.
+    pub explanation: String,
+}
+
+impl Mismatch {
+    /// An id that is the same whenever this mismatch is found.
+    #[must_use]
+    pub fn id(&self) -> String {
+        let date = self.date.to_string();
+        let amount = self.in_file.or(self.in_ledger).unwrap_or_default().to_text(self.currency);
+        let known = self.known.as_deref().unwrap_or_default();
+        uuid_of(&[
+            "mismatch",
+            self.class.name(),
+            &self.reference,
+            known,
+            &date,
+            self.currency.code(),
+            &amount,
+        ])
+    }
+}

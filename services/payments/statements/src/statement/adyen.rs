@@ -1,0 +1,189 @@
+//! Adyen's settlement details report as CSV. A batch ends with the pay-out of its balance, so its lines make zero.
+
+use super::spelling::Spelling;
+use super::table::{Column, Conventions, Names, Row, Table};
+use super::text::Text;
+use super::{
+    Amount, Balance, Currency, Format, Line, LineKind, References, Statement, StatementError, StatementNumber,
+};
+use std::collections::BTreeMap;
+
+const PSP_REFERENCE: Names = &["pspreference"];
+const KIND: Names = &["type"];
+const CREATED: Names = &["creationdate"];
+const GROSS_CURRENCY: Names = &["grosscurrency"];
+const GROSS_DEBIT: Names = &["grossdebitgc"];
+const GROSS_CREDIT: Names = &["grosscreditgc"];
+const NET_CURRENCY: Names = &["netcurrency"];
+const NET_DEBIT: Names = &["netdebitnc"];
+const NET_CREDIT: Names = &["netcreditnc"];
+const ACCOUNT: Names = &["merchantaccount"];
+const BATCH: Names = &["batchnumber"];
+const MERCHANT_REFERENCE: Names = &["merchantreference"];
+const MODIFICATION: Names = &["modificationreference"];
+const MODIFICATION_MERCHANT: Names = &["modificationmerchantreference"];
+const METHOD: Names = &["paymentmethod"];
+/// Parts of the fee. A row has the commission or the others.
+const FEES: [Names; 4] = [&["commissionnc"], &["markupnc"], &["schemefeesnc"], &["interchangenc"]];
+
+/// The table, if the file is this report.
+pub(super) fn table(text: &Text<'_>) -> Option<Table> {
+    Table::find(text, &[PSP_REFERENCE, KIND, CREATED, NET_CURRENCY, NET_DEBIT, NET_CREDIT])
+}
+
+fn kind(name: &str) -> LineKind {
+    match name.to_ascii_lowercase().as_str() {
+        "settled" | "settledbulk" | "settledininstallments" | "settledexternally" => LineKind::Payment,
+        "refunded" | "refundedbulk" | "refundedininstallments" | "refundedexternally" => LineKind::Refund,
+        "refundedreversed" => LineKind::ReturnedRefund,
+        "chargeback" | "secondchargeback" | "chargebackexternally" => LineKind::Chargeback,
+        "chargebackreversed" | "chargebackreversedexternally" => LineKind::ReversedChargeback,
+        "merchantpayout" => LineKind::PayOut,
+        "merchantpayin" => LineKind::ReturnedPayOut,
+        "fee" | "misccosts" | "paymentcost" | "invoicededuction" | "depositcorrectionfee" => LineKind::Fee,
+        "balancetransfer" => LineKind::CarriedBalance,
+        "reserveadjustment" => LineKind::Reserve,
+        _ => LineKind::Other,
+    }
+}
+
+/// The columns of the report.
+struct Columns {
+    psp_reference: Option<Column>,
+    modification: Option<Column>,
+    references: [Option<Column>; 4],
+    kind: Option<Column>,
+    created: Option<Column>,
+    method: Option<Column>,
+    gross_currency: Option<Column>,
+    gross: [Option<Column>; 2],
+    net: [Option<Column>; 2],
+    fees: [Option<Column>; 4],
+}
+
+/// Reads the rows: a statement for each account, batch and currency.
+pub(super) fn read(
+    text: &mut Text<'_>,
+    table: &Table,
+    spelling: Spelling,
+) -> Result<Vec<Statement>, StatementError> {
+    let [psp_reference, modification] = [PSP_REFERENCE, MODIFICATION].map(|names| table.column(names));
+    let columns = Columns {
+        psp_reference,
+        modification,
+        references: [
+            table.column(MERCHANT_REFERENCE),
+            psp_reference,
+            modification,
+            table.column(MODIFICATION_MERCHANT),
+        ],
+        kind: table.column(KIND),
+        created: table.column(CREATED),
+        method: table.column(METHOD),
+        gross_currency: table.column(GROSS_CURRENCY),
+        gross: [table.column(GROSS_CREDIT), table.column(GROSS_DEBIT)],
+        net: [table.column(NET_CREDIT), table.column(NET_DEBIT)],
+        fees: FEES.map(|names| table.column(names)),
+    };
+    let net_currency = table.column(NET_CURRENCY);
+    let [account, batch] = [ACCOUNT, BATCH].map(|names| table.column(names));
+    let amounts = [&columns.gross[..], &columns.net, &columns.fees].concat();
+    let conventions = table.conventions(
+        text,
+        spelling,
+        &amounts,
+        |row| Currency::from_code(row.text(net_currency)),
+        &[columns.created],
+    )?;
+    let mut batches: BTreeMap<(String, String, Currency), Vec<Line>> = BTreeMap::new();
+    table.for_each_row(text, |row| {
+        if row.text(columns.kind).is_empty() && row.text(net_currency).is_empty() {
+            return Ok(());
+        }
+        let currency = row.currency(net_currency)?;
+        let key = (row.text(account).to_owned(), row.text(batch).to_owned(), currency);
+        batches.entry(key).or_default().push(line(row, currency, &columns, conventions)?);
+        Ok(())
+    })?;
+    if batches.is_empty() {
+        return Err(StatementError::new("the file has a header and no movements"));
+    }
+    Ok(batches
+        .into_iter()
+        .map(|((account, batch, currency), lines)| statement(account, &batch, currency, lines))
+        .collect())
+}
+
+fn statement(account: String, batch: &str, currency: Currency, lines: Vec<Line>) -> Statement {
+    let date = lines.iter().map(|line| line.date).max().unwrap_or_default();
+    // The last line pays the balance out or carries it to the next batch. Without it there is nothing to compare.
+    let zero = Balance { amount: Amount::ZERO, date };
+    let is_closed = lines.iter().any(|line| matches!(line.kind, LineKind::PayOut | LineKind::CarriedBalance));
+    let balance = is_closed.then_some(zero);
+    let number = batch.parse().ok().map(|number| StatementNumber { number, page: None });
+    Statement {
+        format: Format::Adyen,
+        account,
+        currency,
+        name: format!("batch {batch}"),
+        number,
+        opening: balance,
+        closing: balance,
+        revision: None,
+        lines,
+    }
+}
+
+fn line(
+    row: &Row,
+    currency: Currency,
+    columns: &Columns,
+    conventions: Conventions,
+) -> Result<Line, StatementError> {
+    let difference = |[credit, debit]: [Option<Column>; 2], currency| {
+        Ok::<_, StatementError>(
+            row.amount(credit, currency, conventions)? - row.amount(debit, currency, conventions)?,
+        )
+    };
+    let net = difference(columns.net, currency)?;
+    let mut fee = Amount::ZERO;
+    for column in columns.fees {
+        fee += row.amount(column, currency, conventions)?;
+    }
+    let kind = kind(row.text(columns.kind));
+    let mut original = None;
+    if !row.text(columns.gross_currency).is_empty() {
+        let gross_currency = row.currency(columns.gross_currency)?;
+        let gross = difference(columns.gross, gross_currency)?;
+        if gross_currency != currency {
+            original = Some((gross, gross_currency));
+        } else if !gross.is_zero() {
+            // What is deducted may stand in columns that other accounts do not have.
+            fee = gross - net;
+        }
+    }
+    let mut references = References::default();
+    for column in columns.references {
+        references.add(row.reference(column)?);
+    }
+    // A payment and its refunds share the PSP reference; a refund has a modification reference too.
+    let text = row.text(columns.kind);
+    let ids = [row.reference(columns.psp_reference)?, row.reference(columns.modification)?];
+    let id = ids
+        .iter()
+        .any(|id| !id.is_empty())
+        .then(|| format!("{text} {} {}", ids[0], ids[1]).trim().to_owned());
+    let method = row.text(columns.method);
+    Ok(Line {
+        position: row.line,
+        date: row.date(columns.created, conventions)?,
+        kind,
+        net,
+        fee,
+        original,
+        id,
+        references: references.finish(),
+        description: if method.is_empty() { text.to_owned() } else { format!("{text}, {method}") },
+        pay_out: None,
+    })
+}

@@ -1,0 +1,248 @@
+//! Balance transactions of Stripe as CSV: the export of the dashboard, and the itemized reports "Balance change from
+//! activity", "Payout reconciliation" and "Payouts". They have no balances; each row says what it changes.
+
+use super::spelling::Spelling;
+use super::table::{Column, Conventions, Names, Row, Table};
+use super::text::Text;
+use super::{Amount, Currency, Format, Line, LineKind, PayOutName, References, Statement, StatementError};
+use std::collections::BTreeMap;
+
+const ID: Names = &["balancetransactionid", "id"];
+const KIND: Names = &["reportingcategory", "type"];
+const GROSS: Names = &["gross", "amount"];
+const FEE: Names = &["fee", "fees"];
+const NET: Names = &["net"];
+const CURRENCY: Names = &["currency"];
+const CREATED: Names = &["createdutc", "created", "effectiveatutc", "effectiveat"];
+/// Only the report "Payouts" has this column.
+const EFFECTIVE: Names = &["effectiveatutc", "effectiveat"];
+const CUSTOMER_AMOUNT: Names = &["customerfacingamount"];
+const CUSTOMER_CURRENCY: Names = &["customerfacingcurrency"];
+const PAY_OUT: Names = &["automaticpayoutid"];
+const PAY_OUT_DATE: Names = &["automaticpayouteffectiveatutc", "automaticpayouteffectiveat"];
+/// The account of rows that name none.
+pub(super) const OWN_ACCOUNT: &str = "Stripe";
+const ACCOUNT: Names = &["connectedaccount", "account"];
+const DESCRIPTION: Names = &["description"];
+/// Columns with ids of Stripe that may name a payment, a refund or a pay-out.
+const IDS: [Names; 9] = [
+    &["sourceid", "source"],
+    &["paymentintentid"],
+    &["chargeid"],
+    &["refundid"],
+    &["disputeid"],
+    &["automaticpayoutid", "payoutid"],
+    &["transfer", "transferid"],
+    &["clientreferenceid"],
+    &["orderid"],
+];
+
+/// How the ids of objects begin that cause a balance transaction.
+const SOURCE_PREFIXES: [&str; 7] = ["ch_", "py_", "re_", "pyr_", "tr_", "trr_", "po_"];
+
+/// The table, if the file is one of these reports.
+pub(super) fn table(text: &Text<'_>) -> Option<Table> {
+    Table::find(text, &[ID, KIND, GROSS, FEE, NET, CURRENCY, CREATED])
+}
+
+/// The kind of a reporting category, or of a type of balance transaction.
+pub(super) fn kind(name: &str, description: &str) -> LineKind {
+    match name.to_ascii_lowercase().replace(' ', "_").as_str() {
+        "charge" | "payment" => LineKind::Payment,
+        "refund" | "payment_refund" | "partial_capture_reversal" => LineKind::Refund,
+        "charge_failure" | "payment_failure_refund" => LineKind::FailedPayment,
+        "transfer" => LineKind::SellerTransfer,
+        "transfer_reversal" | "transfer_refund" | "transfer_cancel" | "transfer_failure" => {
+            LineKind::ReversedSellerTransfer
+        }
+        "refund_failure" | "payment_refund_failure" => LineKind::ReturnedRefund,
+        "dispute" => LineKind::Chargeback,
+        "dispute_reversal" => LineKind::ReversedChargeback,
+        "payout" => LineKind::PayOut,
+        "payout_reversal" | "payout_failure" | "payout_cancel" => LineKind::ReturnedPayOut,
+        "fee" | "stripe_fee" | "application_fee" | "network_cost" | "tax" | "tax_fee" | "stripe_fx_fee" => {
+            LineKind::Fee
+        }
+        "connect_reserved_funds"
+        | "risk_reserved_funds"
+        | "reserve_transaction"
+        | "reserved_funds"
+        | "reserve_hold"
+        | "reserve_release"
+        | "payout_minimum_balance_hold"
+        | "payout_minimum_balance_release" => LineKind::Reserve,
+        // The dashboard's export calls disputes adjustments.
+        "adjustment" => match description.to_ascii_lowercase() {
+            text if text.contains("reversal") => LineKind::ReversedChargeback,
+            text if text.contains("chargeback") || text.contains("dispute") => LineKind::Chargeback,
+            _ => LineKind::Other,
+        },
+        _ => LineKind::Other,
+    }
+}
+
+/// The columns of a report.
+struct Columns {
+    id: Option<Column>,
+    kind: Option<Column>,
+    gross: Option<Column>,
+    fee: Option<Column>,
+    net: Option<Column>,
+    currency: Option<Column>,
+    created: Option<Column>,
+    description: Option<Column>,
+    references: Vec<Column>,
+    customer_amount: Option<Column>,
+    customer_currency: Option<Column>,
+    pay_out: Option<Column>,
+    pay_out_date: Option<Column>,
+    lists_pay_outs: bool,
+}
+
+/// Reads the rows: a statement for each account and currency.
+pub(super) fn read(
+    text: &mut Text<'_>,
+    table: &Table,
+    spelling: Spelling,
+) -> Result<Vec<Statement>, StatementError> {
+    let mut references: Vec<Column> = IDS.iter().filter_map(|names| table.column(names)).collect();
+    references.extend(table.columns_with("metadata"));
+    let columns = Columns {
+        id: table.column(ID),
+        kind: table.column(KIND),
+        gross: table.column(GROSS),
+        fee: table.column(FEE),
+        net: table.column(NET),
+        currency: table.column(CURRENCY),
+        created: table.column(CREATED),
+        description: table.column(DESCRIPTION),
+        references,
+        customer_amount: table.column(CUSTOMER_AMOUNT),
+        customer_currency: table.column(CUSTOMER_CURRENCY),
+        pay_out: table.column(PAY_OUT),
+        pay_out_date: table.column(PAY_OUT_DATE),
+        lists_pay_outs: table.column(EFFECTIVE).is_some(),
+    };
+    let account = table.column(ACCOUNT);
+    let conventions = table.conventions(
+        text,
+        spelling,
+        &[columns.gross, columns.fee, columns.net],
+        |row| Currency::from_code(row.text(columns.currency)),
+        &[columns.created, columns.pay_out_date],
+    )?;
+    let mut lines: BTreeMap<(String, Currency), Vec<Line>> = BTreeMap::new();
+    table.for_each_row(text, |row| {
+        if row.text(columns.id).is_empty() && row.text(columns.currency).is_empty() {
+            return Ok(());
+        }
+        if SOURCE_PREFIXES.iter().any(|prefix| row.text(columns.id).starts_with(prefix)) {
+            return Err(StatementError::at(
+                row.line,
+                "this export of a pay-out names no balance transactions (txn_...), so its rows cannot be told from those that were read: \
+                 download the report \"Payout reconciliation\" as itemized CSV, or use --fetch",
+            ));
+        }
+        let currency = row.currency(columns.currency)?;
+        let account = if row.text(account).is_empty() { OWN_ACCOUNT } else { row.text(account) };
+        let line = line(row, currency, &columns, conventions)?;
+        lines.entry((account.to_owned(), currency)).or_default().push(line);
+        Ok(())
+    })?;
+    if lines.is_empty() {
+        return Err(StatementError::new("the file has a header and no movements"));
+    }
+    Ok(lines.into_iter().map(|((account, currency), lines)| statement(account, currency, lines)).collect())
+}
+
+/// The statement of these lines, named after its days.
+pub(super) fn statement(account: String, currency: Currency, lines: Vec<Line>) -> Statement {
+    let days = lines.iter().map(|line| line.date);
+    let name = format!("{} to {}", days.clone().min().unwrap_or_default(), days.max().unwrap_or_default());
+    let format = Format::Stripe;
+    Statement {
+        format,
+        account,
+        currency,
+        name,
+        number: None,
+        opening: None,
+        closing: None,
+        revision: None,
+        lines,
+    }
+}
+
+/// The amount that the customer saw, with the sign of the balance's change, if Stripe has converted it.
+pub(super) fn original(
+    (amount, currency): (Amount, Currency),
+    (gross, settled_in): (Amount, Currency),
+) -> Option<(Amount, Currency)> {
+    let amount = if gross.is_negative() { -amount.abs() } else { amount.abs() };
+    (currency != settled_in).then_some((amount, currency))
+}
+
+fn line(
+    row: &Row,
+    currency: Currency,
+    columns: &Columns,
+    conventions: Conventions,
+) -> Result<Line, StatementError> {
+    let description = row.text(columns.description).to_owned();
+    let kind = kind(row.text(columns.kind), &description);
+    let (gross, fee) = amounts(row, kind, currency, columns, conventions)?;
+    let mut references = References::default();
+    for column in &columns.references {
+        references.add(row.reference(Some(*column))?);
+    }
+    let mut converted = None;
+    if !row.text(columns.customer_currency).is_empty() && !row.text(columns.customer_amount).is_empty() {
+        let paid_in = row.currency(columns.customer_currency)?;
+        let paid = row.amount(columns.customer_amount, paid_in, conventions)?;
+        converted = original((paid, paid_in), (gross, currency));
+    }
+    let mut pay_out = None;
+    // A pay-out's own row names it too, and is not a part of it.
+    if kind != LineKind::PayOut && !row.text(columns.pay_out).is_empty() {
+        let has_date = !row.text(columns.pay_out_date).is_empty();
+        let date = has_date.then(|| row.date(columns.pay_out_date, conventions)).transpose()?;
+        pay_out = Some(Box::new(PayOutName { id: row.text(columns.pay_out).to_owned(), date }));
+    }
+    Ok(Line {
+        position: row.line,
+        date: row.date(columns.created, conventions)?,
+        kind,
+        net: gross - fee,
+        fee,
+        original: converted,
+        id: Some(row.reference(columns.id)?).filter(|id| !id.is_empty()).map(str::to_owned),
+        references: references.finish(),
+        description,
+        pay_out,
+    })
+}
+
+/// The gross amount and the fee, as they change Stripe's balance.
+fn amounts(
+    row: &Row,
+    kind: LineKind,
+    currency: Currency,
+    columns: &Columns,
+    conventions: Conventions,
+) -> Result<(Amount, Amount), StatementError> {
+    let amount = |column| row.amount(column, currency, conventions);
+    let (gross, fee, net) = (amount(columns.gross)?, amount(columns.fee)?, amount(columns.net)?);
+    if gross - fee != net && !(columns.lists_pay_outs && gross + fee == net) {
+        let [gross, fee, net] = [gross, fee, net].map(|amount| amount.to_text(currency));
+        return Err(StatementError::at(
+            row.line,
+            format!("amount {gross} less fee {fee} is not net {net}: the file was changed or damaged"),
+        ));
+    }
+    // The report "Payouts" shows what leaves the balance as a positive amount.
+    Ok(match kind {
+        LineKind::PayOut if columns.lists_pay_outs => (-gross.abs(), fee.abs()),
+        LineKind::ReturnedPayOut if columns.lists_pay_outs => (gross.abs(), -fee.abs()),
+        _ => (gross, fee),
+    })
+}

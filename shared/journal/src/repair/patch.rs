@@ -1,5 +1,6 @@
 //! What has to be written into a damaged segment, and the writing.
 
+use super::Rebuilt;
 use super::salvage::{header_of, read_from_disk, records_of};
 use super::{DamagedRange, RecordSource, RepairError};
 use crate::disk_reader::ALIGNMENT;
@@ -35,31 +36,8 @@ pub fn plan(
     sources: &mut [Box<dyn RecordSource + '_>],
 ) -> Result<Option<Patch>, RepairError> {
     let Options { cluster, stream, .. } = *options;
-    let found =
-        files::find_segment(dir, first).map(|path| read_from_disk(&path)).transpose()?.unwrap_or_default();
-    let is_ours =
-        |header: &Header, first| (header.cluster, header.stream, header.first()) == (cluster, stream, first);
-    let header = header_of(&found).filter(|header| is_ours(header, first));
-    let own = records_of(&found, cluster, stream, &(first..=u64::MAX));
-    let hash_and_last =
-        seals::read(dir)?.seals.iter().find(|seal| seal.first == first).map(|seal| (seal.hash, seal.last));
-    let next = files::firsts(dir)?.range(first + 1..).next().copied();
-    let (hash, before) = (hash_and_last.map(|(hash, _)| hash), header.map(|header| header.before));
-    let (last, end) = match (hash_and_last, next) {
-        (Some((_, last)), _) => (last, None),
-        (None, Some(next)) => (
-            next - 1,
-            read_header(dir, next).filter(|header| is_ours(header, next)).map(|header| header.before),
-        ),
-        (None, None) => {
-            let (last, record) = own.range(number..).next().ok_or(RepairError::NoProof)?;
-            (
-                *last,
-                Frame::read(record).ok().filter(|_| stream == Stream::Frames).map(|frame| frame.position()),
-            )
-        }
-    };
-    let (before, records) = DamagedRange { stream, first, last, before, end, hash }.rebuild(&own, sources)?;
+    let Restored { found, header, is_closed, rebuilt: (before, records) } =
+        restore(dir, options, first, number, sources)?;
 
     let mut image = vec![0; HEADER_LEN];
     for record in records {
@@ -74,7 +52,7 @@ pub fn plan(
         .find(|len| *len >= fitting && is_segment_len(*len))
         .ok_or(RepairError::NoProof)?;
     image[..HEADER_LEN].copy_from_slice(&Header { stream, cluster, segment_len, before }.to_bytes());
-    if hash.is_some() || next.is_some() {
+    if is_closed {
         image.resize(usize::try_from(segment_len).expect("at most 2 GiB"), 0);
     } else if found.len() as u64 != segment_len {
         // The last segment is cut, and may have lost records.
@@ -90,6 +68,54 @@ pub fn plan(
         segment_len,
         pages,
     }))
+}
+
+/// A segment as it is on disk, and its proven records.
+struct Restored {
+    found: Vec<u8>,
+    header: Option<Header>,
+    /// It has a seal or a successor.
+    is_closed: bool,
+    rebuilt: Rebuilt,
+}
+
+fn restore(
+    dir: &Path,
+    options: &Options,
+    first: u64,
+    number: u64,
+    sources: &mut [Box<dyn RecordSource + '_>],
+) -> Result<Restored, RepairError> {
+    let Options { cluster, stream, .. } = *options;
+    let found =
+        files::find_segment(dir, first).map(|path| read_from_disk(&path)).transpose()?.unwrap_or_default();
+    let is_ours =
+        |header: &Header, first| (header.cluster, header.stream, header.first()) == (cluster, stream, first);
+    let header = header_of(&found).filter(|header| is_ours(header, first));
+    let own = records_of(&found, cluster, stream, &(first..=u64::MAX));
+    let hash_and_last =
+        seals::read(dir)?.seals.iter().find(|seal| seal.first == first).map(|seal| (seal.hash, seal.last));
+    let next = files::firsts(dir)?.range(first + 1..).next().copied();
+    let (hash, before) = (hash_and_last.map(|(hash, _)| hash), header.map(|header| header.before));
+    let (last, end) = match (hash_and_last, next) {
+        (Some((_, last)), _) => (last, None),
+        (None, Some(next)) => match read_header(dir, next).filter(|header| is_ours(header, next)) {
+            // That header is damaged too. The next segment's own proof covers the position before it.
+            None if stream == Stream::Frames => {
+                (next - 1, Some(restore(dir, options, next, next, sources)?.rebuilt.0))
+            }
+            header => (next - 1, header.map(|header| header.before)),
+        },
+        (None, None) => {
+            let (last, record) = own.range(number..).next().ok_or(RepairError::NoProof)?;
+            (
+                *last,
+                Frame::read(record).ok().filter(|_| stream == Stream::Frames).map(|frame| frame.position()),
+            )
+        }
+    };
+    let rebuilt = DamagedRange { stream, first, last, before, end, hash }.rebuild(&own, sources)?;
+    Ok(Restored { found, header, is_closed: hash.is_some() || next.is_some(), rebuilt })
 }
 
 fn read_header(dir: &Path, first: u64) -> Option<Header> {

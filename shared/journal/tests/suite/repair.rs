@@ -87,6 +87,19 @@ proptest! {
 }
 
 #[test]
+fn neighbouring_segments_without_seals_and_headers_are_repaired() {
+    let messages = messages(Stream::Frames);
+    let (own, copy) =
+        (written(&messages, options(Stream::Frames), false), copy_of(&messages, Stream::Frames));
+    let (paths, intact) = (segments(own.path()), files(own.path()));
+    for path in &paths[..paths.len() - 1] {
+        edit(path, |bytes| bytes[..512].fill(0));
+    }
+    assert!(contents(&open_with_repairs(own.path(), Stream::Frames, &[&copy]).unwrap()) == messages);
+    assert!(files(own.path()) == intact);
+}
+
+#[test]
 fn a_frame_in_the_last_segment_is_repaired_only_if_an_intact_one_follows() {
     let messages = messages(Stream::Frames);
     let copy = copy_of(&messages, Stream::Frames);

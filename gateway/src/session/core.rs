@@ -96,7 +96,7 @@ impl TakeoverBackoff {
     /// The first wait. It can be in vain: when two Logons cross, the one that was given up may have come
     /// last.
     const FIRST_WAIT: Nanos = Nanos(5_000_000_000);
-    /// After this time without a takeover the waits begin anew.
+    /// After this time without a takeover the waits start again.
     const RESET_AFTER: Nanos = Nanos(600_000_000_000);
 
     fn handle_takeover(&mut self, now: Nanos) {

@@ -14,7 +14,7 @@ use wire::{ClOrdId, Nanos};
 /// are asked for again.
 const REQUESTS_ASKED_AGAIN: u64 = 128;
 
-/// Text (58) for a request that was on its way when a gateway died, and comes again.
+/// Text (58) for a request that was in flight when a gateway died, and comes again.
 const ORPHANED: &str = "not executed: the gateway failed while the request was in flight; resend it";
 
 /// Text (58) for an order, replace or mass quote of a former day that comes again.
@@ -39,7 +39,7 @@ enum Resubmission {
     /// Another gateway received it first, or it is older than the session's numbers. The engine knows what
     /// became of it, if it has an id.
     PossDup(Option<PossDupRequest>),
-    /// It was on its way to a gateway that died.
+    /// It was in flight to a gateway that died.
     Orphaned,
     /// It is for a trading day that is over.
     FormerDay,

@@ -145,7 +145,7 @@ impl FixSession {
         Ok(())
     }
 
-    /// Writes a message that the next gateway can write anew from an event, so it is not recorded.
+    /// Writes a message that the next gateway can rebuild from an event, so it is not recorded.
     #[inline]
     fn write_for_event<R>(
         &mut self,

@@ -1,4 +1,4 @@
-//! Messages that the client has missed and another gateway sent. Reports are written anew from the events in the log, and that gateway's
+//! Messages that the client has missed and another gateway sent. Reports are rebuilt from the events in the log, and that gateway's
 //! own answers come from [its records](super::refusal_log).
 
 use super::poss_dup::is_never_reported;

@@ -78,11 +78,23 @@ impl Followers {
         })
     }
 
+    /// A state bears the time of the last event, even of one without a message, and is served for a second. So two states can
+    /// differ for that long after a web node has logged on.
     fn check_feeds(&self) {
-        let [one, other] = ["publisher-1", "publisher-2"].map(|name| self.node(name));
+        let publishers = ["publisher-1", "publisher-2"].map(|name| self.node(name));
         for feed in [FeedKind::Orders, FeedKind::Depth] {
-            let [one, other] = [&one, &other].map(|node| fetch_state(self.configuration(), node, feed));
-            assert!(one == other, "{feed:?}: the states differ, before message {} and {}", one.1, other.1);
+            wait::until("both publishers serve the same state", || {
+                let [one, other] =
+                    publishers.each_ref().map(|node| fetch_state(self.configuration(), node, feed));
+                let differs = one.0.iter().zip(&other.0).position(|(one, other)| one != other);
+                if one != other {
+                    eprintln!(
+                        "{feed:?}: before messages {} and {}, byte {differs:?} differs",
+                        one.1, other.1
+                    );
+                }
+                one == other
+            });
         }
     }
 

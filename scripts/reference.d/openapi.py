@@ -1,10 +1,11 @@
 """The HTTP APIs, rendered from the OpenAPI documents that the running services publish."""
 
 import contextlib
+import ipaddress
+import itertools
 import json
 import os
 import re
-import socket
 import subprocess
 import tempfile
 import time
@@ -15,11 +16,13 @@ from pages import table
 
 START_SECONDS = 120
 SECRETS = 'provider_key = "none"\nwebhook_secrets = ["none"]\nwallet_token = "none"\ncallers = { shop = "0123456789abcdef0123456789abcdef" }\n'
+# Below the ports that the kernel and the tests hand out.
+PORTS = itertools.count(7100)
 
 
 def free_address():
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        return f"127.0.0.1:{probe.getsockname()[1]}"
+    """On a loopback address of this process's own, so that nothing takes it before it is used."""
+    return f"{ipaddress.ip_address('127.128.0.0') + os.getpid()}:{next(PORTS)}"
 
 
 def download(url, process):

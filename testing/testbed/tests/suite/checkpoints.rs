@@ -80,6 +80,7 @@ impl Followers {
 
     /// A state bears the time of the last event, even of one without a message, and is served for a second. So two states can
     /// differ for that long after a web node has logged on.
+    #[expect(clippy::print_stderr, reason = "the difference is what one reads after a failure")]
     fn check_feeds(&self) {
         let publishers = ["publisher-1", "publisher-2"].map(|name| self.node(name));
         for feed in [FeedKind::Orders, FeedKind::Depth] {

@@ -40,7 +40,11 @@ pub(crate) fn is_immediate(terms: &Terms) -> bool {
 
 /// True for a market order, and for a stop that becomes one.
 pub(crate) fn is_unpriced(terms: &Terms) -> bool {
-    matches!(terms.order_type, Market | Stop)
+    is_unpriced_type(terms.order_type)
+}
+
+pub(crate) fn is_unpriced_type(order_type: wire::command::OrderType) -> bool {
+    matches!(order_type, Market | Stop)
 }
 
 /// The rulebook's table of order types, times in force and instructions.

@@ -20,6 +20,9 @@ use zerocopy::IntoBytes;
 /// How many ClOrdIDs ahead the memory for new ones is loaded.
 const PREFETCHED_USES: usize = 8;
 
+/// The end of a day removes so many ClOrdIDs together, whose entries of the index are loaded meanwhile.
+const ENDED_TOGETHER: usize = 32;
+
 /// The most ClOrdIDs that are forgotten at a time.
 pub(crate) const MOST_FORGOTTEN: usize = 8;
 
@@ -538,7 +541,7 @@ impl ClOrdIdIndex {
     /// See [`ClOrdIdIndex::forget_oldest`]. Returns the open order that has lost an earlier ClOrdID.
     #[inline(always)]
     fn pass(&mut self, aged: Aged) -> Option<Slot> {
-        let Aged { used_at, id, hash } = aged;
+        let Aged { used_at, id, .. } = aged;
         let earlier = match self.get(id).state {
             ClOrdIdState::Open(_) => {
                 self.ages.push_back(aged);
@@ -547,12 +550,18 @@ impl ClOrdIdIndex {
             ClOrdIdState::Closed(_) => None,
             ClOrdIdState::Redirect(_) => self.resolve(id).and_then(|present| self.open_slot(present)),
         };
+        self.remove(aged);
+        self.forgotten = Forgotten { up_to: self.forgotten.up_to.max(used_at), any: true };
+        earlier
+    }
+
+    /// Frees the place of a ClOrdID that was taken from the queue.
+    #[inline(always)]
+    fn remove(&mut self, Aged { id, hash, .. }: Aged) {
         self.index.remove(hash.into(), id.0);
         let used = &mut self.used[id.0 as usize];
         (used.order, used.state) = (OrderId(0), ClOrdIdState::Redirect(ClOrdIdRef::NONE));
-        self.forgotten = Forgotten { up_to: self.forgotten.up_to.max(used_at), any: true };
         self.free.push(id);
-        earlier
     }
 
     /// When the remembered ClOrdIDs were used, the oldest first. What was used before the last forgotten one counts as used with it.
@@ -566,29 +575,24 @@ impl ClOrdIdIndex {
         Some(())
     }
 
-    /// Forgets all ClOrdIDs but those that open orders have or had. `moved` receives the new reference of each open order.
-    pub(crate) fn end_day(&mut self, mut moved: impl FnMut(Slot, ClOrdIdRef)) {
-        let mut open: Vec<OrderId> = Vec::new();
-        open.extend(self.iter_open().map(|(id, _)| self.get(id).order));
-        open.sort_unstable();
-        let mut kept: Vec<(UsedClOrdId, Seq)> = Vec::new();
-        kept.extend(
-            self.refs()
-                .map(|id| *self.get(id))
-                .zip(self.uses())
-                .filter(|(used, _)| open.binary_search(&used.order).is_ok()),
-        );
-        self.used.clear();
-        self.ages.clear();
-        self.free.clear();
-        self.index.clear();
-        for (UsedClOrdId { order, state, session, cl_ord_id, .. }, used_at) in kept {
-            let id = self.insert(&self.key(session, cl_ord_id), order, state, used_at);
-            if let ClOrdIdState::Open(slot) = state {
-                moved(slot, id);
+    /// Forgets all ClOrdIDs but those that open orders have or had. Those stay where they are.
+    pub(crate) fn end_day(&mut self) {
+        let mut ended = Vec::with_capacity(ENDED_TOGETHER);
+        for left in (0..self.len()).rev() {
+            let aged = self.ages.pop_front().expect("they were counted");
+            if let Some(later) = self.ages.get(PREFETCHED_USES) {
+                prefetch(&self.used, later.id.0 as usize);
+            }
+            if self.resolve(aged.id).and_then(|present| self.open_slot(present)).is_some() {
+                self.ages.push_back(aged);
+            } else {
+                self.index.prefetch(aged.hash.into());
+                ended.push(aged);
+            }
+            if ended.len() == ENDED_TOGETHER || left == 0 {
+                ended.drain(..).for_each(|aged| self.remove(aged));
             }
         }
-        assert!(self.link_redirects(), "the ClOrdIDs of an open order are kept with it");
     }
 
     /// Whether every remembered ClOrdID is found, and nothing else is in the index.
@@ -667,7 +671,7 @@ mod tests {
         let done = ClOrdIdState::Closed(FILLED);
         index.set_state(ClOrdIdRef(0), done);
         replaced(&mut index, 5, &["a", "b", "c"]);
-        index.end_day(|_, _| {});
+        index.end_day();
         assert_eq!(index.len(), 3);
         let first = index.find(&key(&index, 1, "a")).expect("the order is open");
         let present = index.resolve(first).expect("it is open");
@@ -737,9 +741,9 @@ mod tests {
         for n in 0..5000_u32 {
             assert_eq!(found(&index, n), Some(OrderId(u64::from(n) + 1)));
         }
-        let mut open = 0;
-        index.end_day(|_, _| open += 1);
-        assert_eq!((open, index.len()), (500, 500));
+        index.end_day();
+        assert_eq!((index.iter_open().count(), index.len()), (500, 500));
+        assert!(index.is_consistent());
         for n in 0..5000_u32 {
             assert_eq!(found(&index, n).is_some(), n % 10 == 0);
         }

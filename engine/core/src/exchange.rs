@@ -101,6 +101,8 @@ pub(crate) struct Scratch {
     pub(crate) allocations: Vec<(Slot, Qty)>,
     /// The orders that a mass command affects, by number.
     pub(crate) selected: Vec<(OrderId, Slot)>,
+    /// What a close of all instruments may cancel.
+    pub(crate) closing: Option<Vec<crate::phase_ends::FoundOrder>>,
     /// The sessions and keys whose orders it searches.
     pub(crate) owners: Vec<SessionId>,
     /// The corridors of the instruments that a mass quote has quoted so far.

@@ -6,8 +6,6 @@ use memory::{LINE_WORDS, Line, ReservedVec, matching_words, prefetch};
 const MOST_MOVED: usize = 4;
 /// How many buckets it looks at for that.
 const MOST_SEARCHED: usize = 4;
-/// A table of more buckets is replaced to clear it.
-const MOST_CLEARED: usize = 1 << 19;
 
 /// The index. The caller keeps and compares the keys. Entries whose hashes have the same low bits lie together.
 #[derive(Clone, Debug)]
@@ -171,18 +169,6 @@ impl HashIndex {
             let first = std::hint::black_box(page[0]);
             page[0] = first;
         }
-    }
-
-    /// Removes all entries.
-    pub(crate) fn clear(&mut self) {
-        if self.table.lines.len() > MOST_CLEARED {
-            // New pages are zero, and most of these may never have been used.
-            self.table = Table::new(self.table.limit, false);
-        } else {
-            self.table.lines.fill(Line::default());
-            self.table.used = 0;
-        }
-        self.former.clear();
     }
 
     /// How many entries there are.
@@ -358,8 +344,6 @@ mod tests {
         }
         assert_eq!(index.find(7, |_| false), None);
         assert_eq!(index.find(1 << 63 | 7, |_| true), None, "another hash that begins at the same slot");
-        index.clear();
-        assert_eq!(index.find(7, |_| true), None);
     }
 
     proptest! {

@@ -104,6 +104,7 @@ mod open_orders;
 mod opened_trading;
 mod orders;
 mod participant_orders;
+mod phase_ends;
 mod phases;
 mod plain;
 mod prices;

@@ -1,11 +1,11 @@
-//! Commands and times that affect many orders: mass cancels, expiry, and the end of a trading phase.
+//! Commands and times that affect many orders: mass cancels and expiry.
 
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::MatchingTerms;
-use crate::orders::{LadderKind, Order};
+use crate::orders::Order;
 use book::Slot;
 use wire::attachment::{CancelAfter, OwnSwitch};
-use wire::command::{Checks, MassCancel, MassScope, TimeInForce};
+use wire::command::{Checks, MassCancel, MassScope};
 use wire::event::{CancelReason, MassCancelRejected, MassCancelled, RejectReason};
 use wire::{AccountId, ClOrdId, InstrumentId, Nanos, SessionId};
 
@@ -181,35 +181,5 @@ impl Exchange {
         while let Some(next) = self.expiries.next().filter(|next| next.at <= context.timestamp) {
             self.cancel_resting(next.slot, CancelReason::Expired, ClOrdId::default(), context);
         }
-    }
-
-    /// Cancels what was not filled in the opening auction and cannot rest in the book.
-    pub(crate) fn cancel_after_opening(&mut self, id: InstrumentId, context: &mut CommandContext<'_>) {
-        self.cancel_all(OrderScope::Instrument(id), context, |order| {
-            let in_book = order.ladder == LadderKind::Book;
-            match order.terms().time_in_force {
-                TimeInForce::AtTheOpen if in_book => Some(CancelReason::AuctionRemainder),
-                _ if in_book && order.is_unpriced() => Some(CancelReason::NoLiquidity),
-                _ => None,
-            }
-        });
-    }
-
-    /// Cancels what does not stay open overnight: orders for the auctions, then those for the day, then market orders.
-    pub(crate) fn cancel_after_close(&mut self, id: InstrumentId, context: &mut CommandContext<'_>) {
-        let for_auctions = |time| matches!(time, TimeInForce::AtTheOpen | TimeInForce::AtTheClose);
-        let for_the_day = |time| {
-            matches!(time, TimeInForce::Day | TimeInForce::ImmediateOrCancel | TimeInForce::FillOrKill)
-        };
-        let scope = OrderScope::Instrument(id);
-        self.cancel_all(scope, context, |order| {
-            for_auctions(order.terms().time_in_force).then_some(CancelReason::AuctionRemainder)
-        });
-        self.cancel_all(scope, context, |order| {
-            for_the_day(order.terms().time_in_force).then_some(CancelReason::Expired)
-        });
-        self.cancel_all(scope, context, |order| {
-            (order.ladder == LadderKind::Book && order.is_unpriced()).then_some(CancelReason::NoLiquidity)
-        });
     }
 }

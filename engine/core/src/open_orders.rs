@@ -1,6 +1,7 @@
 //! The records of open orders. Each has two cache lines. What few orders need stands in a table beside them.
 
 use crate::accounts::HoldingId;
+use crate::checks;
 use crate::cl_ord_ids::ClOrdIdRef;
 use crate::echoes::EchoId;
 use crate::expiry::Timer;
@@ -211,6 +212,15 @@ impl OrderRecord {
         self.leaves
     }
 
+    pub(crate) fn time_in_force(&self) -> TimeInForce {
+        self.time_in_force
+    }
+
+    /// See [`Order::is_unpriced`].
+    pub(crate) fn is_unpriced(&self) -> bool {
+        checks::is_unpriced_type(self.order_type)
+    }
+
     pub(crate) fn quote_key(&self) -> QuoteKey {
         (self.session, self.instrument, self.side)
     }
@@ -281,6 +291,11 @@ impl OpenOrders {
     /// All orders, in no particular order.
     pub(crate) fn slots(&self) -> impl Iterator<Item = (Slot, Order)> {
         self.store.slots().map(|(slot, record)| (slot, self.complete(record)))
+    }
+
+    /// The same, without the cost of completing them.
+    pub(crate) fn records(&self) -> impl Iterator<Item = (Slot, &OrderRecord)> {
+        self.store.slots()
     }
 
     /// Adds an order that is on no ladder yet.

@@ -26,9 +26,11 @@ impl Exchange {
     pub(crate) fn set_phase(&mut self, command: &SetPhase, context: &mut CommandContext<'_>) {
         let SetPhase { instrument, phase, act, .. } = *command;
         let has_moved = if instrument == InstrumentId::ALL {
-            self.instruments
-                .numbers()
-                .fold(false, |moved, id| self.move_instrument(id, phase, act, context) | moved)
+            let mut move_all = |exchange: &mut Self| {
+                let all = exchange.instruments.numbers();
+                all.fold(false, |moved, id| exchange.move_instrument(id, phase, act, context) | moved)
+            };
+            if phase == Phase::Closed { self.closing_all(move_all) } else { move_all(self) }
         } else if self.instruments.get(instrument).is_some() {
             self.move_instrument(instrument, phase, act, context)
         } else {

@@ -162,8 +162,7 @@ impl Exchange {
         if self.rules.frees_holdings() {
             self.accounts.free_unused_holdings();
         }
-        let orders = &mut self.orders;
-        self.cl_ord_ids.end_day(|slot, id| orders.record_mut(slot).cl_ord_id_ref = id);
+        self.cl_ord_ids.end_day();
         if self.rules.forgets_old_ids() {
             self.begin_forgetting(context.seq);
         }

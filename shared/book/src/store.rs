@@ -113,6 +113,13 @@ impl<T> OrderStore<T> {
         self.living as usize
     }
 
+    /// Whether this slot has an order.
+    #[must_use]
+    #[inline]
+    pub fn is_occupied(&self, slot: Slot) -> bool {
+        self.hot.get(slot.index()).is_some_and(|hot| hot.level != VACANT)
+    }
+
     /// Whether there is no order.
     #[must_use]
     #[inline]

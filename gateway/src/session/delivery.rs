@@ -233,8 +233,9 @@ impl DeliveryMark {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DeliveryMarks {
     committed: DeliveryMark,
-    /// A mark on its way to the log, with the number of its command.
-    in_flight: Option<(u64, DeliveryMark)>,
+    /// The earliest and the latest mark that it follows on their way to the log, with the numbers of their commands. Under load
+    /// the next mark is always sent before the latest one is committed.
+    in_flight: Option<[(u64, DeliveryMark); 2]>,
 }
 
 impl DeliveryMarks {
@@ -246,14 +247,15 @@ impl DeliveryMarks {
 
     /// The mark was sent as the command of this number.
     pub(crate) fn handle_sent(&mut self, number: u64, mark: DeliveryMark) {
-        self.in_flight = Some((number, mark));
+        let earliest = self.in_flight.map_or((number, mark), |[earliest, _]| earliest);
+        self.in_flight = Some([earliest, (number, mark)]);
     }
 
     fn handle_committed(&mut self, committed: u64) {
-        if let Some((number, mark)) = self.in_flight
+        while let Some([(number, mark), latest]) = self.in_flight
             && number <= committed
         {
-            *self = Self { committed: mark, in_flight: None };
+            *self = Self { committed: mark, in_flight: (latest.0 > number).then_some([latest; 2]) };
         }
     }
 
@@ -267,7 +269,7 @@ impl DeliveryMarks {
     /// Whether another mark is due.
     pub(crate) fn is_due(&mut self, mark: DeliveryMark, committed: u64) -> bool {
         self.handle_committed(committed);
-        let last = self.in_flight.map_or(self.committed, |(_, mark)| mark);
+        let last = self.in_flight.map_or(self.committed, |[_, (_, mark)]| mark);
         mark.report.0.saturating_sub(last.report.0) >= EVENTS_PER_MARK
             || mark.other_messages_since(last) >= OTHER_MESSAGES_PER_MARK
     }
@@ -279,6 +281,18 @@ mod tests {
     use proptest::prelude::*;
 
     const SESSION: SessionId = SessionId(7);
+
+    #[test]
+    fn a_busy_session_may_be_refused_any_number_of_orders_while_its_marks_are_committed_late() {
+        let mut marks = DeliveryMarks::default();
+        for number in 1..=1_000_u32 {
+            let mark = DeliveryMark { report: ReportSeq(300 * number), seq: 1_000 * u64::from(number) };
+            let committed = u64::from(number).saturating_sub(5);
+            assert!(marks.allow_more(mark, committed) && marks.is_due(mark, committed), "{number}");
+            assert!(marks.committed.seq <= 1_000 * committed, "only a committed mark counts");
+            marks.handle_sent(number.into(), mark);
+        }
+    }
 
     /// A session whose client comes and goes, and whose missing events are found at any time.
     #[derive(Debug)]

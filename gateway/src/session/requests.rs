@@ -57,6 +57,10 @@ impl ClientSessions {
     /// Handles what a client has sent, and sends what waits for it.
     pub(super) fn process_outputs(&mut self, now: Nanos, index: usize, out: Out<'_>) {
         self.send_refused_upto(now, index, out);
+        // Under overload the client's cancels would take the last room for commands.
+        if self.commands.admission.overload().is_some() {
+            self.send_due_mark(now, index, out);
+        }
         if self.clients[index].is_binary() {
             self.process_binary(now, index, out);
         } else if !self.process_fix(now, index, out) {
@@ -67,15 +71,20 @@ impl ClientSessions {
         self.work
             .missing_events
             .extend(client.fetch_missing().map(|reports| (reports, self.exchange.last_event)));
+        self.send_due_mark(now, index, out);
+        self.set_timer(index);
+        self.clients.update_count(index);
+        self.queue_resend(index);
+    }
+
+    fn send_due_mark(&mut self, now: Nanos, index: usize, out: Out<'_>) {
+        let client = &mut self.clients[index];
         let mark = client.mark();
         if client.core.ownership.is_settled()
             && client.core.marks.is_due(mark, self.commands.admission.committed())
         {
             client.send_mark(now, &mut self.commands, out);
         }
-        self.set_timer(index);
-        self.clients.update_count(index);
-        self.queue_resend(index);
     }
 
     /// Handles a request once the index has answered for its ids.

@@ -76,8 +76,13 @@ impl HostArgs {
 
 /// Runs the node or the process.
 pub(crate) fn run(arguments: &HostArgs) -> anyhow::Result<()> {
-    let configuration = Configuration::load(&arguments.config)?;
-    if let Some(process) = configuration.process(&arguments.node).cloned() {
+    let mut configuration = Configuration::load(&arguments.config)?;
+    if let Some(mut process) = configuration.process(&arguments.node).cloned() {
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        process.threads = configuration.threads_of(&process, cores);
+        // Nodes bundle their datagrams with those of their thread.
+        let own = configuration.processes.iter_mut().filter(|other| other.name == process.name);
+        own.for_each(|own| own.clone_from(&process));
         if arguments.with_parent {
             node::args::end_with_parent()?;
         }

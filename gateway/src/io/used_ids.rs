@@ -150,6 +150,7 @@ pub(crate) fn start(started: &Started, commit_gate: bool) -> io::Result<(Gateway
         started: started.clone(),
     };
     let run = move || {
+        node::process::lower_priority(node::process::BACKGROUND_NICE);
         // A defect here must not end trading: the index is opened again as the disk has it.
         while catch_unwind(AssertUnwindSafe(|| thread.run(&mut queue))).is_err() && thread.wait(OPEN_RETRY) {}
     };

@@ -26,8 +26,9 @@
 //! - A frame is delivered once and in order, or not at all.
 //! - A process reads a group from the kernel once, checks a datagram once ([`Verdict`]), and its nodes borrow the same bytes and take them as one [`FrameBatch`].
 //! - The protocol cores are pure and `Clone`: time and datagrams are inputs.
-//! - After start-up nothing is allocated for a frame of up to [`wire::MAX_FRAME_LEN`] bytes. Longer ones need memory of their own,
+//! - After start-up, and outside of a burst, nothing is allocated for a frame of up to [`wire::MAX_FRAME_LEN`] bytes. Longer ones need memory of their own,
 //!   and travel in fragments if they do not fit a datagram.
+//! - A publisher can keep a burst beyond its ring, for as long as receivers request it. It never waits for one.
 //! - Repair is bounded for each request and in each cycle, so it cannot starve live traffic.
 //! - What carries a group, multicast, [`Unicast`] or Aeron (`docs/reference/network.md`), is chosen where a socket is opened. Nothing above the
 //!   sockets depends on it.

@@ -2,6 +2,7 @@
 
 use crate::answer::StoredAnswer;
 use crate::hash::{IdHash, UsedId};
+use memory::Unforked;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use wire::Seq;
@@ -23,16 +24,16 @@ impl Slot {
 /// A hash table with open addressing, from which nothing is removed. Only its index adds to it.
 pub(crate) struct RecentIds {
     /// A power of two. A hash has its place by its highest bits, so the ids lie nearly in their order.
-    slots: Box<[Slot]>,
+    slots: Unforked<Slot>,
     /// One for each slot, from the first id of the ledger on. Orders do not pay for them.
-    answers: OnceLock<Box<[[AtomicU64; 3]]>>,
+    answers: OnceLock<Unforked<[AtomicU64; 3]>>,
     complete_to: AtomicU64,
 }
 
-fn table<T: Default>(len: usize) -> Box<[T]> {
+fn table<T: Default>(len: usize) -> Unforked<T> {
     let mut table = memory::with_huge_pages(Vec::with_capacity(len));
     table.resize_with(len, T::default);
-    table.into_boxed_slice()
+    Unforked::new(table)
 }
 
 impl RecentIds {

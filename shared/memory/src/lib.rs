@@ -12,8 +12,10 @@
 )]
 
 mod reserved;
+mod unforked;
 
 pub use reserved::ReservedVec;
+pub use unforked::Unforked;
 
 pub mod shared;
 
@@ -43,17 +45,21 @@ pub fn fit_allocator_to_address_space() {
 #[must_use]
 pub fn with_huge_pages<T>(buffer: Vec<T>) -> Vec<T> {
     let bytes = buffer.capacity() * size_of::<T>();
-    let first = buffer.as_ptr().cast::<u8>();
-    let skipped = first.align_offset(PAGE_LEN);
-    if bytes < HUGE_PAGE_LEN + skipped {
-        return buffer;
+    if bytes >= HUGE_PAGE_LEN + buffer.as_ptr().cast::<u8>().align_offset(PAGE_LEN) {
+        advise(buffer.as_ptr().cast(), bytes, Advice::LinuxHugepage);
     }
-    let whole = (bytes - skipped) & !(PAGE_LEN - 1);
-    // SAFETY: these pages lie within the vector's own allocation. The advice changes neither what they hold nor who may use them.
-    let advised = unsafe { madvise(first.add(skipped).cast_mut().cast(), whole, Advice::LinuxHugepage) };
-    // A kernel without huge pages refuses the advice; the vector then has ordinary pages.
-    let _ = advised;
     buffer
+}
+
+/// Gives advice about the whole pages of an allocation of the caller's. It must be advice that keeps their content.
+fn advise(first: *const u8, bytes: usize, advice: Advice) {
+    let skipped = first.align_offset(PAGE_LEN);
+    let whole = bytes.saturating_sub(skipped) & !(PAGE_LEN - 1);
+    // SAFETY: these pages lie within the caller's allocation. The advice changes neither what they hold nor who in this process may
+    // use them.
+    let advised = unsafe { madvise(first.wrapping_add(skipped).cast_mut().cast(), whole, advice) };
+    // A kernel that does not know the advice refuses it, and the pages stay as they are.
+    let _ = advised;
 }
 
 /// Marks a branch as rare. `std::hint::cold_path` needs Rust 1.95.

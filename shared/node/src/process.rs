@@ -117,6 +117,10 @@ fn set_priority(priority: u8) -> Result<(), String> {
         .map_err(|error| format!("{error:?}"))
 }
 
+/// The `nice` value of a thread that must keep up with the orders, but for which none waits. On a busy core it gets a tenth of the
+/// time of each other thread.
+pub const BACKGROUND_NICE: i32 = 10;
+
 /// Lets all ordinary threads go before the calling one: `nice` is its value from 1 to 19.
 pub fn lower_priority(nice: i32) {
     // On Linux this applies to the thread alone. It is only an optimisation.

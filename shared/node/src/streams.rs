@@ -181,6 +181,7 @@ impl Configuration {
                 } else {
                     usize::MAX
                 },
+                keeps_bursts: stream == StreamKind::Events,
                 max_datagram: self.network.max_datagram,
                 heartbeat_ns: self.timing.heartbeat.0,
                 ..PublisherConfig::new(self.session_names().of(stream, Epoch(0)))

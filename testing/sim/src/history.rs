@@ -171,6 +171,12 @@ impl HistoryChecker {
         self.events.len()
     }
 
+    /// The most events of one command.
+    pub(crate) fn longest_command(&self) -> usize {
+        let cause = |event: &[u8]| wire::Event::read_verified(event).ok().map(|event| event.cause());
+        self.all_events().chunk_by(|one, next| cause(one) == cause(next)).map(<[_]>::len).max().unwrap_or(0)
+    }
+
     /// The events of the history.
     pub(crate) fn all_events(&self) -> &[Box<[u8]>] {
         &self.events

@@ -21,6 +21,8 @@ pub struct Outcome {
     pub violation: Option<Violation>,
     /// How often each event of [`trace::INTERESTING`] happened.
     pub counts: Counts,
+    /// The most events that one committed command had.
+    pub longest_command: usize,
     /// A hash of every choice: equal runs have equal ones.
     pub fingerprint: u64,
     /// Virtual duration.
@@ -63,6 +65,7 @@ pub fn run_plan(plan: Plan, traced: bool) -> Outcome {
             seed,
             violation: verdict.err(),
             counts: trace::counts(),
+            longest_command: simulation.checker.longest_command(),
             fingerprint: simulation.fingerprint(),
             took: simulation.now(),
             frames: simulation.checker.last().seq.0,

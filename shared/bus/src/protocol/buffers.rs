@@ -1,7 +1,8 @@
 //! Preallocated frame buffers: the ring from which a publisher answers repair requests, and the slots under it, which also
 //! serve as the receive window.
 
-use memory::{prefetch, with_huge_pages};
+use super::overflow::Overflow;
+use memory::{Unforked, prefetch, with_huge_pages};
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use wire::{MAX_FRAME_LEN, MAX_MESSAGE_LEN};
@@ -20,6 +21,8 @@ pub struct FrameRing {
     released_below: u64,
     /// The most bytes of long frames, whose memory comes in addition to that of the slots.
     max_long_bytes: usize,
+    /// Frames before `oldest`.
+    pub(crate) overflow: Overflow,
 }
 
 impl FrameRing {
@@ -37,6 +40,7 @@ impl FrameRing {
             next_number: first,
             released_below: first,
             max_long_bytes: usize::MAX,
+            overflow: Overflow::default(),
         }
     }
 
@@ -53,7 +57,7 @@ impl FrameRing {
     pub fn push(&mut self, frame: &[u8]) -> u64 {
         let number = self.next_number;
         if self.next_number - self.oldest == self.slots.len() as u64 {
-            self.oldest += 1;
+            self.pass_oldest();
         }
         self.slots.put(number, frame);
         self.next_number += 1;
@@ -61,29 +65,41 @@ impl FrameRing {
             && self.slots.long_bytes > self.max_long_bytes
             && self.oldest < number
         {
-            self.slots.free(self.oldest);
-            self.oldest += 1;
+            self.pass_oldest();
+            self.slots.free(self.oldest - 1);
         }
         number
+    }
+
+    /// Gives up the slot of the oldest frame.
+    #[inline]
+    fn pass_oldest(&mut self) {
+        if self.overflow.is_open() {
+            self.overflow.push(self.oldest, self.slots.frame(self.slots.slot(self.oldest)));
+        }
+        self.oldest += 1;
     }
 
     /// The frame with this number, if it is held.
     #[must_use]
     pub fn get(&self, number: u64) -> Option<&[u8]> {
-        if number >= self.oldest && number < self.next_number { self.slots.get(number) } else { None }
+        if number < self.oldest {
+            return self.overflow.get(number);
+        }
+        if number < self.next_number { self.slots.get(number) } else { None }
     }
 
     /// Changes each held frame with one of these numbers.
     pub(crate) fn change_each(&mut self, numbers: std::ops::Range<u64>, mut change: impl FnMut(&mut [u8])) {
-        for number in numbers.start.max(self.oldest)..numbers.end.min(self.next_number) {
-            change(self.slots.frame_mut(number));
+        for number in numbers.start.max(self.oldest())..numbers.end.min(self.next_number) {
+            change(self.overflow.get_mut(number).unwrap_or_else(|| self.slots.frame_mut(number)));
         }
     }
 
     /// The lowest number held; [`FrameRing::next_number`] if the ring is empty.
     #[must_use]
-    pub const fn oldest(&self) -> u64 {
-        self.oldest
+    pub fn oldest(&self) -> u64 {
+        self.overflow.first().unwrap_or(self.oldest)
     }
 
     /// The number that the next frame will get.
@@ -127,6 +143,7 @@ impl FrameRing {
             (next..self.next_number).for_each(|number| self.slots.free(number));
         } else {
             self.slots.clear_all();
+            self.overflow.close();
             (self.slots.long, self.slots.long_bytes) = (Vec::new(), 0);
             self.oldest = next;
         }
@@ -146,7 +163,7 @@ pub(crate) struct FrameSlots {
     /// Length of the frame in each slot; 0 for an empty slot, since no frame is empty.
     lens: Box<[u16]>,
     /// `MAX_FRAME_LEN` bytes per slot.
-    bytes: Box<[u8]>,
+    bytes: Unforked<u8>,
     /// For each slot, the last frame that was too long for it. Empty until there is one.
     long: Vec<Vec<u8>>,
     /// The memory of all these.
@@ -161,20 +178,18 @@ impl FrameSlots {
         // frame reaches it, and a burst would wait.
         let mut bytes = with_huge_pages(Vec::with_capacity(slots * MAX_FRAME_LEN));
         bytes.resize(slots * MAX_FRAME_LEN, u8::MAX);
-        Self {
-            lens: vec![0; slots].into_boxed_slice(),
-            bytes: bytes.into_boxed_slice(),
-            long: Vec::new(),
-            long_bytes: 0,
-            origin: 0,
-        }
+        Self::of(bytes)
     }
 
     /// Slots that are there at once. The kernel maps each page when the first frame reaches it.
     pub(crate) fn unmapped(slots: usize) -> Self {
+        Self::of(vec![0; slots * MAX_FRAME_LEN])
+    }
+
+    fn of(bytes: Vec<u8>) -> Self {
         Self {
-            lens: vec![0; slots].into_boxed_slice(),
-            bytes: vec![0; slots * MAX_FRAME_LEN].into_boxed_slice(),
+            lens: vec![0; bytes.len() / MAX_FRAME_LEN].into_boxed_slice(),
+            bytes: Unforked::new(bytes),
             long: Vec::new(),
             long_bytes: 0,
             origin: 0,

@@ -9,6 +9,7 @@ pub(crate) mod fragments;
 pub(crate) mod frame_batch;
 pub mod gap;
 pub mod mold;
+mod overflow;
 pub mod publisher;
 pub mod receiver;
 pub mod repair;

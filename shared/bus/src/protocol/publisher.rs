@@ -11,6 +11,13 @@ use crate::session::{SESSION_LEN, Session};
 use std::net::SocketAddr;
 use wire::Nanos;
 
+/// A cycle is a burst if it fills more than one of so many parts of the ring.
+const BURST_PARTS: u64 = 8;
+/// The frames behind a burst are kept too, since a receiver that works through it takes none of them. They may fill so many rings.
+const RINGS_BEHIND_BURST: u64 = 8;
+/// Overwritten frames are kept for this time after the last burst, and after the last request for one of them.
+const KEEP_BURST_FOR: Nanos = Nanos(10 * Nanos::SECOND.0);
+
 /// Configuration of a publisher.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct PublisherConfig {
@@ -22,6 +29,8 @@ pub struct PublisherConfig {
     pub ring: usize,
     /// Fewer are kept if the longer ones would take more bytes than this.
     pub max_long_bytes: usize,
+    /// Whether the frames of a burst stay for repair however many they are. That is for frames that nobody else has.
+    pub keeps_bursts: bool,
     /// The longest datagram in bytes, 278 to 63,000.
     pub max_datagram: usize,
     /// Time without traffic after which a heartbeat is sent, in ns.
@@ -37,6 +46,7 @@ impl PublisherConfig {
             first: 1,
             ring: 65_536,
             max_long_bytes: usize::MAX,
+            keeps_bursts: false,
             max_datagram: DEFAULT_MAX_DATAGRAM,
             heartbeat_ns: 10_000_000,
         }
@@ -79,6 +89,10 @@ pub struct Publisher {
     flushed: u64,
     /// Frames below it may lack their checksums.
     unchecked_below: u64,
+    /// Frames that were published since the last tick; `None` if bursts are not kept.
+    in_cycle: Option<u64>,
+    /// Until when the ring keeps what it overwrites.
+    burst_kept_until: Nanos,
     muted: bool,
     ended: bool,
     limits: BatchLimits,
@@ -107,6 +121,8 @@ impl Publisher {
             sent: config.first,
             flushed: config.first,
             unchecked_below: 0,
+            in_cycle: config.keeps_bursts.then_some(0),
+            burst_kept_until: Nanos(0),
             muted: false,
             ended: false,
             limits: BatchLimits::new(config.max_datagram, MAX_BATCH_SEGMENTS),
@@ -129,12 +145,24 @@ impl Publisher {
     pub fn publish(&mut self, frame: &[u8]) -> u64 {
         assert!(!self.ended, "nothing is published after the end of a session");
         self.stats.published += 1;
+        if let Some(count) = &mut self.in_cycle {
+            *count += 1;
+        }
+        if let Some(count) = self.burst_len() {
+            self.ring.overflow.open(count + RINGS_BEHIND_BURST * self.ring.slots() as u64);
+        }
         let number = self.ring.push(frame);
         if self.muted {
             self.sent = self.ring.next_number();
             self.flushed = self.sent;
         }
         number
+    }
+
+    /// The frames of this cycle, if it is a burst.
+    #[inline]
+    fn burst_len(&self) -> Option<u64> {
+        self.in_cycle.filter(|count| count * BURST_PARTS > self.ring.slots() as u64)
     }
 
     /// The same for a message that lacks its checksum. A muted publisher computes that only if the message is ever to be sent.
@@ -161,6 +189,13 @@ impl Publisher {
     /// Starts a cycle: heartbeats fall due, and the repair budget is renewed.
     pub fn handle_tick(&mut self, now: Nanos) {
         self.now = now;
+        if self.burst_len().is_some() {
+            self.burst_kept_until = now.saturating_add(KEEP_BURST_FOR);
+        } else if self.ring.overflow.is_open() && now >= self.burst_kept_until {
+            self.ring.overflow.close();
+        }
+        self.ring.overflow.free_some();
+        self.in_cycle = self.in_cycle.and(Some(0));
         self.repairs.begin_cycle();
         self.heartbeat_due = !self.muted && self.sent == self.ring.next_number() && now >= self.heartbeat_at;
     }
@@ -168,6 +203,9 @@ impl Publisher {
     /// Handles a peer's repair request. The caller has checked the session.
     pub fn handle_request(&mut self, peer: SocketAddr, first: u64, count: u16) {
         if count > 0 && count <= MAX_COUNT {
+            if self.ring.overflow.get(first).is_some() {
+                self.burst_kept_until = self.now.saturating_add(KEEP_BURST_FOR);
+            }
             self.add_checksums(first, first.saturating_add(count.into()));
             self.repairs.handle_request(peer, &RequestPacket { session: self.session, first, count });
         }
@@ -336,7 +374,15 @@ impl Publisher {
         let position = (self.session, &self.ring, self.sent, self.flushed, self.unchecked_below);
         let flags = (self.muted, self.ended, self.heartbeat_due, self.last);
         let time = (self.heartbeat_ns, self.heartbeat_at, self.now);
-        (position, flags, time, self.limits, &self.live, &self.repairs)
+        (
+            position,
+            flags,
+            time,
+            (self.in_cycle, self.burst_kept_until),
+            self.limits,
+            &self.live,
+            &self.repairs,
+        )
     }
 }
 
@@ -441,6 +487,44 @@ mod tests {
         publish_all(&mut p, 10, b"x");
         assert_eq!(cycle(&mut p, 0), [(Group, 7, Blocks(4))]);
         assert_eq!(p.stats().overrun, 6);
+    }
+
+    fn keeping_bursts() -> Publisher {
+        Publisher::new(&PublisherConfig { ring: 64, keeps_bursts: true, ..PublisherConfig::new(session(1)) })
+    }
+
+    #[test]
+    fn a_burst_is_repaired_whole_until_nobody_has_asked_for_it_for_a_while() {
+        let (mut p, peer) = (keeping_bursts(), SocketAddr::from(([127, 0, 0, 1], 9)));
+        p.set_muted(true);
+        publish_all(&mut p, 10_000, b"x");
+        cycle(&mut p, 0);
+        let kept_for = KEEP_BURST_FOR.0;
+        for now in [kept_for - 1, 2 * kept_for - 2] {
+            cycle(&mut p, now);
+            p.handle_request(peer, 1, 5);
+            assert_eq!(cycle(&mut p, now), [(Peer(peer), 1, Blocks(5))]);
+        }
+        cycle(&mut p, 3 * kept_for);
+        assert_eq!(p.ring().oldest(), 10_001 - 64);
+    }
+
+    #[test]
+    fn a_receiver_that_never_catches_up_holds_a_limited_number_of_frames() {
+        let (mut p, peer) = (keeping_bursts(), SocketAddr::from(([127, 0, 0, 1], 9)));
+        for now in 0..100 {
+            publish_all(&mut p, 8, b"x");
+            cycle(&mut p, now);
+        }
+        assert_eq!(p.next_number() - p.ring().oldest(), 64, "that was no burst");
+        publish_all(&mut p, 1_000, b"x");
+        for now in 100..10_000 {
+            publish_all(&mut p, 8, b"x");
+            p.handle_request(peer, p.ring().oldest(), 1);
+            cycle(&mut p, now);
+        }
+        assert!(p.next_number() - p.ring().oldest() < 10_000);
+        assert_eq!(p.stats().overrun, 0);
     }
 
     #[test]

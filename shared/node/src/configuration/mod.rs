@@ -191,6 +191,8 @@ pub struct BackupSchedule {
 pub struct Extensions {
     /// `log.scrub_rate`: the bytes a second with which a logger reads its files again to find damage; 0 for never.
     pub scrub_rate: u64,
+    /// The processes that have `nodes` instead of `threads`.
+    pub processes_with_any_threads: Vec<String>,
     /// `cluster.compact_events`: whether gateways ask for compact events.
     pub compact_events: bool,
     /// The corridors and auction settings of the instruments that have any.

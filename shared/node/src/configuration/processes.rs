@@ -3,8 +3,9 @@
 use super::raw::File;
 use super::source::SourceFile;
 use super::{Configuration, ConfigurationError, NodeEntry};
+use crate::IdleStrategy;
 use cluster::Role;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use toml::Spanned;
 
 /// A process that hosts several nodes. A node without one runs in a process of its own.
@@ -94,7 +95,33 @@ const MAJORITY_ROLES: [Role; 2] = [Role::Logger, Role::Supervisor];
 /// The roles without which no order is executed.
 const CORE_ROLES: [Role; 5] = [Role::Sequencer, Role::Engine, Role::Logger, Role::Gateway, Role::Supervisor];
 
+/// With so many cores a process has one for each of three threads, and as many for disks, indexes and the network.
+const CORES_FOR_THREADS: usize = 6;
+
 impl Configuration {
+    /// The threads of a process on a host where it may use so many cores. Those of `nodes` share one, unless there are enough cores
+    /// for the gateways and the engines to have their own: each takes about a third of an order's time. Nodes that are pinned or do
+    /// not sleep stay together, since their cores were counted for that.
+    #[must_use]
+    pub fn threads_of(&self, process: &ProcessEntry, cores: usize) -> Vec<Vec<String>> {
+        let hosted: Vec<_> = process.nodes().filter_map(|name| self.node(name).ok()).collect();
+        let is_neighbour = |node: &&NodeEntry| hosted.iter().any(|own| own.address.ip() == node.address.ip());
+        let neighbours =
+            self.nodes.iter().filter(is_neighbour).filter(|node| CORE_ROLES.contains(&node.role));
+        let processes: BTreeSet<_> = neighbours.map(|node| self.process_name(node)).collect();
+        let is_free = self.extensions.processes_with_any_threads.contains(&process.name)
+            && hosted.iter().all(|node| node.pin.is_empty() && node.idle == IdleStrategy::Block);
+        if !is_free || cores / processes.len().max(1) < CORES_FOR_THREADS {
+            return process.threads.clone();
+        }
+        let mut threads = BTreeMap::<_, Vec<_>>::new();
+        for node in hosted {
+            let thread = [Role::Gateway, Role::Engine].iter().position(|role| *role == node.role);
+            threads.entry(thread).or_default().push(node.name.clone());
+        }
+        threads.into_values().collect()
+    }
+
     /// The process of this name.
     #[must_use]
     pub fn process(&self, name: &str) -> Option<&ProcessEntry> {

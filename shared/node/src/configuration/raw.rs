@@ -225,8 +225,9 @@ section! {
 section! {
     /// `[snapshot]`
     Snapshot {
-        /// A snapshot is taken after this many frames (100 or more). 0 turns that off.
-        commands: u64 = 1_000_000,
+        /// A snapshot is taken after this many frames (100 or more). 0 turns that off. A host that starts again needs about 4 seconds
+        /// for each million since the last one.
+        commands: u64 = 4_000_000,
         /// It is also taken after this time (1s or more), if anything happened. 0s turns that off.
         every: Duration = "1h",
         /// How many are kept at each logger, and at the engine that writes them: 1 to 64.
@@ -594,7 +595,7 @@ pub(super) struct Node {
 pub(super) struct Process {
     /// No node and no other process may have the same name.
     pub(super) name: String,
-    /// The nodes of its only thread.
+    /// Its nodes. They share one thread, or three if the process has six cores or more.
     pub(super) nodes: Option<Vec<Spanned<String>>>,
     /// In place of `nodes`: a list of nodes for each thread.
     pub(super) threads: Option<Vec<Vec<Spanned<String>>>>,

@@ -156,6 +156,10 @@ pub(super) fn configuration(path: &Path, text: &str) -> Result<Configuration, Co
             max_customer_rate: file.web.max_customer_rate.unwrap_or(file.web.max_key_rate.saturating_mul(2)),
             kept_postings: file.archive.postings.0,
             loggers_without_events,
+            processes_with_any_threads: (file.process.iter().map(|entry| entry.get_ref()))
+                .filter(|process| process.nodes.is_some())
+                .map(|process| process.name.clone())
+                .collect(),
             compact_events: file.cluster.compact_events,
             scrub_rate: file.log.scrub_rate.0,
             price_controls,

@@ -314,7 +314,7 @@ fn snapshots_can_be_turned_off_and_at_least_one_is_kept() {
     let snapshot = with("[snapshot]\ncommands = 0\nevery = \"0s\"\nkeep = 1\n").unwrap().snapshot;
     assert_eq!((snapshot.commands, snapshot.every.0, snapshot.keep), (0, 0, 1));
     let defaults = with("").unwrap().snapshot;
-    assert_eq!((defaults.commands, defaults.every.0, defaults.keep), (1_000_000, 3_600_000_000_000, 3));
+    assert_eq!((defaults.commands, defaults.every.0, defaults.keep), (4_000_000, 3_600_000_000_000, 3));
     let line = default_text().lines().count() + 3;
     for (key, value) in [("commands", "99"), ("every", "\"999ms\""), ("keep", "0"), ("keep", "65")] {
         let error = with(&format!("[snapshot]\n{key} = {value}\n")).unwrap_err();

@@ -33,6 +33,22 @@ fn nodes_share_a_process_and_the_others_have_one_of_their_own() {
 }
 
 #[test]
+fn a_process_with_enough_cores_gives_its_engine_a_thread_unless_the_file_says_otherwise() {
+    let threads = |text: &str, name, cores| {
+        let cluster = with(text).unwrap();
+        cluster.threads_of(cluster.process(name).unwrap(), cores)
+    };
+    // Four processes share this machine.
+    assert_eq!(threads(THREE_HOSTS, "host-2", 23).len(), 1);
+    assert_eq!(
+        threads(THREE_HOSTS, "host-2", 24),
+        [vec!["sequencer-2", "supervisor-2", "logger-2"], vec!["engine-2"]]
+    );
+    assert_eq!(threads(THREE_HOSTS, "host-1", 64)[1], ["logger-1"]);
+    assert_eq!(threads(&format!("{THREE_HOSTS}[threads]\nidle = \"spin\"\n"), "host-2", 64).len(), 1);
+}
+
+#[test]
 fn a_wrong_process_is_refused_with_its_line_and_the_reason() {
     let cases = [
         ("name = \"logger-1\"\nnodes = [\"logger-1\"]", "a node has that name already"),

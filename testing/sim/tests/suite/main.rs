@@ -13,6 +13,7 @@ mod divergence;
 mod false_alarms;
 mod forgotten_ids;
 mod host_faults;
+mod large_commands;
 mod makers;
 mod placement;
 #[cfg(lockstep_planted)]

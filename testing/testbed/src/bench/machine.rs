@@ -1,10 +1,14 @@
-//! The CPU time of the machine, with the time that its host withheld, and the memory of a process. A throughput depends on the host as
+//! The CPU time of the machine, the time that its host withheld or stopped it, and the memory of a process. A throughput depends on the host as
 //! much as on the system under test; the CPU time per answer does not.
 
 use anyhow::Context;
+use node::process::MAX_PRIORITY;
+use node::{Clock, Shutdown, ThreadConfig};
 use rustix::process::Pid;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
+use std::time::Duration;
+use wire::Nanos;
 
 /// Counters of Linux, summed over all cores.
 const COUNTERS: &str = "/proc/stat";
@@ -49,6 +53,38 @@ impl CpuTime {
     pub(super) fn withheld_percent(self) -> f64 {
         100.0 * self.withheld as f64 / (self.busy + self.withheld).max(1) as f64
     }
+}
+
+/// The times at which the machine itself stood still.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Stalls {
+    pub(super) longest: Nanos,
+    pub(super) total: Nanos,
+}
+
+/// Runs `work` beside a thread that sleeps a millisecond at a time, and notes when it wakes more than one late. It has the highest
+/// priority, so no thread delays it. Where the system refuses that, a warning says so, and waiting for a core counts as a stall.
+pub(super) fn with_stalls<R>(work: impl FnOnce() -> R) -> (R, Stalls) {
+    let (done, clock, mut stalls) = (Shutdown::default(), Clock::start(), Stalls::default());
+    let result = std::thread::scope(|scope| {
+        scope.spawn(|| {
+            ThreadConfig { priority: MAX_PRIORITY, ..ThreadConfig::ORDINARY }.apply();
+            while !done.requested() {
+                let due = clock.now().saturating_add(Nanos::MILLI);
+                std::thread::park_timeout(Duration::from_millis(1));
+                let late = clock.now().since(due);
+                if late > Nanos::MILLI {
+                    stalls = Stalls {
+                        longest: stalls.longest.max(late),
+                        total: stalls.total.saturating_add(late),
+                    };
+                }
+            }
+        });
+        let _stop = node::process::StopOnDrop(done.clone());
+        work()
+    });
+    (result, stalls)
 }
 
 /// The CPU time of each thread of a process since its start, in nanoseconds, by the thread's id.

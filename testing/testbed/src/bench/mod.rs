@@ -16,6 +16,7 @@ mod machine;
 mod neighbours;
 mod order_path;
 mod outages;
+mod pauses;
 mod payers;
 mod payments;
 mod rate;
@@ -63,6 +64,8 @@ pub enum Bench {
     Sessions(sessions::SessionsArgs),
     /// What a snapshot of full books costs the clients that trade meanwhile, beside the same time without one.
     Snapshot(snapshot::SnapshotArgs),
+    /// How long another member waits while one command closes, ends the day of, or cancels a large book.
+    Pauses(pauses::PausesArgs),
     /// Orders over HTTP, FIX beside a flood of HTTP requests, and thousands of WebSockets.
     Web(web::WebArgs),
     /// Customers that are created through the administration API, the memory of each, and many of them connected at once.
@@ -167,6 +170,7 @@ pub fn run(bench: &Bench) -> anyhow::Result<()> {
         Bench::Rate(ref args) => rate::run(args, &mut out, &shutdown),
         Bench::Commit(args) => commit::run(args, &mut out, &shutdown),
         Bench::Snapshot(args) => snapshot::run(args, &mut out, &shutdown),
+        Bench::Pauses(ref args) => pauses::run(args, &mut out, &shutdown),
         Bench::Stream(args) => stream::run(args, &mut out, &shutdown),
         Bench::Followers(runs) => followers::run(runs, &mut out, &shutdown),
         Bench::Hour(ref args) => hour::run(args, &mut out, &shutdown),

@@ -2,26 +2,33 @@
 //! new cluster, in turns with a baseline that does only the work of an order, and with the same cluster of another build.
 
 use super::baseline::Baseline;
-use super::machine::{thread_times, written_bytes};
+use super::machine::{thread_times, with_stalls, written_bytes};
 use super::{Pairs, from_seconds, micros, temporary_directory};
 use crate::load::lean::Protocol;
 use crate::load::{Pace, Plan, RunLength, fix_addresses, lean};
+use anyhow::{Context, ensure};
 use launcher::{LocalCluster, LocalPlan, Shape, Transport, binaries_beside_this_one};
 use node::{Clock, Configuration, Shutdown};
 use rustix::process::{Pid, getpid};
+use std::collections::BTreeMap;
 use std::io::Write;
 use std::net::SocketAddr;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::Duration;
 use wire::Nanos;
 
-const ROWS: [&str; 8] = [
+const ROWS: [&str; 12] = [
     "answers a second",
     "rejected, %",
     "latency p50, us",
     "latency p99, us",
+    "longest latency, us",
+    "longest stall of the machine, us",
+    "time in such stalls, %",
     "core time of a request in the cluster, us",
+    "in its busiest thread, us",
     "and in the load, us",
     "bytes written for a request",
     "idle cluster, % of a core",
@@ -51,7 +58,19 @@ pub struct ThroughputArgs {
     /// With a cluster key and datagrams of 1,472 bytes, as between real hosts.
     #[arg(long)]
     keyed: bool,
-    /// Compare with the same cluster of the binaries in this directory. It has a journal of events on each logger, as releases need it.
+    /// With `durability = "synced"`. Together with --keyed that is what `lockstep init` writes for real hosts. The baseline does not sync.
+    #[arg(long)]
+    synced: bool,
+    /// Leave out the baseline. It repairs no lost datagram, so it does not survive an overload.
+    #[arg(long)]
+    no_baseline: bool,
+    /// Take a snapshot after so many commands, instead of the default.
+    #[arg(long, value_name = "COMMANDS")]
+    snapshots: Option<u64>,
+    /// Give the gateway and the engine of each process a thread of their own, as a host with many cores does.
+    #[arg(long)]
+    threads: bool,
+    /// Compare with the same cluster of the binaries in this directory.
     #[arg(long, value_name = "DIRECTORY")]
     binaries: Option<PathBuf>,
     /// Send the orders in the binary protocol, and compare with FIX in the same build.
@@ -83,16 +102,20 @@ fn cpu_time(processes: &[Pid]) -> anyhow::Result<f64> {
 fn measure(
     args: &ThroughputArgs,
     (binaries, protocol, transport): (&Path, Protocol, Transport),
-    event_journals: usize,
     shutdown: &Shutdown,
 ) -> anyhow::Result<Figures> {
     let directory = temporary_directory()?;
     let running = transport.start()?;
     let aeron = running.driver_directory();
+    let version = Command::new(binaries.join("lockstep")).arg("--version").output()?.stdout;
+    let rules = String::from_utf8_lossy(&version)
+        .split_once("rules ")
+        .and_then(|(_, rest)| rest.split(|c: char| !c.is_ascii_digit()).next()?.parse::<u32>().ok());
+    let is_before_rules_6 = rules.is_none_or(|rules| rules < 6);
     let mut plan = LocalPlan {
         sessions: args.sessions,
-        event_journals,
-        compact_events: args.binaries.is_none(),
+        event_journals: if is_before_rules_6 { usize::MAX } else { 2 },
+        compact_events: !is_before_rules_6,
         transport,
         aeron,
         ..LocalPlan::of(args.shape)
@@ -103,7 +126,15 @@ fn measure(
         write!(file, "{:032x}{:032x}", rand::random::<u128>(), rand::random::<u128>())?;
         plan.network = "key = \"cluster.key\"\nmax_datagram = \"1472B\"\n".to_owned();
     }
-    let configuration = Configuration::load(&plan.write(directory.path())?)?;
+    if args.synced {
+        plan.more += "[log]\ndurability = \"synced\"\n";
+    }
+    plan.more.extend(args.snapshots.map(|commands| format!("[snapshot]\ncommands = {commands}\n")));
+    let path = plan.write(directory.path())?;
+    if args.threads {
+        set_threads(&path)?;
+    }
+    let configuration = Configuration::load(&path)?;
     let load = args.load(fix_addresses(&configuration), &plan).with_accounts(&configuration);
     let mut cluster = LocalCluster::start(configuration, binaries)?;
     cluster.wait_until_ready(shutdown)?;
@@ -114,6 +145,17 @@ fn measure(
     let figures = observe(&processes, (&load, protocol), shutdown);
     cluster.kill_all();
     figures
+}
+
+/// Writes the threads that a large host would choose into a configuration.
+fn set_threads(path: &Path) -> anyhow::Result<()> {
+    let (configuration, mut text) = (Configuration::load(path)?, std::fs::read_to_string(path)?);
+    for process in &configuration.processes {
+        let threads = configuration.threads_of(process, usize::MAX);
+        text = text.replace(&format!("nodes = {:?}", process.threads[0]), &format!("threads = {threads:?}"));
+    }
+    ensure!(text.contains("threads = "), "--threads needs a shape whose nodes share processes");
+    Ok(std::fs::write(path, text)?)
 }
 
 /// The same for the baseline.
@@ -141,8 +183,15 @@ fn observe(
     std::thread::park_timeout(Duration::from_secs(1));
     let before = counters()?;
     let idle = (before[0] - idle_before) / clock.now().since(idle_since).0 as f64;
-    let outcome = lean::run(load, protocol, shutdown)?;
-    let after = counters()?;
+    let threads = || -> anyhow::Result<BTreeMap<_, _>> {
+        let each = processes.iter().map(|process| thread_times(*process));
+        Ok(each.collect::<anyhow::Result<Vec<_>>>()?.into_iter().flatten().collect())
+    };
+    let threads_before = threads()?;
+    let (outcome, stalls) = with_stalls(|| lean::run(load, protocol, shutdown));
+    let (outcome, after) = (outcome?, counters()?);
+    let spent = |(thread, time)| time - threads_before.get(&thread).unwrap_or(&0);
+    let busiest = threads()?.into_iter().map(spent).max().unwrap_or(0);
 
     let each = |counter: usize| (after[counter] - before[counter]) / outcome.answered as f64;
     Ok([
@@ -150,7 +199,11 @@ fn observe(
         100.0 * outcome.refused as f64 / outcome.answered as f64,
         micros(outcome.latency.value_at_quantile(0.5)),
         micros(outcome.latency.value_at_quantile(0.99)),
+        micros(outcome.latency.max()),
+        micros(stalls.longest.0),
+        100.0 * stalls.total.0 as f64 / outcome.elapsed.0 as f64,
         each(0) / 1e3,
+        micros(busiest) / outcome.answered as f64,
         each(1) / 1e3,
         each(2),
         100.0 * idle,
@@ -158,22 +211,22 @@ fn observe(
 }
 
 pub(super) fn run(args: &ThroughputArgs, out: &mut dyn Write, shutdown: &Shutdown) -> anyhow::Result<()> {
-    anyhow::ensure!(
-        args.pairs > 0 && args.seconds > 0 && args.sessions > 0,
-        "every number must be above zero"
-    );
+    ensure!(args.pairs > 0 && args.seconds > 0 && args.sessions > 0, "every number must be above zero");
     let own = binaries_beside_this_one()?;
     let mut rows = <[[Pairs; 2]; ROWS.len()]>::default();
     for pair in 1..=args.pairs {
         let protocol = if args.binary_protocol { Protocol::Binary } else { Protocol::Fix };
-        let (measured, baseline) = (
-            measure(args, (&own, protocol, args.transport), 2, shutdown)?,
-            measure_baseline(args, shutdown)?,
-        );
+        let measured = measure(args, (&own, protocol, args.transport), shutdown)?;
+        let baseline = if args.no_baseline {
+            [f64::NAN; ROWS.len()]
+        } else {
+            measure_baseline(args, shutdown)
+                .context("the baseline has failed; --no-baseline leaves it out")?
+        };
         let other = match &args.binaries {
-            Some(other) => measure(args, (other, Protocol::Fix, Transport::Multicast), usize::MAX, shutdown)?,
+            Some(other) => measure(args, (other, Protocol::Fix, Transport::Multicast), shutdown)?,
             None if args.binary_protocol || args.transport != Transport::Multicast => {
-                measure(args, (&own, Protocol::Fix, Transport::Multicast), 2, shutdown)?
+                measure(args, (&own, Protocol::Fix, Transport::Multicast), shutdown)?
             }
             None => [f64::NAN; ROWS.len()],
         };

@@ -3,7 +3,7 @@
 use crate::support::{self, Cluster};
 use launcher::{LocalPlan, Shape};
 use node::Shutdown;
-use testbed::load::{Pace, Plan, RunLength, lean, plan_for_cluster};
+use testbed::load::{FlowShape, Pace, Plan, RunLength, lean, plan_for_cluster};
 use wire::Nanos;
 
 #[test]
@@ -39,6 +39,52 @@ fn the_benchmark_compares_two_builds_with_a_cluster_key() {
         matches!(figures[..], [own, baseline, _, other, _] if own > 0.0 && baseline > 0.0 && other > 0.0),
         "{text}"
     );
+}
+
+#[test]
+fn a_cluster_with_the_threads_of_a_large_host_syncs_and_takes_snapshots_under_load() {
+    let mut command = std::process::Command::new(support::lockstep());
+    let options = "--pairs 1 --seconds 2 --rate 500 --threads --synced --snapshots 300 --no-baseline";
+    let output = command.args(["bench", "throughput"]).args(options.split(' ')).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let text = String::from_utf8(output.stdout).unwrap();
+    let row = text.lines().find_map(|line| line.strip_prefix("in its busiest thread, us")).unwrap();
+    assert!(row.split_whitespace().next().unwrap().parse::<f64>().unwrap() > 0.0, "{text}");
+}
+
+#[test]
+fn all_events_of_a_command_that_overflows_the_ring_come_from_the_engine() {
+    const ORDERS: u64 = 30_000;
+    let more = "[rings]\nevents = 8192\n".to_owned();
+    let mut running = Cluster::start(&LocalPlan { more, ..LocalPlan::of(Shape::Development) });
+    let configuration = running.cluster.configuration().clone();
+    let plan = Plan {
+        pace: Pace::Window(64),
+        amount: RunLength::Requests(ORDERS),
+        shape: FlowShape::Resting,
+        answer_timeout: support::PATIENCE,
+        ..plan_for_cluster(&configuration)
+    };
+    testbed::load::run(&plan, &Shutdown::default(), &mut |_| {}).unwrap();
+    let cancel: Vec<_> = "cancel --all --by test --why test --yes --patience 300".split(' ').collect();
+    let cancelled = running.cluster.console(&cancel).unwrap().lines().count();
+    assert!(cancelled as u64 > ORDERS / 2, "{cancelled}");
+    running.cluster.wait_until_settled(support::PATIENCE, &Shutdown::default()).unwrap();
+    for node in &configuration.nodes {
+        let log = launcher::log_of(&configuration, node).unwrap();
+        assert!(!log.contains("computing them from the log"), "{log}");
+    }
+    running.stop();
+}
+
+#[test]
+fn the_benchmark_of_pauses_has_a_row_for_each_command() {
+    let mut command = std::process::Command::new(support::lockstep());
+    let output =
+        command.args("bench pauses --resting 500 --runs 1 --shape development".split(' ')).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let text = String::from_utf8(output.stdout).unwrap();
+    assert_eq!(text.lines().skip_while(|line| !line.starts_with("medians")).count(), 5, "{text}");
 }
 
 #[test]

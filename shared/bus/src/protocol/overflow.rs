@@ -1,0 +1,132 @@
+//! Frames that a ring has overwritten during and after a burst. Receivers lose most of a burst, and request it at their own pace.
+
+use std::collections::VecDeque;
+
+/// Frames of a chunk, which is allocated and freed as a whole.
+const CHUNK_FRAMES: usize = 4_096;
+
+/// Consecutive frames, end to end.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Chunk {
+    bytes: Vec<u8>,
+    /// Where each frame begins, and where the last one ends.
+    bounds: Vec<u32>,
+}
+
+impl Chunk {
+    fn frames(&self) -> usize {
+        self.bounds.len() - 1
+    }
+
+    fn range(&self, at: usize) -> Option<std::ops::Range<usize>> {
+        Some(*self.bounds.get(at)? as usize..*self.bounds.get(at + 1)? as usize)
+    }
+}
+
+/// The frames just before the oldest one of a ring. It has no memory while it is closed.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Overflow {
+    /// All but the last one are full.
+    chunks: VecDeque<Chunk>,
+    /// The number of the first frame, if there is one.
+    first: u64,
+    /// The newest frames are kept, at least so many. 0: it is closed.
+    limit: u64,
+    /// Chunks that are no longer needed. Freeing all at once would stall the thread.
+    dropped: Vec<Chunk>,
+}
+
+impl Overflow {
+    #[inline]
+    pub(crate) const fn is_open(&self) -> bool {
+        self.limit > 0
+    }
+
+    /// Keeps at least so many frames from now on.
+    pub(crate) fn open(&mut self, frames: u64) {
+        self.limit = self.limit.max(frames);
+    }
+
+    /// Drops all frames, and keeps no further ones.
+    pub(crate) fn close(&mut self) {
+        self.limit = 0;
+        self.dropped.extend(self.chunks.drain(..));
+    }
+
+    /// Frees a part of the dropped frames.
+    pub(crate) fn free_some(&mut self) {
+        self.dropped.pop();
+    }
+
+    pub(crate) fn first(&self) -> Option<u64> {
+        (!self.chunks.is_empty()).then_some(self.first)
+    }
+
+    /// Keeps the frame that follows the last one.
+    #[inline(never)]
+    pub(crate) fn push(&mut self, number: u64, frame: &[u8]) {
+        if self.chunks.is_empty() {
+            self.first = number;
+        }
+        if self.chunks.back().is_none_or(|chunk| chunk.frames() == CHUNK_FRAMES) {
+            if number - self.first >= self.limit + CHUNK_FRAMES as u64 {
+                self.chunks.pop_front();
+                self.first += CHUNK_FRAMES as u64;
+            }
+            // The frames of a burst are mostly of one kind.
+            let bytes = Vec::with_capacity(CHUNK_FRAMES * frame.len().min(wire::MAX_FRAME_LEN));
+            self.chunks.push_back(Chunk { bytes, bounds: vec![0] });
+        }
+        let chunk = self.chunks.back_mut().expect("one with room was just added");
+        chunk.bytes.extend_from_slice(frame);
+        chunk.bounds.push(u32::try_from(chunk.bytes.len()).expect("a frame has at most 64 KiB"));
+    }
+
+    /// The chunk of a frame, and its place there.
+    fn place(&self, number: u64) -> Option<(usize, usize)> {
+        let at = usize::try_from(number.checked_sub(self.first)?).ok()?;
+        Some((at / CHUNK_FRAMES, at % CHUNK_FRAMES))
+    }
+
+    pub(crate) fn get(&self, number: u64) -> Option<&[u8]> {
+        let (chunk, at) = self.place(number)?;
+        let chunk = self.chunks.get(chunk)?;
+        Some(&chunk.bytes[chunk.range(at)?])
+    }
+
+    pub(crate) fn get_mut(&mut self, number: u64) -> Option<&mut [u8]> {
+        let (chunk, at) = self.place(number)?;
+        let chunk = self.chunks.get_mut(chunk)?;
+        let range = chunk.range(at)?;
+        Some(&mut chunk.bytes[range])
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn frame(number: u64) -> Vec<u8> {
+        number.to_le_bytes().repeat(1 + number as usize % 40)
+    }
+
+    #[test]
+    fn the_newest_frames_are_kept_up_to_the_limit_and_two_chunks_more() {
+        let mut overflow = Overflow::default();
+        overflow.open(5_000);
+        for number in 7..30_000 {
+            overflow.push(number, &frame(number));
+            let kept = number + 1 - overflow.first().unwrap();
+            assert!(kept >= (number - 6).min(5_000) && kept <= 5_000 + 2 * CHUNK_FRAMES as u64, "{kept}");
+        }
+        let first = overflow.first().unwrap();
+        for number in 0..31_000 {
+            let expected = (first..30_000).contains(&number).then(|| frame(number));
+            assert_eq!(overflow.get(number), expected.as_deref(), "{number}");
+        }
+        overflow.close();
+        assert_eq!((overflow.first(), overflow.get(29_999)), (None, None));
+        (0..4).for_each(|_| overflow.free_some());
+        assert!(overflow.dropped.is_empty());
+    }
+}

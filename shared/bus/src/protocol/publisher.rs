@@ -11,8 +11,10 @@ use crate::session::{SESSION_LEN, Session};
 use std::net::SocketAddr;
 use wire::Nanos;
 
-/// A cycle is a burst if it fills more than one of so many parts of the ring.
+/// A cycle is a burst if it fills more than one of so many parts of the ring,
 const BURST_PARTS: u64 = 8;
+/// and has more frames than an ordinary one or than the whole ring.
+const ORDINARY_CYCLE: u64 = 1_024;
 /// The frames behind a burst are kept too, since a receiver that works through it takes none of them. They may fill so many rings.
 const RINGS_BEHIND_BURST: u64 = 8;
 /// Overwritten frames are kept for this time after the last burst, and after the last request for one of them.
@@ -162,7 +164,8 @@ impl Publisher {
     /// The frames of this cycle, if it is a burst.
     #[inline]
     fn burst_len(&self) -> Option<u64> {
-        self.in_cycle.filter(|count| count * BURST_PARTS > self.ring.slots() as u64)
+        let slots = self.ring.slots() as u64;
+        self.in_cycle.filter(|count| *count > (slots / BURST_PARTS).max(ORDINARY_CYCLE).min(slots))
     }
 
     /// The same for a message that lacks its checksum. A muted publisher computes that only if the message is ever to be sent.
@@ -513,7 +516,7 @@ mod tests {
     fn a_receiver_that_never_catches_up_holds_a_limited_number_of_frames() {
         let (mut p, peer) = (keeping_bursts(), SocketAddr::from(([127, 0, 0, 1], 9)));
         for now in 0..100 {
-            publish_all(&mut p, 8, b"x");
+            publish_all(&mut p, 64, b"x");
             cycle(&mut p, now);
         }
         assert_eq!(p.next_number() - p.ring().oldest(), 64, "that was no burst");

@@ -233,7 +233,7 @@ impl DeliveryMark {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DeliveryMarks {
     committed: DeliveryMark,
-    /// The earliest and the latest mark that it follows on their way to the log, with the numbers of their commands. Under load
+    /// The oldest and the newest tracked mark that is not committed yet, with the numbers of their commands. Under load
     /// the next mark is always sent before the latest one is committed.
     in_flight: Option<[(u64, DeliveryMark); 2]>,
 }

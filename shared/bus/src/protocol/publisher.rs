@@ -31,7 +31,7 @@ pub struct PublisherConfig {
     pub ring: usize,
     /// Fewer are kept if the longer ones would take more bytes than this.
     pub max_long_bytes: usize,
-    /// Whether the frames of a burst stay for repair however many they are. That is for frames that nobody else has.
+    /// Whether a burst is kept for repair beyond the ring. Set it for streams whose frames no other node can resend.
     pub keeps_bursts: bool,
     /// The longest datagram in bytes, 278 to 63,000.
     pub max_datagram: usize,

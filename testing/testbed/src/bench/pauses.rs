@@ -23,7 +23,7 @@ const COMMANDS: [(&str, bool); 4] = [
 ];
 const IN_FLIGHT: u64 = 2_000;
 const PROBE_INTERVAL: Duration = Duration::from_millis(2);
-/// The other member goes on asking for this time after a command is confirmed.
+/// How long the other member continues to send status requests after a command is confirmed.
 const AFTERMATH: Nanos = Nanos::SECOND;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(100);
 

@@ -5,7 +5,7 @@ use crate::app::App;
 use crate::json::{Decimals, Order, Status, average_price, names};
 use crate::pending::{AveragePrice, OrderReport};
 use crate::state::{ExchangeState, entered_as};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -35,9 +35,8 @@ pub(crate) struct KnownOrder {
 }
 
 impl KnownOrder {
-    /// The order after a request, as its reports show it.
-    #[must_use]
-    pub(crate) fn reported(mut self, report: &OrderReport) -> Self {
+    /// Updates the order from the reports of a request.
+    pub(crate) fn update(&mut self, report: &OrderReport) {
         if report.qty > Qty(0) {
             self.terms.qty = report.qty;
         }
@@ -49,7 +48,6 @@ impl KnownOrder {
             AveragePrice::Of(notional) => average_price(*notional, report.filled, self.decimals.price),
         });
         self.json.status = Status::from(report.status);
-        self
     }
 }
 
@@ -60,7 +58,28 @@ pub(crate) struct AnsweredOrders {
     last: AtomicU64,
     /// The event that reads have waited for in vain, and since when.
     late: Mutex<Option<(u64, Nanos)>>,
-    orders: Mutex<BTreeMap<(SessionId, OrderId), (Outbound, KnownOrder)>>,
+    orders: Mutex<Orders>,
+}
+
+#[derive(Debug, Default)]
+struct Orders {
+    /// With the last event of each. A tree moves its values whenever it changes, so they are boxed.
+    by_id: BTreeMap<(SessionId, OrderId), (Outbound, Box<KnownOrder>)>,
+    /// In the order of the answers, which is nearly that of their events.
+    answers: VecDeque<(Outbound, SessionId, OrderId)>,
+}
+
+impl Orders {
+    fn remove_up_to(&mut self, position: Outbound) {
+        while let Some(&(event, session, id)) = self.answers.front().filter(|(event, ..)| *event <= position)
+        {
+            self.answers.pop_front();
+            // A later answer may have replaced it.
+            if self.by_id.get(&(session, id)).is_some_and(|(last, _)| *last == event) {
+                self.by_id.remove(&(session, id));
+            }
+        }
+    }
 }
 
 impl AnsweredOrders {
@@ -70,12 +89,13 @@ impl AnsweredOrders {
         position: Outbound,
         session: SessionId,
         report: &OrderReport,
-        order: KnownOrder,
+        order: Box<KnownOrder>,
     ) {
         self.record_event(report.event);
         let mut orders = self.orders.lock().unwrap_or_else(PoisonError::into_inner);
-        orders.retain(|_, (event, _)| *event > position);
-        orders.insert((session, report.order), (report.event, order));
+        orders.remove_up_to(position);
+        orders.by_id.insert((session, report.order), (report.event, order));
+        orders.answers.push_back((report.event, session, report.order));
     }
 
     /// Records that something was answered up to this event.
@@ -87,9 +107,9 @@ impl AnsweredOrders {
     pub(crate) fn find(&self, state: &ExchangeState, session: SessionId, id: OrderId) -> Option<KnownOrder> {
         let orders = self.orders.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((_, order)) =
-            orders.get(&(session, id)).filter(|(event, _)| *event > state.place.outbound)
+            orders.by_id.get(&(session, id)).filter(|(event, _)| *event > state.place.outbound)
         {
-            return Some(order.clone());
+            return Some(KnownOrder::clone(order));
         }
         drop(orders);
         let order = state.order_of(session, id)?;

@@ -1,5 +1,5 @@
-//! The node. One thread follows the exchange, one the status of the cluster, one answers public requests, one the changes of traders
-//! and one their reads, so that nothing else delays an order. Operators have two threads of their own.
+//! The node. One thread follows the exchange, one the status of the cluster, one answers public requests, and one the reads of
+//! traders. Their changes have one or more threads, so that nothing else delays an order. Operators have two threads of their own.
 
 use crate::admin::{self, Control, Results};
 use crate::answered::AnsweredOrders;
@@ -22,7 +22,7 @@ use anyhow::Context;
 use axum::Router;
 use cluster::Role;
 use follower::{Checkpoints, EventPosition, Follower, FollowerNode, Progress, Received, StatusThread, View};
-use http_common::server::{ServerLimits, serve};
+use http_common::server::{ServerLimits, serve_on};
 use node::configuration::GatewayTls;
 use node::process::raise_file_limit;
 use node::process::spawn_essential;
@@ -31,6 +31,7 @@ use orders::{Inconsistent, Outcome};
 use secrets::TlsIdentity;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::slice;
 use std::sync::{Arc, PoisonError, RwLock};
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -40,6 +41,8 @@ use wire::{Event, EventData, Nanos, ParticipantId};
 
 /// The interval at which answering threads check whether to stop.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// More would wait for the one thread that applies the events.
+const MAX_DEFAULT_THREADS: usize = 4;
 /// Files and connections of a web node besides those of its clients.
 const OTHER_DESCRIPTORS: u64 = 1_000;
 
@@ -73,13 +76,15 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     let (pending, channels, latency) =
         (Arc::<PendingRequests>::default(), Arc::<Channels>::default(), Arc::<LatencySamples>::default());
     let progress = Progress::default();
-    let (public, private) = (runtime()?, runtime()?);
+    let public = runtime()?;
+    let private =
+        (0..threads_for_changes(configuration)).map(|_| runtime()).collect::<Result<Vec<_>, _>>()?;
     // With more threads for files, the reads of one customer could take every core.
     let reads = Builder::new_current_thread().max_blocking_threads(1).enable_all().build();
     let reads = reads.context("cannot create the runtime for reads")?;
     let protocol = tokio::sync::watch::Sender::new(None);
     let router = node.api.map(|_| {
-        let _inside = private.enter();
+        let _inside = private[0].enter();
         anyhow::Ok(OrderRouter::open(
             session_configs(configuration, &keys)?,
             *clock,
@@ -123,8 +128,8 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
         &started.metrics,
         configuration.web.tls.iter().map(|files| files.certificate.clone()),
     );
-    let listen = |runtime: &Runtime, address: SocketAddr, router: Router, what: &str| {
-        let _inside = runtime.enter();
+    let listen = |runtimes: &[Runtime], address: SocketAddr, router: Router, what: &str| {
+        let _inside = runtimes[0].enter();
         // Without operators' keys only the address protects the administration.
         let is_unprotected = what == "admin" && configuration.operators.entries.is_empty();
         let listener =
@@ -132,13 +137,14 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
                 .and_then(tokio::net::TcpListener::from_std);
         let listener =
             listener.with_context(|| format!("cannot answer at {address} (the node's field `{what}`)"))?;
-        runtime.spawn(serve(listener, router, server_limits(configuration), tls_identity.clone()));
+        let handles = runtimes.iter().map(|runtime| runtime.handle().clone()).collect();
+        tokio::spawn(serve_on(handles, listener, router, server_limits(configuration), tls_identity.clone()));
         let scheme = if tls_identity.is_some() { "https" } else { "http" };
         tracing::info!("answering at {scheme}://{address} ({what})");
         anyhow::Ok(())
     };
     if let Some(address) = node.listeners.http {
-        listen(&public, address, api::public(&app(ApiKeys::default(), None)), "http")?;
+        listen(slice::from_ref(&public), address, api::public(&app(ApiKeys::default(), None)), "http")?;
     }
     let (results, mut answering) = (Arc::<Results>::default(), Vec::new());
     if let Some(&address) = configuration.extensions.admin.get(&node.id) {
@@ -148,7 +154,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
         )?;
         let (operators, (control, thread)) = (runtime()?, Control::start(started)?);
         let router = admin::router(&app(ApiKeys::default(), None), control, Arc::clone(&results), own)?;
-        listen(&operators, address, router, "admin")?;
+        listen(slice::from_ref(&operators), address, router, "admin")?;
         answering.extend([thread, start_server(operators, "admin", shutdown)?]);
     }
     if let Some(address) = node.listeners.api {
@@ -159,7 +165,8 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
         crate::webhooks::start(file, &configuration.data_of(node), &app(ApiKeys::default(), None), &sending)?;
         answering.push(start_server(sending, "webhooks", shutdown)?);
     }
-    for (runtime, name) in [(public, "public"), (private, "private"), (reads, "reads")] {
+    let private = private.into_iter().map(|runtime| (runtime, "private"));
+    for (runtime, name) in private.chain([(public, "public"), (reads, "reads")]) {
         answering.push(start_server(runtime, name, shutdown)?);
     }
     let (watcher, watcher_state) =
@@ -265,6 +272,13 @@ fn server_limits(configuration: &Configuration) -> ServerLimits {
     }
 }
 
+/// At least one. By default half of the cores are left to the other threads, and to nodes on the same host.
+fn threads_for_changes(configuration: &Configuration) -> usize {
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    configuration.extensions.web_threads.unwrap_or((cores / 2).min(MAX_DEFAULT_THREADS)).max(1)
+}
+
+/// One thread. A runtime that moves tasks between threads would reorder the requests of a WebSocket.
 fn runtime() -> anyhow::Result<Runtime> {
     Builder::new_current_thread().enable_all().build().context("cannot create the runtime of a server")
 }

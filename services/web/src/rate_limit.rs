@@ -66,6 +66,10 @@ pub(crate) struct Quota {
     pub(crate) reset: u32,
 }
 
+fn debt(clients: &BTreeMap<Client, Nanos>, now: Nanos, client: Client) -> Nanos {
+    clients.get(&client).map_or(Nanos(0), |paid_at| paid_at.since(now))
+}
+
 impl RateLimiter {
     /// With a multiple of the configured rates.
     pub(crate) fn of(Configuration { web, extensions, .. }: &Configuration, times: u32) -> Self {
@@ -96,23 +100,20 @@ impl RateLimiter {
         self.paid_at.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn debt(&self, now: Nanos, client: Client) -> Nanos {
-        self.lock().get(&client).map_or(Nanos(0), |paid_at| paid_at.since(now))
-    }
-
     /// Counts requests if they are allowed. More than those of one second never are.
     ///
     /// # Errors
     /// A limit is exceeded.
     pub(crate) fn acquire(&self, now: Nanos, client: Client, requests: u32) -> Result<(), Exceeded> {
+        let mut clients = self.lock();
         let excess = |client| {
-            let debt = self.debt(now, client).saturating_add(self.price(client, requests));
+            let debt = debt(&clients, now, client).saturating_add(self.price(client, requests));
             Exceeded { client, wait: debt.since(Nanos::SECOND) }
         };
         match client.payers().map(excess).max_by_key(|excess| excess.wait) {
             Some(exceeded) if exceeded.wait > Nanos(0) => Err(exceeded),
             _ => {
-                self.charge(now, client, requests);
+                self.add_debt(&mut clients, now, client, requests);
                 Ok(())
             }
         }
@@ -120,7 +121,10 @@ impl RateLimiter {
 
     /// Counts work that is done, even beyond the limit.
     pub(crate) fn charge(&self, now: Nanos, client: Client, requests: u32) {
-        let mut clients = self.lock();
+        self.add_debt(&mut self.lock(), now, client, requests);
+    }
+
+    fn add_debt(&self, clients: &mut BTreeMap<Client, Nanos>, now: Nanos, client: Client, requests: u32) {
         if clients.len() >= MAX_CLIENTS && !clients.contains_key(&client) {
             clients.retain(|_, paid_at| *paid_at > now);
             if clients.len() >= MAX_CLIENTS / 2 {
@@ -135,8 +139,9 @@ impl RateLimiter {
 
     /// How many requests a client may send at once, and when that is the whole limit again.
     pub(crate) fn quota(&self, now: Nanos, client: Client) -> Quota {
+        let clients = self.lock();
         let left = |payer| {
-            let used = self.debt(now, payer).0.div_ceil(self.price(payer, 1).0.max(1));
+            let used = debt(&clients, now, payer).0.div_ceil(self.price(payer, 1).0.max(1));
             self.rate_of(payer).saturating_sub(u32::try_from(used).unwrap_or(u32::MAX))
         };
         let limit = self.rate_of(client);

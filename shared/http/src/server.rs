@@ -18,7 +18,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_rustls::TlsAcceptor;
@@ -136,7 +137,19 @@ pub async fn serve(
     limits: ServerLimits,
     tls_identity: Option<TlsIdentity>,
 ) {
-    let limits = Arc::new(limits);
+    serve_on(vec![Handle::current()], listener, router, limits, tls_identity).await;
+}
+
+/// The same with the connections spread over several runtimes. Each stays with one, so if that has one thread, the tasks that a
+/// connection spawns start in their order.
+pub async fn serve_on(
+    runtimes: Vec<Handle>,
+    listener: TcpListener,
+    router: Router,
+    limits: ServerLimits,
+    tls_identity: Option<TlsIdentity>,
+) {
+    let (limits, mut runtimes) = (Arc::new(limits), runtimes.iter().cycle());
     let (counts, places) =
         (Arc::<ConnectionCounts>::default(), Arc::new(Semaphore::new(limits.max_connections)));
     let mut logged_at: Option<Instant> = None;
@@ -169,7 +182,9 @@ pub async fn serve(
         let _ = socket2::SockRef::from(&stream).set_tcp_user_timeout(Some(limits.stall_timeout));
         let (router, tls_identity) = (router.clone(), tls_identity.as_ref().map(TlsIdentity::current));
         let limits = Arc::clone(&limits);
-        tokio::spawn(async move {
+        let (Some(runtime), Ok(stream)) = (runtimes.next(), stream.into_std()) else { continue };
+        runtime.spawn(async move {
+            let Ok(stream) = TcpStream::from_std(stream) else { return };
             match tls_identity {
                 None => serve_connection(stream, peer, router, limits).await,
                 Some(tls_identity) => {
@@ -219,7 +234,6 @@ pub(crate) mod tests {
     use rustls::{ClientConfig, RootCertStore};
     use std::net::Ipv4Addr;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
-    use tokio::net::TcpStream;
     use tokio_rustls::TlsConnector;
 
     pub(crate) fn limits() -> ServerLimits {
@@ -287,6 +301,28 @@ pub(crate) mod tests {
             let mut answer = String::new();
             stream.read_to_string(&mut answer).await.unwrap();
             assert_eq!(answer.rsplit(' ').next(), Some(client), "{forwarded}");
+        }
+    }
+
+    #[tokio::test]
+    async fn connections_are_served_by_each_runtime_in_turn() {
+        let runtimes = ["one", "two"].map(|name| {
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+            let (handle, (stop, stopped)) = (runtime.handle().clone(), tokio::sync::oneshot::channel::<()>());
+            std::thread::Builder::new()
+                .name(name.to_owned())
+                .spawn(move || runtime.block_on(stopped))
+                .unwrap();
+            (handle, stop)
+        });
+        let thread = || async { std::thread::current().name().unwrap().to_owned() };
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+        let (address, handles) =
+            (listener.local_addr().unwrap(), runtimes.iter().map(|it| it.0.clone()).collect());
+        tokio::spawn(serve_on(handles, listener, Router::new().route("/", get(thread)), limits(), None));
+        for name in ["one", "two", "one"] {
+            let answer = request(TcpStream::connect(address).await.unwrap()).await;
+            assert!(answer.ends_with(name), "{answer}");
         }
     }
 

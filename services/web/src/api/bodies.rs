@@ -61,9 +61,7 @@ pub(crate) async fn read(State(app): State<Arc<App>>, request: Request, next: Ne
 }
 
 /// Compresses long texts.
-pub(super) async fn compress(request: Request, next: Next) -> Response {
-    let is_wanted = accepts_gzip(request.headers());
-    let response = next.run(request).await;
+pub(super) async fn compress(response: Response, is_wanted: bool) -> Response {
     let kind = response.headers().get(CONTENT_TYPE).map_or(&b""[..], HeaderValue::as_bytes);
     let is_text = kind.starts_with(b"text/") || kind.starts_with(b"application/json");
     let length = response.body().size_hint().exact().unwrap_or(0);

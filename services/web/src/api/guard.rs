@@ -32,59 +32,88 @@ const QUOTA_HEADERS: [HeaderName; 3] = [
     HeaderName::from_static("ratelimit-reset"),
 ];
 
-pub(super) async fn pass(State(app): State<Arc<App>>, mut request: Request, next: Next) -> Response {
-    let (arrived, peer) = (app.clock.now(), request.extensions().get::<Peer>());
-    let trader = token(request.headers()).and_then(|token| Trader::authenticate(&app, token).ok());
-    let client = trader.map(Trader::client).or(peer.map(|peer| Client::Address(peer.network)));
-    // The server has closed the connections of blocked addresses, but not those of a proxy.
-    let allowed = match client {
-        _ if peer.is_some_and(|peer| app.settings().blocked.contains(&peer.address)) => {
-            Err(Problem::new(StatusCode::FORBIDDEN, Code::NotPermitted, "this address is blocked"))
-        }
-        Some(client) => count(&app, client, 1),
-        None => Ok(()),
-    };
-    if let Some(client) = client {
-        request.extensions_mut().insert(client);
-    }
-    let origin = request.headers().get(header::ORIGIN).cloned();
-    let known = origin
-        .filter(|origin| app.settings().origins.iter().any(|known| known.as_bytes() == origin.as_bytes()));
-    let mut response = match allowed {
-        Err(problem) => problem.into_response(),
-        // A CORS preflight request of an allowed origin.
-        Ok(()) if request.method() == Method::OPTIONS && known.is_some() => {
-            StatusCode::NO_CONTENT.into_response()
-        }
-        Ok(()) => next.run(request).await,
-    };
-    let headers = response.headers_mut();
-    for (name, value) in SECURITY_HEADERS {
-        headers.insert(name, HeaderValue::from_static(value));
-    }
-    if let Some(client) = client {
-        // So the quota includes this request, however long its answer has taken.
-        let Quota { limit, remaining, reset } = app.requests.quota(arrived, client);
-        for (name, value) in QUOTA_HEADERS.into_iter().zip([limit, remaining, reset]) {
-            headers.insert(name, value.into());
-        }
-    }
-    if let Some(origin) = known {
-        share(headers, origin);
-    }
-    response
+/// What was decided about a request before it is handled.
+pub(super) struct Admission {
+    /// The response, if the request is not handled.
+    pub(super) refusal: Option<Box<Response>>,
+    arrived: Nanos,
+    client: Option<Client>,
+    /// The origin of the page that sent it, if that may read the response.
+    origin: Option<HeaderValue>,
 }
 
-/// Rejects requests while the exchange's state is outdated, since clients would take it for the present one. Reads
-/// also wait for the events of what was answered before.
-pub(crate) async fn require_current(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
-    let now = app.clock.now();
-    let reads = request.method() == Method::GET;
-    if app.progress.is_current(now) && (!reads || AnsweredOrders::arrived(&app).await) {
-        return next.run(request).await;
+impl Admission {
+    /// Counts a request, and adds its [`Client`] to it.
+    pub(super) fn of(app: &App, request: &mut Request) -> Self {
+        let (arrived, peer) = (app.clock.now(), request.extensions().get::<Peer>());
+        let trader = token(request.headers()).and_then(|token| Trader::authenticate(app, token).ok());
+        let client = trader.map(Trader::client).or(peer.map(|peer| Client::Address(peer.network)));
+        // The server has closed the connections of blocked addresses, but not those of a proxy.
+        let allowed = match client {
+            _ if peer.is_some_and(|peer| app.settings().blocked.contains(&peer.address)) => {
+                Err(Problem::new(StatusCode::FORBIDDEN, Code::NotPermitted, "this address is blocked"))
+            }
+            Some(client) => count(app, client, 1),
+            None => Ok(()),
+        };
+        if let Some(client) = client {
+            request.extensions_mut().insert(client);
+        }
+        let is_known = |origin: &&HeaderValue| {
+            app.settings().origins.iter().any(|known| known.as_bytes() == origin.as_bytes())
+        };
+        let origin = request.headers().get(header::ORIGIN).filter(is_known).cloned();
+        let refusal = match allowed {
+            Err(problem) => Some(problem.into_response()),
+            // A CORS preflight request of an allowed origin.
+            Ok(()) if request.method() == Method::OPTIONS && origin.is_some() => {
+                Some(StatusCode::NO_CONTENT.into_response())
+            }
+            Ok(()) => None,
+        };
+        Self { refusal: refusal.map(Box::new), arrived, client, origin }
     }
-    let then = "nothing was done; try again later, or ask another web node";
-    Problem::not_current(&app.progress, now, then).into_response()
+
+    pub(super) fn add_headers(self, app: &App, mut response: Response) -> Response {
+        let headers = response.headers_mut();
+        headers.reserve(SECURITY_HEADERS.len() + QUOTA_HEADERS.len());
+        for (name, value) in SECURITY_HEADERS {
+            headers.insert(name, HeaderValue::from_static(value));
+        }
+        if let Some(client) = self.client {
+            // So the quota includes this request, however long its answer has taken.
+            let Quota { limit, remaining, reset } = app.requests.quota(self.arrived, client);
+            for (name, value) in QUOTA_HEADERS.into_iter().zip([limit, remaining, reset]) {
+                headers.insert(name, value.into());
+            }
+        }
+        if let Some(origin) = self.origin {
+            share(headers, origin);
+        }
+        response
+    }
+}
+
+/// Fails while the exchange's state is outdated, since clients would take it for the present one. Reads also wait for the events of what
+/// was answered before.
+pub(super) async fn check_current(app: &App, is_read: bool) -> Result<(), Problem> {
+    let now = app.clock.now();
+    if app.progress.is_current(now) && (!is_read || AnsweredOrders::arrived(app).await) {
+        return Ok(());
+    }
+    Err(Problem::not_current(
+        &app.progress,
+        now,
+        "nothing was done; try again later, or ask another web node",
+    ))
+}
+
+/// The same as a layer.
+pub(crate) async fn require_current(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
+    match check_current(&app, request.method() == Method::GET).await {
+        Ok(()) => next.run(request).await,
+        Err(problem) => problem.into_response(),
+    }
 }
 
 fn count(app: &App, client: Client, requests: u32) -> Result<(), Problem> {

@@ -35,11 +35,11 @@ use crate::feed;
 use crate::state::ExchangeState;
 use crate::wallet::Cursor;
 use ::orders::Instrument;
-use axum::extract::State;
 use axum::extract::ws::WebSocketUpgrade;
+use axum::extract::{Request, State};
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderValue};
 use axum::http::{Method, StatusCode};
-use axum::middleware::{from_fn, from_fn_with_state};
+use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
@@ -145,8 +145,7 @@ fn others(app: &Arc<App>) -> Router<Arc<App>> {
 
 fn finish(state: Router<Arc<App>>, app: &Arc<App>) -> Router {
     state
-        .route_layer(from_fn_with_state(Arc::clone(app), reads::count))
-        .route_layer(from_fn_with_state(Arc::clone(app), guard::require_current))
+        .route_layer(from_fn_with_state(Arc::clone(app), with_state))
         .merge(others(app))
         .fallback(|| async {
             Problem::not_found(Code::NotFound, "nothing has this address; see /v1/openapi.json")
@@ -155,11 +154,34 @@ fn finish(state: Router<Arc<App>>, app: &Arc<App>) -> Router {
             let detail = format!("{method} is not what this address is for");
             Problem::new(StatusCode::METHOD_NOT_ALLOWED, Code::MethodNotAllowed, detail)
         })
-        .layer(from_fn_with_state(Arc::clone(app), bodies::read))
-        .layer(from_fn(bodies::compress))
-        .layer(from_fn_with_state(Arc::clone(app), reads::move_aside))
-        .layer(from_fn_with_state(Arc::clone(app), guard::pass))
+        .layer(from_fn_with_state(Arc::clone(app), around_all))
         .with_state(Arc::clone(app))
+}
+
+/// What every request passes. These are not layers of their own, since a layer allocates and copies the request several times.
+async fn around_all(State(app): State<Arc<App>>, mut request: Request, next: Next) -> Response {
+    let mut admission = guard::Admission::of(&app, &mut request);
+    let response = match admission.refusal.take() {
+        Some(response) => *response,
+        None if reads::is_read(&request) => {
+            reads::move_aside(&app, respond(Arc::clone(&app), request, next)).await
+        }
+        None => respond(Arc::clone(&app), request, next).await,
+    };
+    admission.add_headers(&app, response)
+}
+
+async fn respond(app: Arc<App>, request: Request, next: Next) -> Response {
+    let accepts_gzip = bodies::accepts_gzip(request.headers());
+    bodies::compress(bodies::read(State(app), request, next).await, accepts_gzip).await
+}
+
+/// What the requests pass that need the exchange's state.
+async fn with_state(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
+    match guard::check_current(&app, request.method() == Method::GET).await {
+        Ok(()) => reads::count(State(app), request, next).await,
+        Err(problem) => problem.into_response(),
+    }
 }
 
 /// Upgrades to a WebSocket (docs/reference/http.md).

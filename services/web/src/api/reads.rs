@@ -26,20 +26,22 @@ pub(super) fn charge_search(app: &App, trader: impl Into<Option<Trader>>, record
     trader.into().into_iter().for_each(|trader| app.reads.charge(app.clock.now(), trader.client(), cost));
 }
 
-fn is_read(request: &Request) -> bool {
+pub(super) fn is_read(request: &Request) -> bool {
     // Orders arrive over WebSockets too.
     matches!(*request.method(), Method::GET | Method::HEAD) && request.uri().path() != super::STREAM_PATH
 }
 
 /// Moves a read to the thread for reads. It ends if its client leaves.
-pub(super) async fn move_aside(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
-    if !is_read(&request) {
-        return next.run(request).await;
-    }
+pub(super) fn move_aside<F>(app: &App, read: F) -> impl Future<Output = Response> + use<F>
+where
+    F: Future<Output = Response> + Send + 'static,
+{
     let mut task = JoinSet::new();
-    task.spawn_on(next.run(request), &app.reader);
-    let response = task.join_next().await.and_then(Result::ok);
-    response.unwrap_or_else(|| StatusCode::INTERNAL_SERVER_ERROR.into_response())
+    task.spawn_on(read, &app.reader);
+    async move {
+        let response = task.join_next().await.and_then(Result::ok);
+        response.unwrap_or_else(|| StatusCode::INTERNAL_SERVER_ERROR.into_response())
+    }
 }
 
 /// Rejects a read while its client has not paid for the earlier ones.

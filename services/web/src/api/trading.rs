@@ -135,7 +135,7 @@ async fn place_order(
     }
     let cl_ord_id = cl_ord_id_of(app, key.as_ref());
     let session = if is_dry_run { trader.session } else { owner_of_new_orders(app, trader).await? };
-    let (request, requested, known) = {
+    let (request, requested, mut known) = {
         let state = app.state();
         let owner = state.ledger.participant_of(trader.session);
         let self_trade = owner.and_then(|owner| app.configuration.extensions.self_trade.get(&owner).copied());
@@ -170,11 +170,8 @@ async fn place_order(
             app.hashed_keys.remember(cl_ord_id, &key.text);
         }
         let json = Order::requested(terms, (cl_ord_id, account), &state);
-        (
-            request,
-            requested,
-            KnownOrder { owner: session, cl_ord_id, entered_as: cl_ord_id, terms, decimals, json },
-        )
+        let known = KnownOrder { owner: session, cl_ord_id, entered_as: cl_ord_id, terms, decimals, json };
+        (request, requested, Box::new(known))
     };
     let account = known.json.account.clone();
     let repeated = |first| match find_order(app, trader, first)? {
@@ -188,7 +185,7 @@ async fn place_order(
     }
     match send_request(app, (trader, session), request).await? {
         RequestOutcome::Reported(report) => {
-            let mut known = known.reported(&report);
+            known.update(&report);
             (known.json.id, known.json.creation_time) = (report.order.to_string(), millis(report.at));
             let json = known.json.clone();
             app.answered.record(app.state().place.outbound, trader.session, &report, known);
@@ -277,7 +274,7 @@ async fn change_known(
         return order(StatusCode::OK, find_order(app, trader, id)?);
     }
     let terms = changes.apply(&known.terms);
-    let mut changed = known.clone();
+    let mut changed = Box::new(known.clone());
     let text = |price: Price| (price != Price(0)).then(|| decimals.price_text(price));
     (changed.json.price, changed.json.stop_price) = (text(terms.price), text(terms.stop_price));
     changed.terms = terms;
@@ -301,7 +298,7 @@ pub(super) async fn cancel(
     let known = find_known(app, trader, id)?;
     let (symbol, _) = symbol_and_decimals(app, known.terms.instrument)?;
     let kind = RequestKind::Cancel(known.cl_ord_id);
-    alter(app, trader, id, key.as_ref(), known, (symbol, kind), &is_same).await
+    alter(app, trader, id, key.as_ref(), Box::new(known), (symbol, kind), &is_same).await
 }
 
 /// Sends the change or cancel of an order. `known` is the order as it will be, but for its quantities and status.
@@ -310,7 +307,7 @@ async fn alter(
     trader: Trader,
     id: OrderId,
     key: Option<&IdempotencyKey>,
-    mut known: KnownOrder,
+    mut known: Box<KnownOrder>,
     (symbol, kind): (Symbol, RequestKind),
     is_same: &impl Fn(&ExecutedRequest) -> bool,
 ) -> Answered {
@@ -329,7 +326,7 @@ async fn alter(
             if matches!(kind, RequestKind::Replace(..)) {
                 known.cl_ord_id = cl_ord_id;
             }
-            let known = known.reported(&report);
+            known.update(&report);
             let json = known.json.clone();
             app.answered.record(app.state().place.outbound, trader.session, &report, known);
             order(StatusCode::OK, json)

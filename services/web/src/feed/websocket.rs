@@ -10,6 +10,7 @@ use crate::rate_limit;
 use axum::extract::ws::{CloseFrame, Message, Utf8Bytes, WebSocket, close_code};
 use futures_util::stream::SplitStream;
 use futures_util::{FutureExt, StreamExt};
+use serde::Serialize;
 use serde_json::json;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -174,15 +175,10 @@ impl Client {
         } else {
             trading::submit(app, &self.queue, trader, fields).right_future()
         };
+        // A task is moved several times before it runs.
+        let executed = Box::pin(executed);
         tokio::spawn(async move {
-            let result = executed.await;
-            let retry_after = result.as_ref().err().and_then(Problem::retry_after);
-            let mut answer = json!(BatchResult::from(result));
-            if let Some(seconds) = retry_after {
-                answer["error"]["retryAfter"] = seconds.into();
-            }
-            answer["request"] = request.into();
-            permit.send(answer.to_string());
+            permit.send(answer_text(request, executed.await.into()));
         });
         Ok(true)
     }
@@ -195,6 +191,23 @@ impl Client {
         self.subscriber.send(request).await.map_err(|_| Disconnected)?;
         answered.await.map_err(|_| Disconnected)
     }
+}
+
+/// The answer to a request for orders.
+fn answer_text(request: Option<String>, result: BatchResult) -> String {
+    #[derive(Serialize)]
+    struct Answer {
+        request: Option<String>,
+        #[serde(flatten)]
+        result: BatchResult,
+    }
+    let answer = Answer { request, result };
+    let Some(seconds) = answer.result.error.as_ref().and_then(Problem::retry_after) else {
+        return serde_json::to_string(&answer).expect("texts and numbers");
+    };
+    let mut answer = json!(answer);
+    answer["error"]["retryAfter"] = seconds.into();
+    answer.to_string()
 }
 
 /// Whether a message was not read because of its length.

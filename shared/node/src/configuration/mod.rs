@@ -217,6 +217,8 @@ pub struct Extensions {
     pub web_proxies: crate::listener::Proxies,
     /// `web.max_customer_rate`: requests a second with all keys of a customer, which can create keys by itself.
     pub max_customer_rate: u32,
+    /// `web.threads`.
+    pub web_threads: Option<usize>,
     /// `archive.postings`: how long a web node keeps them; `None`: for ever.
     pub kept_postings: Option<Nanos>,
     host_names: host_names::HostNames,

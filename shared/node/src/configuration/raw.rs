@@ -401,6 +401,8 @@ section! {
         max_key_rate: u32 = 1_000,
         /// The same with all keys of a customer together, from rules 7. By default twice `max_key_rate`.
         max_customer_rate: Option<u32>,
+        /// Threads of a web node for orders and transfers, 1 to 64. By default half of the cores that it may use, and at most 4.
+        threads: Option<usize>,
         /// Blocked addresses, as in `["10.1.2.3", "2001:db8::7"]`.
         block: Vec<IpAddr>,
         /// Load balancers, as in `["10.0.3.0/24"]`. For their requests, the last other address in `X-Forwarded-For` counts as the

@@ -153,6 +153,7 @@ pub(super) fn configuration(path: &Path, text: &str) -> Result<Configuration, Co
             backup: super::archive::backup(&source, &file)?,
             fix_proxies: file.fix.proxies.clone(),
             web_proxies: file.web.proxies.clone(),
+            web_threads: file.web.threads,
             max_customer_rate: file.web.max_customer_rate.unwrap_or(file.web.max_key_rate.saturating_mul(2)),
             kept_postings: file.archive.postings.0,
             loggers_without_events,

@@ -81,6 +81,9 @@ pub(super) fn web(source: &SourceFile<'_>, all: &raw::File) -> Result<Web, Confi
             "max_rate and max_key_rate must be at least 1, or every request is rejected",
         );
     }
+    if file.threads.is_some_and(|threads| !(1..=64).contains(&threads)) {
+        return refused("threads", "threads must be 1 to 64");
+    }
     if file.max_customer_rate.is_some_and(|rate| rate < file.max_key_rate) {
         return refused("max_customer_rate", "max_customer_rate must be at least max_key_rate");
     }

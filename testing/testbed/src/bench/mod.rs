@@ -30,6 +30,7 @@ mod transfers;
 mod venue;
 mod wallet;
 mod web;
+mod web_orders;
 
 use crate::load::{self, Plan, Report};
 use anyhow::Context;
@@ -68,6 +69,8 @@ pub enum Bench {
     Pauses(pauses::PausesArgs),
     /// Orders over HTTP, FIX beside a flood of HTTP requests, and thousands of WebSockets.
     Web(web::WebArgs),
+    /// Orders a second at a web node, and its CPU time for each.
+    WebOrders(web_orders::WebOrdersArgs),
     /// Customers that are created through the administration API, the memory of each, and many of them connected at once.
     Customers(customers::CustomersArgs),
     /// What a customer at its limits costs another one that trades, at each endpoint and channel.
@@ -175,6 +178,7 @@ pub fn run(bench: &Bench) -> anyhow::Result<()> {
         Bench::Followers(runs) => followers::run(runs, &mut out, &shutdown),
         Bench::Hour(ref args) => hour::run(args, &mut out, &shutdown),
         Bench::Web(args) => web::run(args, &mut out, &shutdown),
+        Bench::WebOrders(ref args) => web_orders::run(args, &mut out, &shutdown),
         Bench::Customers(args) => customers::run(args, &mut out, &shutdown),
         Bench::Neighbours(ref args) => neighbours::run(args, &mut out, &shutdown),
         Bench::History(args) => history::run(args, &mut out, &shutdown),

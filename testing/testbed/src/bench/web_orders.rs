@@ -1,0 +1,129 @@
+//! `lockstep bench web-orders`: how many orders a web node answers, and its CPU time for each: singly over HTTP, in batches, and over
+//! WebSockets.
+
+use super::machine::thread_times;
+use super::{from_seconds, median, micros, temporary_directory};
+use crate::clients::web::{HttpConnection, WebSocketListeners};
+use anyhow::{Context, ensure};
+use cluster::Role;
+use launcher::{LocalCluster, LocalPlan, Shape, binaries_beside_this_one, token_of};
+use node::{Clock, Configuration, Shutdown};
+use std::io::Write;
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::path::{Path, PathBuf};
+use wire::Nanos;
+
+const ORDER: &str = r#"{"symbol":"AMZN","side":"buy","price":"1.00","quantity":"1"}"#;
+/// Orders without an answer, however they are sent.
+const IN_FLIGHT: usize = 100;
+const BATCH: usize = 20;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+enum Channel {
+    Single,
+    Batch,
+    WebSocket,
+}
+
+/// The options of the benchmark.
+#[derive(Clone, Debug, clap::Args)]
+pub struct WebOrdersArgs {
+    /// Runs, each with a new cluster; the result is the median.
+    #[arg(long, default_value_t = 3)]
+    runs: usize,
+    /// Seconds of each run. The orders rest, and an engine holds a million.
+    #[arg(long, default_value_t = 5)]
+    seconds: u64,
+    /// How the orders are sent.
+    #[arg(long, value_enum, value_delimiter = ',', default_value = "single,batch,web-socket")]
+    only: Vec<Channel>,
+    /// Measure in turns with the binaries in this directory.
+    #[arg(long, value_name = "DIRECTORY")]
+    binaries: Option<PathBuf>,
+}
+
+/// Sends requests of so many orders over several connections until a time, and returns the number of orders.
+fn post(
+    api: SocketAddrV4,
+    (path, body, orders): (&str, &str, usize),
+    clock: Clock,
+    until: Nanos,
+) -> anyhow::Result<usize> {
+    let send = || {
+        let (mut connection, mut sent) = (HttpConnection::open(api, Some(&token_of(1)))?, 0);
+        while clock.now() < until {
+            let answer = connection.request("POST", path, body)?;
+            ensure!(answer.status < 300 && !answer.body.contains("\"error\""), "rejected: {}", answer.body);
+            sent += orders;
+        }
+        Ok(sent)
+    };
+    std::thread::scope(|scope| {
+        let threads: Vec<_> = (0..IN_FLIGHT / orders).map(|_| scope.spawn(send)).collect();
+        threads.into_iter().map(|thread| thread.join().ok().context("a client's thread panicked")?).sum()
+    })
+}
+
+fn stream(api: SocketAddrV4, clock: Clock, until: Nanos) -> anyhow::Result<usize> {
+    let first = format!(r#"{{"token":"{}","place":{ORDER}}}"#, token_of(1));
+    let mut sockets =
+        WebSocketListeners::connect_each(api, Ipv4Addr::LOCALHOST, std::iter::repeat_n(first, IN_FLIGHT))?;
+    let (next, mut sent) = (format!(r#"{{"place":{ORDER}}}"#), 0);
+    loop {
+        sockets.wait_for_all(clock, &mut |_| sent += 1)?;
+        ensure!(!sockets.has_error(), "an order was rejected");
+        if clock.now() >= until {
+            return Ok(sent);
+        }
+        (0..IN_FLIGHT).try_for_each(|socket| sockets.send(socket, &next))?;
+    }
+}
+
+/// Orders a second, and the microseconds for each in the web node and in its busiest thread.
+fn measure(channel: Channel, seconds: u64, binaries: &Path, shutdown: &Shutdown) -> anyhow::Result<[f64; 3]> {
+    let directory = temporary_directory()?;
+    let more = "[web]\nmax_rate = 4000000000\nmax_key_rate = 4000000000\n".to_owned();
+    let plan = LocalPlan { webs: 1, event_journals: 2, more, ..LocalPlan::of(Shape::ThreeHosts) };
+    let configuration = Configuration::load(&plan.write(directory.path())?)?;
+    let api = configuration.nodes_of(Role::Web).find_map(|web| web.api).context("a web node is planned")?;
+    let mut cluster = LocalCluster::start(configuration, binaries)?;
+    cluster.wait_until_ready(shutdown)?;
+    cluster.wait_until_settled(from_seconds(30), shutdown)?;
+    let web = cluster.processes_of(Role::Web).into_iter().next().context("the web node runs")?;
+    let (clock, before) = (cluster.clock(), thread_times(web)?);
+    let until = clock.now().saturating_add(from_seconds(seconds));
+    let batch = format!(r#"{{"requests":[{}]}}"#, vec![format!(r#"{{"place":{ORDER}}}"#); BATCH].join(","));
+    let orders = match channel {
+        Channel::Single => post(api, ("/v1/order", ORDER, 1), clock, until),
+        Channel::Batch => post(api, ("/v1/order/batch", &batch, BATCH), clock, until),
+        Channel::WebSocket => stream(api, clock, until),
+    }? as f64;
+    let spent = |(thread, time)| time - before.get(&thread).unwrap_or(&0);
+    let spent: Vec<u64> = thread_times(web)?.into_iter().map(spent).collect();
+    cluster.kill_all();
+    let [all, busiest] = [spent.iter().sum(), spent.iter().copied().max().unwrap_or(0)].map(micros);
+    Ok([orders / seconds as f64, all / orders, busiest / orders])
+}
+
+pub(super) fn run(args: &WebOrdersArgs, out: &mut dyn Write, shutdown: &Shutdown) -> anyhow::Result<()> {
+    ensure!(args.runs > 0 && args.seconds > 0, "every number must be above zero");
+    let builds: Vec<_> = [binaries_beside_this_one()?].into_iter().chain(args.binaries.clone()).collect();
+    writeln!(
+        out,
+        "{:<12}{}",
+        "medians",
+        "  orders a second  CPU time, us  busiest thread".repeat(builds.len())
+    )?;
+    for &channel in &args.only {
+        let run =
+            |_| builds.iter().map(|binaries| measure(channel, args.seconds, binaries, shutdown)).collect();
+        let runs: Vec<Vec<_>> = (0..args.runs).map(run).collect::<anyhow::Result<_>>()?;
+        write!(out, "{:<12}", format!("{channel:?}"))?;
+        for build in 0..builds.len() {
+            let [rate, all, busiest] = [0, 1, 2].map(|at| median(runs.iter().map(|run| run[build][at])));
+            write!(out, "{rate:>17.0}{all:>14.1}{busiest:>16.1}")?;
+        }
+        writeln!(out)?;
+    }
+    Ok(())
+}

@@ -154,7 +154,7 @@ impl<T: Transport> GatewayNode<T> {
         work += link.send_commands(now)?;
         work += link.send_heartbeat(now, sessions.incarnation(), sessions.is_open());
         work += link.publish_status(now, |link| detail(sessions, link, self.connections));
-        self.shed_reporter.publish(now, sessions.shed(), sessions.admission().overload());
+        self.shed_reporter.publish(now, sessions.shed());
         let admission = sessions.admission();
         self.commits.update(now, (admission.in_flight() > 0).then(|| admission.committed()));
         self.answers.update(now, (sessions.unanswered() > 0).then(|| link.answered()));

@@ -163,12 +163,19 @@ impl CommandSequencer {
         self.has_waiting = false;
         let mut left = room;
         let mut outcomes = Vec::new();
-        for (instance, stream) in self.streams.open_mut() {
-            let mut turn = StampingTurn::new(instance, now, left, &mut self.stamper, &mut *out);
-            let mut deliver = |number: u64, bytes: &[u8]| turn.stamp(number, bytes);
-            stream.repair.drain(now, &mut deliver);
-            left -= turn.outcome.stamped;
-            outcomes.push((instance, turn.outcome));
+        // Equal shares first, or under overload the gateway with the lowest number would take all the room.
+        for share in [room.div_ceil(self.streams.open_mut().count().max(1)), room] {
+            outcomes.iter_mut().for_each(|(_, outcome): &mut (_, TurnOutcome)| outcome.lacked_room = false);
+            for (instance, stream) in self.streams.open_mut() {
+                if outcomes.iter().any(|(other, outcome)| *other == instance && outcome.violation.is_some()) {
+                    continue;
+                }
+                let mut turn =
+                    StampingTurn::new(instance, now, left.min(share), &mut self.stamper, &mut *out);
+                stream.repair.drain(now, &mut |number, bytes| turn.stamp(number, bytes));
+                left -= turn.outcome.stamped;
+                outcomes.push((instance, turn.outcome));
+            }
         }
         let mut result = Ok(room - left);
         for (instance, outcome) in outcomes {

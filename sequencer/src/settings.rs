@@ -76,7 +76,11 @@ impl SequencerSettings {
             sequencers: addresses(Role::Sequencer),
             founding: configuration.founding(),
             configuration: Arc::new(configuration.clone()),
-            gap: configuration.gap(),
+            // Commands wait there for room. Those beyond the window would be dropped, and requested again a few hundred at a time.
+            gap: GapConfig {
+                window: configuration.rings.reorder.max(configuration.rings.commands),
+                ..configuration.gap()
+            },
             tick_interval: timing.tick,
             leader_heartbeat_interval: timing.lead,
             heartbeat_interval: timing.present(),

@@ -224,8 +224,8 @@ impl<T: Transport> EngineNode<T> {
 }
 
 /// The other nodes of a shared thread take all frames that have arrived in each cycle. With one batch a cycle the engine would fall ever
-/// further behind them under load.
-const MAX_BATCHES_PER_CYCLE: usize = 16;
+/// further behind them under load. This is twice what a sequencer stamps in a cycle by default.
+const MAX_BATCHES_PER_CYCLE: usize = 64;
 
 impl<T: Transport> Duty for EngineNode<T> {
     // The matching agent needs no wakeup: it executes frames in the cycle in which they are received.

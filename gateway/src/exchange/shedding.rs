@@ -78,6 +78,10 @@ impl ShedOrders {
         self.0[at.expect("every reason stands in the table, as the test shows")] += 1;
     }
 
+    fn main_reason_since(&self, before: &Self) -> Option<Overload> {
+        REASONS[(0..REASONS.len()).max_by_key(|at| self.0[*at] - before.0[*at])?].0
+    }
+
     /// Refused orders of all reasons.
     #[must_use]
     pub fn total(&self) -> u64 {
@@ -91,10 +95,8 @@ pub(crate) struct ShedReporter {
     counters: [Counter; REASONS.len()],
     counted: ShedOrders,
     /// Refused orders that the log has mentioned.
-    logged: u64,
+    logged: ShedOrders,
     logged_at: Nanos,
-    /// The last overload since the last log line.
-    overload: Option<Overload>,
 }
 
 /// Time between two log lines about refused orders.
@@ -115,13 +117,18 @@ impl ShedReporter {
         Self { counters, ..Self::default() }
     }
 
-    /// Publishes the orders refused since the start. `overload` is the present reason, if there is one.
-    pub(crate) fn publish(&mut self, now: Nanos, shed: &ShedOrders, overload: Option<Overload>) {
-        self.overload = overload.or(self.overload);
-        if shed.total() > self.logged && now.since(self.logged_at) >= LOG_INTERVAL {
-            let why = self.overload.map_or_else(|| "engines differ".to_owned(), |why| why.to_string());
-            tracing::warn!(refused = shed.total() - self.logged, why, "new orders are refused at the edge");
-            (self.logged, self.logged_at, self.overload) = (shed.total(), now, None);
+    /// Publishes the orders refused since the start.
+    pub(crate) fn publish(&mut self, now: Nanos, shed: &ShedOrders) {
+        if *shed != self.logged && now.since(self.logged_at) >= LOG_INTERVAL {
+            let why = shed
+                .main_reason_since(&self.logged)
+                .map_or_else(|| "engines differ".to_owned(), |why| why.to_string());
+            tracing::warn!(
+                refused = shed.total() - self.logged.total(),
+                why,
+                "new orders are refused at the edge"
+            );
+            (self.logged, self.logged_at) = (*shed, now);
         }
         if self.counted != *shed {
             for ((counter, total), counted) in self.counters.iter().zip(shed.0).zip(self.counted.0) {
@@ -143,11 +150,11 @@ mod tests {
         let mut reporter = ShedReporter::default();
         let reasons = [None, Some(Leaderless), Some(Loggers), Some(Engine), Some(Successor), Some(Gateway)];
         reasons.into_iter().for_each(|why| shed.add(why));
-        reporter.publish(Nanos(0), &shed, None);
+        reporter.publish(Nanos(0), &shed);
         shed.add(Some(Engine));
-        reporter.publish(Nanos(0), &shed, None);
-        reporter.publish(Nanos(0), &shed, None);
-        assert_eq!(shed.total(), 7);
+        reporter.publish(Nanos(0), &shed);
+        reporter.publish(Nanos(0), &shed);
+        assert_eq!((shed.total(), shed.main_reason_since(&ShedOrders::default())), (7, Some(Engine)));
         assert_eq!(reporter.counters.map(|counter| counter.get()), [1, 1, 1, 2, 1, 1]);
     }
 }

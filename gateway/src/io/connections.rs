@@ -26,6 +26,9 @@ const FIRST_CONNECTION: u64 = 8;
 const READ_BYTES: usize = 8 << 10;
 /// Reads of one connection before the others have their turn.
 const READS_PER_TURN: usize = 2;
+/// A turn that leaves bytes unread is followed by one twice as long, up to this. So an overload is read and rejected, instead of
+/// waiting in the socket, and a cycle still ends within milliseconds.
+const MAX_READS_PER_TURN: usize = 8;
 /// Time for a client to read what waits for it when its connection is to be closed.
 const CLOSE_TIMEOUT: Nanos = Nanos(5_000_000_000);
 /// Connections that are served in one cycle.
@@ -48,6 +51,8 @@ struct Connection {
     is_closing: bool,
     /// Whether the overflow of `unsent` was reported.
     is_limit_reported: bool,
+    /// The length of its next turn; `None` unless it is among the readable connections.
+    next_turn: Option<usize>,
 }
 
 /// A change of the bytes that wait for a client.
@@ -253,10 +258,15 @@ impl ClientConnections {
         }
         let connection = ConnectionId(event.token().0 as u64);
         if event.is_readable() || event.is_read_closed() || event.is_error() {
-            if event.is_read_closed() || event.is_error() {
-                self.connections.entry(connection).and_modify(|entry| entry.is_peer_closed = true);
+            let has_turn = self.connections.get_mut(&connection).is_some_and(|entry| {
+                entry.is_peer_closed |= event.is_read_closed() || event.is_error();
+                let has_turn = entry.next_turn.is_some();
+                entry.next_turn.get_or_insert(READS_PER_TURN);
+                has_turn
+            });
+            if !has_turn {
+                self.readable.push_back(connection);
             }
-            self.readable.push_back(connection);
         }
         if event.is_writable() {
             self.flush(connection);
@@ -364,6 +374,7 @@ impl ClientConnections {
                 is_peer_closed: false,
                 is_closing: false,
                 is_limit_reported: false,
+                next_turn: None,
             },
         );
         handle(self, connection, ClientEvent::Connected(address));
@@ -380,7 +391,9 @@ impl ClientConnections {
     ) {
         let mut buffer = std::mem::take(&mut self.buffer);
         let mut is_readable = true;
-        for _ in 0..READS_PER_TURN {
+        let turn = self.connections.get_mut(&connection).and_then(|entry| entry.next_turn.take());
+        let turn = turn.unwrap_or(READS_PER_TURN);
+        for _ in 0..turn {
             let Some(entry) = self.connections.get_mut(&connection).filter(|entry| !entry.is_closing) else {
                 is_readable = false;
                 break;
@@ -428,7 +441,8 @@ impl ClientConnections {
             }
         }
         self.buffer = buffer;
-        if is_readable {
+        if is_readable && let Some(entry) = self.connections.get_mut(&connection) {
+            entry.next_turn = Some((2 * turn).min(MAX_READS_PER_TURN));
             self.readable.push_back(connection);
         }
     }
@@ -562,6 +576,27 @@ mod tests {
             let expected: &[_] =
                 if is_exceeded { &["blocked", "exceeded", "unblocked"] } else { &["blocked", "unblocked"] };
             assert_eq!(events, expected);
+        }
+    }
+
+    #[test]
+    fn a_client_that_sends_faster_than_it_is_read_has_one_turn_in_a_cycle() {
+        let (mut connections, address) = listening(LIMITS);
+        let mut client = std::net::TcpStream::connect(address).unwrap();
+        client.set_nonblocking(true).unwrap();
+        for _ in 0..100 {
+            while client.write(&[b'x'; 64 << 10]).is_ok() {}
+            let mut read = 0;
+            let count = |_: &mut _, _, event: ClientEvent<'_>| {
+                if let ClientEvent::Received(bytes) = event {
+                    read += bytes.len();
+                }
+            };
+            connections.poll(Nanos(0), count).unwrap();
+            assert!(
+                read <= MAX_READS_PER_TURN * READ_BYTES && connections.readable.len() <= 1,
+                "{read} bytes"
+            );
         }
     }
 

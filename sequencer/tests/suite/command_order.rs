@@ -265,3 +265,22 @@ proptest! {
         prop_assert!(bench.core.poll_request(Nanos(now + 10_000)).is_none(), "nothing is missing any more");
     }
 }
+
+#[test]
+fn gateways_whose_commands_wait_share_the_room() {
+    let mut bench = Bench::new(64);
+    for (gateway, commands) in [(5, 40), (6, 12)] {
+        let frames: Vec<_> = (1..=commands).map(|number| nth(instance(gateway, 1), number)).collect();
+        let bytes = packet(1, &frames);
+        let packet = Packet::parse(&bytes).unwrap();
+        bench.core.handle_packet(Nanos(1), instance(gateway, 1), &packet, 0, &mut |_| panic!()).unwrap();
+    }
+    let mut drain = |room| {
+        let mut stamped = [0; 2];
+        let mut count =
+            |frame: &[u8]| stamped[usize::from({ Frame::read(frame).unwrap().header().source }.0) - 5] += 1;
+        bench.core.drain(Nanos(2), room, &mut count).unwrap();
+        stamped
+    };
+    assert_eq!([drain(20), drain(20), drain(20), drain(20)], [[10, 10], [18, 2], [12, 0], [0, 0]]);
+}

@@ -104,3 +104,9 @@ impl SystemClock for Clock {
 pub fn is_restarting() -> bool {
     IS_RESTARTING.load(Ordering::Acquire)
 }
+
+/// How long the threads of this process have run.
+pub(crate) fn cpu_time() -> Nanos {
+    let time = rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime);
+    Nanos(time.tv_sec.unsigned_abs() * Nanos::SECOND.0 + time.tv_nsec.unsigned_abs())
+}

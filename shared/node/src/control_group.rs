@@ -209,7 +209,9 @@ impl<S: Socket> ControlGroup<S> {
             // that another node is silent.
             self.receiver.schedule_read();
             if self.schedule.leader_heard_at.is_some() {
-                self.standstill.record(now.since(self.schedule.read_at), self.schedule.interval);
+                // A simulated node has no process.
+                let cpu_time = || self.health.map(|_| crate::clock::cpu_time()).unwrap_or_default();
+                self.standstill.record(now.since(self.schedule.read_at), self.schedule.interval, cpu_time);
             }
             self.schedule.read_at = now;
         }

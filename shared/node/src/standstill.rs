@@ -13,19 +13,24 @@ const LONGEST_PAUSE: Nanos = Nanos(WINDOW.0 / 4);
 pub(crate) struct Standstill {
     counted: Nanos,
     late: Nanos,
+    /// The CPU time of the process when the window began.
+    worked: Nanos,
     stands_still: bool,
 }
 
 impl Standstill {
-    /// The task, due every `interval`, runs `gap` after its last run.
-    pub(crate) fn record(&mut self, gap: Nanos, interval: Nanos) {
+    /// The task, due every `interval`, runs `gap` after its last run. `cpu_time` is that of its process, and is read once in a window.
+    pub(crate) fn record(&mut self, gap: Nanos, interval: Nanos, cpu_time: impl FnOnce() -> Nanos) {
         let late = gap.since(interval).min(LONGEST_PAUSE);
         self.late = self.late.saturating_add(late);
         self.counted = self.counted.saturating_add(interval).saturating_add(late);
         if self.counted >= WINDOW {
             // The gap between the two limits keeps the lead from changing back and forth.
             let quarters = if self.stands_still { 2 } else { 3 };
-            *self = Self { stands_still: 4 * self.late.0 > quarters * self.counted.0, ..Self::default() };
+            // An overloaded node is late too, and so would be that of the next leader.
+            let worked = cpu_time();
+            let still = self.late.min(self.counted.since(worked.since(self.worked)));
+            *self = Self { stands_still: 4 * still.0 > quarters * self.counted.0, worked, ..Self::default() };
         }
     }
 
@@ -43,8 +48,8 @@ mod tests {
     /// Five seconds in which the node alternately runs and stands still for these milliseconds.
     fn run(standstill: &mut Standstill, runs: u64, stands: u64) -> bool {
         for _ in 0..5_000 / (runs + stands) {
-            (1..runs / 5).for_each(|_| standstill.record(INTERVAL, INTERVAL));
-            standstill.record(Nanos::from_millis(5 + stands), INTERVAL);
+            (1..runs / 5).for_each(|_| standstill.record(INTERVAL, INTERVAL, Nanos::default));
+            standstill.record(Nanos::from_millis(5 + stands), INTERVAL, Nanos::default);
         }
         standstill.stands_still()
     }
@@ -59,12 +64,23 @@ mod tests {
     }
 
     #[test]
+    fn a_node_that_is_late_because_it_works_does_not() {
+        for (works, stands_still) in [(20, false), (5, true)] {
+            let mut standstill = Standstill::default();
+            for cycle in 1..=100 {
+                standstill.record(Nanos::from_millis(50), INTERVAL, || Nanos::from_millis(cycle * works));
+            }
+            assert_eq!(standstill.stands_still(), stands_still, "{works} of 50 ms");
+        }
+    }
+
+    #[test]
     fn half_of_the_time_or_one_long_pause_does_not() {
         let mut standstill = Standstill::default();
         assert!(!run(&mut standstill, 50, 50));
-        standstill.record(Nanos(60 * Nanos::SECOND.0), INTERVAL);
+        standstill.record(Nanos(60 * Nanos::SECOND.0), INTERVAL, Nanos::default);
         for _ in 0..1_000 {
-            standstill.record(INTERVAL, INTERVAL);
+            standstill.record(INTERVAL, INTERVAL, Nanos::default);
             assert!(!standstill.stands_still());
         }
     }

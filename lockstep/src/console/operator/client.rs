@@ -165,6 +165,8 @@ impl InstructionClient {
             );
         };
         let seq = Frame::read(&frame).context("a logger's frame cannot be read")?.position().seq;
+        // Reading and printing millions of events must not delay the nodes of this host, which have the same to do.
+        node::process::lower_priority(node::process::BACKGROUND_NICE);
         let events = loop {
             self.receive("its events", &mut |_| {})?;
             // The engine has executed the command, so its events are not behind this one.

@@ -15,6 +15,8 @@ use wire::terms::{InstrumentTerms, Transfer};
 use wire::{AccountId, AnyCommand, Attachments, Command, CurrencyId, Event, EventData, Frame, Money};
 use wire::{CurrencyCode, InstrumentId, ParticipantId, SessionId, TradeId};
 
+const LINES_PER_WRITE: usize = 1_000;
+
 /// The names in the configuration.
 struct Configured<'a>(&'a Configuration);
 
@@ -166,16 +168,14 @@ pub(super) fn result(
             _ => logger::format_event(bytes),
         };
         lines.push(line);
+        // A rejection is the first event of its command. One that cancels a large book has millions.
+        if lines.len() == LINES_PER_WRITE {
+            writeln!(out, "{}", lines.join("\n"))?;
+            lines.clear();
+        }
         done.extend(describe_event(&event, &Configured(configuration)).map(|(words, _)| words));
     }
     done.dedup();
     lines.extend((!done.is_empty()).then(|| format!("Done: {}", done.join("; "))));
-    Ok(writeln!(
-        out,
-        "{}",
-        lines.join(
-            "
-"
-        )
-    )?)
+    Ok(lines.iter().try_for_each(|line| writeln!(out, "{line}"))?)
 }

@@ -328,7 +328,7 @@ impl GapRepair {
     /// A range is requested once, and again only when `retry_after_ns` has passed without any frame of it. It
     /// ends at the first frame in the window, and lies within the window unless it begins at the expected
     /// frame. Further ranges are requested without waiting while at most half of `max_request` frames are
-    /// outstanding.
+    /// outstanding, or a quarter of the window if more than the window is missing.
     pub fn poll_request(&mut self, now: Nanos) -> Option<GapRequest> {
         if self.expected >= self.known_end {
             return None;
@@ -336,7 +336,10 @@ impl GapRepair {
         self.check_reorder_timer(now);
         self.expire_requests(now);
         let outstanding: u64 = self.outstanding.iter().map(|request| request.missing).sum();
-        if outstanding * 2 > u64::from(self.config.max_request)
+        // A receiver gets one answer in a cycle. Under overload more than that is published meanwhile, so it would never catch up.
+        let window = self.config.window as u64;
+        let ahead = if self.lag() > window { window / 4 } else { 0 };
+        if outstanding > ahead.max(u64::from(self.config.max_request) / 2)
             || self.outstanding.len() == MAX_OUTSTANDING_REQUESTS
         {
             return None;

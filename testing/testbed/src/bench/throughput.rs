@@ -7,8 +7,8 @@ use super::{Pairs, from_seconds, micros, temporary_directory};
 use crate::load::lean::Protocol;
 use crate::load::{Pace, Plan, RunLength, fix_addresses, lean};
 use anyhow::{Context, ensure};
-use launcher::{LocalCluster, LocalPlan, Shape, Transport, binaries_beside_this_one};
-use node::{Clock, Configuration, Shutdown};
+use launcher::{CORE_ROLES, LocalCluster, LocalPlan, Shape, Transport, binaries_beside_this_one};
+use node::{Clock, Configuration, IdleStrategy, Shutdown, ThreadConfig};
 use rustix::process::{Pid, getpid};
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -70,6 +70,12 @@ pub struct ThroughputArgs {
     /// Give the gateway and the engine of each process a thread of their own, as a host with many cores does.
     #[arg(long)]
     threads: bool,
+    /// Pin the nodes to core 1 and the load to core 0.
+    #[arg(long, requires = "shape", conflicts_with = "threads")]
+    pinned: bool,
+    /// Let them spin instead of sleeping.
+    #[arg(long, requires = "pinned")]
+    spin: bool,
     /// Compare with the same cluster of the binaries in this directory.
     #[arg(long, value_name = "DIRECTORY")]
     binaries: Option<PathBuf>,
@@ -86,6 +92,11 @@ impl ThroughputArgs {
         Plan {
             pace: self.rate.map_or(Pace::Window(self.window), Pace::Rate),
             amount: RunLength::Time(from_seconds(self.seconds)),
+            thread: ThreadConfig {
+                idle: if self.spin { IdleStrategy::Spin } else { IdleStrategy::Block },
+                core: self.pinned.then_some(0),
+                priority: 0,
+            },
             ..Plan::new(gateways, plan.comp_ids(), plan.instruments.clone())
         }
     }
@@ -126,8 +137,14 @@ fn measure(
         write!(file, "{:032x}{:032x}", rand::random::<u128>(), rand::random::<u128>())?;
         plan.network = "key = \"cluster.key\"\nmax_datagram = \"1472B\"\n".to_owned();
     }
-    if args.synced {
-        plan.more += "[log]\ndurability = \"synced\"\n";
+    // Without the section a cluster for development would have short segments.
+    plan.more += if args.synced { "[log]\ndurability = \"synced\"\n" } else { "[log]\n" };
+    if args.pinned {
+        ensure!(args.shape == Shape::Development, "--pinned needs --shape development");
+        plan.pins = CORE_ROLES.map(|role| (format!("{role}-1"), 1)).into();
+    }
+    if args.spin {
+        plan.more += "[threads]\nidle = \"spin\"\n";
     }
     plan.more.extend(args.snapshots.map(|commands| format!("[snapshot]\ncommands = {commands}\n")));
     let path = plan.write(directory.path())?;
@@ -188,8 +205,15 @@ fn observe(
         Ok(each.collect::<anyhow::Result<Vec<_>>>()?.into_iter().flatten().collect())
     };
     let threads_before = threads()?;
-    let (outcome, stalls) = with_stalls(|| lean::run(load, protocol, shutdown));
-    let (outcome, after) = (outcome?, counters()?);
+    let (outcome, stalls) = with_stalls(|| {
+        // In a thread of its own, since the next cluster would inherit the core of this one.
+        let drive = || {
+            load.thread.apply();
+            anyhow::Ok((lean::run(load, protocol, shutdown)?, counters()?))
+        };
+        std::thread::scope(|scope| scope.spawn(drive).join())
+    });
+    let (outcome, after) = outcome.ok().context("the thread that drives the load panicked")??;
     let spent = |(thread, time)| time - threads_before.get(&thread).unwrap_or(&0);
     let busiest = threads()?.into_iter().map(spent).max().unwrap_or(0);
 

@@ -124,6 +124,8 @@ struct Finders {
     msg_type: Finder<'static>,
     cl_ord_id: Finder<'static>,
     exec_type: Finder<'static>,
+    business_reason: Finder<'static>,
+    business_reference: Finder<'static>,
 }
 
 impl Finders {
@@ -132,6 +134,8 @@ impl Finders {
             msg_type: Finder::new(b"\x0135="),
             cl_ord_id: Finder::new(b"\x0111="),
             exec_type: Finder::new(b"\x01150="),
+            business_reason: Finder::new(b"\x01380="),
+            business_reference: Finder::new(b"\x01379="),
         }
     }
 }
@@ -230,9 +234,10 @@ struct Session {
     codec: Codec,
     ids: ClientOrderIds,
     sent: u32,
+    /// The accepted ones: a client does not cancel what may be rejected.
     bids: VecDeque<RequestId>,
-    /// When each request was sent, from the oldest unanswered one on; `None` once it is answered. A refusal overtakes other answers.
-    waiting: VecDeque<Option<Nanos>>,
+    /// When each request was sent and whether it is a bid, from the oldest unanswered one on; `None` once it is answered. A refusal overtakes other answers.
+    waiting: VecDeque<Option<(Nanos, bool)>>,
 }
 
 impl Session {
@@ -246,14 +251,11 @@ impl Session {
                     self.bids.pop_front();
                     Step::Cancel(oldest)
                 }
-                None => {
-                    self.bids.push_back(id);
-                    Step::Bid(1 + id.0.wrapping_mul(37) % BID_PRICES)
-                }
+                None => Step::Bid(1 + id.0.wrapping_mul(37) % BID_PRICES),
             },
         };
         self.sent += 1;
-        self.waiting.push_back(Some(counts_from));
+        self.waiting.push_back(Some((counts_from, matches!(step, Step::Bid(_)))));
         let (terms, cancelled) = match (&self.codec, step) {
             (Codec::Binary(terms), _) => {
                 return terms.write(step, id, &self.ids, &mut self.connection.output);
@@ -290,12 +292,15 @@ impl Session {
             at += len;
             outcome.fills += u64::from(is_fill);
             let place = request.and_then(|request| (request.0 as usize).checked_sub(oldest));
-            let Some(sent) = place.and_then(|place| self.waiting.get_mut(place)?.take()) else { continue };
+            let Some((sent, is_bid)) = place.and_then(|place| self.waiting.get_mut(place)?.take()) else {
+                continue;
+            };
             outcome.answered += 1;
             if is_refusal {
                 outcome.refused += 1;
             } else {
                 outcome.latency.saturating_record(now.since(sent).0);
+                self.bids.extend(request.filter(|_| is_bid));
             }
         }
         input.copy_within(at..*filled, 0);
@@ -321,6 +326,11 @@ fn read_fix(
     let exec_type = match value(&finders.msg_type, message) {
         b"8" => value(&finders.exec_type, message),
         b"9" => b"8",
+        // A full gateway rejects cancels too, as "application not available".
+        b"j" if value(&finders.business_reason, message) == b"4" => {
+            let request = ids.find(value(&finders.business_reference, message));
+            return Ok(Some((message.len(), Reported { request, is_fill: false, is_refusal: true })));
+        }
         b"3" | b"5" | b"j" => bail!("the gateway sent {}", message.escape_ascii()),
         _ => b"",
     };

@@ -1,7 +1,7 @@
-//! The engine: the exchange as a node of the cluster, and its snapshots.
+//! The engine: an [`app::Machine`] as a node of the cluster, and its snapshots.
 //!
-//! - The crate [`exchange`](::exchange) (`engine/core`) executes commands. It is re-exported here; code that needs nothing else depends on it
-//!   alone.
+//! - With the default feature `exchange`, the crate of that name (`engine/core`) is re-exported here, and `run` has it as the machine. Code
+//!   that needs nothing else depends on that crate alone.
 //! - [`snapshot`] writes snapshot files while the engine continues, uploads them to the loggers, and rebuilds the state of a past moment.
 //! - `service` opens the sockets, files and threads of an engine.
 //! - [`node`] receives the sequenced stream, drives a replica, and publishes its events.
@@ -27,6 +27,9 @@
 pub mod node;
 pub mod snapshot;
 
+#[cfg(feature = "exchange")]
+mod of_exchange;
+#[cfg(feature = "exchange")]
 mod renamed;
 mod service;
 
@@ -36,22 +39,10 @@ pub use self::node::{
     EnginePorts, EngineSettings, FailoverTimeouts, FencedTwice, FetchPurpose, FetchStart, Fetched,
     HistoryRequest, HistorySource, InlineDisputeReplay, MatcherAgent, MatchingThread, NoHistorySource,
     PoisonCommand, PoisonFile, PoisonFileError, PoisonInMemory, PoisonStore, Poisoned, ReceiverAgent,
-    ReceivingThread, RememberedDigests, ReplayRequest, SharedMatcher, StateFetcher, limits_of,
+    ReceivingThread, RememberedDigests, ReplayRequest, SharedMatcher, StateFetcher,
 };
-pub use ::exchange;
-#[cfg(lockstep_planted)]
-pub use ::exchange::misreading;
-#[allow(deprecated)]
-pub use ::exchange::{Behind, Departure, Told};
-pub use ::exchange::{
-    BookView, CancelOnDisconnectState, Cash, DeliveryState, Divergence, EventSink, Exchange, Holding,
-    Instrument, LOOKAHEAD, LevelView, LimitUsage, Limits, LimitsError, MARK_EVERY, MARKS_KEPT, Mark, Owner,
-    RULES, Replica, ReplicaCheckpoint, Sequenced, Session, SnapshotError, StateMachine, UnknownRules,
-    Violation, instruments, limits, machine, replica, sessions, sink,
-};
-pub use renamed::*;
-pub use service::{open, run};
-pub use snapshot::{
-    ForkSnapshotWriter, Moment, NoSnapshotWriter, PointInTimeError, PointInTimeReplay, SnapshotOutcome,
-    SnapshotUploader, SnapshotWriter, snapshot_file,
-};
+pub use app;
+pub use service::{open_machine, run_machine};
+pub use snapshot::{ForkSnapshotWriter, NoSnapshotWriter, SnapshotOutcome, SnapshotUploader};
+#[cfg(feature = "exchange")]
+pub use {of_exchange::*, renamed::*};

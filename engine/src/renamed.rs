@@ -25,7 +25,7 @@ pub type HindsightError = PointInTimeError;
 pub type Outcome = SnapshotOutcome;
 
 #[deprecated(note = "renamed to `DisputeReplay`")]
-pub type Inquiry = DisputeReplay;
+pub type Inquiry = DisputeReplay<crate::Exchange>;
 
 #[deprecated(note = "renamed to `DisputeReplayError`")]
 pub type InquiryError = DisputeReplayError;
@@ -34,7 +34,7 @@ pub type InquiryError = DisputeReplayError;
 pub type InquiryThread = DisputeReplayThread;
 
 #[deprecated(note = "renamed to `InlineDisputeReplay`")]
-pub type InquiryInline = InlineDisputeReplay;
+pub type InquiryInline = InlineDisputeReplay<crate::Exchange>;
 
 #[deprecated(note = "renamed to `ReplayRequest`")]
 pub type Question = ReplayRequest;
@@ -46,7 +46,7 @@ pub type Kept = RememberedDigests;
 pub type Noted = PoisonCommand;
 
 #[deprecated(note = "renamed to `StateFetcher`")]
-pub type Fetching = StateFetcher;
+pub type Fetching = StateFetcher<crate::Exchange>;
 
 #[deprecated(note = "renamed to `FetchPurpose`")]
 pub type Purpose = FetchPurpose;

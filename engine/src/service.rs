@@ -2,11 +2,12 @@
 
 use crate::{
     DisputeReplayThread, EngineNode, EnginePorts, EngineSettings, FetchPurpose, ForkSnapshotWriter,
-    MatchingThread, PoisonFile, ReceivingThread, SharedMatcher, SnapshotUploader, StateFetcher, limits_of,
+    MatchingThread, PoisonFile, ReceivingThread, SharedMatcher, SnapshotUploader, StateFetcher,
 };
 use ::node::process::StopOnDrop;
 use ::node::{Duty, Idle, Service, Shutdown, Started, StatusPublisher, StreamPosition, health};
 use anyhow::Context;
+use app::Machine;
 use archive::SnapshotStore;
 use bus::Multicast;
 use std::os::fd::RawFd;
@@ -16,8 +17,8 @@ use wire::Nanos;
 ///
 /// # Errors
 /// It cannot start, or go on.
-pub fn run(started: &Started) -> anyhow::Result<()> {
-    let mut engine = open_node(started)?;
+pub fn run_machine<M: Machine>(started: &Started, config: M::Config) -> anyhow::Result<()> {
+    let mut engine = open_node::<M>(started, config)?;
     let ended = run_threads(&mut engine, started);
     // After an error its state may be anything.
     if ended.is_ok() {
@@ -30,13 +31,13 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
 ///
 /// # Errors
 /// One of its sockets, files or threads cannot be opened.
-pub fn open(started: &Started) -> anyhow::Result<Box<dyn Service>> {
-    Ok(Box::new(EngineService(open_node(started)?)))
+pub fn open_machine<M: Machine>(started: &Started, config: M::Config) -> anyhow::Result<Box<dyn Service>> {
+    Ok(Box::new(EngineService(open_node::<M>(started, config)?)))
 }
 
-struct EngineService(EngineNode<Multicast>);
+struct EngineService<M: Machine>(EngineNode<Multicast, M>);
 
-impl Duty for EngineService {
+impl<M: Machine> Duty for EngineService<M> {
     fn do_work(&mut self, now: Nanos) -> anyhow::Result<usize> {
         self.0.do_work(now)
     }
@@ -58,7 +59,7 @@ impl Duty for EngineService {
     }
 }
 
-impl Service for EngineService {
+impl<M: Machine> Service for EngineService<M> {
     fn finish(&mut self, now: Nanos) -> anyhow::Result<bool> {
         Ok(self.0.receiver.hand_over(now))
     }
@@ -69,13 +70,17 @@ impl Service for EngineService {
     }
 }
 
-fn log_end(engine: &EngineNode<Multicast>) {
+fn log_end<M: Machine>(engine: &EngineNode<Multicast, M>) {
     let matcher = &engine.matcher;
     tracing::info!(position = %matcher.position(), digest = format!("{:016x}", matcher.digest().0), "stopped");
 }
 
-fn open_node(started: &Started) -> anyhow::Result<EngineNode<Multicast>> {
-    let mut engine = EngineNode::new(settings(started), ports(started)?)?;
+fn open_node<M: Machine>(started: &Started, config: M::Config) -> anyhow::Result<EngineNode<Multicast, M>> {
+    let ports = ports(started, config.clone())?;
+    let settings = EngineSettings::of(&started.description, &started.node, started.token(), config);
+    #[cfg(lockstep_planted)]
+    let settings = EngineSettings { misreading: planted_misreading(), ..settings };
+    let mut engine = EngineNode::new(settings, ports)?;
     engine.matcher.prefault();
     tracing::info!(
         ring = started.description.rings.engine,
@@ -85,13 +90,13 @@ fn open_node(started: &Started) -> anyhow::Result<EngineNode<Multicast>> {
 }
 
 /// The receiving thread's duty, which ends both threads once the process was asked to stop and the engine has handed over.
-struct UntilHandedOver<'a> {
-    duty: ReceivingThread<'a, Multicast>,
+struct UntilHandedOver<'a, M: Machine> {
+    duty: ReceivingThread<'a, Multicast, M>,
     asked: &'a Shutdown,
     done: &'a Shutdown,
 }
 
-impl Duty for UntilHandedOver<'_> {
+impl<M: Machine> Duty for UntilHandedOver<'_, M> {
     fn do_work(&mut self, now: Nanos) -> anyhow::Result<usize> {
         if self.asked.requested() && self.duty.receiver.hand_over(now) {
             self.done.request();
@@ -109,7 +114,7 @@ impl Duty for UntilHandedOver<'_> {
 }
 
 /// Receives and matches in a thread each: the matching one has the first core, the receiving one the second.
-fn run_threads(engine: &mut EngineNode<Multicast>, started: &Started) -> anyhow::Result<()> {
+fn run_threads<M: Machine>(engine: &mut EngineNode<Multicast, M>, started: &Started) -> anyhow::Result<()> {
     let Started { node, clock, .. } = started;
     let shutdown = &Shutdown::default();
     let EngineNode { receiver, matcher } = engine;
@@ -138,31 +143,25 @@ fn run_threads(engine: &mut EngineNode<Multicast>, started: &Started) -> anyhow:
     })
 }
 
-#[cfg(not(lockstep_planted))]
-fn settings(started: &Started) -> EngineSettings {
-    EngineSettings::of(&started.description, &started.node, started.token())
-}
-
 /// `LOCKSTEP_ASTRAY` plants a misreading: `once` or `always`.
 #[cfg(lockstep_planted)]
-fn settings(started: &Started) -> EngineSettings {
-    let word = std::env::var("LOCKSTEP_ASTRAY").unwrap_or_default();
-    let misreading = crate::misreading::PlantedMisreading::of(&word);
-    EngineSettings { misreading, ..EngineSettings::of(&started.description, &started.node, started.token()) }
+fn planted_misreading() -> app::PlantedMisreading {
+    app::PlantedMisreading::of(&std::env::var("LOCKSTEP_ASTRAY").unwrap_or_default())
 }
 
-fn ports(started: &Started) -> anyhow::Result<EnginePorts<Multicast>> {
+fn ports<M: Machine>(started: &Started, config: M::Config) -> anyhow::Result<EnginePorts<Multicast, M>> {
     let Started { description: configuration, node, .. } = started;
     let (cluster, keep) = (configuration.cluster_id(), configuration.snapshot.keep);
     let loggers = configuration.loggers();
     let store = SnapshotStore::open(&configuration.data_of(node).join("snapshots"))?;
-    let limits = limits_of(configuration);
     let fetcher = {
-        let (store, loggers) = (store.clone(), loggers.clone());
-        move |purpose| StateFetcher::start(store.clone(), cluster, limits, loggers.clone(), keep, purpose)
+        let (store, loggers, config) = (store.clone(), loggers.clone(), config.clone());
+        move |purpose| {
+            StateFetcher::<M>::start(store.clone(), cluster, config.clone(), loggers.clone(), keep, purpose)
+        }
     };
     let history = fetcher(FetchPurpose::Restore).context("cannot start the thread that fetches history")?;
-    let dispute_replayer = DisputeReplayThread::start(move || fetcher(FetchPurpose::DisputeReplay), limits)
+    let dispute_replayer = DisputeReplayThread::start(move || fetcher(FetchPurpose::DisputeReplay), config)
         .context("cannot start the thread that replays the log")?;
     let snapshot_writer =
         SnapshotUploader::start(ForkSnapshotWriter::new(store.clone(), cluster), store, loggers, keep)

@@ -9,7 +9,7 @@ mod flow;
 use anyhow::{Context, ensure};
 use archive::SnapshotStore;
 use clap::Parser;
-use engine::{Limits, snapshot_file};
+use engine::{Exchange, Limits, snapshot_file};
 use flow::{CommandReceiver, Flow, REALISTIC, set_up};
 use journal::{Expected, Journal, Options, Stream, scan};
 use lockstep::replay::read_ahead::Batch;
@@ -135,7 +135,7 @@ struct Rates {
 /// Runs the engine with frames that are in memory when the clock starts, one batch after the other. The frames from `quarter` on are also
 /// measured apart.
 fn in_memory(dir: &Path, limits: Limits, quarter: Seq) -> anyhow::Result<(Rates, End)> {
-    let (mut replica, clock) = (fresh(limits)?, Clock::start());
+    let (mut replica, clock) = (fresh::<Exchange>(&limits)?, Clock::start());
     let mut batch = Batch::default();
     let (mut all, mut last) = ((0, Nanos(0)), (0, Nanos(0)));
     let mut apply = |batch: &mut Batch| -> anyhow::Result<()> {
@@ -172,7 +172,7 @@ fn in_memory(dir: &Path, limits: Limits, quarter: Seq) -> anyhow::Result<(Rates,
 
 /// Runs the engine with the log directory. Returns the commands per second.
 fn from_log(dir: &Path, limits: Limits) -> anyhow::Result<(f64, End)> {
-    let mut replica = fresh(limits)?;
+    let mut replica = fresh::<Exchange>(&limits)?;
     let whole = Span { log: dir, until: Seq(u64::MAX) };
     let executed = execute(&mut replica, whole, |_| Ok(ControlFlow::Continue(())))?;
     Ok((executed.rate(), (replica.position(), replica.digest())))
@@ -180,9 +180,9 @@ fn from_log(dir: &Path, limits: Limits) -> anyhow::Result<(f64, End)> {
 
 /// Writes a snapshot at a position. Returns its size.
 fn take_snapshot(dir: &Path, limits: Limits, store: &SnapshotStore, at: Seq) -> anyhow::Result<u64> {
-    let mut replica = fresh(limits)?;
+    let mut replica = fresh::<Exchange>(&limits)?;
     execute(&mut replica, Span { log: dir, until: at }, |_| Ok(ControlFlow::Continue(())))?;
-    let (head, aside) = snapshot_file::write(&replica, CLUSTER, store)?;
+    let (head, aside) = snapshot_file::write(&replica.into(), CLUSTER, store)?;
     aside.publish()?;
     Ok(head.file_len())
 }
@@ -193,7 +193,7 @@ fn from_snapshot(dir: &Path, limits: Limits, store: &SnapshotStore) -> anyhow::R
     let began = clock.now();
     let replica = snapshot_file::newest(store, limits, CLUSTER, &mut |_, _| {})?;
     let took = clock.now().since(began);
-    let mut replica = replica.context("the snapshot that was just taken")?;
+    let mut replica = engine::app::Replica::from(replica.context("the snapshot that was just taken")?);
     let rest = Span { log: dir, until: Seq(u64::MAX) };
     let executed = execute(&mut replica, rest, |_| Ok(ControlFlow::Continue(())))?;
     Ok((took, executed.rate(), (replica.position(), replica.digest())))

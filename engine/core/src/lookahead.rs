@@ -10,25 +10,12 @@
 use crate::accounts::HoldingId;
 use crate::cl_ord_ids::ClOrdIdRef;
 use crate::exchange::Exchange;
+use app::LOOKAHEAD;
 use book::Slot;
 use wire::command::{
     OpenAccount, ResolveHold, ResolveSent, SendMoney, Side, Terms, TransferLegs, TransferMoney,
 };
 use wire::{AccountId, ClOrdId, Command, InstrumentId, Price, Seq, SessionId};
-
-/// How many commands ahead a driver announces them.
-pub const LOOKAHEAD: usize = 24;
-
-/// The commands to announce before the one at `at` is executed, if all of these are executed in their order.
-#[inline]
-#[must_use]
-pub fn to_announce<T>(commands: &[T], at: usize) -> &[T] {
-    if at == 0 {
-        commands.get(1..commands.len().min(LOOKAHEAD + 1)).unwrap_or_default()
-    } else {
-        commands.get(at + LOOKAHEAD).map_or(&[], std::slice::from_ref)
-    }
-}
 
 /// While fewer ClOrdIDs are in use, what orders need is mostly in the caches, and looking for it takes longer than it saves.
 const CACHED_CL_ORD_IDS: usize = 1 << 17;

@@ -2,12 +2,13 @@
 
 use crate::sink::EventSink;
 use crate::snapshot::SnapshotError;
+pub use app::UnknownRules;
 use std::hash::Hasher;
 use std::io::{self, BufWriter, Read, Write};
 use twox_hash::XxHash3_64;
 use wire::{
     Attachments, Command, CommandExtension, Digest, Frame, FrameError, Incarnation, Nanos, NodeId, Position,
-    Rules, Seq,
+    Seq,
 };
 
 /// Bytes buffered before they are hashed.
@@ -48,16 +49,6 @@ impl Sequenced<'_> {
     pub(crate) fn sender(&self) -> crate::Owner {
         crate::Owner { gateway: self.source, incarnation: self.incarnation }
     }
-}
-
-/// A version of the rulebook that is newer than this build.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("rules {asked} are asked for, but this build knows them up to {known} only")]
-pub struct UnknownRules {
-    /// The version that the log activates.
-    pub asked: Rules,
-    /// The latest version that this build knows.
-    pub known: Rules,
 }
 
 /// A deterministic service on the cluster: the same commands in the same order give the same events, in every process and at

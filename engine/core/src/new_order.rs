@@ -76,7 +76,7 @@ impl Exchange {
     #[inline(never)]
     pub(crate) fn new_order(&mut self, command: &NewOrder, context: &mut CommandContext<'_>) {
         #[cfg(lockstep_planted)]
-        let command = &self.misreading.read(command);
+        let command = &self.read_order(command);
         let completed;
         let (command, refusal) = if context.attachments.is_empty() {
             (command, None)

@@ -1,274 +1,145 @@
-//! A state machine that follows the log: it checks the continuity of the history, and keeps the running digest with its marks.
+//! The replica of a [`StateMachine`]: an [`app::Replica`] under its released name.
 
 use crate::exchange::Exchange;
-use crate::machine::{Sequenced, StateMachine, UnknownRules};
-use crate::sink::EventSink;
+use crate::executor::ByKind;
+use crate::machine::StateMachine;
+use app::{Decoded, EventSink, Executor};
+pub use app::{Divergence, MARK_EVERY, MARKS_KEPT, Mark, ReplicaCheckpoint};
 use cluster::StreamState;
-use twox_hash::XxHash3_64;
-use wire::{AnyCommand, Command, Digest, Frame, FrameError, Outbound, Position, event};
-
-/// A mark is set at every multiple of this sequence number, and wherever a snapshot is taken.
-pub const MARK_EVERY: u64 = 1024;
-/// Number of marks that are kept; the oldest goes first.
-pub const MARKS_KEPT: usize = 32;
-
-/// The running digest at one position. Two engines at the same position (chain included) must have the same mark.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Mark {
-    /// The position.
-    pub at: Position,
-    /// The digest of everything up to here, including the events.
-    pub digest: Digest,
-    /// The outbound number of the next event.
-    pub outbound: Outbound,
-}
-
-/// What a replica needs besides the state of the machine to continue behind a position.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ReplicaCheckpoint {
-    /// The last executed position.
-    pub position: Position,
-    /// The running digest at this position.
-    pub digest: Digest,
-    /// The outbound number of the next event.
-    pub outbound: Outbound,
-    /// What a sequencer needs to know of the history up to this position.
-    pub ledger: StreamState,
-}
+use wire::event::PublishingEngine;
+use wire::{Command, Digest, Frame, Outbound, Position};
 
 /// See [`ReplicaCheckpoint`].
 #[deprecated(note = "renamed to `ReplicaCheckpoint`")]
 pub type Behind = ReplicaCheckpoint;
 
-/// The replica cannot execute the frame, and must not go on. Nothing was applied.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Divergence {
-    /// The frame does not follow the last one: a gap, a repetition, or another history.
-    #[error(
-        "the frame at {frame} does not follow the last applied position {last}: fetch what is missing, or rebuild from \
-         a snapshot and the log if the histories differ"
-    )]
-    DoesNotFollow {
-        /// The last executed position.
-        last: Position,
-        /// The position of the frame.
-        frame: Position,
-    },
-    /// The frame is valid, but this build cannot read its body.
-    #[error(
-        "the frame at {at} cannot be read ({reason}): run the engine build that the cluster's rules ask for"
-    )]
-    Unreadable {
-        /// The position of the frame.
-        at: Position,
-        /// What is wrong with the body.
-        reason: FrameError,
-    },
-    /// The frame activates rules that this build does not know.
-    #[error("cannot continue at {at}: {reason}. Run a build that has these rules")]
-    UnknownRules {
-        /// The position of the frame.
-        at: Position,
-        /// The unknown rules.
-        reason: UnknownRules,
-    },
-}
-
 /// A frame with its command, so that it is decoded once to be announced and executed.
 #[derive(Clone, Copy, Debug)]
-pub struct DecodedFrame<'a> {
-    frame: Frame<'a>,
-    /// `None` for a command of rules 6 or later, and for one that cannot be read.
-    command: Option<Command<'a>>,
-}
+pub struct DecodedFrame<'a>(Decoded<'a, Option<Command<'a>>>);
 
 impl<'a> DecodedFrame<'a> {
     /// Decodes a frame. If that fails, its execution says why.
     #[inline]
     #[must_use]
     pub fn new(frame: Frame<'a>) -> Self {
-        Self { frame, command: frame.command().ok() }
+        Self(Decoded { frame, command: Exchange::decode(&frame) })
     }
 
     /// The frame.
     #[must_use]
     pub fn frame(&self) -> &Frame<'a> {
-        &self.frame
+        &self.0.frame
     }
 }
 
-/// The core of an engine. Hot and standby engines run the same code: only their driver decides whether the events are published.
+/// A state machine that follows the log: it checks the continuity of the history, and keeps the running digest with its marks.
 #[derive(Clone, Debug)]
-pub struct Replica<S> {
-    machine: S,
-    events: EventSink,
-    position: Position,
-    digest: Digest,
-    stream_state: StreamState,
-    marks: [Mark; MARKS_KEPT],
-    /// Number of marks ever set; the newest is at `(marks_set - 1) % MARKS_KEPT`.
-    marks_set: usize,
-}
+pub struct Replica<S>(app::Replica<ByKind<S>>);
 
 impl<S: StateMachine> Replica<S> {
-    /// A replica before the first frame. `machine` must be new, and `events` should have room for the events of one command.
+    /// See [`app::Replica::new`].
     #[must_use]
     pub fn new(machine: S, events: EventSink) -> Self {
-        let nowhere = Mark { at: Position::GENESIS, digest: Digest(0), outbound: Outbound(1) };
-        Self {
-            machine,
-            events,
-            position: Position::GENESIS,
-            digest: Digest(0),
-            stream_state: StreamState::default(),
-            marks: [nowhere; MARKS_KEPT],
-            marks_set: 0,
-        }
+        Self(app::Replica::new(ByKind(machine), events))
     }
 
-    /// A replica that continues behind a checkpoint. It has the mark of this position, and no earlier ones.
+    /// See [`app::Replica::restore`].
     #[must_use]
-    pub fn restore(machine: S, mut events: EventSink, checkpoint: ReplicaCheckpoint) -> Self {
-        let ReplicaCheckpoint { position, digest, outbound, ledger: stream_state } = checkpoint;
-        events.resume(outbound);
-        let mut replica = Self { position, digest, stream_state, ..Self::new(machine, events) };
-        replica.set_mark();
-        replica
+    pub fn restore(machine: S, events: EventSink, checkpoint: ReplicaCheckpoint) -> Self {
+        Self(app::Replica::restore(ByKind(machine), events, checkpoint))
     }
 
-    /// Announces a frame that will be executed soon, so that the memory is loaded which that needs. A driver that knows the next frames
-    /// calls this once for each, in their order and up to [`LOOKAHEAD`](crate::LOOKAHEAD) frames before it executes them. It changes
-    /// nothing in the outcome, also if the frame is never executed.
+    /// See [`app::Replica::announce`].
     pub fn announce(&mut self, frame: &Frame<'_>) {
-        self.announce_decoded(&DecodedFrame::new(*frame));
+        self.0.announce(frame);
     }
 
-    /// See [`Replica::announce`].
+    /// See [`app::Replica::announce_decoded`].
     #[inline]
     pub fn announce_decoded(&mut self, decoded: &DecodedFrame<'_>) {
-        if let Some(command) = &decoded.command {
-            self.machine.announce(decoded.frame.position().seq, command);
-        }
+        self.0.announce_decoded(&decoded.0);
     }
 
-    /// Executes the next frame. Its events are held until the next call.
-    ///
-    /// # Panics
-    /// If the state machine panics. The replica is inconsistent then, and must not be used again.
+    /// See [`app::Replica::apply`].
     pub fn apply(&mut self, frame: &Frame<'_>) -> Result<(), Divergence> {
-        self.decode_and_apply(None, frame)
+        self.0.apply(frame)
     }
 
-    /// Like [`Replica::apply`], for a frame of which the caller has checked that it follows `before` ([`Frame::follows`]): the chain is
-    /// not computed again.
-    ///
-    /// # Panics
-    /// As [`Replica::apply`].
+    /// See [`app::Replica::apply_behind`].
     pub fn apply_behind(&mut self, before: Position, frame: &Frame<'_>) -> Result<(), Divergence> {
-        self.decode_and_apply(Some(before), frame)
+        self.0.apply_behind(before, frame)
     }
 
-    #[inline(never)]
-    fn decode_and_apply(&mut self, before: Option<Position>, frame: &Frame<'_>) -> Result<(), Divergence> {
-        self.apply_decoded(before, &DecodedFrame::new(*frame))
-    }
-
-    /// [`Replica::apply_behind`] with a position, else [`Replica::apply`].
-    ///
-    /// # Panics
-    /// As [`Replica::apply`].
+    /// See [`app::Replica::apply_decoded`].
     #[inline(always)]
     pub fn apply_decoded(
         &mut self,
         before: Option<Position>,
         decoded: &DecodedFrame<'_>,
     ) -> Result<(), Divergence> {
-        let (frame, at) = (&decoded.frame, decoded.frame.position());
-        let follows = before.map_or_else(|| frame.follows(self.position), |before| self.position == before);
-        let input = self.take(decoded, follows)?;
-        self.machine.knows(&input).map_err(|reason| Divergence::UnknownRules { at, reason })?;
-        self.events.begin(at, input.timestamp);
-        if decoded.command.is_none()
-            && let Ok(AnyCommand::Extra(command)) = frame.any_command()
-        {
-            self.machine.apply_extra(&input, command, frame.attachments(), &mut self.events);
-        } else {
-            self.machine.apply_attached(&input, frame.extension(), frame.attachments(), &mut self.events);
-        }
-        self.record_applied(frame);
-        Ok(())
+        self.0.apply_decoded(before, &decoded.0)
     }
 
-    /// Skips the command of the next frame (see [`StateMachine::skip`]); else like [`Replica::apply`].
+    /// See [`app::Replica::skip`].
     pub fn skip(&mut self, frame: &Frame<'_>) -> Result<(), Divergence> {
-        let input = self.take(&DecodedFrame::new(*frame), frame.follows(self.position))?;
-        self.events.begin(frame.position(), input.timestamp);
-        match frame.any_command() {
-            Ok(AnyCommand::Extra(command)) => {
-                self.machine.skip_extra(&input, command, frame.attachments(), &mut self.events);
-            }
-            _ => self.machine.skip_attached(&input, frame.attachments(), &mut self.events),
-        }
-        self.record_applied(frame);
-        Ok(())
+        self.0.skip(frame)
     }
 
-    /// A command of rules 6 or later has a `Tick` in its place; see [`StateMachine::apply_extra`].
-    #[inline(always)]
-    fn take<'a>(&mut self, decoded: &DecodedFrame<'a>, follows: bool) -> Result<Sequenced<'a>, Divergence> {
-        self.events.clear();
-        let (frame, at) = (&decoded.frame, decoded.frame.position());
-        if !follows {
-            return Err(Divergence::DoesNotFollow { last: self.position, frame: at });
-        }
-        let command = match decoded.command {
-            Some(command) => command,
-            None => {
-                frame.any_command().map_err(|reason| Divergence::Unreadable { at, reason })?;
-                Command::Tick(&wire::command::Tick {})
-            }
-        };
-        let wire::FrameHeader { timestamp, source, incarnation, .. } = *frame.header();
-        Ok(Sequenced { at, timestamp, source, incarnation, command })
+    /// See [`app::Replica::events_mut`].
+    pub fn events_mut(&mut self) -> impl ExactSizeIterator<Item = &mut [u8]> {
+        self.0.events_mut()
     }
 
-    #[inline(always)]
-    fn record_applied(&mut self, frame: &Frame<'_>) {
-        let at = frame.position();
-        self.position = at;
-        self.digest = if self.stream_state.rules().has_short_digest() && !self.events.is_empty() {
-            fold_events(self.digest, &self.events)
-        } else {
-            fold(self.digest, at, &self.events)
-        };
-        self.stream_state.apply_frame(frame);
-        if at.seq.0.is_multiple_of(MARK_EVERY) || self.stream_state.last_snapshot().seq == at.seq {
-            self.set_mark();
-        }
+    /// See [`app::Replica::finish_events`].
+    #[inline]
+    pub fn finish_events(&mut self, publisher: PublishingEngine, to: impl FnMut(&[u8])) {
+        self.0.finish_events(publisher, to);
     }
 
-    fn set_mark(&mut self) {
-        let mark = Mark { at: self.position, digest: self.digest, outbound: self.events.outbound() };
-        self.marks[self.marks_set % MARKS_KEPT] = mark;
-        self.marks_set += 1;
+    /// See [`app::Replica::finish_headers`].
+    #[inline]
+    pub fn finish_headers(&mut self, publisher: PublishingEngine, to: impl FnMut(&mut [u8])) {
+        self.0.finish_headers(publisher, to);
     }
 
-    /// The last executed position; [`Position::GENESIS`] before the first.
+    /// See [`app::Replica::position`].
     #[must_use]
     pub fn position(&self) -> Position {
-        self.position
+        self.0.position()
     }
 
-    /// The running digest of positions (whose chain covers the commands) and events.
+    /// See [`app::Replica::digest`].
     #[must_use]
     pub fn digest(&self) -> Digest {
-        self.digest
+        self.0.digest()
     }
 
-    /// What a sequencer needs to know of the history up to here.
+    /// See [`app::Replica::stream_state`].
     #[must_use]
     pub fn stream_state(&self) -> &StreamState {
-        &self.stream_state
+        self.0.stream_state()
+    }
+
+    /// See [`app::Replica::checkpoint`].
+    #[must_use]
+    pub fn checkpoint(&self) -> ReplicaCheckpoint {
+        self.0.checkpoint()
+    }
+
+    /// See [`app::Replica::outbound`].
+    #[must_use]
+    pub fn outbound(&self) -> Outbound {
+        self.0.outbound()
+    }
+
+    /// See [`app::Replica::events`].
+    pub fn events(&self) -> impl ExactSizeIterator<Item = &[u8]> {
+        self.0.events()
+    }
+
+    /// See [`app::Replica::marks`].
+    pub fn marks(&self) -> impl Iterator<Item = Mark> {
+        self.0.marks()
     }
 
     /// See [`Replica::stream_state`].
@@ -278,116 +149,40 @@ impl<S: StateMachine> Replica<S> {
         self.stream_state()
     }
 
-    /// The outbound number of the next event.
-    #[must_use]
-    pub fn outbound(&self) -> Outbound {
-        self.events.outbound()
-    }
-
-    /// The encoded events of the last frame, in order, without their sender. None after an error.
-    pub fn events(&self) -> impl ExactSizeIterator<Item = &[u8]> {
-        self.events.iter()
-    }
-
-    /// The same events, for `wire::event::set_publisher` to set the publishing engine. The digest does not cover that.
-    pub fn events_mut(&mut self) -> impl ExactSizeIterator<Item = &mut [u8]> {
-        self.events.iter_mut()
-    }
-
-    /// Completes the events of the last frame with their flags, publisher and checksum, and passes each on.
-    #[inline]
-    pub fn finish_events(&mut self, publisher: event::PublishingEngine, mut to: impl FnMut(&[u8])) {
-        self.finish_headers(publisher, |bytes| {
-            wire::prelude::seal(bytes);
-            to(bytes);
-        });
-    }
-
-    /// The same without the checksums, which events need only if they are sent.
-    #[inline]
-    pub fn finish_headers(&mut self, publisher: event::PublishingEngine, mut to: impl FnMut(&mut [u8])) {
-        if let Some(bytes) = self.events.only_mut() {
-            if event::last_report(std::iter::once(&*bytes)).is_some() {
-                event::mark_last_report(bytes);
-            }
-            event::name_publisher(bytes, publisher);
-            return to(bytes);
-        }
-        let (last_report, count) = (event::last_report(self.events.iter()), self.events.len());
-        for (index, bytes) in self.events.iter_mut().enumerate() {
-            if index + 1 < count {
-                event::mark_continued(bytes);
-            }
-            if last_report == Some(index) {
-                event::mark_last_report(bytes);
-            }
-            event::name_publisher(bytes, publisher);
-            to(bytes);
-        }
-    }
-
-    /// The last [`MARKS_KEPT`] marks, oldest first.
-    pub fn marks(&self) -> impl Iterator<Item = Mark> {
-        let kept = self.marks_set.min(MARKS_KEPT);
-        (self.marks_set - kept..self.marks_set).map(|at| self.marks[at % MARKS_KEPT])
-    }
-
     /// The state machine.
     #[must_use]
     pub fn machine(&self) -> &S {
-        &self.machine
+        &self.0.machine().0
     }
 }
 
 impl Replica<Exchange> {
     /// See [`Exchange::prefault`].
     pub fn prefault(&mut self) {
-        self.machine.prefault();
+        self.0.machine_mut().0.prefault();
     }
 
     /// Executes every command on the general path, so that a test can compare the short one with it.
     #[doc(hidden)]
     pub fn use_general_path_only(&mut self) {
-        self.machine.is_general_only = true;
+        self.0.machine_mut().0.is_general_only = true;
     }
 
     /// See [`Exchange::misread_orders`].
     #[cfg(lockstep_planted)]
     pub fn misread_orders(&mut self, misreading: crate::misreading::Misreading) {
-        self.machine.misread_orders(misreading);
+        self.0.machine_mut().0.misread_orders(misreading);
     }
 }
 
-/// XXH3-64 over the position, then over each event's content, each seeded with the hash before.
-#[inline(never)]
-fn fold(before: Digest, at: Position, events: &EventSink) -> Digest {
-    let mut place = [0; 20];
-    place[..4].copy_from_slice(&at.epoch.0.to_le_bytes());
-    place[4..12].copy_from_slice(&at.seq.0.to_le_bytes());
-    place[12..].copy_from_slice(&at.chain.0.to_le_bytes());
-    let mut digest = XxHash3_64::oneshot_with_seed(before.0, &place);
-    for bytes in events.iter() {
-        let (head, body) = event::content(bytes);
-        digest = XxHash3_64::oneshot_with_seed(digest, head);
-        digest = XxHash3_64::oneshot_with_seed(digest, body);
-    }
-    Digest(digest)
-}
-
-/// The same with one hash for each event, whose content has the position. A hash without a seed takes a quarter less.
-#[inline(always)]
-fn fold_events(before: Digest, events: &EventSink) -> Digest {
-    match events.only() {
-        Some(bytes) => fold_event(before, bytes),
-        None => events.iter().fold(before, fold_event),
+impl From<app::Replica<Exchange>> for Replica<Exchange> {
+    fn from(replica: app::Replica<Exchange>) -> Self {
+        Self(replica.map(ByKind))
     }
 }
 
-#[inline(always)]
-fn fold_event(Digest(before): Digest, bytes: &[u8]) -> Digest {
-    let (head, body) = event::content(bytes);
-    let head = head.first_chunk().expect("length, kind, version and the low half of the number");
-    // Each step can be undone, so digests that differ stay different while the events are equal.
-    let mixed = (before ^ u64::from_le_bytes(*head)).wrapping_mul(0x9E37_79B9_7F4A_7C15).rotate_left(32);
-    Digest(mixed ^ XxHash3_64::oneshot(body))
+impl From<Replica<Exchange>> for app::Replica<Exchange> {
+    fn from(Replica(replica): Replica<Exchange>) -> Self {
+        replica.map(|ByKind(exchange)| exchange)
+    }
 }

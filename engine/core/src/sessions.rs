@@ -3,7 +3,7 @@
 use crate::drop_copies::{DropCopies, DropCopySource};
 use crate::keys::Keys;
 use crate::registry::Registry;
-use crate::sink::EventSink;
+use crate::sink::{self, EventSink};
 use std::collections::BTreeMap;
 use wire::batch::Step;
 use wire::command::{MOST_UNMARKED, ResetSeqNums, SequenceNumberRequest, SessionLogon, SessionMark};
@@ -449,7 +449,7 @@ impl Sessions {
         };
         events.emit(session, report, body);
         if let Some(agent) = agent {
-            events.mark_last_for(agent);
+            sink::mark_last_for(events, agent);
         }
         events.attach(attached);
         self.copy_last(events, session);
@@ -464,10 +464,10 @@ impl Sessions {
         body: &MoneyTransferred,
         step: Step,
     ) {
-        if begins_request || !events.ends_with_compact(session) {
+        if begins_request || !sink::ends_with_compact(events, session) {
             self.begin_compact_report(events, session, step.token);
         }
-        events.add_transfer(body, step);
+        sink::add_transfer(events, body, step);
     }
 
     #[inline(never)]
@@ -477,8 +477,8 @@ impl Sessions {
             entry.last_report = entry.last_report.next();
             entry.last_report
         });
-        events.begin_compact(session, report, token);
-        agent.into_iter().for_each(|agent| events.mark_last_for(agent));
+        sink::begin_compact(events, session, report, token);
+        agent.into_iter().for_each(|agent| sink::mark_last_for(events, agent));
     }
 
     // For the short path; see [`crate::plain`].

@@ -2,9 +2,9 @@
 
 use super::digest_history::RememberedDigests;
 use super::{FetchStart, Fetched, HistoryRequest, HistorySource};
+use app::{Divergence, Machine, Replica};
 use cluster::{DisputedDigest, DivergencePoint, ReplayFinding};
 use engine_state::catch_panic;
-use exchange::{Divergence, EventSink, Exchange, Limits, LimitsError, Replica};
 use std::fmt::Debug;
 use wire::{Digest, Frame, FrameError, Nanos, Position, Seq};
 
@@ -68,8 +68,8 @@ pub enum DisputeReplayError {
         found: Position,
     },
     /// A limit is too high.
-    #[error(transparent)]
-    Limits(#[from] LimitsError),
+    #[error("{0}")]
+    Limits(String),
 }
 
 /// The state of a replay.
@@ -87,11 +87,11 @@ pub enum ReplayStep {
 
 /// One replay of the log, up to a disputed position.
 #[derive(Debug)]
-pub struct DisputeReplay {
+pub struct DisputeReplay<M: Machine> {
     request: ReplayRequest,
-    limits: Limits,
+    config: M::Config,
     /// `None` before the first frame.
-    replica: Option<Box<Replica<Exchange>>>,
+    replica: Option<Box<Replica<M>>>,
     /// The snapshot that it began with.
     snapshot: Seq,
     /// The last requested position; `None`: none is requested.
@@ -104,13 +104,13 @@ pub struct DisputeReplay {
     differs: Option<DivergencePoint>,
 }
 
-impl DisputeReplay {
-    /// Before the first frame, with which the exchange is created.
+impl<M: Machine> DisputeReplay<M> {
+    /// Before the first frame, with which the machine is created.
     #[must_use]
-    pub fn new(request: ReplayRequest, limits: Limits) -> Self {
+    pub fn new(request: ReplayRequest, config: M::Config) -> Self {
         Self {
             request,
-            limits,
+            config,
             replica: None,
             snapshot: Seq(0),
             end: None,
@@ -143,14 +143,14 @@ impl DisputeReplay {
     /// [`ReplayStep::Ended`] it continues where it was; after an error it begins again.
     pub fn advance(
         &mut self,
-        history: &mut dyn HistorySource<Replica<Exchange>>,
+        history: &mut dyn HistorySource<Replica<M>>,
         frames: usize,
     ) -> Result<ReplayStep, DisputeReplayError> {
         let step = self.execute(history, frames);
         if step.is_err() {
             *self = Self {
                 without_snapshot: self.without_snapshot,
-                ..Self::new(self.request.clone(), self.limits)
+                ..Self::new(self.request.clone(), self.config.clone())
             };
         }
         step
@@ -158,7 +158,7 @@ impl DisputeReplay {
 
     fn execute(
         &mut self,
-        history: &mut dyn HistorySource<Replica<Exchange>>,
+        history: &mut dyn HistorySource<Replica<M>>,
         frames: usize,
     ) -> Result<ReplayStep, DisputeReplayError> {
         let mut end = match self.end {
@@ -205,7 +205,7 @@ impl DisputeReplay {
 
     /// Requests the next frames. A replay begins with the newest snapshot from before the engines differed, or with
     /// the newest of all if they were never equal.
-    fn request_frames(&mut self, history: &mut dyn HistorySource<Replica<Exchange>>) -> Position {
+    fn request_frames(&mut self, history: &mut dyn HistorySource<Replica<M>>) -> Position {
         let ReplayRequest { at, equal, .. } = self.request;
         let here = self.position();
         let (start, end) = if here != Position::GENESIS || self.without_snapshot {
@@ -226,8 +226,9 @@ impl DisputeReplay {
         let replica = match &mut self.replica {
             Some(replica) => replica,
             none => {
-                let sink = EventSink::with_capacity(self.limits.events_reserved as usize);
-                none.insert(Box::new(Replica::new(Exchange::new(self.limits)?, sink)))
+                let empty = Replica::<M>::empty(&self.config)
+                    .map_err(|error| DisputeReplayError::Limits(error.to_string()))?;
+                none.insert(Box::new(empty))
             }
         };
         let skipped = self.request.quarantined.contains(&at);

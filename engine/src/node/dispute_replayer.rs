@@ -2,8 +2,8 @@
 
 use super::HistorySource;
 use super::dispute_replay::{DisputeReplay, DisputeReplayer, ReplayRequest, ReplayStep};
+use app::{Machine, Replica};
 use cluster::ReplayFinding;
-use exchange::{Exchange, Limits, Replica};
 use node::Clock;
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::time::Duration;
@@ -31,13 +31,13 @@ impl DisputeReplayThread {
     ///
     /// # Errors
     /// The thread cannot be started.
-    pub fn start<P: HistorySource<Replica<Exchange>>>(
+    pub fn start<M: Machine, P: HistorySource<Replica<M>>>(
         open: impl FnMut() -> std::io::Result<P> + Send + 'static,
-        limits: Limits,
+        config: M::Config,
     ) -> std::io::Result<Self> {
         let (requests, received) = channel();
         let (found, findings) = channel();
-        let worker = ReplayWorker { requests: received, found, open, limits, clock: Clock::start() };
+        let worker = ReplayWorker::<M, _> { requests: received, found, open, config, clock: Clock::start() };
         std::thread::Builder::new().name("inquiry".to_owned()).spawn(move || worker.work())?;
         Ok(Self { requests, findings, number: 0 })
     }
@@ -61,22 +61,22 @@ impl DisputeReplayer for DisputeReplayThread {
 }
 
 /// The thread's state.
-struct ReplayWorker<F> {
+struct ReplayWorker<M: Machine, F> {
     requests: Receiver<Option<ReplayRequest>>,
     found: Sender<ReplayFinding>,
     open: F,
-    limits: Limits,
+    config: M::Config,
     clock: Clock,
 }
 
-impl<P: HistorySource<Replica<Exchange>>, F: FnMut() -> std::io::Result<P>> ReplayWorker<F> {
+impl<M: Machine, P: HistorySource<Replica<M>>, F: FnMut() -> std::io::Result<P>> ReplayWorker<M, F> {
     fn work(mut self) {
         let _span = tracing::info_span!("inquiry").entered();
         while let Ok(mut next) = self.requests.recv() {
             // A new request replaces the present one.
             while let Some(request) = next.take() {
                 next = match (self.open)() {
-                    Ok(history) => self.replay(history, DisputeReplay::new(request, self.limits)),
+                    Ok(history) => self.replay(history, DisputeReplay::new(request, self.config.clone())),
                     Err(error) => {
                         tracing::error!(%error, "the log cannot be fetched for this dispute: trying again");
                         self.wait().unwrap_or(Some(request))
@@ -87,7 +87,7 @@ impl<P: HistorySource<Replica<Exchange>>, F: FnMut() -> std::io::Result<P>> Repl
     }
 
     /// Replays the log until there is a finding, or until the next message, which it returns.
-    fn replay(&self, mut history: P, mut replay: DisputeReplay) -> Option<ReplayRequest> {
+    fn replay(&self, mut history: P, mut replay: DisputeReplay<M>) -> Option<ReplayRequest> {
         let mut progress = ProgressLog { logged_at: self.clock.now(), before: replay.position() };
         loop {
             match self.requests.try_recv() {
@@ -142,7 +142,7 @@ struct ProgressLog {
 }
 
 impl ProgressLog {
-    fn log(&mut self, now: Nanos, replay: &DisputeReplay) {
+    fn log(&mut self, now: Nanos, replay: &DisputeReplay<impl Machine>) {
         if now.since(self.logged_at) < PROGRESS_INTERVAL {
             return;
         }
@@ -166,30 +166,30 @@ impl ProgressLog {
 
 /// Replays a part of the log whenever it is polled, for simulations and tests.
 #[derive(Debug)]
-pub struct InlineDisputeReplay {
-    history: Box<dyn HistorySource<Replica<Exchange>>>,
-    limits: Limits,
+pub struct InlineDisputeReplay<M: Machine> {
+    history: Box<dyn HistorySource<Replica<M>>>,
+    config: M::Config,
     /// The number of frames for each poll.
     frames: usize,
-    replay: Option<DisputeReplay>,
+    replay: Option<DisputeReplay<M>>,
     /// When the log is requested again.
     retry_at: Nanos,
 }
 
-impl InlineDisputeReplay {
+impl<M: Machine> InlineDisputeReplay<M> {
     /// The time before the log is requested again after a failure.
     const RETRY_DELAY: Nanos = Nanos::from_millis(5);
 
     /// Replays the frames of `history`, at most `frames` for each poll.
     #[must_use]
-    pub fn new(history: Box<dyn HistorySource<Replica<Exchange>>>, limits: Limits, frames: usize) -> Self {
-        Self { history, limits, frames, replay: None, retry_at: Nanos(0) }
+    pub fn new(history: Box<dyn HistorySource<Replica<M>>>, config: M::Config, frames: usize) -> Self {
+        Self { history, config, frames, replay: None, retry_at: Nanos(0) }
     }
 }
 
-impl DisputeReplayer for InlineDisputeReplay {
+impl<M: Machine> DisputeReplayer for InlineDisputeReplay<M> {
     fn begin(&mut self, request: ReplayRequest) {
-        self.replay = Some(DisputeReplay::new(request, self.limits));
+        self.replay = Some(DisputeReplay::new(request, self.config.clone()));
     }
 
     fn poll(&mut self, now: Nanos) -> Option<ReplayFinding> {

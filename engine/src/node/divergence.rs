@@ -5,6 +5,7 @@ use super::digest_comparison::DigestComparison;
 use super::digest_history::RememberedDigests;
 use super::dispute_replay::{DisputeReplayer, ReplayRequest};
 use super::shared::{DigestAgreement, Shared};
+use app::Machine;
 use cluster::{Dispute, Disputes, FencedEngine, Message, NodeHeartbeat, ReplayFinding};
 use wire::{Nanos, NodeId, Position, Seq};
 
@@ -81,7 +82,13 @@ impl DivergenceMonitor {
     }
 
     /// Compares digests up to a committed position. Returns true if there is a difference to report at once.
-    pub(super) fn compare(&mut self, now: Nanos, generation: u32, here: Position, shared: &Shared) -> bool {
+    pub(super) fn compare(
+        &mut self,
+        now: Nanos,
+        generation: u32,
+        here: Position,
+        shared: &Shared<impl Machine>,
+    ) -> bool {
         let difference = self.comparison.compare(now, here, &|seq| shared.digest_at(generation, seq));
         if let Some(Dispute { at, between: [one, other] }) = difference {
             tracing::error!(

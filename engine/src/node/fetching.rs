@@ -1,9 +1,9 @@
 //! Fetches snapshots with the engine's state, and the log, from the loggers over TCP.
 
 use super::{HistoryRequest, HistorySource};
-use crate::snapshot::snapshot_file::{self, UnusableSnapshot};
+use app::{Machine, Replica};
 use archive::{HistoryClient, SnapshotLoader, SnapshotStore};
-use exchange::{Exchange, Limits, Replica, SnapshotError};
+use engine_state::snapshots::{self, Unusable};
 use seal::Peer;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -13,7 +13,7 @@ use wire::{Outbound, Position, Seq};
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// A part of the fetched history.
-pub type Fetched<'a> = archive::Fetched<'a, Replica<Exchange>>;
+pub type Fetched<'a, M> = archive::Fetched<'a, Replica<M>>;
 
 /// The purpose of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,16 +35,16 @@ impl FetchPurpose {
 
 /// The source of history of an engine.
 #[derive(Debug)]
-pub struct StateFetcher {
-    thread: archive::HistoryFetcher<Replica<Exchange>>,
+pub struct StateFetcher<M> {
+    thread: archive::HistoryFetcher<Replica<M>>,
     refused: Arc<OnceLock<String>>,
 }
 
 /// Loads snapshots with an engine's state.
-struct StateLoader {
+struct StateLoader<M: Machine> {
     store: SnapshotStore,
     cluster: u64,
-    limits: Limits,
+    config: M::Config,
     /// The number of retained snapshots of this engine.
     keep: usize,
     purpose: FetchPurpose,
@@ -52,7 +52,7 @@ struct StateLoader {
     refused: Arc<OnceLock<String>>,
 }
 
-impl StateFetcher {
+impl<M: Machine> StateFetcher<M> {
     /// Starts the thread. It ends when this is dropped.
     ///
     /// # Errors
@@ -60,25 +60,26 @@ impl StateFetcher {
     pub fn start(
         store: SnapshotStore,
         cluster: u64,
-        limits: Limits,
+        config: M::Config,
         loggers: Vec<Peer>,
         keep: usize,
         purpose: FetchPurpose,
     ) -> std::io::Result<Self> {
         let refused = Arc::new(OnceLock::new());
-        let loader = StateLoader { store, cluster, limits, keep, purpose, refused: Arc::clone(&refused) };
+        let loader =
+            StateLoader::<M> { store, cluster, config, keep, purpose, refused: Arc::clone(&refused) };
         let span =
             (purpose == FetchPurpose::DisputeReplay).then(|| tracing::info_span!(parent: None, "inquiry"));
         Ok(Self { thread: archive::HistoryFetcher::start_within(span, loader, loggers)?, refused })
     }
 }
 
-impl HistorySource<Replica<Exchange>> for StateFetcher {
+impl<M: Machine> HistorySource<Replica<M>> for StateFetcher<M> {
     fn request(&mut self, request: HistoryRequest) {
         self.thread.request(request);
     }
 
-    fn poll(&mut self) -> Fetched<'_> {
+    fn poll(&mut self) -> Fetched<'_, M> {
         self.thread.poll()
     }
 
@@ -91,11 +92,11 @@ impl HistorySource<Replica<Exchange>> for StateFetcher {
     }
 }
 
-impl SnapshotLoader for StateLoader {
-    type Snapshot = Replica<Exchange>;
+impl<M: Machine> SnapshotLoader for StateLoader<M> {
+    type Snapshot = Replica<M>;
 
     /// The newest usable snapshot of the history that holds `upto`.
-    fn load_newest(&mut self, loggers: &[Peer], upto: Position) -> Option<(Position, Replica<Exchange>)> {
+    fn load_newest(&mut self, loggers: &[Peer], upto: Position) -> Option<(Position, Replica<M>)> {
         for (seq, from) in self.available_snapshots(loggers, upto.seq) {
             match self.load(loggers, upto, seq, from) {
                 Ok(replica) => {
@@ -112,7 +113,7 @@ impl SnapshotLoader for StateLoader {
     }
 }
 
-impl StateLoader {
+impl<M: Machine> StateLoader<M> {
     /// The snapshots up to a number and the loggers that have them, the newest first. Local ones come before others of the
     /// same number.
     fn available_snapshots(&self, loggers: &[Peer], upto: Seq) -> Vec<(Seq, Option<Peer>)> {
@@ -142,7 +143,7 @@ impl StateLoader {
         upto: Position,
         seq: Seq,
         from: Option<Peer>,
-    ) -> Result<Replica<Exchange>, String> {
+    ) -> Result<Replica<M>, String> {
         if let Some(logger) = from {
             let mut client = HistoryClient::connect(logger, CONNECT_TIMEOUT).map_err(text)?;
             client.fetch_snapshot(seq, &self.store).map_err(text)?;
@@ -154,15 +155,13 @@ impl StateLoader {
             check_events_before(loggers, info.outbound)?;
         }
         let snapshot = self.store.read(seq).map_err(text)?;
-        snapshot_file::read(snapshot, self.limits, self.cluster).map_err(|unfit| self.reason(&unfit))
+        snapshots::read(snapshot, &self.config, self.cluster).map_err(|unfit| self.reason(&unfit))
     }
 
     /// Why a snapshot cannot be used. One with other limits stops the engine: with its own limits, the log would have other
-    /// results than those that members received.
-    fn reason(&self, unfit: &UnusableSnapshot) -> String {
-        if self.purpose == FetchPurpose::Restore
-            && matches!(unfit, UnusableSnapshot::State(SnapshotError::OtherLimits { .. }))
-        {
+    /// results than those that clients received.
+    fn reason(&self, unfit: &Unusable<M>) -> String {
+        if self.purpose == FetchPurpose::Restore && matches!(unfit, Unusable::OtherConfig(_)) {
             let _ = self.refused.set(unfit.to_string());
         }
         unfit.to_string()

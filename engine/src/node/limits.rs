@@ -1,8 +1,7 @@
-//! Compares this engine's limits with those of the hot engine, before rules 4. With other limits it would reject other
-//! orders, and the two would differ as soon as the first limit is reached. From rules 4 on, the log has the limits.
+//! Compares this engine's limits with those of the hot engine, while the machine [depends on them](app::Machine::depends_on_config).
+//! With other limits the two would differ as soon as the first one is reached.
 
 use cluster::{EngineLimits, HotEngine, LimitDifference, Message};
-use exchange::Limits;
 use node::ConfigurationConflict;
 use std::collections::BTreeMap;
 use wire::{Nanos, NodeId};
@@ -30,38 +29,9 @@ pub(super) struct LimitsComparison {
     next_send_at: Nanos,
 }
 
-/// The limits that decide what is rejected. Reserved memory may differ.
-fn deciding_limits(limits: &Limits) -> Vec<(String, u64)> {
-    let Limits {
-        instruments,
-        sessions,
-        resting_orders,
-        names,
-        accounts,
-        holdings,
-        participants,
-        currencies,
-        trades,
-        levels: _,
-        events_reserved: _,
-    } = *limits;
-    let deciding = [
-        ("instruments", instruments),
-        ("sessions", sessions),
-        ("resting_orders", resting_orders),
-        ("names", names),
-        ("accounts", accounts),
-        ("holdings", holdings),
-        ("participants", participants),
-        ("currencies", currencies),
-        ("trades", trades),
-    ];
-    deciding.map(|(name, limit)| (name.to_owned(), u64::from(limit))).into()
-}
-
 impl LimitsComparison {
-    pub(super) fn new(token: u64, limits: &Limits) -> Self {
-        let own = EngineLimits { token, limits: deciding_limits(limits) };
+    pub(super) fn new(token: u64, limits: Vec<(String, u64)>) -> Self {
+        let own = EngineLimits { token, limits };
         Self { own, others: BTreeMap::new(), known_processes: BTreeMap::new(), next_send_at: Nanos(0) }
     }
 

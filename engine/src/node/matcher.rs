@@ -1,19 +1,17 @@
 //! The matching thread: it takes frames from the ring, executes them, and publishes the events.
 
 use super::EngineSettings;
+use super::SnapshotTaker;
 use super::digest_history::MAX_UNREPORTED_FRAMES;
 use super::poison::{self, PoisonStore};
 use super::ring::{Disposition, Reception, RingConsumer, Waiting};
 use super::shared::{Instructions, Progress, Report, Shared};
-use crate::snapshot::SnapshotWriter;
 use anyhow::Context;
+use app::{MARK_EVERY, Machine, Replica, to_announce};
 use bus::{Publication, StreamKind, Transport};
 use cluster::EngineMode;
 use cluster::status::{Detail, PositionDigest};
 use engine_state::catch_panic;
-use exchange::{
-    DecodedFrame, EventSink, Exchange, LimitUsage, Limits, LimitsError, MARK_EVERY, Replica, to_announce,
-};
 use node::status::StatusReport;
 use node::{Duty, Idle, SessionNames, StatusPublisher, StreamPosition};
 use smallvec::SmallVec;
@@ -36,24 +34,24 @@ const SPARSE_MARK_INTERVAL: u64 = 16 * MARK_EVERY;
 
 /// The ports of the matching thread.
 #[derive(Debug)]
-pub(super) struct MatcherPorts<T: Transport> {
+pub(super) struct MatcherPorts<T: Transport, M: Machine> {
     pub(super) events: T::Publication,
     pub(super) heartbeats: node::MulticastSender<T::Socket>,
     pub(super) poison_store: Box<dyn PoisonStore>,
     pub(super) status_publisher: StatusPublisher<T::Socket>,
-    pub(super) snapshot_writer: Box<dyn SnapshotWriter>,
+    pub(super) snapshot_writer: Box<dyn SnapshotTaker<M>>,
 }
 
 /// The state of the matching thread.
 #[derive(Debug)]
-pub struct MatcherAgent<T: Transport> {
-    replica: Replica<Exchange>,
-    limits: Limits,
+pub struct MatcherAgent<T: Transport, M: Machine> {
+    replica: Replica<M>,
+    config: M::Config,
     ring: RingConsumer,
     events: T::Publication,
     heartbeats: node::MulticastSender<T::Socket>,
     poison_store: Box<dyn PoisonStore>,
-    snapshot_writer: Box<dyn SnapshotWriter>,
+    snapshot_writer: Box<dyn SnapshotTaker<M>>,
     /// The constant fields of its heartbeats.
     heartbeat: EngineHeartbeat,
     heartbeat_interval: Nanos,
@@ -63,7 +61,7 @@ pub struct MatcherAgent<T: Transport> {
     publisher: PublishingEngine,
     is_muted: bool,
     status_publisher: StatusPublisher<T::Socket>,
-    shared: Arc<Shared>,
+    shared: Arc<Shared<M>>,
     instructions: Instructions,
     /// The version of the last followed instructions.
     version: u64,
@@ -73,36 +71,24 @@ pub struct MatcherAgent<T: Transport> {
     first: Seq,
     /// A planted fault: whether it misreads some orders, and the token of its first process.
     #[cfg(lockstep_planted)]
-    misreading: (exchange::misreading::PlantedMisreading, u64),
+    misreading: (app::PlantedMisreading, u64),
 }
 
-/// A replica before the first frame.
-fn empty_replica(limits: Limits) -> Result<Replica<Exchange>, LimitsError> {
-    let sink = EventSink::with_capacity(limits.events_reserved as usize);
-    Ok(Replica::new(Exchange::new(limits)?, sink))
-}
-
-impl<T: Transport> MatcherAgent<T> {
+impl<T: Transport, M: Machine> MatcherAgent<T, M> {
     pub(super) fn new(
-        settings: &EngineSettings,
+        settings: &EngineSettings<M::Config>,
         ring: RingConsumer,
-        ports: MatcherPorts<T>,
-        shared: Arc<Shared>,
-    ) -> Result<Self, LimitsError> {
+        ports: MatcherPorts<T, M>,
+        shared: Arc<Shared<M>>,
+    ) -> Result<Self, M::ConfigError> {
         let EngineSettings {
-            node,
-            token,
-            names,
-            cluster,
-            limits,
-            hot_heartbeat_interval: heartbeat_interval,
-            ..
+            node, token, names, cluster, hot_heartbeat_interval: heartbeat_interval, ..
         } = *settings;
         let MatcherPorts { mut events, heartbeats, status_publisher, snapshot_writer, poison_store } = ports;
         events.set_muted(true);
         let mut matcher = Self {
-            replica: empty_replica(limits)?,
-            limits,
+            replica: Replica::empty(&settings.machine)?,
+            config: settings.machine.clone(),
             ring,
             events,
             heartbeats,
@@ -138,25 +124,25 @@ impl<T: Transport> MatcherAgent<T> {
     fn plant_misreading(&mut self) {
         #[cfg(lockstep_planted)]
         {
-            use exchange::misreading::{Misreading, PlantedMisreading};
+            use app::{Misreading, PlantedMisreading};
             let (planted, first_token) = self.misreading;
             if planted == PlantedMisreading::Always
                 || planted == PlantedMisreading::Once && self.heartbeat.token == first_token
             {
-                self.misread_orders(Misreading::ByClOrdId);
+                self.misread_orders(Misreading::ById);
             }
         }
     }
 
     /// Misreads orders until the replica is rebuilt.
     #[cfg(lockstep_planted)]
-    pub fn misread_orders(&mut self, misreading: exchange::misreading::Misreading) {
-        self.replica.misread_orders(misreading);
+    pub fn misread_orders(&mut self, misreading: app::Misreading) {
+        self.replica.machine_mut().misread(misreading);
     }
 
     /// The replicated state.
     #[must_use]
-    pub fn replica(&self) -> &Replica<Exchange> {
+    pub fn replica(&self) -> &Replica<M> {
         &self.replica
     }
 
@@ -201,8 +187,7 @@ impl<T: Transport> MatcherAgent<T> {
         Ok(true)
     }
 
-    /// Touches the memory that the exchange has reserved; see [`Exchange::prefault`]. To be called before the first
-    /// frame.
+    /// See [`Machine::prefault`]. To be called before the first frame.
     pub fn prefault(&mut self) {
         self.replica.prefault();
     }
@@ -216,7 +201,7 @@ impl<T: Transport> MatcherAgent<T> {
         self.snapshot_writer.give_up();
         self.replica = match self.shared.take_initial_state() {
             Some(replica) => *replica,
-            None => empty_replica(self.limits)?,
+            None => Replica::empty(&self.config)?,
         };
         self.plant_misreading();
         // Events belong to the epoch of this position until the next epoch begins.
@@ -253,7 +238,7 @@ impl<T: Transport> MatcherAgent<T> {
         for (bytes, reception) in waiting.take(MAX_FRAMES_PER_CYCLE) {
             let frame = Frame::of_bytes(bytes)
                 .with_context(|| format!("a frame after {} cannot be read", self.replica.position()))?;
-            frames.push((DecodedFrame::new(frame), reception));
+            frames.push((Replica::<M>::decode(frame), reception));
         }
         for (at, (frame, reception)) in frames.iter().enumerate() {
             to_announce(&frames, at).iter().for_each(|(next, _)| self.replica.announce_decoded(next));
@@ -268,8 +253,12 @@ impl<T: Transport> MatcherAgent<T> {
         Ok(frames.len())
     }
 
-    fn apply(&mut self, decoded: &DecodedFrame<'_>, reception: &Reception) -> anyhow::Result<()> {
-        let frame = decoded.frame();
+    fn apply(
+        &mut self,
+        decoded: &app::Decoded<'_, M::Command<'_>>,
+        reception: &Reception,
+    ) -> anyhow::Result<()> {
+        let frame = &decoded.frame;
         let first_event = self.replica.outbound();
         let replica = &mut self.replica;
         let applied = catch_panic(|| match reception.disposition {
@@ -299,9 +288,9 @@ impl<T: Transport> MatcherAgent<T> {
             return;
         }
         let at = self.replica.position();
-        match self.snapshot_writer.begin(&self.replica) {
+        match self.snapshot_writer.begin(self.replica.machine(), &self.replica.checkpoint()) {
             Ok(()) => {
-                tracing::info!(%at, resting = self.replica.machine().resting_orders(), "taking a snapshot");
+                tracing::info!(%at, resting = self.replica.machine().gauges().entries, "taking a snapshot");
             }
             Err(error) => tracing::warn!(%at, %error, "no snapshot is taken"),
         }
@@ -398,7 +387,7 @@ impl<T: Transport> MatcherAgent<T> {
         self.has_waiting_frames() || self.events.next_deadline().is_some_and(|deadline| deadline <= now)
     }
 
-    fn status_report(&self) -> StatusReport {
+    fn status_report(&self, entries: u64) -> StatusReport {
         let report = self.shared.report();
         let current = report.generation == self.generation;
         let committed = if current { report.committed } else { Position::GENESIS };
@@ -419,14 +408,14 @@ impl<T: Transport> MatcherAgent<T> {
                 outbound: Outbound(self.replica.outbound().0 - 1),
                 ring_used: u32::try_from(self.ring.used()).unwrap_or(u32::MAX),
                 ring_len: u32::try_from(self.ring.len()).unwrap_or(u32::MAX),
-                resting: self.replica.machine().resting_orders() as u64,
+                resting: entries,
                 marks: self.marks(committed),
             },
         }
     }
 }
 
-impl<T: Transport> Duty for MatcherAgent<T> {
+impl<T: Transport, M: Machine> Duty for MatcherAgent<T, M> {
     fn on_start(&mut self, idle: &Idle) {
         self.ring.set_waker(idle.waker());
     }
@@ -442,20 +431,15 @@ impl<T: Transport> Duty for MatcherAgent<T> {
             let report = self.shared.report();
             let attested = report.attested.position().filter(|_| report.generation == self.generation);
             self.status_publisher.set_attested(attested);
-            self.status_publisher.set_client_order_ids(self.replica.machine().names_needed() as u64);
             self.status_publisher.set_active_rules(self.replica.stream_state().rules());
-            self.status_publisher.set_unpaid_debts(self.replica.machine().unpaid_debts() as u64);
-            let tables = self.replica.machine().table_usage();
-            self.status_publisher.set_tables(tables.map(|(name, used, value)| node::LimitUsage {
-                name: name.into(),
-                used,
-                value,
-            }));
-            let limits = self.replica.machine().limit_usage();
-            self.status_publisher.set_limits(limits.map(|LimitUsage { limit, used, value }| {
-                node::LimitUsage { name: limit.name().into(), used, value }
-            }));
-            self.status_publisher.publish(now, self.status_report());
+            let gauges = self.replica.machine().gauges();
+            let usage =
+                |app::Usage { name, used, limit }| node::LimitUsage { name: name.into(), used, value: limit };
+            self.status_publisher.set_client_order_ids(gauges.remembered_ids);
+            self.status_publisher.set_unpaid_debts(gauges.open_problems);
+            self.status_publisher.set_tables(gauges.tables.into_iter().map(usage));
+            self.status_publisher.set_limits(gauges.limits.into_iter().map(usage));
+            self.status_publisher.publish(now, self.status_report(gauges.entries));
             work += 1;
         }
         if work == 0 && !(self.ring.may_sleep() && self.shared.version() == self.version) {

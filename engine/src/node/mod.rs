@@ -24,6 +24,7 @@ mod quarantine;
 mod receiver;
 mod ring;
 mod shared;
+mod snapshot_taker;
 mod threads;
 
 pub use archive::{FetchStart, HistoryRequest, HistorySource, NoHistorySource};
@@ -32,6 +33,7 @@ pub use digest_history::RememberedDigests;
 pub use dispute_replay::{DisputeReplay, DisputeReplayError, DisputeReplayer, ReplayRequest};
 pub use dispute_replayer::{DisputeReplayThread, InlineDisputeReplay};
 pub use divergence::FencedTwice;
+#[cfg(feature = "exchange")]
 pub use engine_state::limits_of;
 pub use failover::{FailoverState, FailoverTimeouts};
 pub use fetching::{FetchPurpose, Fetched, StateFetcher};
@@ -39,12 +41,12 @@ pub use frame_gate::{FrameGate, GateDecision};
 pub use matcher::MatcherAgent;
 pub use poison::{PoisonCommand, PoisonFile, PoisonFileError, PoisonInMemory, PoisonStore, Poisoned};
 pub use receiver::ReceiverAgent;
+pub use snapshot_taker::SnapshotTaker;
 pub use threads::{MatchingThread, ReceivingThread, SharedMatcher};
 
-use crate::snapshot::SnapshotWriter;
+use app::{Machine, Replica};
 use bus::Transport;
 use cluster::Role;
-use exchange::{Exchange, Limits, LimitsError, Replica};
 use matcher::MatcherPorts;
 use node::configuration::Standby;
 use node::{
@@ -70,7 +72,7 @@ const MAX_MISSED_LEADER_HEARTBEATS: u64 = 8;
 
 /// The settings of an engine.
 #[derive(Clone, Debug)]
-pub struct EngineSettings {
+pub struct EngineSettings<C> {
     /// The node.
     pub node: NodeId,
     /// Distinguishes this process from earlier ones of the node.
@@ -101,11 +103,11 @@ pub struct EngineSettings {
     pub ring_frames: usize,
     /// The number of remembered digests, to compare them with those of other engines.
     pub remembered_digests: usize,
-    /// The exchange's limits.
-    pub limits: Limits,
-    /// A planted fault: whether it misreads some orders.
+    /// The [configuration](Machine::Config) of its machine.
+    pub machine: C,
+    /// A planted fault: whether it misreads some commands.
     #[cfg(lockstep_planted)]
-    pub misreading: exchange::misreading::PlantedMisreading,
+    pub misreading: app::PlantedMisreading,
 }
 
 /// A successor that publishes can wait long, since clients get its events meanwhile. They have to wait for a muted one.
@@ -118,10 +120,10 @@ fn takeover_backoff(configuration: &Configuration) -> u32 {
     }
 }
 
-impl EngineSettings {
+impl<C> EngineSettings<C> {
     /// The settings of a node in the cluster's configuration.
     #[must_use]
-    pub fn of(configuration: &Configuration, node: &NodeEntry, token: u64) -> Self {
+    pub fn of(configuration: &Configuration, node: &NodeEntry, token: u64, machine: C) -> Self {
         let address = |node: &NodeEntry| configuration.route(node, node.address);
         let sequencers = configuration.nodes_of(Role::Sequencer).map(|other| (other.id, address(other)));
         Self {
@@ -144,16 +146,16 @@ impl EngineSettings {
             ring_frames: configuration.rings.engine,
             remembered_digests: MIN_REMEMBERED_DIGESTS
                 .max(REMEMBERED_UNCOMMITTED_FACTOR * configuration.rings.uncommitted),
-            limits: limits_of(configuration),
+            machine,
             #[cfg(lockstep_planted)]
-            misreading: exchange::misreading::PlantedMisreading::default(),
+            misreading: app::PlantedMisreading::default(),
         }
     }
 }
 
 /// The ports of an engine.
 #[derive(Debug)]
-pub struct EnginePorts<T: Transport> {
+pub struct EnginePorts<T: Transport, M: Machine> {
     /// The control group.
     pub control: ControlGroup<T::Socket>,
     /// Receives the sequenced stream.
@@ -169,28 +171,31 @@ pub struct EnginePorts<T: Transport> {
     /// Records the command that makes it panic.
     pub poison_store: Box<dyn PoisonStore>,
     /// Fetches snapshots and the log.
-    pub history: Box<dyn HistorySource<Replica<Exchange>>>,
+    pub history: Box<dyn HistorySource<Replica<M>>>,
     /// Writes its snapshots.
-    pub snapshot_writer: Box<dyn SnapshotWriter>,
+    pub snapshot_writer: Box<dyn SnapshotTaker<M>>,
     /// Replays the log if it differs from another engine.
     pub dispute_replayer: Box<dyn DisputeReplayer>,
 }
 
 /// Both agents of an engine.
 #[derive(Debug)]
-pub struct EngineNode<T: Transport> {
+pub struct EngineNode<T: Transport, M: Machine> {
     /// The receiving agent.
-    pub receiver: ReceiverAgent<T>,
+    pub receiver: ReceiverAgent<T, M>,
     /// The matching agent.
-    pub matcher: MatcherAgent<T>,
+    pub matcher: MatcherAgent<T, M>,
 }
 
-impl<T: Transport> EngineNode<T> {
+impl<T: Transport, M: Machine> EngineNode<T, M> {
     /// An engine before the first message.
     ///
     /// # Errors
-    /// [`LimitsError`]: a limit is too high.
-    pub fn new(settings: EngineSettings, ports: EnginePorts<T>) -> Result<Self, LimitsError> {
+    /// See [`Machine::new`].
+    pub fn new(
+        settings: EngineSettings<M::Config>,
+        ports: EnginePorts<T, M>,
+    ) -> Result<Self, M::ConfigError> {
         let EnginePorts {
             control,
             sequenced,
@@ -227,7 +232,7 @@ impl<T: Transport> EngineNode<T> {
 /// further behind them under load. This is twice what a sequencer stamps in a cycle by default.
 const MAX_BATCHES_PER_CYCLE: usize = 64;
 
-impl<T: Transport> Duty for EngineNode<T> {
+impl<T: Transport, M: Machine> Duty for EngineNode<T, M> {
     // The matching agent needs no wakeup: it executes frames in the cycle in which they are received.
     fn do_work(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let mut work = self.receiver.do_work(now)? + self.matcher.do_work(now)?;

@@ -16,15 +16,15 @@ use super::ring::RingProducer;
 use super::shared::{DigestAgreement, Instructions, Report, Shared};
 use super::{EngineSettings, HistorySource};
 use anyhow::Context;
+use app::{Machine, Replica};
 use archive::CatchUp;
 use bus::{Socket, Subscription, Transport};
 use cluster::{Disputes, LeaderHeartbeat, Message, NodeHeartbeat, Role};
-use exchange::{Exchange, Replica};
 use node::configuration::Standby;
 use node::{ControlGroup, Duty, status};
 use std::os::fd::RawFd;
 use std::sync::Arc;
-use wire::{CommandKind, EngineHeartbeat, Nanos, NodeId, Position, Seq};
+use wire::{EngineHeartbeat, Nanos, NodeId, Position, Seq};
 
 /// The highest number of frames that the receiving thread executes itself. More would delay the next ones.
 const MAX_INLINE_FRAMES: u64 = 8;
@@ -38,28 +38,28 @@ const LOOKAHEAD_FACTOR: usize = 2;
 
 /// The ports of the receiving thread, except the control group.
 #[derive(Debug)]
-pub(super) struct ReceiverPorts<T: Transport> {
+pub(super) struct ReceiverPorts<T: Transport, M: Machine> {
     pub(super) sequenced: T::Subscription,
     pub(super) hot_heartbeats: T::Socket,
     pub(super) quarantine: QuarantineFilter,
-    pub(super) history: Box<dyn HistorySource<Replica<Exchange>>>,
+    pub(super) history: Box<dyn HistorySource<Replica<M>>>,
     pub(super) dispute_replayer: Box<dyn DisputeReplayer>,
 }
 
 /// The receiving thread's state.
 #[derive(Debug)]
-pub struct ReceiverAgent<T: Transport> {
-    settings: EngineSettings,
+pub struct ReceiverAgent<T: Transport, M: Machine> {
+    settings: EngineSettings<M::Config>,
     control: ControlGroup<T::Socket>,
     sequenced: T::Subscription,
     hot_heartbeats: T::Socket,
     quarantine: QuarantineFilter,
     /// Decides from where the frames are taken.
-    catch_up: CatchUp<Replica<Exchange>>,
+    catch_up: CatchUp<Replica<M>>,
     /// The last frame that the leader had stamped when the engine began to follow it.
     stamped: Seq,
     ring: RingProducer,
-    shared: Arc<Shared>,
+    shared: Arc<Shared<M>>,
     gate: FrameGate,
     failover: FailoverState,
     false_takeovers: FalseTakeovers,
@@ -90,18 +90,18 @@ pub struct ReceiverAgent<T: Transport> {
     leaving_since: Option<Nanos>,
 }
 
-impl<T: Transport> ReceiverAgent<T> {
+impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
     pub(super) fn new(
-        settings: EngineSettings,
+        settings: EngineSettings<M::Config>,
         control: ControlGroup<T::Socket>,
-        ports: ReceiverPorts<T>,
+        ports: ReceiverPorts<T, M>,
         ring: RingProducer,
-        shared: Arc<Shared>,
+        shared: Arc<Shared<M>>,
     ) -> Self {
         let ReceiverPorts { sequenced, hot_heartbeats, quarantine, history, dispute_replayer } = ports;
         let failover = FailoverState::new(settings.node, settings.token, settings.failover_timeouts)
             .with_backoff(settings.takeover_backoff);
-        let limits = LimitsComparison::new(settings.token, &settings.limits);
+        let limits = LimitsComparison::new(settings.token, M::deciding_values(&settings.machine));
         let comparison = DigestComparison::new(settings.node, settings.token, settings.heartbeat_interval);
         Self {
             gate: FrameGate::new(LOOKAHEAD_FACTOR * settings.max_uncommitted),
@@ -336,11 +336,11 @@ impl<T: Transport> ReceiverAgent<T> {
             })
     }
 
-    /// Whether the limits of this engine are those of its configuration. From rules 4 on they come from the log or a snapshot.
+    /// Whether the limits of this engine are those of its configuration.
     fn is_limited_by_configuration(&self) -> bool {
         let progress = self.shared.progress();
         let known = progress.generation == self.generation && progress.applied.seq >= RULES_ACTIVATED_BY;
-        known && progress.rules < CommandKind::RaiseLimit.since()
+        known && M::depends_on_config(progress.rules)
     }
 
     /// The last position that the matching thread has executed in the present generation.
@@ -350,7 +350,7 @@ impl<T: Transport> ReceiverAgent<T> {
     }
 }
 
-impl<T: Transport> ReceiverAgent<T> {
+impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
     /// Reads streams that do not wake this thread.
     fn schedule_reads(&mut self) {
         self.sequenced.schedule_read();
@@ -433,7 +433,7 @@ impl<T: Transport> ReceiverAgent<T> {
     }
 }
 
-impl<T: Transport> Duty for ReceiverAgent<T> {
+impl<T: Transport, M: Machine> Duty for ReceiverAgent<T, M> {
     fn do_work(&mut self, now: Nanos) -> anyhow::Result<usize> {
         self.cycle(now, &mut || Ok(false))
     }

@@ -1,8 +1,8 @@
 //! The state that the receiving and the matching thread share beside the ring. Each cell holds the newest value.
 
 use super::digest_history::{DigestHistory, DigestRange, RememberedDigests};
+use app::Replica;
 use cluster::status::Traffic;
-use exchange::{Exchange, Replica};
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -92,14 +92,14 @@ const MAX_SNAPSHOT_DIGESTS: usize = 64;
 
 /// The shared cells. A lock is held for one copy, by one of two threads.
 #[derive(Debug)]
-pub(crate) struct Shared {
+pub(crate) struct Shared<M> {
     /// Counts the instructions. The matching thread reads it without a lock, to see whether there are new ones.
     version: AtomicU64,
     instructions: Mutex<Instructions>,
     report: Mutex<Report>,
     progress: Mutex<Progress>,
     /// The state that the next generation begins with; `None`: an empty one.
-    initial_state: Mutex<Option<Box<Replica<Exchange>>>>,
+    initial_state: Mutex<Option<Box<Replica<M>>>>,
     /// The digests behind the last executed frames. The progress says up to which.
     digests: DigestHistory,
     /// The digests at the beginning of this generation and behind the last snapshot commands. They show whether a
@@ -112,7 +112,7 @@ fn lock<T>(cell: &Mutex<T>) -> MutexGuard<'_, T> {
     cell.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Shared {
+impl<M> Shared<M> {
     /// With room for this number of digests.
     pub(crate) fn new(remembered: usize) -> Self {
         Self {
@@ -149,12 +149,12 @@ impl Shared {
     }
 
     /// Sets the state that the next generation begins with.
-    pub(crate) fn set_initial_state(&self, replica: Box<Replica<Exchange>>) {
+    pub(crate) fn set_initial_state(&self, replica: Box<Replica<M>>) {
         *lock(&self.initial_state) = Some(replica);
     }
 
     /// Takes the state that this generation begins with; `None`: an empty one.
-    pub(crate) fn take_initial_state(&self) -> Option<Box<Replica<Exchange>>> {
+    pub(crate) fn take_initial_state(&self) -> Option<Box<Replica<M>>> {
         lock(&self.initial_state).take()
     }
 

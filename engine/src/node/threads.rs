@@ -4,6 +4,7 @@
 //! executes frames at once and the matching one sleeps. With much traffic, each thread is busy with its own work.
 
 use super::{MatcherAgent, ReceiverAgent};
+use app::Machine;
 use bus::Transport;
 use node::{Duty, Idle, StreamPosition};
 use std::os::fd::RawFd;
@@ -13,28 +14,28 @@ use wire::Nanos;
 /// The matching agent, which both threads use for one cycle at a time. After an error in one of them neither uses it
 /// again: its state is unknown, and must not be published before the process has ended.
 #[derive(Debug)]
-pub struct SharedMatcher<'a, T: Transport>(Mutex<Option<&'a mut MatcherAgent<T>>>);
+pub struct SharedMatcher<'a, T: Transport, M: Machine>(Mutex<Option<&'a mut MatcherAgent<T, M>>>);
 
 /// The matching thread's duty.
 #[derive(Debug)]
-pub struct MatchingThread<'a, T: Transport>(pub &'a SharedMatcher<'a, T>);
+pub struct MatchingThread<'a, T: Transport, M: Machine>(pub &'a SharedMatcher<'a, T, M>);
 
 /// The receiving thread's duty.
 #[derive(Debug)]
-pub struct ReceivingThread<'a, T: Transport> {
+pub struct ReceivingThread<'a, T: Transport, M: Machine> {
     /// The receiving agent.
-    pub receiver: &'a mut ReceiverAgent<T>,
+    pub receiver: &'a mut ReceiverAgent<T, M>,
     /// The matching agent, for cycles while the matching thread sleeps.
-    pub matching: &'a SharedMatcher<'a, T>,
+    pub matching: &'a SharedMatcher<'a, T, M>,
 }
 
-impl<'a, T: Transport> SharedMatcher<'a, T> {
+impl<'a, T: Transport, M: Machine> SharedMatcher<'a, T, M> {
     /// Shares the agent of an engine between its two threads.
-    pub fn new(matcher: &'a mut MatcherAgent<T>) -> Self {
+    pub fn new(matcher: &'a mut MatcherAgent<T, M>) -> Self {
         Self(Mutex::new(Some(matcher)))
     }
 
-    fn lock(&self) -> MutexGuard<'_, Option<&'a mut MatcherAgent<T>>> {
+    fn lock(&self) -> MutexGuard<'_, Option<&'a mut MatcherAgent<T, M>>> {
         self.0.lock().unwrap_or_else(into_unusable)
     }
 
@@ -52,16 +53,19 @@ impl<'a, T: Transport> SharedMatcher<'a, T> {
 }
 
 /// A thread that panicked during a cycle has left the agent in an unknown state.
-fn into_unusable<'g, 'a, T: Transport>(
-    panicked: PoisonError<MutexGuard<'g, Option<&'a mut MatcherAgent<T>>>>,
-) -> MutexGuard<'g, Option<&'a mut MatcherAgent<T>>> {
+fn into_unusable<'g, 'a, T: Transport, M: Machine>(
+    panicked: PoisonError<MutexGuard<'g, Option<&'a mut MatcherAgent<T, M>>>>,
+) -> MutexGuard<'g, Option<&'a mut MatcherAgent<T, M>>> {
     let mut agent = panicked.into_inner();
     *agent = None;
     agent
 }
 
 /// Runs one cycle, unless the agent has failed before.
-fn cycle<T: Transport>(agent: &mut Option<&mut MatcherAgent<T>>, now: Nanos) -> anyhow::Result<usize> {
+fn cycle<T: Transport, M: Machine>(
+    agent: &mut Option<&mut MatcherAgent<T, M>>,
+    now: Nanos,
+) -> anyhow::Result<usize> {
     let result = agent.as_mut().map_or(Ok(0), |matcher| matcher.do_work(now));
     if result.is_err() {
         *agent = None;
@@ -69,7 +73,7 @@ fn cycle<T: Transport>(agent: &mut Option<&mut MatcherAgent<T>>, now: Nanos) -> 
     result
 }
 
-impl<T: Transport> Duty for MatchingThread<'_, T> {
+impl<T: Transport, M: Machine> Duty for MatchingThread<'_, T, M> {
     fn do_work(&mut self, now: Nanos) -> anyhow::Result<usize> {
         cycle(&mut self.0.lock(), now)
     }
@@ -91,7 +95,7 @@ impl<T: Transport> Duty for MatchingThread<'_, T> {
     }
 }
 
-impl<T: Transport> Duty for ReceivingThread<'_, T> {
+impl<T: Transport, M: Machine> Duty for ReceivingThread<'_, T, M> {
     fn do_work(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let Self { receiver, matching } = self;
         receiver.cycle(now, &mut || matching.try_match(now))

@@ -7,10 +7,11 @@
 //! not use `tracing`, prints nothing, and runs no destructor of the parent's. It may allocate: glibc takes the locks
 //! of its allocator around a fork and passes them to the child in order. Errors return as text over a pipe.
 
-use super::snapshot_file;
-use super::writer::{SnapshotOutcome, SnapshotWriter};
+use super::SnapshotOutcome;
+use crate::node::SnapshotTaker;
+use app::{Machine, ReplicaCheckpoint};
 use archive::{HEAD_LEN, SnapshotHead, SnapshotStore};
-use exchange::{Exchange, Replica};
+use engine_state::snapshots;
 use rustix::process::{self, Pid, Signal, WaitOptions};
 use std::io::{self, PipeReader, PipeWriter, Read, Write};
 use std::os::fd::{AsRawFd, RawFd};
@@ -70,10 +71,18 @@ impl ForkSnapshotWriter {
     pub fn new(store: SnapshotStore, cluster: u64) -> Self {
         Self { store, cluster, child: None }
     }
+
+    fn kill_child(&mut self) {
+        if let Some(child) = &mut self.child {
+            child.publish = None;
+            // The child has not been waited for, so the number is still its own.
+            let _ = process::kill_process(child.pid, Signal::KILL);
+        }
+    }
 }
 
-impl SnapshotWriter for ForkSnapshotWriter {
-    fn begin(&mut self, replica: &Replica<Exchange>) -> io::Result<()> {
+impl<M: Machine> SnapshotTaker<M> for ForkSnapshotWriter {
+    fn begin(&mut self, machine: &M, at: &ReplicaCheckpoint) -> io::Result<()> {
         if let Some(child) = &self.child {
             let why = format!("the snapshot at {} is still being written", child.at);
             return Err(io::Error::new(io::ErrorKind::ResourceBusy, why));
@@ -85,16 +94,16 @@ impl SnapshotWriter for ForkSnapshotWriter {
         let parent = process::getpid();
         // SAFETY: the child calls `run_child`, which does not return and does nothing but what the module's first lines allow: system
         // calls, allocation, and arithmetic on memory that is its own copy from here on. The one thread that is left in it is
-        // this one, whose reference to the replica is as valid there as here.
+        // this one, whose reference to the machine is as valid there as here.
         let pid = unsafe { libc::fork() };
         match pid {
             -1 => Err(io::Error::last_os_error()),
-            0 => run_child(pipes, parent, replica, self.cluster, &self.store),
+            0 => run_child(pipes, parent, (machine, at), self.cluster, &self.store),
             pid => {
                 let pid = Pid::from_raw(pid).expect("neither an error nor the child");
                 self.child = Some(Child {
                     pid,
-                    at: replica.position(),
+                    at: at.position,
                     report: report_reader,
                     received: Vec::new(),
                     publish: Some(publish_writer),
@@ -116,11 +125,7 @@ impl SnapshotWriter for ForkSnapshotWriter {
     }
 
     fn give_up(&mut self) {
-        if let Some(child) = &mut self.child {
-            child.publish = None;
-            // The child has not been waited for, so the number is still its own.
-            let _ = process::kill_process(child.pid, Signal::KILL);
-        }
+        self.kill_child();
     }
 
     fn poll(&mut self) -> Option<SnapshotOutcome> {
@@ -153,7 +158,7 @@ impl SnapshotWriter for ForkSnapshotWriter {
 impl Drop for ForkSnapshotWriter {
     /// An unpublished file is not worth waiting for.
     fn drop(&mut self) {
-        self.give_up();
+        self.kill_child();
         if let Some(child) = self.child.take() {
             // The child was just killed: this takes no longer than the kernel needs for that.
             let _ = process::waitpid(Some(child.pid), WaitOptions::empty());
@@ -181,7 +186,7 @@ impl Child {
 fn run_child(
     pipes: ChildPipes,
     parent: Pid,
-    replica: &Replica<Exchange>,
+    replica: (&impl Machine, &ReplicaCheckpoint),
     cluster: u64,
     store: &SnapshotStore,
 ) -> ! {
@@ -275,11 +280,11 @@ fn avoid_parent_cores() {
 /// Writes the file, waits until it may be published, and publishes it.
 fn write_snapshot(
     mut publish: PipeReader,
-    replica: &Replica<Exchange>,
+    replica: (&impl Machine, &ReplicaCheckpoint),
     cluster: u64,
     store: &SnapshotStore,
 ) -> Result<SnapshotHead, ChildError> {
-    let (head, file) = snapshot_file::write(replica, cluster, store)?;
+    let (head, file) = snapshots::write(replica.0, replica.1, cluster, store)?;
     let mut word = [0; 1];
     match publish.read_exact(&mut word) {
         Ok(()) => file.publish()?,

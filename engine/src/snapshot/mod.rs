@@ -1,10 +1,17 @@
-//! Snapshots of the exchange: written to files while the engine continues, uploaded to the loggers, and read to restore a state.
+//! Snapshots: written to files while the engine continues, uploaded to the loggers, and read to restore a state.
 
 #[allow(unsafe_code)]
 mod fork;
+#[cfg(feature = "exchange")]
+mod released;
 mod writer;
 
-pub use engine_state::{Moment, PointInTimeError, PointInTimeReplay, snapshot_file};
-pub use exchange::snapshot::*;
+pub use engine_state::snapshots;
 pub use fork::ForkSnapshotWriter;
-pub use writer::{NoSnapshotWriter, SnapshotOutcome, SnapshotUploader, SnapshotWriter};
+pub use writer::{NoSnapshotWriter, SnapshotOutcome, SnapshotUploader};
+#[cfg(feature = "exchange")]
+pub use {
+    engine_state::{Moment, PointInTimeError, PointInTimeReplay, snapshot_file},
+    exchange::snapshot::*,
+    released::SnapshotWriter,
+};

@@ -1,43 +1,16 @@
 //! Writes snapshots while the engine continues, and uploads them to the loggers.
 
+use crate::node::SnapshotTaker;
+use app::ReplicaCheckpoint;
 use archive::{HistoryClient, SnapshotHead, SnapshotStore};
-use exchange::{Exchange, Replica};
 use seal::Peer;
+use std::io;
 use std::sync::mpsc::{Sender, channel};
 use std::time::Duration;
-use std::{fmt, io};
 use wire::{Position, Seq};
 
 /// The time to connect to a logger.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// Writes the state of a replica at one moment, and pauses the replica only for that moment.
-///
-/// 1. `begin(&replica)` behind the command that asks for a snapshot.
-/// 2. `show()` when the position of [`SnapshotWriter::at`] is committed, which may be at once, or `give_up()` if an epoch
-///    change has voided it. The snapshot is not published before.
-/// 3. `poll()` until it returns the outcome.
-pub trait SnapshotWriter: fmt::Debug + Send {
-    /// Begins to write the present state. Fails while another snapshot is being written, or if the system refuses.
-    fn begin(&mut self, replica: &Replica<Exchange>) -> io::Result<()>;
-
-    /// The position of the snapshot that is being written.
-    fn at(&self) -> Option<Position>;
-
-    /// Publishes the snapshot as soon as it is complete.
-    fn show(&mut self);
-
-    /// Discards the snapshot. [`SnapshotWriter::poll`] returns the outcome when nothing is left of it.
-    fn give_up(&mut self);
-
-    /// Returns the outcome, once. Never blocks.
-    fn poll(&mut self) -> Option<SnapshotOutcome>;
-
-    /// Whether a snapshot is being written.
-    fn is_busy(&self) -> bool {
-        self.at().is_some()
-    }
-}
 
 /// The outcome of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,8 +25,8 @@ pub struct SnapshotOutcome {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoSnapshotWriter;
 
-impl SnapshotWriter for NoSnapshotWriter {
-    fn begin(&mut self, _replica: &Replica<Exchange>) -> io::Result<()> {
+impl<M> SnapshotTaker<M> for NoSnapshotWriter {
+    fn begin(&mut self, _machine: &M, _at: &ReplicaCheckpoint) -> io::Result<()> {
         Ok(())
     }
 
@@ -73,11 +46,11 @@ impl SnapshotWriter for NoSnapshotWriter {
 /// Uploads the snapshots of another writer to the loggers, and removes old ones. That has a thread of its own, since it blocks.
 #[derive(Debug)]
 pub struct SnapshotUploader<W> {
-    writer: W,
+    pub(super) writer: W,
     finished: Sender<Seq>,
 }
 
-impl<W: SnapshotWriter> SnapshotUploader<W> {
+impl<W> SnapshotUploader<W> {
     /// Starts the thread. When this is dropped, the thread ends after the present upload.
     ///
     /// # Errors
@@ -95,6 +68,13 @@ impl<W: SnapshotWriter> SnapshotUploader<W> {
         })?;
         Ok(Self { writer, finished })
     }
+
+    pub(super) fn upload(&self, outcome: &SnapshotOutcome) {
+        if outcome.kept.is_ok() {
+            // If the thread has panicked, the snapshot is still in the store.
+            let _ = self.finished.send(outcome.at.seq);
+        }
+    }
 }
 
 fn upload(store: &SnapshotStore, seq: Seq, logger: Peer) {
@@ -105,9 +85,9 @@ fn upload(store: &SnapshotStore, seq: Seq, logger: Peer) {
     }
 }
 
-impl<W: SnapshotWriter> SnapshotWriter for SnapshotUploader<W> {
-    fn begin(&mut self, replica: &Replica<Exchange>) -> io::Result<()> {
-        self.writer.begin(replica)
+impl<M, W: SnapshotTaker<M>> SnapshotTaker<M> for SnapshotUploader<W> {
+    fn begin(&mut self, machine: &M, at: &ReplicaCheckpoint) -> io::Result<()> {
+        self.writer.begin(machine, at)
     }
 
     fn at(&self) -> Option<Position> {
@@ -123,11 +103,6 @@ impl<W: SnapshotWriter> SnapshotWriter for SnapshotUploader<W> {
     }
 
     fn poll(&mut self) -> Option<SnapshotOutcome> {
-        let outcome = self.writer.poll()?;
-        if outcome.kept.is_ok() {
-            // If the thread has panicked, the snapshot is still in the store.
-            let _ = self.finished.send(outcome.at.seq);
-        }
-        Some(outcome)
+        self.writer.poll().inspect(|outcome| self.upload(outcome))
     }
 }

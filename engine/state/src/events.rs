@@ -1,11 +1,10 @@
 //! Events as they are published and stored, and how lost ones are computed again from the log.
 
 use crate::execute::{Span, execute, first_frame};
-use crate::{catch_panic, limits_of, snapshot_file};
+use crate::{catch_panic, snapshots};
 use anyhow::{Context, anyhow};
+use app::{Machine, Replica};
 use archive::SnapshotStore;
-use exchange::{EventSink, Exchange, Replica};
-use node::Configuration;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use wire::event::PublishingEngine;
@@ -13,35 +12,25 @@ use wire::{Outbound, Seq};
 
 /// Computes events from a logger's files.
 #[derive(Debug)]
-pub struct EventReplay {
+pub struct EventReplay<M> {
     log: PathBuf,
-    replica: Replica<Exchange>,
+    replica: Replica<M>,
     next: Outbound,
 }
 
-impl EventReplay {
-    /// The first event that follows from this log and these snapshots; `None` if the log continues none of them.
-    #[must_use]
-    pub fn first_event(log: &Path, snapshots: &SnapshotStore) -> Option<Outbound> {
-        if first_frame(log).ok()? == Seq(1) {
-            return Some(Outbound(1));
-        }
-        continued(log, snapshots).map(|(_, next)| next).min()
-    }
-
+impl<M: Machine> EventReplay<M> {
     /// Begins with the newest snapshot before this event, or else with the first frame.
     ///
     /// # Errors
-    /// A limit is too high.
+    /// See [`Machine::new`].
     pub fn open(
-        configuration: &Configuration,
+        config: &M::Config,
+        cluster: u64,
         log: &Path,
         snapshots: &SnapshotStore,
         from: Outbound,
     ) -> anyhow::Result<Self> {
-        let limits = limits_of(configuration);
-        let read =
-            |seq| anyhow::Ok(snapshot_file::read(snapshots.read(seq)?, limits, configuration.cluster_id())?);
+        let read = |seq| anyhow::Ok(snapshots::read::<M>(snapshots.read(seq)?, config, cluster)?);
         let restored = continued(log, snapshots).filter(|(_, next)| *next <= from).find_map(|(seq, _)| {
             read(seq)
                 .inspect_err(
@@ -49,13 +38,7 @@ impl EventReplay {
                 )
                 .ok()
         });
-        let replica = match restored {
-            Some(replica) => replica,
-            None => Replica::new(
-                Exchange::new(limits)?,
-                EventSink::with_capacity(limits.events_reserved as usize),
-            ),
-        };
+        let replica = restored.map_or_else(|| Replica::empty(config), Ok)?;
         Ok(Self { log: log.to_owned(), replica, next: from })
     }
 
@@ -65,7 +48,7 @@ impl EventReplay {
     /// The log lacks a frame or cannot be executed, or `each` has failed. The replay must not be used again.
     pub fn run(&mut self, mut each: impl FnMut(&[u8]) -> anyhow::Result<bool>) -> anyhow::Result<u64> {
         let Self { log, replica, next } = self;
-        let pass_on = |replica: &mut Replica<Exchange>| {
+        let pass_on = |replica: &mut Replica<M>| {
             let publisher = PublishingEngine { epoch: replica.position().epoch, ..Default::default() };
             let mut number = replica.outbound().0 - replica.events().len() as u64;
             let mut result = Ok(true);
@@ -81,6 +64,15 @@ impl EventReplay {
             .map_err(|words| anyhow!("a command makes the execution panic: {words}"))?;
         Ok(executed.context("cannot compute the events from the log")?.frames)
     }
+}
+
+/// The first event that follows from this log and these snapshots; `None` if the log continues none of them.
+#[must_use]
+pub fn first_event(log: &Path, snapshots: &SnapshotStore) -> Option<Outbound> {
+    if first_frame(log).ok()? == Seq(1) {
+        return Some(Outbound(1));
+    }
+    continued(log, snapshots).map(|(_, next)| next).min()
 }
 
 /// The snapshots whose position the log holds, the newest first, each with the number of its next event.

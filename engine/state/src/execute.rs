@@ -2,7 +2,7 @@
 
 use crate::read_ahead::ReadAhead;
 use anyhow::Context;
-use exchange::{EventSink, Exchange, LOOKAHEAD, Limits, Replica};
+use app::{Executor, LOOKAHEAD, Machine, Replica};
 use journal::{Expected, JournalError, Stream, scan_with_archive};
 use node::Clock;
 use std::iter::repeat;
@@ -39,10 +39,10 @@ pub struct Span<'a> {
 }
 
 /// A replica before the first frame, with all its memory allocated and touched.
-pub fn fresh(limits: Limits) -> anyhow::Result<Replica<Exchange>> {
-    let mut exchange = Exchange::new(limits)?;
-    exchange.prefault();
-    Ok(Replica::new(exchange, EventSink::with_capacity(limits.events_reserved as usize)))
+pub fn fresh<M: Machine>(config: &M::Config) -> anyhow::Result<Replica<M>> {
+    let mut replica = Replica::empty(config)?;
+    replica.prefault();
+    Ok(replica)
 }
 
 /// The number of the first frame of a log, in its archive or in its segments.
@@ -59,10 +59,10 @@ pub fn first_frame(log: &Path) -> Result<Seq, JournalError> {
 ///
 /// Another thread reads the segments and checks every frame (checksum, number, epoch, chain) while this one executes. Commands that the log quarantines, also after the end of the span, are skipped. The search for
 /// them does not count in the time.
-pub fn execute(
-    replica: &mut Replica<Exchange>,
+pub fn execute<M: Executor>(
+    replica: &mut Replica<M>,
     span: Span<'_>,
-    mut each: impl FnMut(&mut Replica<Exchange>) -> anyhow::Result<ControlFlow<()>>,
+    mut each: impl FnMut(&mut Replica<M>) -> anyhow::Result<ControlFlow<()>>,
 ) -> anyhow::Result<Executed> {
     let (log, until) = (span.log.to_owned(), span.until);
     let from = replica.position().seq.next();

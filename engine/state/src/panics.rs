@@ -1,4 +1,4 @@
-//! Catches panics of the exchange while it executes a command.
+//! Catches panics of a machine while it executes a command.
 
 use cluster::quarantine::MAX_PANIC_MESSAGE_BYTES;
 use std::panic::{AssertUnwindSafe, catch_unwind};

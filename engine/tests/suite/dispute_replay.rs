@@ -3,10 +3,11 @@
 use crate::harness::archive::Archive;
 use crate::harness::{NODE, TOKEN, position};
 use cluster::{DisputedDigest, DivergencePoint, ReplayFinding};
+use engine::app::Replica;
 use engine::dispute_replay::ReplayStep;
 use engine::{
     DisputeReplay, DisputeReplayError, DisputeReplayThread, DisputeReplayer, Exchange, HistorySource,
-    RememberedDigests, ReplayRequest, Replica,
+    RememberedDigests, ReplayRequest,
 };
 use node::Clock;
 use std::time::Duration;
@@ -35,7 +36,7 @@ fn executed(frames: &[Vec<u8>], skipped: Option<usize>) -> (Replica<engine::Exch
         if Some(at) == skipped { replica.skip(&frame) } else { replica.apply(&frame) }.expect("follows");
         digests.push(replica.digest());
     }
-    (replica, digests)
+    (replica.into(), digests)
 }
 
 fn right(frames: &[Vec<u8>]) -> Vec<Digest> {

@@ -385,7 +385,7 @@ fn a_fenced_engine_rebuilds_its_state_as_another_process_that_is_not_hot() {
     let setup = Setup { history: archive.history(), dispute_history: archive.history(), ..setup() };
     let mut rig = warm(&frames, setup);
     archive.contents().frames.clone_from(&frames);
-    archive.keep(&alone(&frames[..10]));
+    archive.keep(&alone(&frames[..10]).into());
     rig.name_hot(3, NODE, TOKEN);
     rig.run();
     assert!(rig.engine.matcher.is_publishing());

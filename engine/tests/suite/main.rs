@@ -10,6 +10,7 @@ mod frame_gate;
 mod harness;
 mod node;
 mod one_operator;
+mod other_machine;
 mod poison;
 mod snapshot_file;
 mod snapshot_writer;

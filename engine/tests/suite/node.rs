@@ -21,7 +21,7 @@ fn trade(log: &mut Log, name: &str) -> Vec<u8> {
     log.stamp(GATEWAY, INCARNATION, &order(session, name, side, 30, 100))
 }
 
-fn trades(log: &mut Log, name: &str, number: usize) -> Vec<Vec<u8>> {
+pub(crate) fn trades(log: &mut Log, name: &str, number: usize) -> Vec<Vec<u8>> {
     (0..number).map(|n| trade(log, &format!("{name}{n}"))).collect()
 }
 

@@ -1,6 +1,7 @@
 //! The state of the exchange as a JSON document, and as text.
 
-use engine::{BookView, Exchange, LevelView, Replica};
+use engine::app::Replica;
+use engine::{BookView, Exchange, LevelView};
 pub(crate) use fix::amount::format as decimal;
 use serde_json::{Map, Value, json};
 use std::fmt::Write as _;

@@ -3,7 +3,9 @@
 use crate::replay::{Span, execute, fresh};
 use anyhow::Context;
 use archive::SnapshotStore;
-use engine::{Exchange, Limits, PointInTimeReplay, Replica, limits_of, snapshot_file};
+use engine::app::Replica;
+use engine::{Exchange, Limits, PointInTimeReplay, limits_of};
+use engine_state::snapshots;
 use journal::{Expected, Stream, scan_with_archive};
 use node::Configuration;
 use std::io::Write;
@@ -74,7 +76,7 @@ impl AtArgs {
         let mut past = PointInTimeReplay::new(loggers, cluster, limits, SnapshotStore::open(aside.path())?);
         let last = past.last()?;
         past.state_at(self.time.0, last)?;
-        past.take().context("what was looked at is there")
+        past.take().map(Into::into).context("what was looked at is there")
     }
 }
 
@@ -104,7 +106,7 @@ impl FromStr for Time {
 fn state_in_log(log: &Path, at: Nanos, limits: Limits) -> anyhow::Result<Replica<Exchange>> {
     let mut replica = match restore_snapshot(log, at, limits)? {
         Some(replica) => replica,
-        None => fresh(limits)?,
+        None => fresh::<Exchange>(&limits)?,
     };
     let (mut until, moment) = (replica.position().seq, moment_in(log, at));
     let expected = Expected { stream: Some(Stream::Frames), ..Expected::default() };
@@ -140,7 +142,7 @@ pub(crate) fn restore_snapshot(
         let about = store.head(seq)?.info;
         anyhow::ensure!(about.timestamp <= at, "it is younger than the moment");
         // The snapshot names its cluster itself. The log that is executed after it must continue it.
-        Ok(snapshot_file::read(store.read(seq)?, limits, about.cluster)?)
+        Ok(snapshots::read::<Exchange>(store.read(seq)?, &limits, about.cluster)?)
     })?)
 }
 

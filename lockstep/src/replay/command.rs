@@ -3,7 +3,8 @@
 use super::compare::{Checkpoint, Comparison, compare_builds};
 use super::{Executed, Span, execute, fresh};
 use anyhow::{Context, ensure};
-use engine::{Exchange, Limits, Replica, StateMachine};
+use engine::app::Replica;
+use engine::{Exchange, Limits, StateMachine};
 use node::{Clock, Configuration};
 use std::io::{BufWriter, Write};
 use std::ops::ControlFlow;
@@ -58,7 +59,7 @@ impl ReplayArgs {
             ensure!(agree, "the builds do not agree");
             return Ok(());
         }
-        let mut replica = fresh(self.limits()?)?;
+        let mut replica = fresh::<Exchange>(&self.limits()?)?;
         if let Some(every) = self.marks {
             return self.write_checkpoints(&mut replica, until, every, out);
         }

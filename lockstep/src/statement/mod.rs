@@ -7,8 +7,9 @@ mod postings;
 use crate::at::{Time, restore_snapshot};
 use crate::replay::{Span, execute, fresh};
 use anyhow::{Context, ensure};
+use engine::app::Replica;
 use engine::exchange::limits::MAX_CURRENCIES;
-use engine::{Exchange, Limits, Replica, limits_of};
+use engine::{Exchange, Limits, limits_of};
 use node::Configuration;
 use output::{Balance, StatementWriter};
 use postings::PostingFinder;
@@ -66,7 +67,7 @@ impl StatementArgs {
         let snapshot = if self.from_snapshot { restore_snapshot(&self.log, from, limits)? } else { None };
         let mut replica = match snapshot {
             Some(replica) => replica,
-            None => fresh(limits)?,
+            None => fresh::<Exchange>(&limits)?,
         };
         let mut out = BufWriter::new(out);
         self.write(&mut replica, (from, to), &mut out)?;

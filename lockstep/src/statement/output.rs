@@ -4,7 +4,8 @@
 use super::StatementArgs;
 use super::postings::Posting;
 use crate::at::document::{decimal, moment};
-use engine::{Cash, Exchange, Replica, StateMachine};
+use engine::app::Replica;
+use engine::{Cash, Exchange, StateMachine};
 use serde_json::{Value, json};
 use std::io::{self, Write};
 use wire::{Nanos, Position};

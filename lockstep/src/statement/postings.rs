@@ -2,7 +2,8 @@
 
 use crate::at::document::decimal;
 use anyhow::Context;
-use engine::{Exchange, Replica};
+use engine::Exchange;
+use engine::app::Replica;
 use orders::{TransferDetails, TransferTracker};
 use std::collections::BTreeMap;
 use wire::event::TradeSide;

@@ -1,7 +1,6 @@
 //! Computes events that no other journal has from this logger's own log.
 
 use archive::{EventComputer, SnapshotStore};
-use engine_state::EventReplay;
 use node::Configuration;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -34,7 +33,7 @@ impl EventRebuild {
 
     /// The first event that it can compute.
     pub(super) fn first_event(&self) -> Option<Outbound> {
-        EventReplay::first_event(&self.log, &self.snapshots)
+        engine_state::first_event(&self.log, &self.snapshots)
     }
 
     /// Counts the events in `sent`, also if it fails later.
@@ -44,7 +43,8 @@ impl EventRebuild {
         send: &mut dyn FnMut(Vec<u8>) -> bool,
         sent: &mut u64,
     ) -> anyhow::Result<()> {
-        let mut replay = EventReplay::open(&self.configuration, &self.log, &self.snapshots, from)?;
+        let mut replay =
+            engine_state::exchange_events(&self.configuration, &self.log, &self.snapshots, from)?;
         let (mut piece, mut is_wanted) = (Vec::new(), true);
         loop {
             let frames = replay.run(|event| {

@@ -5,7 +5,6 @@ use anyhow::{Context, ensure};
 use archive::{SnapshotInfo, SnapshotStore};
 use backup::{EVENTS, LOG, SNAPSHOTS};
 use cluster::Electorate;
-use engine_state::EventReplay;
 use journal::{Journal, Options, Stream};
 use node::Configuration;
 use sequencer::Stamper;
@@ -189,12 +188,11 @@ impl Builder<'_> {
             }
         };
         let snapshots = SnapshotStore::open_read_only(&self.into.join(SNAPSHOTS));
-        EventReplay::open(self.configuration, log.dir(), &snapshots, Outbound(events.next()))?.run(
-            |event| {
+        engine_state::exchange_events(self.configuration, log.dir(), &snapshots, Outbound(events.next()))?
+            .run(|event| {
                 events.append(event)?;
                 Ok(true)
-            },
-        )?;
+            })?;
         events.sync_now()?;
         Ok(())
     }

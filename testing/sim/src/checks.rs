@@ -226,7 +226,12 @@ impl Simulation {
 }
 
 /// Engines may differ only if one of them was made to.
-fn check_disputes(who: &str, node: &EngineNode<Simulated>, control: &ControlState, diverged: u32) -> Verdict {
+fn check_disputes(
+    who: &str,
+    node: &EngineNode<Simulated, engine::Exchange>,
+    control: &ControlState,
+    diverged: u32,
+) -> Verdict {
     let number = control.disputes().number;
     if diverged == 0 && (number > 0 || node.receiver.comparison().is_disputed()) {
         return Err(broken(

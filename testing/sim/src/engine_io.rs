@@ -10,10 +10,9 @@ use crate::simulation::{PAUSE, SimEvent, Simulation};
 use crate::snapshots;
 use crate::trace;
 use cluster::Role;
-use engine::{
-    Exchange, FetchStart, Fetched, HistoryRequest, HistorySource, Replica, SnapshotOutcome, SnapshotWriter,
-    snapshot_file,
-};
+use engine::app::{Replica, ReplicaCheckpoint};
+use engine::node::SnapshotTaker;
+use engine::{Exchange, FetchStart, Fetched, HistoryRequest, HistorySource, SnapshotOutcome};
 use std::collections::VecDeque;
 use std::io::{self, Cursor};
 use std::rc::Rc;
@@ -179,7 +178,7 @@ impl HistorySource<Replica<Exchange>> for SimHistorySource {
         *lock(&self.state) = FetchState { request, items: VecDeque::new() };
     }
 
-    fn poll(&mut self) -> Fetched<'_> {
+    fn poll(&mut self) -> Fetched<'_, Exchange> {
         if self.next.is_none() && self.ended.is_none() {
             match lock(&self.state).items.pop_front() {
                 None => return Fetched::Pending,
@@ -208,15 +207,16 @@ pub struct SimSnapshotWriter {
     drafts: Arc<Mutex<SnapshotDrafts>>,
 }
 
-impl SnapshotWriter for SimSnapshotWriter {
-    fn begin(&mut self, replica: &Replica<Exchange>) -> io::Result<()> {
+impl SnapshotTaker<Exchange> for SimSnapshotWriter {
+    fn begin(&mut self, exchange: &Exchange, at: &ReplicaCheckpoint) -> io::Result<()> {
         let mut drafts = lock(&self.drafts);
         if drafts.current.is_some() {
             return Err(io::Error::other("another snapshot is being written"));
         }
-        let (head, to) = snapshot_file::write_to(replica, self.cluster, Cursor::new(Vec::new()))?;
+        let (head, to) =
+            engine::snapshot::snapshots::write_to(exchange, at, self.cluster, Cursor::new(Vec::new()))?;
         drafts.current = Some(SnapshotDraft {
-            at: replica.position(),
+            at: at.position,
             head,
             bytes: to.into_inner(),
             noted: false,

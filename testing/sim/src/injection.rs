@@ -394,20 +394,20 @@ impl Simulation {
 
 /// Whether an engine executes orders wrongly.
 #[cfg(lockstep_planted)]
-pub(crate) fn is_diverged(node: &EngineNode<Simulated>) -> bool {
+pub(crate) fn is_diverged(node: &EngineNode<Simulated, engine::Exchange>) -> bool {
     node.matcher.replica().machine().misreading() != engine::misreading::Misreading::None
 }
 
 /// Whether an engine executes orders wrongly. Without planted faults no engine can.
 #[cfg(not(lockstep_planted))]
-pub(crate) fn is_diverged(_: &EngineNode<Simulated>) -> bool {
+pub(crate) fn is_diverged(_: &EngineNode<Simulated, engine::Exchange>) -> bool {
     false
 }
 
 #[cfg(lockstep_planted)]
-fn make_diverge(node: &mut EngineNode<Simulated>) {
+fn make_diverge(node: &mut EngineNode<Simulated, engine::Exchange>) {
     node.matcher.misread_orders(engine::misreading::Misreading::All);
 }
 
 #[cfg(not(lockstep_planted))]
-fn make_diverge(_: &mut EngineNode<Simulated>) {}
+fn make_diverge(_: &mut EngineNode<Simulated, engine::Exchange>) {}

@@ -20,7 +20,7 @@ pub enum Process {
     /// A sequencer.
     Sequencer(Box<SequencerNode<Simulated>>),
     /// An engine: one thread receives, the other one matches.
-    Engine(Box<EngineNode<Simulated>>),
+    Engine(Box<EngineNode<Simulated, engine::Exchange>>),
     /// A logger.
     Logger(Box<LoggerNode<Simulated, SimLog, SimPromiseStore>>),
     /// A gateway.
@@ -87,9 +87,8 @@ impl Process {
                 };
                 Self::Engine(Box::new(EngineNode::new(
                     EngineSettings {
-                        limits: limits(configuration),
                         remembered_digests: REMEMBERED_DIGESTS.max(4 * rings.uncommitted),
-                        ..EngineSettings::of(configuration, entry, token)
+                        ..EngineSettings::of(configuration, entry, token, limits(configuration))
                     },
                     ports,
                 )?))

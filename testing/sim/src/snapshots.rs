@@ -2,8 +2,10 @@
 
 use crate::random::Random;
 use archive::{SnapshotFault, SnapshotHead, SnapshotReader};
-use engine::snapshot_file::{self, UnusableSnapshot};
-use engine::{Exchange, Limits, Replica};
+use engine::app::Replica;
+use engine::snapshot::snapshots;
+use engine::snapshot_file::UnusableSnapshot;
+use engine::{Exchange, Limits};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use wire::Seq;
@@ -73,7 +75,7 @@ pub fn verify(bytes: &[u8]) -> Result<SnapshotHead, SnapshotFault> {
 
 /// Reads the state of a file.
 pub fn read(bytes: &[u8], limits: Limits, cluster: u64) -> Result<Replica<Exchange>, UnusableSnapshot> {
-    snapshot_file::read(SnapshotReader::open(bytes)?, limits, cluster)
+    Ok(snapshots::read(SnapshotReader::open(bytes)?, &limits, cluster)?)
 }
 
 #[cfg(test)]
@@ -84,7 +86,9 @@ mod tests {
 
     fn file() -> Rc<[u8]> {
         let replica = Replica::new(Exchange::new(Limits::default()).unwrap(), EventSink::with_capacity(64));
-        let (_, to) = snapshot_file::write_to(&replica, 7, Cursor::new(Vec::new())).unwrap();
+        let (_, to) =
+            snapshots::write_to(replica.machine(), &replica.checkpoint(), 7, Cursor::new(Vec::new()))
+                .unwrap();
         to.into_inner().into()
     }
 

@@ -150,7 +150,7 @@ fn fill(
     }
     let execution = events.outbound();
     let session = order.session;
-    events.emit_about((session, sessions.next_report(session)), &order.view, |order| Filled {
+    crate::sink::emit_about(events, (session, sessions.next_report(session)), &order.view, |order| Filled {
         order,
         last_price: price,
         last_qty: qty,

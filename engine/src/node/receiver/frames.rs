@@ -5,6 +5,7 @@ use super::{PROGRESS_INTERVAL, ReceiverAgent};
 use crate::node::frame_gate::GateDecision;
 use crate::node::ring::Reception;
 use anyhow::Context;
+use app::Machine;
 use archive::{Action, MAX_ACTIONS_PER_CYCLE, Progress};
 use bus::{Delivery, StreamKind, Subscription, Transport};
 use cluster::HistoryMismatch;
@@ -25,7 +26,7 @@ enum StopReason {
     Unreadable(FrameError),
 }
 
-impl<T: Transport> ReceiverAgent<T> {
+impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
     /// Follows the leader from the last committed frame on.
     pub(super) fn follow(&mut self, now: Nanos) {
         if self.gate.uncommitted() == 0 {

@@ -3,6 +3,7 @@
 
 use super::{PROGRESS_INTERVAL, ReceiverAgent};
 use crate::node::shared::{DigestAgreement, Instructions};
+use app::Machine;
 use bus::Transport;
 use cluster::{Message, NodeHeartbeat, Role};
 use wire::{Incarnation, Nanos};
@@ -51,7 +52,7 @@ impl FalseTakeovers {
     }
 }
 
-impl<T: Transport> ReceiverAgent<T> {
+impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
     /// Updates the readiness, and logs the progress.
     pub(super) fn update_readiness(&mut self, now: Nanos) {
         if self.gate.epoch().0 == 0 {

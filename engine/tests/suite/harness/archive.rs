@@ -1,11 +1,11 @@
 //! The loggers' history in memory, and a snapshot writer that records its calls.
 
 use super::position;
+use app::{Replica, ReplicaCheckpoint};
 use archive::SnapshotReader;
-use engine::{
-    Exchange, FetchStart, Fetched, HistoryRequest, HistorySource, Limits, Replica, SnapshotOutcome,
-    SnapshotWriter, snapshot_file,
-};
+use engine::node::SnapshotTaker;
+use engine::{Exchange, FetchStart, Fetched, HistoryRequest, HistorySource, Limits, SnapshotOutcome};
+use engine_state::snapshots;
 use std::collections::VecDeque;
 use std::io::{self, Cursor};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -45,7 +45,8 @@ impl Archive {
     /// Adds a snapshot of this replica.
     pub fn keep(&self, replica: &Replica<Exchange>) {
         let (_, bytes) =
-            snapshot_file::write_to(replica, CLUSTER, Cursor::new(Vec::new())).expect("in memory");
+            snapshots::write_to(replica.machine(), &replica.checkpoint(), CLUSTER, Cursor::new(Vec::new()))
+                .expect("in memory");
         self.contents().snapshots.push((replica.position(), bytes.into_inner()));
     }
 
@@ -79,7 +80,7 @@ impl HistorySource<Replica<Exchange>> for ArchiveSource {
         let newest = contents.snapshots.iter().filter(|(at, _)| after.is_none() && at.seq <= upto.seq);
         self.snapshot = newest.max_by_key(|(at, _)| at.seq).map(|(_, bytes)| {
             let snapshot = SnapshotReader::open(&bytes[..]).expect("whole");
-            Box::new(snapshot_file::read(snapshot, self.archive.limits, CLUSTER).expect("good"))
+            Box::new(snapshots::read(snapshot, &self.archive.limits, CLUSTER).expect("good"))
         });
         let begin = after.or(self.snapshot.as_ref().map(|replica| replica.position()));
         let begin = begin.map_or(Seq(0), |position| position.seq);
@@ -87,7 +88,7 @@ impl HistorySource<Replica<Exchange>> for ArchiveSource {
         self.frames = contents.frames.iter().filter(wanted).cloned().collect();
     }
 
-    fn poll(&mut self) -> Fetched<'_> {
+    fn poll(&mut self) -> Fetched<'_, Exchange> {
         match self.snapshot.take() {
             Some(replica) => Fetched::Snapshot(replica),
             None => self.frames.front().map_or(Fetched::End, |bytes| Fetched::Frame(bytes)),
@@ -117,9 +118,9 @@ impl RecordingSnapshotWriter {
     }
 }
 
-impl SnapshotWriter for RecordingSnapshotWriter {
-    fn begin(&mut self, replica: &Replica<Exchange>) -> io::Result<()> {
-        self.drafts().at_hand = Some(replica.position());
+impl<M> SnapshotTaker<M> for RecordingSnapshotWriter {
+    fn begin(&mut self, _: &M, at: &ReplicaCheckpoint) -> io::Result<()> {
+        self.drafts().at_hand = Some(at.position);
         Ok(())
     }
 

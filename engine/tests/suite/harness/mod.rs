@@ -6,6 +6,7 @@
 pub mod archive;
 pub mod history;
 
+use app::{Machine, Replica};
 use bus::{
     Delivery, Publication, PublicationStats, SendOutcome, Session, Socket, StreamKind, Subscription,
     SubscriptionStats, Transmit, Transport,
@@ -15,9 +16,10 @@ use cluster::{
     Dispute, Disputes, EngineLimits, Envelope, HotEngine, LeaderHeartbeat, Message, NodeHeartbeat,
     Quarantine, ReplayFinding, Status, StoppedEngine, control,
 };
+use engine::node::SnapshotTaker;
 use engine::{
     EngineNode, EnginePorts, EngineSettings, Exchange, FailoverTimeouts, HistorySource, InlineDisputeReplay,
-    Limits, NoHistorySource, NoSnapshotWriter, PoisonInMemory, Replica, SnapshotWriter,
+    Limits, NoHistorySource, NoSnapshotWriter, PoisonInMemory,
 };
 use node::configuration::Standby;
 use node::{ControlGroup, Duty, MulticastSender, SessionNames, StatusPublisher};
@@ -275,17 +277,17 @@ fn address(port: u16) -> SocketAddr {
 }
 
 /// The parts of an engine except the transport.
-pub struct Setup {
+pub struct Setup<M: Machine = Exchange> {
     pub node: NodeId,
-    pub limits: Limits,
+    pub limits: M::Config,
     pub ring: usize,
     pub standby: Standby,
     pub poison: PoisonInMemory,
     /// The source of its state.
-    pub history: Box<dyn HistorySource<Replica<Exchange>>>,
+    pub history: Box<dyn HistorySource<Replica<M>>>,
     /// The source of dispute replays.
-    pub dispute_history: Box<dyn HistorySource<Replica<Exchange>>>,
-    pub snapshot_writer: Box<dyn SnapshotWriter>,
+    pub dispute_history: Box<dyn HistorySource<Replica<M>>>,
+    pub snapshot_writer: Box<dyn SnapshotTaker<M>>,
     #[cfg(lockstep_planted)]
     pub misreading: engine::misreading::PlantedMisreading,
 }
@@ -293,6 +295,12 @@ pub struct Setup {
 impl Setup {
     /// An engine that has only the stream, and writes no snapshots.
     pub fn new(limits: Limits, ring: usize) -> Self {
+        Self::of_machine(limits, ring)
+    }
+}
+
+impl<M: Machine> Setup<M> {
+    pub fn of_machine(limits: M::Config, ring: usize) -> Self {
         Self {
             node: NODE,
             limits,
@@ -312,8 +320,8 @@ impl Setup {
 pub const HEARTBEAT_INTERVAL: Nanos = Nanos::from_millis(50);
 
 /// One engine and its environment.
-pub struct Rig {
-    pub engine: EngineNode<Memory>,
+pub struct Rig<M: Machine = Exchange> {
+    pub engine: EngineNode<Memory, M>,
     pub wires: Shared,
     pub now: Nanos,
 }
@@ -340,9 +348,11 @@ impl Rig {
     ) -> Self {
         Self::of(Setup { standby, poison, ..Setup::new(limits, ring) })
     }
+}
 
+impl<M: Machine> Rig<M> {
     /// An engine with these parts.
-    pub fn of(setup: Setup) -> Self {
+    pub fn of(setup: Setup<M>) -> Self {
         let Setup { node, limits, ring, standby, poison, history, dispute_history, snapshot_writer, .. } =
             setup;
         let wires = Shared::default();
@@ -360,7 +370,7 @@ impl Rig {
             poison_store: Box::new(poison),
             history,
             snapshot_writer,
-            dispute_replayer: Box::new(InlineDisputeReplay::new(dispute_history, limits, 16)),
+            dispute_replayer: Box::new(InlineDisputeReplay::new(dispute_history, limits.clone(), 16)),
         };
         let settings = EngineSettings {
             hand_over_timeout: wire::Nanos(0),
@@ -378,7 +388,7 @@ impl Rig {
             max_uncommitted: 4_096,
             ring_frames: ring,
             remembered_digests: 1 << 12,
-            limits,
+            machine: limits,
             #[cfg(lockstep_planted)]
             misreading: setup.misreading,
         };

@@ -1,0 +1,215 @@
+//! The exchange as an application of the cluster.
+
+use crate::snapshot::{OLDEST_SNAPSHOT_VERSION, SNAPSHOT_VERSION};
+use crate::{Exchange, Limits, LimitsError, RULES, Sequenced, SnapshotError, StateMachine};
+use app::{Decoded, Divergence, EventSink, Executor, Gauges, Machine, RestoreError, Usage};
+use std::io::{self, Read, Write};
+use std::ops::RangeInclusive;
+use wire::{AnyCommand, Command, CommandKind, Frame, Nanos, Outbound, Position, Rules};
+
+impl Executor for Exchange {
+    /// `None` for a command of rules 6 or later, and for one that cannot be read.
+    type Command<'a> = Option<Command<'a>>;
+
+    #[inline]
+    fn decode<'a>(frame: &Frame<'a>) -> Option<Command<'a>> {
+        frame.command().ok()
+    }
+
+    #[inline]
+    fn announce(&mut self, next: &Decoded<'_, Option<Command<'_>>>) {
+        if let Some(command) = &next.command {
+            StateMachine::announce(self, next.frame.position().seq, command);
+        }
+    }
+
+    #[inline(always)]
+    fn apply(
+        &mut self,
+        decoded: &Decoded<'_, Option<Command<'_>>>,
+        events: &mut EventSink,
+    ) -> Result<(), Divergence> {
+        apply(self, decoded, events)
+    }
+
+    fn skip(&mut self, frame: &Frame<'_>, events: &mut EventSink) -> Result<(), Divergence> {
+        skip(self, frame, events)
+    }
+}
+
+impl Machine for Exchange {
+    type Config = Limits;
+    type ConfigError = LimitsError;
+    type StateError = SnapshotError;
+
+    const NEWEST_RULES: Rules = RULES;
+    const SNAPSHOT_VERSIONS: RangeInclusive<u32> = OLDEST_SNAPSHOT_VERSION..=SNAPSHOT_VERSION;
+
+    fn new(limits: &Limits) -> Result<Self, LimitsError> {
+        Self::new(*limits)
+    }
+
+    fn rules(&self) -> Rules {
+        Self::rules(self)
+    }
+
+    fn snapshot(&self, to: &mut impl Write) -> io::Result<()> {
+        StateMachine::snapshot(self, to)
+    }
+
+    fn restore(self, from: &mut impl Read) -> Result<Self, RestoreError<SnapshotError>> {
+        StateMachine::restore(self, from).map_err(|error| match error {
+            SnapshotError::Io(error) => RestoreError::Io(error),
+            SnapshotError::OtherLimits { .. } => RestoreError::OtherConfig(error),
+            _ => RestoreError::Invalid(error),
+        })
+    }
+
+    fn snapshot_version(&self) -> u32 {
+        Self::snapshot_version(self)
+    }
+
+    fn definitions(&self, cause: Position, timestamp: Nanos, next: Outbound) -> Vec<u8> {
+        Self::definitions(self, cause, timestamp, next)
+    }
+
+    fn reserved_events(limits: &Limits) -> usize {
+        limits.events_reserved as usize
+    }
+
+    fn prefault(&mut self) {
+        Self::prefault(self);
+    }
+
+    /// The limits that decide what is rejected. Reserved memory may differ.
+    fn deciding_values(limits: &Limits) -> Vec<(String, u64)> {
+        let Limits {
+            instruments,
+            sessions,
+            resting_orders,
+            names,
+            accounts,
+            holdings,
+            participants,
+            currencies,
+            trades,
+            levels: _,
+            events_reserved: _,
+        } = *limits;
+        let deciding = [
+            ("instruments", instruments),
+            ("sessions", sessions),
+            ("resting_orders", resting_orders),
+            ("names", names),
+            ("accounts", accounts),
+            ("holdings", holdings),
+            ("participants", participants),
+            ("currencies", currencies),
+            ("trades", trades),
+        ];
+        deciding.map(|(name, limit)| (name.to_owned(), u64::from(limit))).into()
+    }
+
+    /// From rules 4 on, the log has the limits.
+    fn depends_on_config(rules: Rules) -> bool {
+        rules < CommandKind::RaiseLimit.since()
+    }
+
+    fn gauges(&self) -> Gauges {
+        let limits =
+            self.limit_usage().map(|it| Usage { name: it.limit.name(), used: it.used, limit: it.value });
+        Gauges {
+            entries: self.resting_orders() as u64,
+            remembered_ids: self.names_needed() as u64,
+            open_problems: self.unpaid_debts() as u64,
+            limits: limits.into(),
+            tables: self.table_usage().map(|(name, used, limit)| Usage { name, used, limit }).into(),
+        }
+    }
+
+    #[cfg(lockstep_planted)]
+    fn misread(&mut self, misreading: app::Misreading) {
+        self.misread_orders(misreading);
+    }
+}
+
+/// Any [`StateMachine`] as an [`Executor`].
+#[derive(Clone, Debug)]
+pub(crate) struct ByKind<S>(pub(crate) S);
+
+impl<S: StateMachine> Executor for ByKind<S> {
+    /// `None` for a command of rules 6 or later, and for one that cannot be read.
+    type Command<'a> = Option<Command<'a>>;
+
+    #[inline]
+    fn decode<'a>(frame: &Frame<'a>) -> Option<Command<'a>> {
+        frame.command().ok()
+    }
+
+    #[inline]
+    fn announce(&mut self, next: &Decoded<'_, Option<Command<'_>>>) {
+        if let Some(command) = &next.command {
+            StateMachine::announce(&mut self.0, next.frame.position().seq, command);
+        }
+    }
+
+    #[inline(always)]
+    fn apply(
+        &mut self,
+        decoded: &Decoded<'_, Option<Command<'_>>>,
+        events: &mut EventSink,
+    ) -> Result<(), Divergence> {
+        apply(&mut self.0, decoded, events)
+    }
+
+    fn skip(&mut self, frame: &Frame<'_>, events: &mut EventSink) -> Result<(), Divergence> {
+        skip(&mut self.0, frame, events)
+    }
+}
+
+#[inline(always)]
+fn apply(
+    machine: &mut impl StateMachine,
+    decoded: &Decoded<'_, Option<Command<'_>>>,
+    events: &mut EventSink,
+) -> Result<(), Divergence> {
+    let frame = &decoded.frame;
+    let input = sequenced(frame, decoded.command)?;
+    machine.knows(&input).map_err(|reason| Divergence::UnknownRules { at: input.at, reason })?;
+    if decoded.command.is_none()
+        && let Ok(AnyCommand::Extra(command)) = frame.any_command()
+    {
+        machine.apply_extra(&input, command, frame.attachments(), events);
+    } else {
+        machine.apply_attached(&input, frame.extension(), frame.attachments(), events);
+    }
+    Ok(())
+}
+
+fn skip(
+    machine: &mut impl StateMachine,
+    frame: &Frame<'_>,
+    events: &mut EventSink,
+) -> Result<(), Divergence> {
+    let input = sequenced(frame, frame.command().ok())?;
+    match frame.any_command() {
+        Ok(AnyCommand::Extra(command)) => machine.skip_extra(&input, command, frame.attachments(), events),
+        _ => machine.skip_attached(&input, frame.attachments(), events),
+    }
+    Ok(())
+}
+
+/// A command of rules 6 or later has a `Tick` in its place; see [`StateMachine::apply_extra`].
+#[inline(always)]
+fn sequenced<'a>(frame: &Frame<'a>, command: Option<Command<'a>>) -> Result<Sequenced<'a>, Divergence> {
+    let at = frame.position();
+    let command = match command {
+        Some(command) => command,
+        None => {
+            frame.any_command().map_err(|reason| Divergence::Unreadable { at, reason })?;
+            Command::Tick(&wire::command::Tick {})
+        }
+    };
+    let wire::FrameHeader { timestamp, source, incarnation, .. } = *frame.header();
+    Ok(Sequenced { at, timestamp, source, incarnation, command })
+}

@@ -1,0 +1,138 @@
+//! Writes the state of a replica to a snapshot file, and restores a replica from a file that this engine can use.
+
+use app::{EventSink, Machine, Replica, ReplicaCheckpoint, RestoreError, UnknownRules};
+use archive::{
+    SnapshotFault, SnapshotFileWriter, SnapshotHead, SnapshotInfo, SnapshotReader, SnapshotStore,
+    ThrottledWriter, UnpublishedFile,
+};
+use cluster::{StreamState, StreamStateError};
+use std::io::{self, Read, Seek, Write};
+
+/// Why an engine cannot use a snapshot.
+#[derive(Debug, thiserror::Error)]
+pub enum Unusable<M: Machine> {
+    /// The file cannot be opened.
+    #[error(transparent)]
+    File(#[from] archive::SnapshotError),
+    /// The file is damaged.
+    #[error("{0}")]
+    Damaged(#[from] SnapshotFault),
+    /// It belongs to another cluster.
+    #[error(
+        "it is of cluster {found:016x}, this engine is of {expected:016x}: the directory or the cluster's name is the wrong one"
+    )]
+    OtherCluster {
+        /// The cluster in its head.
+        found: u64,
+        /// The cluster of this engine.
+        expected: u64,
+    },
+    /// This build does not read its version of the state.
+    #[error(
+        "its state has version {found}, this build reads {} to {}: run the build that wrote it to use it", M::SNAPSHOT_VERSIONS.start(), M::SNAPSHOT_VERSIONS.end()
+    )]
+    OtherMachine {
+        /// The version in its head.
+        found: u32,
+    },
+    /// It needs later rules than this build has.
+    #[error("{0}: run a build that has these rules to use it")]
+    UnknownRules(#[from] UnknownRules),
+    /// Its stream state cannot be read.
+    #[error(transparent)]
+    Ledger(#[from] StreamStateError),
+    /// Its state cannot be restored.
+    #[error(transparent)]
+    State(M::StateError),
+    /// See [`RestoreError::OtherConfig`].
+    #[error(transparent)]
+    OtherConfig(M::StateError),
+    /// No machine can have this engine's configuration.
+    #[error(transparent)]
+    Config(M::ConfigError),
+}
+
+/// The parts of the file before the state: metadata, stream state and definitions.
+fn file_front(
+    machine: &impl Machine,
+    at: &ReplicaCheckpoint,
+    cluster: u64,
+) -> (SnapshotInfo, Vec<u8>, Vec<u8>) {
+    let mut ledger = Vec::new();
+    at.ledger.write(&mut ledger);
+    let info = SnapshotInfo {
+        cluster,
+        machine: machine.snapshot_version(),
+        position: at.position,
+        rules: machine.rules(),
+        timestamp: at.ledger.timestamp(),
+        outbound: at.outbound,
+        digest: at.digest,
+    };
+    (info, ledger, machine.definitions(info.position, info.timestamp, info.outbound))
+}
+
+/// Writes a machine as a snapshot into `to`, which must be empty.
+pub fn write_to<W: Write + Seek>(
+    machine: &impl Machine,
+    at: &ReplicaCheckpoint,
+    cluster: u64,
+    to: W,
+) -> io::Result<(SnapshotHead, W)> {
+    let (info, ledger, definitions) = file_front(machine, at, cluster);
+    let mut to = SnapshotFileWriter::begin(to, info, &ledger, &definitions)?;
+    machine.snapshot(&mut to)?;
+    to.finish()
+}
+
+/// Writes a machine as a snapshot into the store. The file is complete and synced, and the caller
+/// publishes it. The writer pauses regularly, so that threads with real-time priority are not held up.
+pub fn write(
+    machine: &impl Machine,
+    at: &ReplicaCheckpoint,
+    cluster: u64,
+    store: &SnapshotStore,
+) -> Result<(SnapshotHead, UnpublishedFile), archive::SnapshotError> {
+    let (info, ledger, definitions) = file_front(machine, at, cluster);
+    let mut to = store.begin(info, &ledger, &definitions)?;
+    let written = machine.snapshot(&mut ThrottledWriter::new(&mut to));
+    written.map_err(|error| to.failed(error))?;
+    to.finish()
+}
+
+/// Restores a replica from a snapshot.
+pub fn read<M: Machine>(
+    snapshot: SnapshotReader<impl Read>,
+    config: &M::Config,
+    cluster: u64,
+) -> Result<Replica<M>, Unusable<M>> {
+    let SnapshotHead { info, .. } = *snapshot.head();
+    if info.cluster != cluster {
+        return Err(Unusable::OtherCluster { found: info.cluster, expected: cluster });
+    }
+    if !M::SNAPSHOT_VERSIONS.contains(&info.machine) {
+        return Err(Unusable::OtherMachine { found: info.machine });
+    }
+    if info.rules > M::NEWEST_RULES {
+        return Err(UnknownRules { asked: info.rules, known: M::NEWEST_RULES }.into());
+    }
+    let ledger = StreamState::read(snapshot.ledger())?;
+    let empty = M::new(config).map_err(Unusable::Config)?;
+    let mut state = snapshot.state()?;
+    let machine = match empty.restore(&mut state) {
+        Ok(machine) => Ok(machine),
+        // The state machine passes on the errors of the file.
+        Err(RestoreError::Io(error)) => return Err(SnapshotFault::of_io(error).into()),
+        Err(RestoreError::Invalid(error)) => Err(Unusable::State(error)),
+        Err(RestoreError::OtherConfig(error)) => Err(Unusable::OtherConfig(error)),
+    };
+    // An impossible state is most often that of a damaged file, whose checksum stands at its end.
+    let machine = match (machine, state.finish()) {
+        (Ok(machine), Ok(())) => machine,
+        (Err(error), Ok(()) | Err(SnapshotFault::Unpacked { .. })) => return Err(error),
+        (_, Err(fault)) => return Err(fault.into()),
+    };
+    let sink = EventSink::with_capacity(M::reserved_events(config));
+    let SnapshotInfo { position, digest, outbound, .. } = info;
+    Ok(Replica::restore(machine, sink, ReplicaCheckpoint { position, digest, outbound, ledger }))
+}

@@ -1,6 +1,6 @@
 //! The engine: an [`app::Machine`] as a node of the cluster, and its snapshots.
 //!
-//! - With the default feature `exchange`, the crate of that name (`engine/core`) is re-exported here, and `run` has it as the machine. Code
+//! - With the default feature `exchange`, the crate of that name (`exchange/core`) is re-exported here, and `run` has it as the machine. Code
 //!   that needs nothing else depends on that crate alone.
 //! - [`snapshot`] writes snapshot files while the engine continues, uploads them to the loggers, and rebuilds the state of a past moment.
 //! - `service` opens the sockets, files and threads of an engine.

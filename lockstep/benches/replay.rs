@@ -3,7 +3,7 @@
 
 #![allow(clippy::print_stdout, reason = "the measurement is its output")]
 
-#[path = "../../engine/core/benches/flow/mod.rs"]
+#[path = "../../exchange/core/benches/flow/mod.rs"]
 mod flow;
 
 use anyhow::{Context, ensure};

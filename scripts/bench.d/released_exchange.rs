@@ -1,4 +1,4 @@
-//! `engine/core/benches/flow/current.rs` for release `45bf03f1`.
+//! `exchange/core/benches/flow/current.rs` for release `45bf03f1`.
 
 use exchange::{Exchange, LOOKAHEAD, Replica};
 use wire::Frame;

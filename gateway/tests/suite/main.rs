@@ -8,11 +8,11 @@ mod binary;
 mod broker_fields;
 mod cancel_on_disconnect;
 mod commit;
-#[path = "../../../shared/fix/tests/suite/support/definitions.rs"]
+#[path = "../../../exchange/fix/tests/suite/support/definitions.rs"]
 mod definitions;
 mod dialects;
 #[allow(dead_code, reason = "these tests need a part of it")]
-#[path = "../../../shared/identifiers/tests/suite/disk/mod.rs"]
+#[path = "../../../exchange/identifiers/tests/suite/disk/mod.rs"]
 mod disk;
 mod drop_copies;
 mod exchange;
@@ -38,7 +38,7 @@ mod session_days;
 mod sessions;
 mod slow_readers;
 mod started_twice;
-#[path = "../../../shared/fix/tests/suite/support/stock.rs"]
+#[path = "../../../exchange/fix/tests/suite/support/stock.rs"]
 mod stock;
 mod trading;
 mod used_ids;

@@ -12,7 +12,7 @@ use wire::terms::InstrumentTerms;
 use wire::*;
 use zerocopy::{Immutable, KnownLayout, TryFromBytes};
 
-#[path = "../../../../shared/fix/tests/suite/support/stock.rs"]
+#[path = "../../../../exchange/fix/tests/suite/support/stock.rs"]
 mod stock;
 
 const NOW: Nanos = Nanos(1_800_000_000 * Nanos::SECOND.0);

@@ -6,7 +6,7 @@ mod calls;
 mod consumer;
 mod feed_and_books;
 mod fix_members;
-#[path = "../../../../shared/fix/tests/suite/support/stock.rs"]
+#[path = "../../../../exchange/fix/tests/suite/support/stock.rs"]
 mod stock;
 mod support;
 mod wide_feed;

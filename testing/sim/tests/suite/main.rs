@@ -6,7 +6,7 @@ mod binary_clients;
 mod catch_up;
 mod clusters;
 #[allow(dead_code, reason = "these tests need a part of it")]
-#[path = "../../../../shared/identifiers/tests/suite/disk/mod.rs"]
+#[path = "../../../../exchange/identifiers/tests/suite/disk/mod.rs"]
 mod disk;
 #[cfg(lockstep_planted)]
 mod divergence;

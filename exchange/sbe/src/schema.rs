@@ -48,7 +48,7 @@ pub fn schema() -> String {
     let messages: String = schema.messages.into_values().collect();
     format!(
         "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n\
-         <!-- Generated from shared/sbe. docs/reference/binary-protocol.md describes the framing and the session. -->\n\
+         <!-- Generated from exchange/sbe. docs/reference/binary-protocol.md describes the framing and the session. -->\n\
          <sbe:messageSchema xmlns:sbe=\"http://fixprotocol.io/2016/sbe\" package=\"lockstep\" id=\"{SCHEMA_ID}\" \
          version=\"{SCHEMA_VERSION}\" byteOrder=\"littleEndian\">\n  <types>\n{BASIC_TYPES}{enums}  </types>\n{messages}</sbe:messageSchema>\n"
     )

@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that panics has failed")]
 
 mod cancel_on_disconnect;
-#[path = "../../../../shared/fix/tests/suite/support/corpus.rs"]
+#[path = "../../../../exchange/fix/tests/suite/support/corpus.rs"]
 mod corpus;
 mod drop_copies;
 mod fuzz;

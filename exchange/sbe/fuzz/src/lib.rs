@@ -1,4 +1,4 @@
-//! The body of the fuzz target. `shared/sbe/tests/suite/fuzz.rs` runs it on the stable compiler.
+//! The body of the fuzz target. `exchange/sbe/tests/suite/fuzz.rs` runs it on the stable compiler.
 
 use sbe::session::Heartbeat;
 use sbe::{ClientMessage, Connection, Frame, FramingError, GatewayMessage, MAX_MESSAGE_LEN, Message};

@@ -1,5 +1,0 @@
-//! The bodies of the fuzz targets. `shared/fix/tests/suite/fuzz.rs` includes the same files and runs them on the
-//! stable compiler.
-
-pub mod parser;
-pub mod session;

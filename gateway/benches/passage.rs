@@ -80,7 +80,7 @@ struct TestSetup {
     now: Nanos,
     core: exchange::Core,
     network: Network,
-    node: GatewayNode<Memory>,
+    node: GatewayNode<Memory, gateway::ExchangeFrontend>,
     client: Session<MemoryOutbox>,
     to_gateway: Vec<u8>,
     to_client: Vec<u8>,
@@ -131,7 +131,11 @@ impl TestSetup {
                 ::exchange::RULES,
             ),
             network: Network::default(),
-            node: GatewayNode::new(&config(), exchange::settings(GATEWAY, 1, 4_096), ports),
+            node: GatewayNode::new(
+                gateway::ExchangeFrontend::new(&config()),
+                exchange::settings(GATEWAY, 1, 4_096),
+                ports,
+            ),
             client: Session::new(
                 Config::initiator("CLIENT1", "EXCHANGE"),
                 MemoryOutbox::new(RESEND_BYTES, 4_096),
@@ -139,7 +143,7 @@ impl TestSetup {
             to_gateway: Vec::with_capacity(RESEND_BYTES),
             to_client: Vec::with_capacity(RESEND_BYTES),
         };
-        while !setup.node.sessions().is_open() {
+        while !setup.node.frontend().sessions().is_open() {
             setup.step();
         }
         let from = IpAddr::V4(Ipv4Addr::LOCALHOST);

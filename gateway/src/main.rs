@@ -8,5 +8,8 @@ use node::NodeArgs;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    node::exit(node::start(&NodeArgs::parse(), Role::Gateway).and_then(|started| gateway::run(&started)))
+    node::exit(
+        node::start(&NodeArgs::parse(), Role::Gateway)
+            .and_then(|started| node::serve(gateway::open_exchange(&started)?, &started)),
+    )
 }

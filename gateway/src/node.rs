@@ -1,16 +1,14 @@
-//! The gateway: its clients' sessions and its link to the exchange, driven together.
+//! The gateway: its clients' sessions and its link to the cluster, driven together.
 
-use crate::exchange::latency::LatencyHistograms;
-use crate::exchange::link::{GatewayLink, GatewayPorts, Restored};
-use crate::exchange::shedding::ShedReporter;
-use crate::exchange::stall::StallWatch;
-use crate::exchange::used_ids::UsedIdIndex;
-use crate::logon::identity::PasswordVerifier;
-use crate::session::{ClientEvent, ClientSessions, ConnectionId, SessionOutput, SessionsConfig};
+use crate::latency::LatencyHistograms;
+use crate::link::{GatewayLink, GatewayPorts, Restored};
 use crate::settings::GatewaySettings;
+use crate::stall::StallWatch;
 use bus::Transport;
 use cluster::planted::{Fault, planted};
 use cluster::status::Detail;
+use frontend::ShedReporter;
+use frontend::{ClientEvent, ConnectionId, Frontend, Restrictions, SessionOutput};
 use node::Metrics;
 use std::os::fd::RawFd;
 use wire::{Epoch, Nanos, Position};
@@ -28,12 +26,9 @@ pub enum ClientOutput<'a> {
 type Out<'o> = &'o mut dyn FnMut(ClientOutput<'_>);
 
 /// A gateway without sockets.
-pub struct GatewayNode<T: Transport> {
-    config: SessionsConfig,
-    sessions: ClientSessions,
+pub struct GatewayNode<T: Transport, F> {
+    frontend: F,
     link: GatewayLink<T>,
-    /// `None`: a Logon needs no password.
-    verifier: Option<Box<dyn PasswordVerifier + Send>>,
     /// Number of the clients' connections.
     connections: u32,
     shed_reporter: ShedReporter,
@@ -44,39 +39,21 @@ pub struct GatewayNode<T: Transport> {
     due: Nanos,
 }
 
-impl<T: Transport> GatewayNode<T> {
-    /// A gateway that knows nothing of the exchange yet.
+impl<T: Transport, F: Frontend> GatewayNode<T, F> {
+    /// A gateway that knows nothing of the cluster yet.
     #[must_use]
-    pub fn new(config: &SessionsConfig, settings: GatewaySettings, ports: GatewayPorts<T>) -> Self {
+    pub fn new(frontend: F, settings: GatewaySettings, ports: GatewayPorts<T>) -> Self {
         // Supervisors replace a stalled sequencer in half this time.
         let stall = StallWatch::new(Nanos(4 * settings.backpressure.leader_timeout.0));
         Self {
             commits: stall,
             answers: stall,
-            config: config.clone(),
-            sessions: ClientSessions::new(config),
-            link: GatewayLink::new(settings, ports, config.in_flight_limit),
-            verifier: None,
+            link: GatewayLink::new(settings, ports, frontend.commands().admission.limit(), F::TIMED_KINDS),
+            frontend,
             connections: 0,
             shed_reporter: ShedReporter::default(),
             due: Nanos(0),
         }
-    }
-
-    /// Requires a password of every Logon, which `verifier` checks.
-    #[must_use]
-    pub fn with_passwords(mut self, verifier: Box<dyn PasswordVerifier + Send>) -> Self {
-        self.sessions.require_passwords();
-        self.verifier = Some(verifier);
-        self
-    }
-
-    /// Sends with each request what this index knows of its client order ids. Without, engines decide by the ids that
-    /// they remember.
-    #[must_use]
-    pub fn with_used_ids(mut self, index: Box<dyn UsedIdIndex>) -> Self {
-        self.sessions.set_used_ids(index);
-        self
     }
 
     /// Registers the gateway's metrics.
@@ -87,77 +64,63 @@ impl<T: Transport> GatewayNode<T> {
         self
     }
 
-    /// Does one cycle: takes what came from the exchange, sends reports and commands. The events of clients
+    /// Does one cycle: takes what came from the cluster, sends reports and commands. The events of clients
     /// are handed in before it. Returns how much was done, 0 when nothing is left to do.
     ///
     /// # Errors
     /// A stream cannot be read or followed, or another process has superseded this one. The process has to
     /// end.
     pub fn do_work(&mut self, now: Nanos, out: Out<'_>) -> anyhow::Result<usize> {
-        let Self { config, sessions, link, verifier, .. } = self;
+        let Self { frontend, link, .. } = self;
         // The clients' commands go out first: the sequencer may share this thread's core, and has to wait for
         // it.
         link.begin_cycle(now);
-        link.set_events_awaited(self.connections > 0 || sessions.unanswered() > 0);
+        link.set_events_awaited(self.connections > 0 || frontend.status().unanswered > 0);
         let sent = link.send_commands(now)?;
-        if now < self.due && sessions.is_idle(now) && link.is_idle(now) {
+        if now < self.due && frontend.is_idle(now) && link.is_idle(now) {
             return Ok(sent);
         }
         let (mut work, issued) =
-            link.receive_control(now, &mut |from, message| sessions.handle_control(now, from, message))?;
+            link.receive_control(now, &mut |from, message| frontend.handle_control(now, from, message))?;
         work += sent;
-        link.take_gateways().for_each(|gateway| sessions.handle_gateway_alive(now, gateway));
-        sessions.set_halted(link.is_halted());
-        sessions.set_drained(now, link.is_drained(), &mut |output| carry_out(output, link, out));
+        let restrictions = Restrictions { is_halted: link.is_halted(), is_drained: link.is_drained() };
+        frontend.set_restrictions(now, restrictions, &mut |output| carry_out(output, link, out));
         if let Some(incarnation) = issued {
             tracing::info!(%incarnation, "this process was given its incarnation; opening it at the exchange");
             link.begin_commands(incarnation);
-            sessions.begin(now, incarnation, &mut |output| carry_out(output, link, out))?;
+            frontend.commands_mut().begin(now, incarnation, &mut |output| carry_out(output, link, out))?;
         }
         link.schedule_commit_reads_if_needed();
         work += link.receive_acks()?;
-        let (caught_up, restored) = link.catch_up(now, &mut |command| sessions.handle_committed(command))?;
+        let (caught_up, restored) =
+            link.catch_up(now, &mut |command| frontend.commands_mut().handle_committed(command))?;
         work += caught_up;
-        if let Some(Restored { state, is_restart }) = restored {
+        if let Some(Restored { snapshot, is_restart }) = restored {
             if is_restart {
-                sessions.restart(now, config, &mut |output| carry_out(output, link, out));
+                frontend.restart(now, &mut |output| carry_out(output, link, out));
             }
-            sessions.begin_with(*state)?;
+            frontend.restore(&snapshot)?;
         }
         let mut superseded = Ok(());
         work += link.receive_sequenced(now, &mut |command| {
-            if let Err(error) = sessions.handle_committed(command) {
+            if let Err(error) = frontend.commands_mut().handle_committed(command) {
                 superseded = Err(error);
             }
         })?;
         superseded?;
-        link.release_commands(sessions.admission().committed());
-        work += link.receive_events(now, |event| sessions.handle_event(now, event))?;
-        sessions.end_events();
-        link.set_rules(sessions.rules());
-        work += link.receive_reports(now, &mut |reports| sessions.handle_fetched(now, reports))?;
-        sessions.handle_answered(link.answered());
-        sessions.set_exchange_overload(link.overload(now));
-        if let Some(verifier) = verifier {
-            while let Some((connection, verdict)) = verifier.poll() {
-                sessions.handle_verdict(now, connection, verdict, &mut |output| carry_out(output, link, out));
-                work += 1;
-            }
-            while verifier.has_room()
-                && let Some(check) = sessions.poll_password_check(now)
-            {
-                verifier.submit(check);
-                work += 1;
-            }
-        }
-        work += sessions.handle_time(now, &mut |output| carry_out(output, link, out));
+        link.release_commands(frontend.commands().admission.committed());
+        work += link.receive_events(now, |event| frontend.handle_event(now, event))?;
+        link.set_rules(frontend.status().cluster_rules);
+        work += link.receive_reports(now, &mut |reports| frontend.handle_fetched(now, reports))?;
+        frontend.commands_mut().admission.set_exchange_overload(link.overload(now));
+        work += frontend.do_work(now, link.answered(), &mut |output| carry_out(output, link, out));
         work += link.send_commands(now)?;
-        work += link.send_heartbeat(now, sessions.incarnation(), sessions.is_open());
-        work += link.publish_status(now, |link| detail(sessions, link, self.connections));
-        self.shed_reporter.publish(now, sessions.shed());
-        let admission = sessions.admission();
+        work += link.send_heartbeat(now, frontend.commands().instance.incarnation, frontend.status().is_open);
+        work += link.publish_status(now, |link| detail(frontend, link, self.connections));
+        self.shed_reporter.publish(now, frontend.status().shed);
+        let admission = &frontend.commands().admission;
         self.commits.update(now, (admission.in_flight() > 0).then(|| admission.committed()));
-        self.answers.update(now, (sessions.unanswered() > 0).then(|| link.answered()));
+        self.answers.update(now, (frontend.status().unanswered > 0).then(|| link.answered()));
         self.due = self.link.next_deadline().unwrap_or(now);
         Ok(work)
     }
@@ -170,28 +133,28 @@ impl<T: Transport> GatewayNode<T> {
         event: ClientEvent<'_>,
         out: Out<'_>,
     ) {
-        let Self { sessions, link, .. } = self;
+        let Self { frontend, link, .. } = self;
         if let ClientEvent::Received(_) = event {
-            // Much time may have passed since the last cycle, in which the exchange fell silent.
-            sessions.set_exchange_overload(link.overload(now));
+            // Much time may have passed since the last cycle, in which the cluster fell silent.
+            frontend.commands_mut().admission.set_exchange_overload(link.overload(now));
         }
-        sessions.handle_client(now, connection, event, &mut |output| carry_out(output, link, out));
+        frontend.handle_client(now, connection, event, &mut |output| carry_out(output, link, out));
     }
 
     /// Accepts no more clients, and logs each out once its requests are answered.
     /// [`GatewayNode::handle_shutdown`] follows.
     pub fn begin_shutdown(&mut self, now: Nanos) {
-        self.sessions.begin_shutdown(now);
+        self.frontend.begin_shutdown(now);
     }
 
-    /// Ends the sessions and tells the exchange. Logouts that get lost are not sent again: the next
+    /// Ends the sessions and tells the cluster. Logouts that get lost are not sent again: the next
     /// incarnation of this gateway ends the sessions of this one.
     ///
     /// # Errors
     /// As for [`GatewayNode::do_work`].
     pub fn handle_shutdown(&mut self, now: Nanos, out: Out<'_>) -> anyhow::Result<()> {
-        let Self { sessions, link, .. } = self;
-        sessions.handle_shutdown(now, &mut |output| carry_out(output, link, out));
+        let Self { frontend, link, .. } = self;
+        frontend.handle_shutdown(now, &mut |output| carry_out(output, link, out));
         link.send_commands(now)?;
         Ok(())
     }
@@ -203,8 +166,12 @@ impl<T: Transport> GatewayNode<T> {
 
     /// The clients' sessions.
     #[must_use]
-    pub fn sessions(&self) -> &ClientSessions {
-        &self.sessions
+    pub fn frontend(&self) -> &F {
+        &self.frontend
+    }
+
+    pub(crate) fn frontend_mut(&mut self) -> &mut F {
+        &mut self.frontend
     }
 
     /// Why clients cannot be served, if that is so.
@@ -216,7 +183,8 @@ impl<T: Transport> GatewayNode<T> {
             Some(
                 "this gateway receives no majority of the loggers, so it rejects new orders: start them, or repair the network",
             )
-        } else if self.sessions.admission().overload() == Some(cluster::status::Overload::Leaderless) {
+        } else if self.frontend.commands().admission.overload() == Some(cluster::status::Overload::Leaderless)
+        {
             Some(
                 "this gateway receives no leading sequencer, so it rejects new orders: see `lockstep status`",
             )
@@ -260,7 +228,7 @@ impl<T: Transport> GatewayNode<T> {
     /// The next time at which there is work though no descriptor is readable.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Nanos> {
-        self.sessions.next_deadline().into_iter().chain([self.due]).min()
+        self.frontend.next_deadline().into_iter().chain([self.due]).min()
     }
 
     /// The descriptors to wait for.
@@ -280,21 +248,21 @@ fn carry_out<T: Transport>(output: SessionOutput<'_>, link: &mut GatewayLink<T>,
     }
 }
 
-fn detail<T: Transport>(sessions: &ClientSessions, link: &GatewayLink<T>, connections: u32) -> Detail {
-    let admission = sessions.admission();
+fn detail<T: Transport>(frontend: &impl Frontend, link: &GatewayLink<T>, connections: u32) -> Detail {
+    let admission = &frontend.commands().admission;
     let count = |number: u64| u32::try_from(number).unwrap_or(u32::MAX);
     Detail::Gateway {
-        incarnation: sessions.incarnation(),
-        open: sessions.is_open() && !link.is_drained(),
+        incarnation: frontend.commands().instance.incarnation,
+        open: frontend.status().is_open && !link.is_drained(),
         connections,
-        sessions: count(sessions.logged_on() as u64),
+        sessions: count(frontend.status().sessions as u64),
         in_flight: count(admission.in_flight()),
         in_flight_limit: count(admission.limit()),
-        unanswered: count(sessions.unanswered() as u64),
-        halted: sessions.is_halted(),
+        unanswered: count(frontend.status().unanswered as u64),
+        halted: link.is_halted(),
         overload: admission.overload(),
-        shed: sessions.shed().total(),
-        outbound: sessions.last_event(),
+        shed: frontend.status().shed.total(),
+        outbound: frontend.status().last_event,
         committed: link.committed().seq,
         void: link.commit_gate().void_events(),
     }

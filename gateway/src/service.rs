@@ -1,18 +1,15 @@
-//! The gateway as a service of its process: one thread for clients and exchange, others that check passwords and fetch
+//! The gateway as a service of its process: one thread for clients and cluster, and one that fetches
 //! missed events.
 
-use crate::io::connections::{ClientConnections, ConnectionLimits};
-use crate::io::duplicate_process::DuplicateProcessCheck;
-use crate::io::passwords::PasswordThread;
-use crate::io::used_ids::{self, IdIndexWriter};
-use crate::{ClientOutput, GatewayNode, GatewayPorts, GatewaySettings, SessionsConfig, check_snapshot};
+use crate::duplicate_process::DuplicateProcessCheck;
+use crate::{ClientOutput, Frontend, GatewayNode, GatewayPorts, GatewaySettings};
 use anyhow::Context;
 use archive::{MetadataLoader, ReportFetcher};
 use bus::Multicast;
+use frontend::{ClientConnections, ConnectionLimits};
 use node::{Clock, Duty, Idle, Service, Started, StatusPublisher, StreamPosition, process};
 use secrets::TlsIdentity;
 use std::os::fd::RawFd;
-use std::sync::{Arc, OnceLock};
 use wire::Nanos;
 
 /// The most files and sockets that a gateway opens beside its clients' connections.
@@ -20,35 +17,24 @@ const MAX_OWN_FILES: usize = 64;
 /// For measurements only: reports do not wait for the commit.
 const UNSAFE_NO_COMMIT_GATE: &str = "LOCKSTEP_UNSAFE_NO_COMMIT_GATE";
 
-/// Runs a gateway in this thread until its process is asked to stop.
-///
-/// # Errors
-/// It cannot start, or go on.
-pub fn run(started: &Started) -> anyhow::Result<()> {
-    node::serve(open(started)?, started)
-}
+/// Opens a frontend. The flag is whether events wait for their commit.
+type OpenFrontend<F> = fn(&Started, bool) -> anyhow::Result<F>;
 
 /// Opens a gateway, once no other process runs as the same one.
 ///
 /// # Errors
 /// Another process goes on, or one of its addresses, files or threads cannot be opened.
-pub fn open(started: &Started) -> anyhow::Result<Box<dyn Service>> {
+pub fn open<F: Frontend>(started: &Started, frontend: OpenFrontend<F>) -> anyhow::Result<Box<dyn Service>> {
     let duplicate_check = DuplicateProcessCheck::begin(started)?;
-    let service = GatewayService::open(started)?;
+    let service = GatewayService::open(started, frontend)?;
     duplicate_check.finish(started)?;
     Ok(Box::new(service))
 }
 
-/// It is set when the gateway's thread has started.
-type WakerCell = Arc<OnceLock<Arc<mio::Waker>>>;
-
-struct GatewayService {
-    node: GatewayNode<Multicast>,
+struct GatewayService<F> {
+    node: GatewayNode<Multicast, F>,
     clients: ClientConnections,
     clock: Clock,
-    id_index: IdIndexWriter,
-    /// Wakes this thread when a password was checked.
-    waker: WakerCell,
     /// A gateway that was asked to stop answers its clients' requests until then.
     answer_until: Option<Nanos>,
     /// What `/readyz` was last told about the connection to the exchange.
@@ -58,8 +44,8 @@ struct GatewayService {
 /// Time for the answers to clients' requests during a shutdown.
 const ANSWER_TIMEOUT: Nanos = Nanos(1_000_000_000);
 
-impl GatewayService {
-    fn open(started: &Started) -> anyhow::Result<Self> {
+impl<F: Frontend> GatewayService<F> {
+    fn open(started: &Started, frontend: OpenFrontend<F>) -> anyhow::Result<Self> {
         let Started { description: configuration, node, .. } = started;
         let fix = &configuration.fix;
         raise_file_limit(fix.max_connections);
@@ -68,16 +54,17 @@ impl GatewayService {
             per_address: fix.max_per_address.unwrap_or(usize::MAX),
             unsent_bytes: fix.max_unsent,
         };
+        let who = if configuration.schema().name().is_some() { "clients" } else { "FIX clients" };
         let mut clients = ClientConnections::open(limits)?;
         clients.set_proxies(configuration.extensions.fix_proxies.clone());
         if let Some(address) = node.listeners.fix {
             clients.listen(configuration.listen_address(node, address), None)?;
-            tracing::info!(%address, "listening for FIX clients");
+            tracing::info!(%address, "listening for {who}");
         }
         if let (Some(address), Some(files)) = (node.listeners.fix_tls, &fix.tls) {
             clients.listen(configuration.listen_address(node, address), Some(TlsIdentity::watch(files)?))?;
             secrets::report_expiry(&started.metrics, [files.certificate.clone()]);
-            tracing::info!(%address, "listening for FIX clients under TLS");
+            tracing::info!(%address, "listening for {who} under TLS");
         }
         let commit_gate = std::env::var_os(UNSAFE_NO_COMMIT_GATE).is_none_or(|value| value != "1");
         if !commit_gate {
@@ -88,40 +75,9 @@ impl GatewayService {
         }
         let settings =
             GatewaySettings { commit_gate, ..GatewaySettings::of(configuration, node, started.token()) };
-        let config = SessionsConfig::of(configuration, node);
-        let (used_ids, id_index) = used_ids::start(started, commit_gate)
-            .context("cannot start the thread for used client order ids")?;
-        let mut gateway = GatewayNode::new(&config, settings, ports(started)?)
-            .with_metrics(&started.metrics)
-            .with_used_ids(Box::new(used_ids));
-        let waker = WakerCell::default();
-        if let Some(file) = &fix.credentials {
-            let waker = Arc::clone(&waker);
-            let wake = move || {
-                if let Some(Err(error)) = waker.get().map(|waker| waker.wake()) {
-                    tracing::warn!(%error, "cannot wake the gateway's thread; it looks again by itself");
-                }
-            };
-            gateway = gateway.with_passwords(Box::new(PasswordThread::open(file, started, wake)?));
-        } else if node.listeners.fix.is_some() || fix.tls.as_ref().is_none_or(|tls| !tls.client_required) {
-            tracing::warn!(
-                "no fix.credentials: anybody who reaches this gateway can log on as any session. It trusts its network"
-            );
-        }
-        tracing::info!(
-            comp_id = fix.comp_id,
-            sessions = configuration.sessions.len(),
-            "taking the sessions' clients"
-        );
-        Ok(Self {
-            node: gateway,
-            clients,
-            clock: started.clock,
-            id_index,
-            waker,
-            answer_until: None,
-            cut_off: None,
-        })
+        let gateway = GatewayNode::new(frontend(started, commit_gate)?, settings, ports::<F>(started)?)
+            .with_metrics(&started.metrics);
+        Ok(Self { node: gateway, clients, clock: started.clock, answer_until: None, cut_off: None })
     }
 }
 
@@ -137,10 +93,10 @@ fn raise_file_limit(connections: usize) {
     }
 }
 
-fn ports(started: &Started) -> anyhow::Result<GatewayPorts<Multicast>> {
+fn ports<F: Frontend>(started: &Started) -> anyhow::Result<GatewayPorts<Multicast>> {
     let Started { description: configuration, node, .. } = started;
     let loggers = configuration.loggers();
-    let beginnings = MetadataLoader { cluster: configuration.cluster_id(), check: check_snapshot };
+    let beginnings = MetadataLoader { cluster: configuration.cluster_id(), check: F::check_snapshot };
     let recall = ReportFetcher::start(configuration.event_peers())
         .context("cannot start the thread that fetches events that clients have missed")?;
     Ok(GatewayPorts {
@@ -163,13 +119,13 @@ fn carry_out(output: ClientOutput<'_>, clients: &mut ClientConnections) {
     }
 }
 
-impl Duty for GatewayService {
+impl<F: Frontend> Duty for GatewayService<F> {
     fn do_work(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let Self { node, clients, .. } = self;
         let mut work = clients.poll(now, |clients, connection, event| {
             node.handle_client(now, connection, event, &mut |output| carry_out(output, clients));
         })?;
-        node.set_connections(u32::try_from(clients.len()).unwrap_or(u32::MAX));
+        node.set_connections(u32::try_from(clients.count()).unwrap_or(u32::MAX));
         work += node.do_work(now, &mut |output| carry_out(output, clients))?;
         if node.cut_off() != self.cut_off {
             self.cut_off = node.cut_off();
@@ -179,7 +135,7 @@ impl Duty for GatewayService {
     }
 
     fn on_start(&mut self, idle: &Idle) {
-        let _ = self.waker.set(idle.waker());
+        self.node.frontend_mut().on_start(idle);
     }
 
     fn position(&self) -> Option<StreamPosition> {
@@ -196,9 +152,9 @@ impl Duty for GatewayService {
     }
 }
 
-impl Service for GatewayService {
+impl<F: Frontend> Service for GatewayService<F> {
     fn finish(&mut self, now: Nanos) -> anyhow::Result<bool> {
-        if self.node.sessions().unanswered() == 0 {
+        if self.node.frontend().status().unanswered == 0 {
             return Ok(true);
         }
         if self.answer_until.is_none() {
@@ -209,11 +165,11 @@ impl Service for GatewayService {
     }
 
     fn close(self: Box<Self>) -> anyhow::Result<()> {
-        let Self { mut node, mut clients, clock, id_index, .. } = *self;
+        let Self { mut node, mut clients, clock, .. } = *self;
         node.handle_shutdown(clock.now(), &mut |output| carry_out(output, &mut clients))?;
         // The clients' connections close first.
         drop(clients);
-        id_index.finish();
+        node.frontend_mut().close();
         tracing::info!(position = %node.position(), committed = %node.committed(), "stopped");
         Ok(())
     }

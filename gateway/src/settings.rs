@@ -1,12 +1,11 @@
 //! What a gateway takes from the cluster's configuration.
 
-use crate::{BackpressureLimits, ClientConfig, PendingLogonLimits, SessionsConfig};
+use crate::BackpressureLimits;
 use cluster::Role;
 use node::configuration::Divergence;
 use node::{Configuration, NodeEntry, SessionNames};
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, SocketAddrV4};
-use std::sync::Arc;
 use wire::{Nanos, NodeId};
 
 /// The addresses of a sequencer.
@@ -98,38 +97,6 @@ impl GatewaySettings {
                 report_validity: Nanos(2 * configuration.timing.present().0),
                 successor_patience: SUCCESSOR_PATIENCE,
             },
-        }
-    }
-}
-
-impl SessionsConfig {
-    /// The sessions of this cluster, at one of its gateways.
-    #[must_use]
-    pub fn of(configuration: &Configuration, node: &NodeEntry) -> Self {
-        let fix = &configuration.fix;
-        let seconds = |nanos: Nanos| nanos.0 / Nanos::SECOND.0;
-        let sessions = configuration.sessions.iter();
-        Self {
-            gateway: node.id,
-            comp_id: fix.comp_id.clone(),
-            cluster: Some(Arc::new(configuration.clone())),
-            clients: sessions
-                .map(|session| ClientConfig {
-                    session: session.id,
-                    comp_id: session.comp_id.clone(),
-                    version: session.version,
-                    limits: session.limits,
-                    cancel_on_disconnect: session.cancel,
-                    schedule: session.schedule.clone(),
-                })
-                .collect(),
-            heartbeat_limits_secs: (seconds(fix.heartbeat_min), seconds(fix.heartbeat_max)),
-            pending_logons: PendingLogonLimits::of(fix),
-            resend_messages: fix.resend_messages,
-            resend_bytes: fix.resend_bytes,
-            max_report: wire::ReportSeq::LIMIT,
-            compact_events: configuration.extensions.compact_events,
-            in_flight_limit: configuration.rings.commands as u64,
         }
     }
 }

@@ -83,7 +83,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
 
 static VERSION: LazyLock<String> = LazyLock::new(|| {
     let (version, commit) = (env!("CARGO_PKG_VERSION"), env!("LOCKSTEP_COMMIT"));
-    format!("{version} (commit {commit}, rules {})", cluster::KNOWN_RULES)
+    format!("{version} (commit {commit}, rules {})", exchange_schema::KNOWN_RULES)
 });
 
 /// Adds the introduction, the grouped commands and the version to the program's arguments.

@@ -1,8 +1,6 @@
-//! Commands that read whole logs: `lockstep replay`, `at`, `statement`, `backup` and `restore`. The operators' console is in the program.
+//! Commands that read whole logs: `lockstep at` and `statement`. The operators' console is in the program.
 
 #![forbid(unsafe_code)]
 
 pub mod at;
-pub mod backup;
-pub mod replay;
 pub mod statement;

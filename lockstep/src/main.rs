@@ -2,19 +2,17 @@
 
 #![forbid(unsafe_code)]
 
+mod application;
 mod console;
 mod help;
-mod host;
 
+use application::TheExchange;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
-use console::status::OutputFormat;
-use console::{
-    configuration, copy_ids, credential, disk, gateway, health, init, loggers, operator, quarantine, recover,
-    status, up,
+use cluster_console::{
+    backup, disk, health, host, loggers, quarantine, recover, replay, status, up, with_environment,
 };
-use launcher::{is_output_closed, stdout};
-use std::net::Ipv4Addr;
-use std::path::PathBuf;
+use console::{configuration, copy_ids, credential, gateway, init, operator};
+use launcher::stdout;
 use std::process::ExitCode;
 use testbed::{bench, demo, load};
 
@@ -33,7 +31,7 @@ enum Command {
     /// Injects faults into a cluster under load, and checks its guarantees.
     Chaos(testbed::chaos::ChaosArgs),
     /// Executes a log again at full speed, or finds the first position at which two builds differ over it.
-    Replay(lockstep::replay::ReplayArgs),
+    Replay(replay::ReplayArgs),
     /// Shows books, money and positions as they were at any time.
     At(lockstep::at::AtArgs),
     /// Shows every change of an account's balance with its place in the log, for an auditor.
@@ -67,29 +65,7 @@ enum Command {
     /// Moves money between two accounts, as a client of the binary protocol.
     Transfer(console::client::TransferArgs),
     /// Shows the status of a running cluster.
-    Status {
-        /// The cluster's configuration.
-        #[arg(long, value_name = "FILE", default_value = "cluster.toml")]
-        config: PathBuf,
-        /// This host's address on the network that carries the status stream, if the configuration names none.
-        #[arg(long, value_name = "ADDRESS")]
-        interface: Option<Ipv4Addr>,
-        /// Show it once instead of live.
-        #[arg(long)]
-        once: bool,
-        /// Show it once as a JSON document, for machines.
-        #[arg(long)]
-        json: bool,
-        /// Show once which hosts hear each other, by UDP and TCP, with loss, the longest datagram and the round trip.
-        #[arg(long, conflicts_with = "until")]
-        network: bool,
-        /// Wait until the cluster has this state, show it once, and end; an error if it takes too long.
-        #[arg(long, value_enum, conflicts_with = "once")]
-        until: Option<status::TargetState>,
-        /// Seconds that `--until` waits.
-        #[arg(long, default_value_t = 30, requires = "until")]
-        patience: u64,
-    },
+    Status(status::StatusArgs),
     /// Prints the events of a running cluster, one per line: elections with their reasons, silent nodes, nodes that are back.
     Events(status::EventsArgs),
     /// Prints the address of the gateway with the fewest unanswered requests, which is the best one for a new client.
@@ -106,9 +82,9 @@ enum Command {
     /// After a total outage with lost votes: shows the remaining logs and what may be lost, and continues with them on request.
     Recover(recover::RecoverArgs),
     /// Copies the log, the events and a snapshot of a running cluster into a directory or a bucket, or continues that copy.
-    Backup(lockstep::backup::BackupArgs),
+    Backup(backup::BackupArgs),
     /// Replaces the data of a stopped cluster by a backup or the archive, up to a chosen frame or time.
-    Restore(lockstep::backup::RestoreArgs),
+    Restore(backup::RestoreArgs),
     /// Shows a command that makes engines panic, and makes all engines skip it.
     Quarantine(quarantine::QuarantineArgs),
     #[command(flatten)]
@@ -149,19 +125,6 @@ enum Command {
     LabPlan(testbed::cluster::lab::LabPlanArgs),
 }
 
-/// The exit status of a program that SIGPIPE has ended: the output was closed.
-const OUTPUT_CLOSED: u8 = 141;
-
-/// Lets a variable name the cluster's configuration for all commands.
-fn with_environment(command: clap::Command) -> clap::Command {
-    let is_configuration = |argument: &clap::Arg| argument.get_default_values().iter().eq(["cluster.toml"]);
-    command
-        .mut_args(
-            |argument| if is_configuration(&argument) { argument.env("LOCKSTEP_CONFIG") } else { argument },
-        )
-        .mut_subcommands(with_environment)
-}
-
 fn main() -> ExitCode {
     node::logs::to_stderr();
     let mut matches = help::describe(with_environment(Arguments::command())).get_matches();
@@ -192,6 +155,7 @@ fn run(command: Command) -> ExitCode {
         Command::Relay(relay::SiteCommand::Keep { .. }) => true,
         _ => false,
     };
+    let schema = &exchange_schema::ExchangeSchema;
     let result = match command {
         // These two have exit statuses of their own.
         #[cfg(feature = "payments")]
@@ -199,13 +163,13 @@ fn run(command: Command) -> ExitCode {
         Command::Checker(args) => return checker::command::run(&args),
         #[cfg(feature = "relay")]
         Command::Relay(command) => command.run(),
-        Command::Log(tool) => tool.run(),
+        Command::Log(tool) => tool.run(schema),
         Command::Bench { bench } => bench::run(&bench),
         Command::Baseline { process } => process.run(),
         Command::Crowd(args) => args.run(),
         Command::Load(args) => load::command::load(&args),
         Command::Chaos(args) => args.run(),
-        Command::Replay(args) => args.run(&mut stdout()),
+        Command::Replay(args) => application::replay(&args),
         Command::At(args) => args.run(&mut stdout()),
         Command::Statement(args) => args.run(&mut stdout()),
         Command::Demo(args) => run_demo(&args),
@@ -213,49 +177,34 @@ fn run(command: Command) -> ExitCode {
         Command::AddHosts(args) => init::add_hosts::add_hosts(&args),
         Command::RemoveHost(args) => args.run(),
         Command::Health(args) => health::health(&args),
-        Command::Up(args) => args.run(),
-        Command::Node(args) => host::run(&args),
-        Command::Status { config, interface, until: Some(until), patience, json, .. } => {
-            status::status_until(&config, interface, until, patience, OutputFormat::of(json))
-        }
-        Command::Status { config, interface, network: true, json, .. } => status::status(
-            &config,
-            interface,
-            true,
-            if json { OutputFormat::Json } else { OutputFormat::Network },
-        ),
-        Command::Status { config, interface, once, json, .. } => {
-            status::status(&config, interface, once || json, OutputFormat::of(json))
-        }
+        Command::Up(args) => args.run(&TheExchange),
+        Command::Node(args) => host::run(&TheExchange, &args),
+        Command::Status(args) => args.run(schema),
         Command::Order(args) => args.run(),
         Command::Transfer(args) => args.run(),
-        Command::Hops(args) => status::hops(&args),
+        Command::Hops(args) => status::hops(schema, &args),
         Command::Calendar(args) => configuration::calendar(&args),
         Command::Check(args) => configuration::check(&args),
-        Command::Events(args) => status::events(&args),
+        Command::Events(args) => status::events(schema, &args),
         Command::Gateway(args) => gateway::gateway(&args),
-        Command::Recover(args) => recover::recover(&args),
-        Command::Backup(args) => args.run(&mut stdout()),
-        Command::Restore(args) => args.run(&mut stdout()),
-        Command::Quarantine(args) => quarantine::quarantine(&args),
+        Command::Recover(args) => recover::recover(schema, &args),
+        Command::Backup(args) => args.run(schema, &mut stdout()),
+        Command::Restore(args) => args.run(&TheExchange, &mut stdout()),
+        Command::Quarantine(args) => quarantine::quarantine(schema, &args),
         Command::Exchange(command) => command.run(),
-        Command::NodeWork(command) => command.run(),
+        Command::NodeWork(command) => command.run(schema),
         Command::Approve(args) => operator::approve(&args),
         Command::Operator(args) => operator::make(&args),
-        Command::Snapshot(args) => loggers::snapshot(&args),
-        Command::Wal(args) => loggers::wal(&args),
-        Command::Disk(args) => disk::disk(&args),
+        Command::Snapshot(args) => loggers::snapshot(schema, &args),
+        Command::Wal(args) => loggers::wal(schema, &args),
+        Command::Disk(args) => disk::disk(schema, &args),
         Command::CopyIds(args) => copy_ids::copy_ids(&args),
         #[cfg(feature = "coordinator")]
         Command::Coordinate(args) => args.run(&mut stdout()),
         Command::Credential(args) => credential::credential(&args),
         Command::LabPlan(args) => testbed::cluster::lab::run(&args),
     };
-    match result {
-        Err(error) if is_output_closed(&error) => ExitCode::from(OUTPUT_CLOSED),
-        result if is_service => node::exit(result),
-        result => node::args::exit_command(result),
-    }
+    cluster_console::exit(result, is_service)
 }
 
 #[cfg(test)]

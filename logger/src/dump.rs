@@ -1,6 +1,6 @@
 //! Prints a journal, one line for each record.
 
-use crate::format;
+use cluster::{Schema, text};
 use journal::{Expected, JournalError, Stream, scan};
 use std::io::{self, Write};
 use std::ops::ControlFlow;
@@ -33,15 +33,22 @@ pub struct DumpSummary {
 /// Prints the records `from` to `to` (inclusive; 0 and `u64::MAX` for all) after checking each.
 ///
 /// Segments before the one that holds `from` are not read.
-pub fn dump(dir: &Path, from: u64, to: u64, out: &mut impl Write) -> Result<DumpSummary, DumpError> {
+pub fn dump(
+    schema: &dyn Schema,
+    dir: &Path,
+    from: u64,
+    to: u64,
+    out: &mut impl Write,
+) -> Result<DumpSummary, DumpError> {
     let synced = journal::read_watermark(dir);
     let (mut lines, mut reached, mut failed) = (0, false, None);
-    let mut line = String::new();
     let scanned = scan(dir, Expected::default(), from, &mut |seen| {
         let number = seen.position.seq.0;
         if number >= from && number <= to {
-            line.clear();
-            format::record(&mut line, seen.header.stream, seen.message);
+            let mut line = match seen.header.stream {
+                Stream::Frames => text::frame_line(schema, seen.message),
+                Stream::Events => text::event_line(schema, seen.message),
+            };
             line.push('\n');
             if let Err(error) = out.write_all(line.as_bytes()) {
                 failed = Some(error);

@@ -33,7 +33,6 @@ mod damage;
 mod dump;
 mod event_journal;
 mod event_sources;
-mod format;
 mod frame_log;
 mod log;
 mod log_rate_limit;
@@ -51,15 +50,12 @@ mod verify;
 pub use crate::node::{LoggerDisk, LoggerNode, LoggerPorts, LoggerSettings};
 pub use damage::{Resolution, open_journal, resolve_damage};
 pub use dump::{DumpError, DumpSummary, dump};
-pub use format::{
-    Utc, format_any_command, format_attachments, format_command, format_event, format_frame, format_rejection,
-};
 pub use log::{Extent, Log};
 pub use log_rate_limit::LogRateLimit;
 pub use log_transfer::{catch_up, fetch_first_event, fetch_log_base};
 pub use promise_store::{DurableState, IncarnationEnd, PromiseFile, PromiseStore, Unsynced, end_incarnation};
 pub use seals::{ExpectedSeal, InvalidExpectedSeal, SealMismatch};
-pub use service::{open, run};
+pub use service::open;
 pub use set_aside::Overruled;
 pub use tools::JournalTool;
 pub use verify::{VerifiedJournal, verify};

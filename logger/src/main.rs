@@ -25,8 +25,14 @@ fn main() -> ExitCode {
 
 fn run(arguments: Arguments) -> anyhow::Result<()> {
     match (arguments.tool, arguments.run) {
-        (Some(tool), _) => tool.run(),
-        (None, Some(run)) => logger::run(&node::start(&run, Role::Logger)?),
+        (Some(tool), _) => tool.run(&exchange_schema::ExchangeSchema),
+        (None, Some(run)) => {
+            let started = node::start(&run, Role::Logger)?;
+            node::serve(
+                logger::open(&started, engine_state::exchange_replayer(&started.description))?,
+                &started,
+            )
+        }
         (None, None) => anyhow::bail!(
             "say `--config FILE --node NAME` to run a logger, or `verify` or `dump` and a directory"
         ),

@@ -3,6 +3,7 @@
 use crate::ExpectedSeal;
 use anyhow::Context;
 use clap::Subcommand;
+use cluster::Schema;
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 
@@ -36,10 +37,10 @@ impl JournalTool {
     ///
     /// # Errors
     /// The journal is damaged or cannot be read.
-    pub fn run(&self) -> anyhow::Result<()> {
+    pub fn run(&self, schema: &dyn Schema) -> anyhow::Result<()> {
         match self {
             Self::Verify { directory, expect } => verify(directory, expect.as_ref()),
-            Self::Dump { directory, from, to } => dump(directory, *from, *to),
+            Self::Dump { directory, from, to } => dump(schema, directory, *from, *to),
         }
     }
 }
@@ -69,9 +70,9 @@ fn verify(directory: &Path, expect: Option<&ExpectedSeal>) -> anyhow::Result<()>
 }
 
 /// Prints a line for each record.
-fn dump(directory: &Path, from: u64, to: u64) -> anyhow::Result<()> {
+fn dump(schema: &dyn Schema, directory: &Path, from: u64, to: u64) -> anyhow::Result<()> {
     let mut out = BufWriter::new(std::io::stdout().lock());
-    let summary = crate::dump(directory, from, to, &mut out)?;
+    let summary = crate::dump(schema, directory, from, to, &mut out)?;
     out.flush().context("cannot write to standard output")?;
     if let Some(last) = summary.left_out_upto {
         let archive = directory.join("archive");

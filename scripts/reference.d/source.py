@@ -31,7 +31,7 @@ def configuration_keys():
 
 
 def permissions():
-    source = read("shared/cluster/src/permissions.rs")
+    source = read("exchange/schema/src/permissions.rs")
     found = re.findall(r"// (`.+?`): (.+)\n *\(\w+::(\w+) as u8, (\w+), (\w+)\)", source)
     if len(found) != int(re.search(r"COMMANDS: \[Row; (\d+)\]", source)[1]):
         raise SystemExit("permissions.rs: each row of COMMANDS needs a comment of the form `command`: effect")

@@ -2,19 +2,14 @@
 //! which it sent them.
 
 use crate::stamp::Stamper;
+use app::OwnCommand;
 use bus::gap::{Delivery, GapConfig, GapRepair, GapRequest};
 use bus::mold::{Packet, PacketKind};
 use cluster::planted::{Fault, planted};
-use cluster::{GatewayInstance, GatewayProgress, OperatorCommand, StreamState};
-use node::FoundingCommand;
+use cluster::{GatewayInstance, GatewayProgress, OperatorCommand, Schema, StreamState};
 use std::collections::BTreeMap;
 use std::fmt;
-use wire::batch::Operations;
-use wire::quotes::QuoteEntry;
-use wire::{
-    AnyCommand, Attachments, CommandBody, CommandKind, ExtraCommand, Frame, FrameError, Incarnation, Nanos,
-    NodeId, Position, prelude,
-};
+use wire::{CommandBody, CommandKind, Frame, FrameError, Incarnation, Nanos, NodeId, Position, prelude};
 
 /// The number of an instance's first command, which must be its `GatewayOpen`.
 const FIRST_NUMBER: u64 = 1;
@@ -79,8 +74,9 @@ pub struct SequencingCounters {
 }
 
 /// Receives the gateways' commands, and stamps those of each instance in their order.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug)]
 pub struct CommandSequencer {
+    schema: &'static dyn Schema,
     stamper: Stamper,
     streams: CommandStreams,
     counters: SequencingCounters,
@@ -92,13 +88,14 @@ impl CommandSequencer {
     /// Each gateway's stream goes on behind the last command that the ledger has of it.
     #[must_use]
     pub fn new(
+        schema: &'static dyn Schema,
         stamper: Stamper,
         gateways: impl IntoIterator<Item = NodeId>,
         ledger: &StreamState,
         gap: GapConfig,
     ) -> Self {
         let streams = CommandStreams::resume(gateways, ledger, gap);
-        Self { stamper, streams, counters: SequencingCounters::default(), has_waiting: false }
+        Self { schema, stamper, streams, counters: SequencingCounters::default(), has_waiting: false }
     }
 
     /// Takes a packet, and hands each newly stamped frame to `out`, at most `room` of them. Commands without room wait for
@@ -130,7 +127,7 @@ impl CommandSequencer {
             }
             PacketKind::Blocks(_) | PacketKind::Fragment => {}
         }
-        let mut turn = StampingTurn::new(instance, now, room, &mut self.stamper, out);
+        let mut turn = StampingTurn::new(self.schema, instance, now, room, &mut self.stamper, out);
         let mut deliver = |number: u64, bytes: &[u8]| turn.stamp(number, bytes);
         match packet.fragment() {
             Some(part) => {
@@ -170,8 +167,14 @@ impl CommandSequencer {
                 if outcomes.iter().any(|(other, outcome)| *other == instance && outcome.violation.is_some()) {
                     continue;
                 }
-                let mut turn =
-                    StampingTurn::new(instance, now, left.min(share), &mut self.stamper, &mut *out);
+                let mut turn = StampingTurn::new(
+                    self.schema,
+                    instance,
+                    now,
+                    left.min(share),
+                    &mut self.stamper,
+                    &mut *out,
+                );
                 stream.repair.drain(now, &mut |number, bytes| turn.stamp(number, bytes));
                 left -= turn.outcome.stamped;
                 outcomes.push((instance, turn.outcome));
@@ -196,14 +199,14 @@ impl CommandSequencer {
         self.stamper.stamp_command(now, body, out)
     }
 
-    /// Stamps a command that founds the exchange, or adds an entry of the configuration.
-    pub fn stamp_founding(
+    /// Stamps a command of the application's agenda.
+    pub fn stamp_encoded(
         &mut self,
         now: Nanos,
-        founding: (&FoundingCommand, Attachments<'_>),
+        command: &OwnCommand,
         out: &mut dyn FnMut(&[u8]),
     ) -> Position {
-        self.stamper.stamp_founding(now, founding, out)
+        self.stamper.stamp_encoded(now, command, out)
     }
 
     /// Stamps an operator's command under its number; `None` if this build does not know the command.
@@ -213,8 +216,8 @@ impl CommandSequencer {
         command: &OperatorCommand,
         out: &mut dyn FnMut(&[u8]),
     ) -> Option<Position> {
-        let known = command.command.any_command().ok().filter(AnyCommand::from_operator)?;
-        if matches!(known, AnyCommand::Extra(ExtraCommand::ResetTime(_))) {
+        self.schema.required_rules(&command.command)?;
+        if command.command.kind == wire::ExtraCommandKind::ResetTime as u8 {
             self.stamper.reset_time(now);
         }
         Some(self.stamper.stamp_operator_command(now, command.number, &command.command, out))
@@ -228,6 +231,12 @@ impl CommandSequencer {
     /// See [`Stamper::set_time_limit`].
     pub fn set_time_limit(&mut self, before: Nanos) {
         self.stamper.set_time_limit(before);
+    }
+
+    /// See [`Stamper::set_time_limit`].
+    #[must_use]
+    pub fn time_limit(&self) -> Nanos {
+        self.stamper.time_limit()
     }
 
     /// The next request for missing commands.
@@ -375,6 +384,7 @@ struct TurnOutcome {
 
 /// Stamps commands of one instance while there is room.
 struct StampingTurn<'s> {
+    schema: &'s dyn Schema,
     instance: GatewayInstance,
     now: Nanos,
     room: usize,
@@ -385,13 +395,14 @@ struct StampingTurn<'s> {
 
 impl<'s> StampingTurn<'s> {
     fn new(
+        schema: &'s dyn Schema,
         instance: GatewayInstance,
         now: Nanos,
         room: usize,
         stamper: &'s mut Stamper,
         out: &'s mut dyn FnMut(&[u8]),
     ) -> Self {
-        Self { instance, now, room, stamper, out, outcome: TurnOutcome::default() }
+        Self { schema, instance, now, room, stamper, out, outcome: TurnOutcome::default() }
     }
 
     fn stamp(&mut self, number: u64, bytes: &[u8]) -> Delivery {
@@ -402,7 +413,7 @@ impl<'s> StampingTurn<'s> {
             self.outcome.lacked_room = true;
             return Delivery::Refused;
         }
-        match check_command(self.instance, number, bytes) {
+        match check_command(self.schema, self.instance, number, bytes) {
             Ok(opens) => {
                 self.outcome.is_opened |= opens;
                 self.outcome.stamped += 1;
@@ -419,21 +430,16 @@ impl<'s> StampingTurn<'s> {
 
 /// Checks that an instance may send this command under this number.
 /// Returns whether it opens the instance.
-fn check_command(instance: GatewayInstance, number: u64, bytes: &[u8]) -> Result<bool, ViolationKind> {
+fn check_command(
+    schema: &dyn Schema,
+    instance: GatewayInstance,
+    number: u64,
+    bytes: &[u8],
+) -> Result<bool, ViolationKind> {
     // The checksum was checked with the packet.
     let frame = Frame::read_verified(bytes).map_err(ViolationKind::Unreadable)?;
-    let command = frame.any_command().map_err(ViolationKind::Unreadable)?;
-    if !command.from_gateway() {
+    if !schema.check_request(&frame).map_err(ViolationKind::Unreadable)? {
         return Err(ViolationKind::NotAllowed(frame.header().kind));
-    }
-    let is_complete = match command {
-        AnyCommand::Extra(ExtraCommand::LedgerBatch(_)) => Operations::of(frame.attachments()).is_ok(),
-        AnyCommand::Extra(ExtraCommand::MassQuote(_)) => QuoteEntry::all_of(frame.attachments()).is_some(),
-        _ => true,
-    };
-    if !is_complete {
-        let (kind, have) = (frame.header().kind, bytes.len());
-        return Err(ViolationKind::Unreadable(FrameError::Body { kind, have }));
     }
     let opens = frame.header().kind == CommandKind::GatewayOpen as u8;
     let header = *frame.header();

@@ -7,7 +7,6 @@ mod fitness;
 mod standby;
 mod waking;
 
-use crate::calendar_steps::CalendarSteps;
 use crate::command_sequencer::CommandSequencer;
 use crate::committed_state::{CommittedState, FrameUpdate};
 use crate::gateway_monitor::GatewayMonitor;
@@ -15,6 +14,7 @@ use crate::settings::SequencerSettings;
 use crate::snapshot_schedule::SnapshotSchedule;
 use crate::stamp::Stamper;
 use anyhow::Context;
+use app::{Agenda, Takeover};
 use archive::CatchUp;
 use bus::mold::{Packet, RequestPacket};
 use bus::{Delivery, Publication, Session, Socket, StreamKind, Subscription, Transport};
@@ -23,21 +23,18 @@ use cluster::planted::{Fault, planted};
 use cluster::status::{Detail, Traffic};
 use cluster::{
     Candidacy, CommittedStream, GatewayInstance, Grant, LeaderHeartbeat, Message, NodeHeartbeat,
-    OperatorCommand, PrepareResponse, Quarantine, Role,
+    OperatorCommand, PrepareResponse, Quarantine, Role, StreamState,
 };
 use node::status::{StatusReport, traffic_of};
-use node::{ControlGroup, Duty, FoundingCommand, StatusPublisher, StreamPosition};
+use node::{ControlGroup, Duty, StatusPublisher, StreamPosition};
 pub use standby::check_snapshot;
-use std::collections::VecDeque;
 use std::os::fd::RawFd;
 use wire::command::{
-    self, AdoptedHistory, CommitStart, EpochOpen, EpochStart, NameSession, OperatorAction, Presence,
-    RulesVersion, Snapshot, Tick,
+    self, AdoptedHistory, CommitStart, EpochOpen, EpochStart, OperatorAction, Presence, RulesVersion,
+    Snapshot, Tick,
 };
-use wire::{Ack, CommandKind, Epoch, Frame, Incarnation, Nanos, Position, Rules, Term};
+use wire::{Ack, Epoch, Frame, Incarnation, Nanos, Position, Rules, Term};
 
-/// The rules that a new history begins with.
-const FIRST_RULES: Rules = cluster::KNOWN_RULES;
 /// Batches of datagrams received in one cycle before the stamped frames are sent.
 const MAX_BATCHES_PER_CYCLE: usize = 4;
 /// A sequencer never asks for the chain of an earlier position.
@@ -87,11 +84,6 @@ struct LeaderState {
     quarantined: Vec<Position>,
     /// The last operator command that is stamped.
     last_operator_command: u64,
-    calendar_steps: CalendarSteps,
-    /// Entries of the configuration that the log does not define yet. The commands of one entry are stamped together.
-    additions: VecDeque<Vec<FoundingCommand>>,
-    /// CompIDs that the log does not have yet.
-    names: VecDeque<NameSession>,
     /// The active rules.
     rules: Rules,
 }
@@ -136,7 +128,7 @@ pub struct SequencerNode<T: Transport> {
 
 impl<T: Transport> SequencerNode<T> {
     /// A sequencer without any history.
-    pub fn new(settings: SequencerSettings, mut ports: SequencerPorts<T>) -> Self {
+    pub fn new(settings: SequencerSettings, agenda: Box<dyn Agenda>, mut ports: SequencerPorts<T>) -> Self {
         // A leader needs nothing of the stream, and a standby can wait for it.
         ports.subscription.set_wakeups(false);
         Self {
@@ -146,7 +138,7 @@ impl<T: Transport> SequencerNode<T> {
             leader_heartbeat: None,
             leader_heartbeat_at: Nanos(0),
             following: CommittedStream::new(Position::GENESIS, REMEMBERED_POSITIONS),
-            committed_state: CommittedState::default(),
+            committed_state: CommittedState { ledger: StreamState::default(), agenda },
             is_unproven: false,
             quarantined: Vec::new(),
             operator_commands: Vec::new(),
@@ -274,7 +266,7 @@ impl<T: Transport> SequencerNode<T> {
     /// Forgets all history.
     fn forget(&mut self) {
         self.following = CommittedStream::new(Position::GENESIS, REMEMBERED_POSITIONS);
-        self.committed_state = CommittedState::default();
+        self.committed_state.restore(StreamState::default(), &[]);
         self.is_unproven = false;
     }
 
@@ -379,10 +371,11 @@ impl<T: Transport> SequencerNode<T> {
         let Self { following, ports, settings, committed_state, .. } = self;
         // All frames behind the committed position come from the adopted log.
         following.handle_epoch(grant.epoch, Position::GENESIS);
-        let mut present = committed_state.clone();
+        let (mut present, mut adopted) = (committed_state.ledger.clone(), Vec::new());
         for (position, entry) in adopted_log.entries() {
             following.adopt(position, entry.clone());
-            present.apply(entry);
+            present.apply(entry.entry);
+            adopted.push(entry.logged);
         }
         let session = settings.names.of(StreamKind::Sequenced, grant.epoch);
         ports
@@ -394,22 +387,23 @@ impl<T: Transport> SequencerNode<T> {
         for frame in adopted_log.tail() {
             ports.publication.publish(frame);
         }
-        let ledger = &present.ledger;
+        let ledger = &present;
         let mut stamper = Stamper::new(settings.node, grant.epoch, parent, ledger.timestamp());
         stamper.set_clock_step(clock_step);
         let gateways = settings.gateways.keys().copied();
-        let mut sequencer = CommandSequencer::new(stamper, gateways, ledger, settings.gap);
-        // A new exchange has missed no step.
+        let mut sequencer = CommandSequencer::new(settings.schema, stamper, gateways, ledger, settings.gap);
+        // A new log has missed no step.
         let since = if parent == Position::GENESIS { time } else { ledger.timestamp() };
-        let calendar_steps = CalendarSteps::new(settings.configuration.calendar.clone(), since, time);
-        sequencer.set_time_limit(calendar_steps.next());
+        let rules = if ledger.has_rules() { ledger.rules() } else { settings.schema.newest_rules() };
+        let log = Takeover { adopted: &adopted, rules, founded: ledger.founding_commands(), since };
+        let founding = committed_state.agenda.begin(time, log);
+        sequencer.set_time_limit(committed_state.agenda.barrier());
         let is_open_stamped = grant.opening == CommitStart::AtStart;
         tracing::info!(epoch = %grant.epoch, %parent, adopted = adopted_log.len(), "epoch begun");
         let quarantined = ledger.quarantined().to_vec();
         let snapshots = SnapshotSchedule::new(settings.snapshots, ledger.last_snapshot().seq, now);
         let gateway_monitor = GatewayMonitor::new(settings.silence_timeout, ledger, now);
         let last_operator_command = ledger.last_operator_command();
-        let rules = if ledger.has_rules() { ledger.rules() } else { FIRST_RULES };
         let leader = LeaderState {
             grant,
             parent,
@@ -419,18 +413,17 @@ impl<T: Transport> SequencerNode<T> {
             is_open_stamped,
             quarantined,
             last_operator_command,
-            calendar_steps,
-            additions: VecDeque::new(),
-            names: VecDeque::new(),
+
             rules,
         };
         self.state = SequencerState::Leader(Box::new(leader));
         self.stamp_epoch_start(now, &present)?;
+        self.stamp_all(now, &founding)?;
         self.next_leader_heartbeat_at = now;
         Ok(())
     }
 
-    fn stamp_epoch_start(&mut self, now: Nanos, present: &CommittedState) -> anyhow::Result<()> {
+    fn stamp_epoch_start(&mut self, now: Nanos, present: &StreamState) -> anyhow::Result<()> {
         let SequencerState::Leader(leader) = &self.state else { return Ok(()) };
         let (loggers, logger_count) = leader.grant.loggers.to_members();
         let start = EpochStart {
@@ -447,24 +440,11 @@ impl<T: Transport> SequencerNode<T> {
             reserved: [0; 6],
         };
         self.stamp_own(|sequencer, out| sequencer.stamp_command(now, &start, out))?;
-        if !present.ledger.has_rules() {
-            let rules = RulesVersion { rules: FIRST_RULES, reserved: [0; 4] };
+        if !present.has_rules() {
+            let schema = self.settings.schema;
+            let level = schema.name().map_or(0, |_| cluster::schema::LEVEL);
+            let rules = RulesVersion { rules: schema.newest_rules(), reserved: [level, 0, 0, 0] };
             self.stamp_own(|sequencer, out| sequencer.stamp_command(now, &rules, out))?;
-        }
-        let founded = present.ledger.founding_commands();
-        self.compare(present, founded < usize::MAX);
-        let limits = match &self.state {
-            SequencerState::Leader(leader) if leader.rules >= CommandKind::RaiseLimit.since() => {
-                self.settings.configuration.founding_limits().to_vec()
-            }
-            _ => Vec::new(),
-        };
-        for limit in limits.iter().skip(founded) {
-            self.stamp_own(|sequencer, out| sequencer.stamp_command(now, limit, out))?;
-        }
-        let founded = founded.saturating_sub(limits.len());
-        for founding in self.settings.founding.clone().iter().skip(founded) {
-            self.stamp_founding(now, *founding)?;
         }
         Ok(())
     }
@@ -502,8 +482,8 @@ impl<T: Transport> SequencerNode<T> {
                         return;
                     };
                     let SequencerState::Leader(leader) = state else { return };
-                    let room = match leader.calendar_steps.is_due(time) {
-                        // An order that is received after the close must not trade before it.
+                    let room = match leader.sequencer.time_limit() <= time {
+                        // A request that arrives after a step is due must not be executed before it.
                         true => 0,
                         false => settings.max_uncommitted.saturating_sub(following.uncommitted()),
                     };
@@ -528,7 +508,7 @@ impl<T: Transport> SequencerNode<T> {
     }
 
     fn publish(&mut self, now: Nanos) -> anyhow::Result<usize> {
-        self.ports.publication.set_rules(self.committed_state.ledger.rules());
+        self.ports.publication.set_rules(self.committed_state.ledger.cluster_rules());
         self.ports.publication.do_work(now).context("cannot publish the sequenced stream")
     }
 
@@ -539,7 +519,7 @@ impl<T: Transport> SequencerNode<T> {
         let room = self.settings.max_uncommitted.saturating_sub(self.following.uncommitted());
         let opens_now = !leader.is_open_stamped && leader.grant.started;
         leader.is_open_stamped |= opens_now;
-        let waits = leader.calendar_steps.is_due(time);
+        let waits = leader.sequencer.time_limit() <= time;
         let idle =
             time.since(leader.sequencer.last_time()) >= self.settings.tick_interval && room > 0 && !waits;
         let for_gateways = if waits { 0 } else { room };
@@ -558,8 +538,8 @@ impl<T: Transport> SequencerNode<T> {
             self.stamp_own(|sequencer, out| sequencer.stamp_command(now, &Tick {}, out))?;
             work += 1;
         }
-        work += self.stamp_calendar_steps(now)?;
-        work += self.stamp_additions(now)? + self.stamp_session_names(now)?;
+        work += self.stamp_steps(now)?;
+        work += self.stamp_agenda(now)?;
         work += self.stamp_quarantines(now)?;
         work += self.stamp_operator_commands(now)?;
         work += self.stamp_gateway_presence(now)?;
@@ -780,7 +760,7 @@ impl<T: Transport> SequencerNode<T> {
 impl<T: Transport> Duty for SequencerNode<T> {
     fn do_work(&mut self, now: Nanos) -> anyhow::Result<usize> {
         // All other nodes wait for stamped commands, and for nothing else of this cycle.
-        let steps = self.stamp_calendar_steps(now)?;
+        let steps = self.stamp_steps(now)?;
         let stamped = steps + self.receive_commands(now)? + self.publish(now)?;
         if now < self.due && self.is_idle(now) {
             return Ok(stamped);

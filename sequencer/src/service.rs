@@ -15,24 +15,16 @@ const FAREWELL_QUIET: Nanos = Nanos::from_millis(100);
 /// It answers no longer than this.
 const FAREWELL_LONGEST: Nanos = Nanos::from_millis(2_000);
 
-/// Runs a sequencer in this thread until its process is asked to stop.
-///
-/// # Errors
-/// It cannot start, or go on.
-pub fn run(started: &Started) -> anyhow::Result<()> {
-    ::node::serve(open(started)?, started)
-}
-
 /// Opens a sequencer.
 ///
 /// # Errors
 /// One of its sockets or threads cannot be opened.
-pub fn open(started: &Started) -> anyhow::Result<Box<dyn Service>> {
+pub fn open(started: &Started, agenda: Box<dyn app::Agenda>) -> anyhow::Result<Box<dyn Service>> {
     let Started { description: configuration, node, .. } = started;
     let settings = SequencerSettings::of(configuration, node, started.token());
     let is_watched = configuration.watched_sequencers().any(|watched| watched.id == node.id);
     Ok(Box::new(SequencerService {
-        node: SequencerNode::new(settings, ports(started)?),
+        node: SequencerNode::new(settings, agenda, ports(started)?),
         quiet: FAREWELL_QUIET.max(Nanos(3 * configuration.timing.repair_retry.0)),
         farewell: None,
         exit_signal: is_watched

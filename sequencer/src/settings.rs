@@ -4,10 +4,9 @@ use crate::snapshot_schedule::SnapshotInterval;
 use bus::GapConfig;
 use cluster::Role;
 use cluster::candidacy::CandidateTimeouts;
-use node::{Configuration, FoundingCommand, NodeEntry, SessionNames};
+use node::{Configuration, NodeEntry, SessionNames};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use wire::{Nanos, NodeId};
 
 /// A gateway counts as gone after so many failover timeouts. Its clients' orders may be cancelled then, and no other node
@@ -31,10 +30,8 @@ pub struct SequencerSettings {
     pub loggers: BTreeMap<NodeId, SocketAddr>,
     /// Where the sequencers take requests for frames.
     pub sequencers: BTreeMap<NodeId, SocketAddr>,
-    /// The commands that found a new exchange, in this order.
-    pub founding: Vec<FoundingCommand>,
-    /// The cluster's configuration, which is compared with the log.
-    pub configuration: Arc<Configuration>,
+    /// The messages of the application.
+    pub schema: &'static dyn cluster::Schema,
     /// The timing of gap repair.
     pub gap: GapConfig,
     /// A tick is stamped after so long without a command.
@@ -74,8 +71,7 @@ impl SequencerSettings {
             gateways: addresses(Role::Gateway),
             loggers: addresses(Role::Logger),
             sequencers: addresses(Role::Sequencer),
-            founding: configuration.founding(),
-            configuration: Arc::new(configuration.clone()),
+            schema: configuration.schema(),
             // Commands wait there for room. Those beyond the window would be dropped, and requested again a few hundred at a time.
             gap: GapConfig {
                 window: configuration.rings.reorder.max(configuration.rings.commands),

@@ -1,7 +1,7 @@
 //! The stamp of a frame: number, epoch, time and chain. A command gets its position here, and nowhere else.
 
+use app::OwnCommand;
 use cluster::{AdminCommand, ClockOffset};
-use node::FoundingCommand;
 use wire::frame::{self, Origin};
 use wire::{
     Attachments, CommandBody, Epoch, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, OPERATORS, Position,
@@ -83,6 +83,12 @@ impl Stamper {
         self.before = before;
     }
 
+    /// See [`Stamper::set_time_limit`].
+    #[must_use]
+    pub fn time_limit(&self) -> Nanos {
+        self.before
+    }
+
     /// Sets what is added to the process's clock for a stamp.
     pub fn set_clock_step(&mut self, step: ClockOffset) {
         self.step = step;
@@ -121,14 +127,15 @@ impl Stamper {
         self.write(now, |to, origin| frame::write(to, origin, body), Attachments::NONE, out)
     }
 
-    /// Stamps a command that founds the exchange, or adds an entry of the configuration.
-    pub fn stamp_founding(
+    /// Stamps a command of the application's agenda.
+    pub fn stamp_encoded(
         &mut self,
         now: Nanos,
-        (founding, attachments): (&FoundingCommand, Attachments<'_>),
+        command: &OwnCommand,
         out: &mut dyn FnMut(&[u8]),
     ) -> Position {
-        self.write(now, |to, origin| founding.write(to, origin), attachments, out)
+        let write = |to: &mut _, origin| frame::write_any(to, origin, command.kind, &command.body);
+        self.write(now, write, command.attachments.get(), out)
     }
 
     /// Stamps an operator's command. It was parsed before.

@@ -1,7 +1,9 @@
 //! Verifies operators' instructions: cluster, expiry, signatures and permissions. No I/O.
 
 use cluster::instruction::instance_id;
-use cluster::{Instruction, InstructionRefusal, OperatorRequest, OperatorSignature, SignedInstruction};
+use cluster::{
+    Instruction, InstructionRefusal, OperatorRequest, OperatorSignature, Schema, SignedInstruction,
+};
 use node::configuration::Operators;
 use ring::signature::{ED25519, UnparsedPublicKey};
 use std::sync::Arc;
@@ -9,8 +11,9 @@ use wire::operators::Approval;
 use wire::{AttachmentKind, ExtraCommandKind, Nanos};
 
 /// Verifies instructions against the operators that the configuration lists.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct InstructionVerifier {
+    pub(crate) schema: &'static dyn Schema,
     cluster: u64,
     instance: Option<u64>,
     operators: Arc<Operators>,
@@ -19,8 +22,8 @@ pub struct InstructionVerifier {
 impl InstructionVerifier {
     /// A verifier for this cluster with these operators.
     #[must_use]
-    pub fn new(cluster: u64, operators: Operators) -> Self {
-        Self { cluster, instance: None, operators: Arc::new(operators) }
+    pub fn new(schema: &'static dyn Schema, cluster: u64, operators: Operators) -> Self {
+        Self { schema, cluster, instance: None, operators: Arc::new(operators) }
     }
 
     pub(crate) fn set_operators(&mut self, operators: Arc<Operators>) {
@@ -90,7 +93,7 @@ impl InstructionVerifier {
         if instruction.until < now || instruction.until.since(now) > cluster::instruction::MAX_VALIDITY {
             return Err(InstructionRefusal::Expired);
         }
-        let requirement = instruction.request.requirement()?;
+        let requirement = instruction.request.requirement(self.schema)?;
         if let OperatorRequest::Command(order) = &instruction.request {
             order.any_command().map_err(|_| InstructionRefusal::Unreadable)?;
             let claims_approval = order.parts().1.get(AttachmentKind::Approval).is_some();
@@ -150,7 +153,11 @@ mod tests {
             entry("ben", &[OperatorPermission::Nodes]),
             entry("cleo", &[OperatorPermission::Market]),
         ];
-        InstructionVerifier::new(5, Operators { entries, two: vec![OperatorPermission::Nodes] })
+        InstructionVerifier::new(
+            &exchange_schema::ExchangeSchema,
+            5,
+            Operators { entries, two: vec![OperatorPermission::Nodes] },
+        )
     }
 
     fn end_day(by: &str) -> OperatorRequest {
@@ -286,7 +293,7 @@ mod tests {
 
     #[test]
     fn without_described_operators_unsigned_instructions_are_accepted_but_no_trading_orders() {
-        let verifier = InstructionVerifier::new(5, Operators::default());
+        let verifier = InstructionVerifier::new(&exchange_schema::ExchangeSchema, 5, Operators::default());
         assert_eq!(refusal(&verifier, &signed(&instruction("anna", end_day("anna")), &[])), None);
         let kind = wire::CommandKind::NewOrder as u8;
         let trade = OperatorRequest::Command(AdminCommand { kind, body: vec![0; 92] });

@@ -280,7 +280,10 @@ impl<T: Transport, L: ControlLog> Duty for SupervisorNode<T, L> {
                 match message {
                     Message::Instruction(signed) => {
                         match verifier.verify(cluster_time.add_to(now), &signed) {
-                            Ok(instruction) => core.handle_instruction(now, instruction),
+                            Ok(instruction) => {
+                                let priority = instruction.request.priority(verifier.schema);
+                                core.handle_instruction(now, instruction, priority);
+                            }
                             Err((id, why)) => refused.push(Message::InstructionRefused { id, why }),
                         }
                     }

@@ -119,7 +119,11 @@ impl SupervisorService {
                  cluster trusts its network"
             );
         }
-        let verifier = InstructionVerifier::new(configuration.cluster_id(), configuration.operators.clone());
+        let verifier = InstructionVerifier::new(
+            configuration.schema(),
+            configuration.cluster_id(),
+            configuration.operators.clone(),
+        );
         let mut supervisor =
             SupervisorNode::new(roster(configuration), timeouts(configuration), verifier, ports);
         supervisor.set_placement(configuration, node);

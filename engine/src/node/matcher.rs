@@ -221,7 +221,7 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
         self.ring.give_back(waiting);
         let done = done?;
         if done > 0 {
-            self.events.set_rules(self.replica.stream_state().rules());
+            self.events.set_rules(self.replica.stream_state().cluster_rules());
             self.report_progress();
         }
         // An event's number must be that of its datagram, or a repair would send another event.

@@ -18,6 +18,36 @@ pub struct EventReplay<M> {
     next: Outbound,
 }
 
+/// Takes an event, and returns whether it wants the next one.
+type EventTaker<'a> = &'a mut dyn FnMut(&[u8]) -> anyhow::Result<bool>;
+/// [`EventReplay::run`] of some machine.
+pub type Replay = Box<dyn FnMut(EventTaker<'_>) -> anyhow::Result<u64>>;
+type Open = dyn Fn(&Path, &SnapshotStore, Outbound) -> anyhow::Result<Replay> + Send + Sync;
+
+/// Computes a cluster's events for code that does not know its machine.
+pub struct Replayer(Box<Open>);
+
+impl Replayer {
+    /// For this machine and cluster.
+    pub fn of<M: Machine>(config: M::Config, cluster: u64) -> Self {
+        Self(Box::new(move |log, snapshots, from| {
+            let mut replay = EventReplay::<M>::open(&config, cluster, log, snapshots, from)?;
+            Ok(Box::new(move |each| replay.run(each)))
+        }))
+    }
+
+    /// See [`EventReplay::open`].
+    pub fn open(&self, log: &Path, snapshots: &SnapshotStore, from: Outbound) -> anyhow::Result<Replay> {
+        (self.0)(log, snapshots, from)
+    }
+}
+
+impl std::fmt::Debug for Replayer {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Replayer")
+    }
+}
+
 impl<M: Machine> EventReplay<M> {
     /// Begins with the newest snapshot before this event, or else with the first frame.
     ///

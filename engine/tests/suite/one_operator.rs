@@ -18,7 +18,7 @@ fn is_allowed_alone(command: &OwnedCommand) -> bool {
     let command =
         AdminCommand { kind: encoded.kind(), body: encoded.body().to_vec() }.with(encoded.attached());
     let alone = [Signer { name: act().by, key: &[1], may: &may }];
-    let needed = OperatorRequest::Command(command).requirement();
+    let needed = OperatorRequest::Command(command).requirement(&exchange_schema::ExchangeSchema);
     needed.and_then(|needed| needed.check(&[OperatorPermission::Money], &alone)).is_ok()
 }
 

@@ -48,7 +48,7 @@ use wire::{
 };
 
 /// The latest version of the rulebook (docs/internals/matching.md) that this build knows. It executes all older ones too.
-pub const RULES: Rules = cluster::KNOWN_RULES;
+pub const RULES: Rules = exchange_schema::KNOWN_RULES;
 
 /// The whole state of the exchange: a pure function of its [`Limits`] at the start and the executed commands.
 ///

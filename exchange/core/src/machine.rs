@@ -3,16 +3,11 @@
 use crate::sink::EventSink;
 use crate::snapshot::SnapshotError;
 pub use app::UnknownRules;
-use std::hash::Hasher;
-use std::io::{self, BufWriter, Read, Write};
-use twox_hash::XxHash3_64;
+use std::io::{self, Read, Write};
 use wire::{
     Attachments, Command, CommandExtension, Digest, Frame, FrameError, Incarnation, Nanos, NodeId, Position,
     Seq,
 };
-
-/// Bytes buffered before they are hashed.
-const BLOCK: usize = 1 << 14;
 
 /// One sequenced command with all that a state machine may know of it. Nothing else may change the outcome: no clock, no address,
 /// not the epoch in which it is executed again.
@@ -143,24 +138,6 @@ pub trait StateMachine: Sized {
 
     /// XXH3-64 of the snapshot: equal states have equal digests.
     fn digest(&self) -> Digest {
-        let mut to = BufWriter::with_capacity(BLOCK, Hashing(XxHash3_64::new()));
-        let Ok(()) = self.snapshot(&mut to).and_then(|()| to.flush()) else {
-            unreachable!("hashing does not fail")
-        };
-        Digest(to.get_ref().0.finish())
-    }
-}
-
-/// Hashes the bytes and drops them.
-struct Hashing(XxHash3_64);
-
-impl Write for Hashing {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.write(bytes);
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
+        app::digest_of(|to| self.snapshot(to)).expect("hashing does not fail")
     }
 }

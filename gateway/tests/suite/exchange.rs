@@ -189,7 +189,13 @@ impl Core {
         let stamper = Stamper::new(NodeId(1), Epoch(1), Position::GENESIS, Nanos(0));
         let mut core = Self {
             hub: hub.clone(),
-            intake: CommandSequencer::new(stamper, gateways.iter().copied(), &StreamState::default(), GAP),
+            intake: CommandSequencer::new(
+                &exchange_schema::ExchangeSchema,
+                stamper,
+                gateways.iter().copied(),
+                &StreamState::default(),
+                GAP,
+            ),
             gateways,
             epoch: Epoch(1),
             parent: Position::GENESIS,
@@ -267,7 +273,13 @@ impl Core {
         self.epoch = Epoch(self.epoch.0 + 1);
         let n = sequencer_of(self.epoch);
         let stamper = Stamper::new(NodeId(n), self.epoch, parent, ledger.timestamp());
-        self.intake = CommandSequencer::new(stamper, self.gateways.iter().copied(), &ledger, GAP);
+        self.intake = CommandSequencer::new(
+            &exchange_schema::ExchangeSchema,
+            stamper,
+            self.gateways.iter().copied(),
+            &ledger,
+            GAP,
+        );
         self.frame_stream = publication(&self.hub, at(30 + n), SEQUENCED, RING);
         for frame in &self.frames {
             self.frame_stream.publish(frame);

@@ -50,7 +50,7 @@ struct TestConnection {
 /// The process of a gateway.
 struct TestGateway {
     id: NodeId,
-    node: GatewayNode<Memory>,
+    node: GatewayNode<Memory, gateway::ExchangeFrontend>,
     /// The work that it has reported so far.
     work: usize,
 }
@@ -194,30 +194,30 @@ impl TestGateway {
         };
         let ring = usize::try_from(config.in_flight_limit).unwrap();
         let ports = exchange::ports(hub, id, ring, log_source);
-        let mut node = GatewayNode::new(&sessions_config(config, id), settings, ports);
+        let mut frontend = gateway::ExchangeFrontend::new(&sessions_config(config, id));
         if let Some(verifier) = &config.verifier {
-            node = node.with_passwords(Box::new(verifier.clone()));
+            frontend = frontend.with_passwords(Box::new(verifier.clone()));
         }
         if let Some(index) = &config.used_ids {
-            node = node.with_used_ids(Box::new(index.clone()));
+            frontend = frontend.with_used_ids(Box::new(index.clone()));
         }
         if let Some(index) = &config.followed_ids {
-            node = node.with_used_ids(Box::new(index.reader()));
+            frontend = frontend.with_used_ids(Box::new(index.reader()));
         }
-        Self { id, node, work: 0 }
+        Self { id, node: GatewayNode::new(frontend, settings, ports), work: 0 }
     }
 
     fn lane(&self) -> GatewayInstance {
-        GatewayInstance { gateway: self.id, incarnation: self.node.sessions().incarnation() }
+        GatewayInstance { gateway: self.id, incarnation: self.node.frontend().sessions().incarnation() }
     }
 
     /// Whether the gateway has everything from the exchange.
     fn is_up_to_date(&self, core: &Core) -> bool {
         let node = &self.node;
-        node.sessions().is_open()
-            && node.sessions().admission().in_flight() == 0
+        node.frontend().sessions().is_open()
+            && node.frontend().sessions().admission().in_flight() == 0
             && node.committed() == core.last()
-            && node.sessions().last_event().0 == core.events.len() as u64
+            && node.frontend().sessions().last_event().0 == core.events.len() as u64
     }
 }
 
@@ -651,10 +651,10 @@ impl Harness {
     // -- gateways -------------------------------------------------------------------------------------------
 
     pub(crate) fn gateway(&self, gateway: usize) -> &ClientSessions {
-        self.gateways[gateway].node.sessions()
+        self.gateways[gateway].node.frontend().sessions()
     }
 
-    pub(crate) fn node(&self, gateway: usize) -> &GatewayNode<Memory> {
+    pub(crate) fn node(&self, gateway: usize) -> &GatewayNode<Memory, gateway::ExchangeFrontend> {
         &self.gateways[gateway].node
     }
 
@@ -693,9 +693,9 @@ impl Harness {
         self.log_source = LogSource::default();
     }
 
-    /// Another process of this gateway, without an incarnation.
-    pub(crate) fn another_process(&self, gateway: usize) -> ClientSessions {
-        ClientSessions::new(&sessions_config(&self.config, self.gateways[gateway].id))
+    /// The commands of a second process of a gateway.
+    pub(crate) fn another_process(&self, gateway: usize) -> gateway::CommandSender {
+        gateway::CommandSender::new(self.gateways[gateway].id, self.config.in_flight_limit)
     }
 
     pub(crate) fn shut_down(&mut self, gateway: usize) {

@@ -1,8 +1,9 @@
 //! `lockstep at`: books, money and positions as they were at any time, from the nearest snapshot and the log after it.
 
-use crate::replay::{Span, execute, fresh};
 use anyhow::Context;
 use archive::SnapshotStore;
+pub(crate) use cluster_console::Time;
+use cluster_console::replay::{Span, execute, fresh};
 use engine::app::Replica;
 use engine::{Exchange, Limits, PointInTimeReplay, limits_of};
 use engine_state::snapshots;
@@ -11,7 +12,6 @@ use node::Configuration;
 use std::io::Write;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
-use std::str::FromStr;
 use wire::{Frame, Nanos, Seq};
 
 pub mod document;
@@ -77,28 +77,6 @@ impl AtArgs {
         let last = past.last()?;
         past.state_at(self.time.0, last)?;
         past.take().map(Into::into).context("what was looked at is there")
-    }
-}
-
-/// A time in UTC; "now" is the latest possible time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Time(pub(crate) Nanos);
-
-impl FromStr for Time {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        if text == "now" {
-            return Ok(Self(Nanos(u64::MAX)));
-        }
-        let read = || {
-            let (day, time) = text.strip_suffix('Z').unwrap_or(text).split_once(['T', ' '])?;
-            let seconds = if time.len() == "14:30".len() { ":00" } else { "" };
-            fix::timestamp::parse(format!("{}-{time}{seconds}", day.replace('-', "")).as_bytes())
-        };
-        read().map(Self).ok_or_else(|| {
-            format!("\"{text}\" is no moment: write it in UTC, as in 2026-12-19T14:30:00Z, with 3, 6 or 9 digits after the second if need be")
-        })
     }
 }
 

@@ -1,6 +1,6 @@
 //! `lockstep copy-ids`: copies a gateway's index of used ids for another gateway, which then need not read all events.
 
-use super::disk::size;
+use cluster_console::disk::size;
 use gateway::copy_index;
 use std::io::Write;
 use std::path::PathBuf;

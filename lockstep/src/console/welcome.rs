@@ -1,65 +1,56 @@
 //! What `lockstep up` prints for a new user: where clients connect, and commands to paste.
 
 use super::init::KEY_NAME;
+use cluster_console::up::Welcome;
 use launcher::ApiKey;
 use node::{Configuration, NodeEntry};
 use std::fmt::Write as _;
 use std::path::Path;
 
-/// A cluster with the API key that `lockstep init` makes. The tokens of other keys are never printed.
-pub(crate) struct Welcome {
-    /// The web node that the commands need.
-    pub(crate) web: NodeEntry,
-    pub(crate) text: String,
-}
-
-impl Welcome {
-    /// `None` for any other cluster. `config` is the file as the user has named it.
-    pub(crate) fn of(configuration: &Configuration, config: &Path) -> Option<Self> {
-        let with_key = |node: &NodeEntry| {
-            Some((node.clone(), node.listeners.api?, ApiKey::of_node(node).remove(KEY_NAME)?))
-        };
-        let (web, api, ApiKey { comp_id, token }) = configuration.nodes.iter().find_map(with_key)?;
-        let scheme = if configuration.web.tls.is_some() { "https" } else { "http" };
-        let instrument = configuration.instruments.first();
-        let mut text = "\nLockstep is up.\n".to_owned();
-        let _ = writeln!(text, "  page  {scheme}://{api}/#token={token}");
-        let _ = writeln!(text, "  HTTP  {scheme}://{api}/v1, described at /v1/openapi.json");
-        let mut variables = format!("export API={scheme}://{api} TOKEN={token}");
-        if let Some(admin) = configuration.extensions.admin.get(&web.id) {
-            let _ = writeln!(text, "  admin {scheme}://{admin}, the operators' page");
-            let _ = write!(variables, " ADMIN={scheme}://{admin}");
-        }
-        let fix = configuration.nodes.iter().find_map(|node| node.listeners.fix);
-        let client = configuration.sessions.iter().find(|session| session.comp_id != comp_id);
-        if let Some((fix, client)) = fix.zip(client) {
-            let (sender, target) = (&client.comp_id, &configuration.fix.comp_id);
-            let _ = writeln!(text, "  FIX   {fix}, SenderCompID {sender}, TargetCompID {target}");
-            let _ = write!(variables, " FIX_PORT={}", fix.port());
-        }
-        let _ = writeln!(text, "\nTry this next, in a second terminal in this folder:\n  {variables}");
-        let post = |path: &str, body: &str| {
-            let body = body.replace('\'', "'\\''");
-            format!("  curl $API/v1/{path} -H \"Authorization: Bearer $TOKEN\" -d '{body}'\n")
-        };
-        if let Some(instrument) = instrument {
-            let named = config.to_string_lossy().replace('\'', "'\\''");
-            let option = if named == "cluster.toml" { String::new() } else { format!(" --config '{named}'") };
-            let _ = writeln!(text, "  lockstep load{option} --deep --rate 200 --seconds 2");
-            let symbol = serde_json::Value::from({ instrument.symbol }.to_string());
-            text += &post(
-                "order",
-                &format!(r#"{{"symbol":{symbol},"side":"buy","orderType":"market","quantity":"1"}}"#),
-            );
-        }
-        let session = configuration.sessions.iter().find(|session| session.comp_id == comp_id);
-        if let Some(account) = session.and_then(|session| configuration.account_of(session)) {
-            text += &post("wallet/accounts", r#"{"account":"alice"}"#);
-            let transfer = format!(
-                r#"{{"from_account":"{account}","to_account":"alice","amount":"100","currency":"USD","transaction_id":"first"}}"#
-            );
-            text += &post("wallet/balance_transfer", &transfer);
-        }
-        Some(Self { web, text })
+/// `None` for any other cluster. `config` is the file as the user has named it.
+pub(crate) fn of(configuration: &Configuration, config: &Path) -> Option<Welcome> {
+    let with_key =
+        |node: &NodeEntry| Some((node.clone(), node.listeners.api?, ApiKey::of_node(node).remove(KEY_NAME)?));
+    let (web, api, ApiKey { comp_id, token }) = configuration.nodes.iter().find_map(with_key)?;
+    let scheme = if configuration.web.tls.is_some() { "https" } else { "http" };
+    let instrument = configuration.instruments.first();
+    let mut text = "\nLockstep is up.\n".to_owned();
+    let _ = writeln!(text, "  page  {scheme}://{api}/#token={token}");
+    let _ = writeln!(text, "  HTTP  {scheme}://{api}/v1, described at /v1/openapi.json");
+    let mut variables = format!("export API={scheme}://{api} TOKEN={token}");
+    if let Some(admin) = configuration.extensions.admin.get(&web.id) {
+        let _ = writeln!(text, "  admin {scheme}://{admin}, the operators' page");
+        let _ = write!(variables, " ADMIN={scheme}://{admin}");
     }
+    let fix = configuration.nodes.iter().find_map(|node| node.listeners.fix);
+    let client = configuration.sessions.iter().find(|session| session.comp_id != comp_id);
+    if let Some((fix, client)) = fix.zip(client) {
+        let (sender, target) = (&client.comp_id, &configuration.fix.comp_id);
+        let _ = writeln!(text, "  FIX   {fix}, SenderCompID {sender}, TargetCompID {target}");
+        let _ = write!(variables, " FIX_PORT={}", fix.port());
+    }
+    let _ = writeln!(text, "\nTry this next, in a second terminal in this folder:\n  {variables}");
+    let post = |path: &str, body: &str| {
+        let body = body.replace('\'', "'\\''");
+        format!("  curl $API/v1/{path} -H \"Authorization: Bearer $TOKEN\" -d '{body}'\n")
+    };
+    if let Some(instrument) = instrument {
+        let named = config.to_string_lossy().replace('\'', "'\\''");
+        let option = if named == "cluster.toml" { String::new() } else { format!(" --config '{named}'") };
+        let _ = writeln!(text, "  lockstep load{option} --deep --rate 200 --seconds 2");
+        let symbol = serde_json::Value::from({ instrument.symbol }.to_string());
+        text += &post(
+            "order",
+            &format!(r#"{{"symbol":{symbol},"side":"buy","orderType":"market","quantity":"1"}}"#),
+        );
+    }
+    let session = configuration.sessions.iter().find(|session| session.comp_id == comp_id);
+    if let Some(account) = session.and_then(|session| configuration.account_of(session)) {
+        text += &post("wallet/accounts", r#"{"account":"alice"}"#);
+        let transfer = format!(
+            r#"{{"from_account":"{account}","to_account":"alice","amount":"100","currency":"USD","transaction_id":"first"}}"#
+        );
+        text += &post("wallet/balance_transfer", &transfer);
+    }
+    Some(Welcome { web, text })
 }

@@ -5,8 +5,8 @@ mod output;
 mod postings;
 
 use crate::at::{Time, restore_snapshot};
-use crate::replay::{Span, execute, fresh};
 use anyhow::{Context, ensure};
+use cluster_console::replay::{Span, execute, fresh};
 use engine::app::Replica;
 use engine::exchange::limits::MAX_CURRENCIES;
 use engine::{Exchange, Limits, limits_of};

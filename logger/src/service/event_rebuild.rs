@@ -1,7 +1,7 @@
 //! Computes events that no other journal has from this logger's own log.
 
 use archive::{EventComputer, SnapshotStore};
-use node::Configuration;
+use engine_state::Replayer;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use wire::Outbound;
@@ -13,7 +13,7 @@ const CAUGHT_UP_FRAMES: u64 = 1_000;
 
 #[derive(Debug)]
 pub(super) struct EventRebuild {
-    configuration: Configuration,
+    replayer: Replayer,
     log: PathBuf,
     snapshots: SnapshotStore,
     /// The event that was requested last.
@@ -22,9 +22,9 @@ pub(super) struct EventRebuild {
 
 impl EventRebuild {
     /// For the logger with this directory.
-    pub(super) fn new(configuration: &Configuration, data: &std::path::Path) -> Self {
+    pub(super) fn new(replayer: Replayer, data: &std::path::Path) -> Self {
         Self {
-            configuration: configuration.clone(),
+            replayer,
             log: data.join("log"),
             snapshots: SnapshotStore::open_read_only(&data.join("snapshots")),
             requested: AtomicU64::new(0),
@@ -43,11 +43,10 @@ impl EventRebuild {
         send: &mut dyn FnMut(Vec<u8>) -> bool,
         sent: &mut u64,
     ) -> anyhow::Result<()> {
-        let mut replay =
-            engine_state::exchange_events(&self.configuration, &self.log, &self.snapshots, from)?;
+        let mut replay = self.replayer.open(&self.log, &self.snapshots, from)?;
         let (mut piece, mut is_wanted) = (Vec::new(), true);
         loop {
-            let frames = replay.run(|event| {
+            let frames = replay(&mut |event| {
                 piece.extend_from_slice(event);
                 piece.resize(piece.len().next_multiple_of(8), 0);
                 *sent += 1;

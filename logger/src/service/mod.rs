@@ -32,19 +32,11 @@ use wire::{Nanos, Position};
 /// A logger that stops receives outstanding frames for no longer than this.
 const DRAIN_TIMEOUT: Nanos = Nanos::SECOND;
 
-/// Runs a logger in this thread until its process is asked to stop.
-///
-/// # Errors
-/// It cannot start, or go on.
-pub fn run(started: &Started) -> anyhow::Result<()> {
-    node::serve(open(started)?, started)
-}
-
 /// Opens a logger. Its log is verified first.
 ///
 /// # Errors
 /// One of its files, sockets or threads cannot be opened.
-pub fn open(started: &Started) -> anyhow::Result<Box<dyn Service>> {
+pub fn open(started: &Started, replayer: engine_state::Replayer) -> anyhow::Result<Box<dyn Service>> {
     let Started { description: configuration, node: entry, clock, shutdown, .. } = started;
     let mut threads = DiskThreads::default();
     // This comes first, so that loggers that start together reach each other.
@@ -52,7 +44,7 @@ pub fn open(started: &Started) -> anyhow::Result<Box<dyn Service>> {
     let (service, limits) = history_server::open(configuration, entry, event_epoch.clone(), damage.clone())?;
     threads.start("service", shutdown, move |done| history_server::serve(service, done))?;
     let copies = Copies::of(started);
-    let (mut node, Syncers { frames, events }) = open::open(started, &copies)?;
+    let (mut node, Syncers { frames, events }) = open::open(started, &copies, replayer)?;
     let loss_watch = LossWatch::new(started);
     loss_watch.stored().into_iter().for_each(|committed| node.set_committed(committed));
     let watch = loss_watch.clone();

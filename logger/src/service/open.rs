@@ -36,7 +36,11 @@ pub(super) fn options(started: &Started, stream: Stream) -> Options {
 }
 
 /// Opens the node.
-pub(super) fn open(started: &Started, copies: &Copies) -> anyhow::Result<(LoggerOnDisk, Syncers)> {
+pub(super) fn open(
+    started: &Started,
+    copies: &Copies,
+    replayer: engine_state::Replayer,
+) -> anyhow::Result<(LoggerOnDisk, Syncers)> {
     let Started { description: configuration, node, .. } = started;
     let data = configuration.data_of(node);
     let cache = PageCache::read(&data)?;
@@ -82,7 +86,7 @@ pub(super) fn open(started: &Started, copies: &Copies) -> anyhow::Result<(Logger
             crate::catch_up(&mut frames, &loggers, &stop)?;
         }
     }
-    let rebuild = EventRebuild::new(configuration, &data);
+    let rebuild = EventRebuild::new(replayer, &data);
     if events.as_ref().is_some_and(|events| events.next() == 1)
         && frames.next() > 1
         && let Some(first) = crate::fetch_first_event(&copies.event_peers, rebuild.first_event())

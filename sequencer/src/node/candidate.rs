@@ -148,7 +148,7 @@ impl<T: Transport> SequencerNode<T> {
                     ports.subscription.begin_session(session, adopted_log.last().seq.next().0);
                 }
                 Action::Restore(snapshot) => {
-                    (*following, *committed_state) = restore(&snapshot)?;
+                    *following = restore(&snapshot, committed_state)?;
                     *adopted_log = AdoptedLog::new(following.committed(), settings.max_uncommitted);
                     *is_unproven = candidacy.grant().adopted == AdoptedHistory::MayLack;
                 }

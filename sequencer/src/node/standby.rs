@@ -58,7 +58,7 @@ impl<T: Transport> SequencerNode<T> {
                     subscription.begin_session(names.of(StreamKind::Sequenced, Epoch(0)), 1);
                 }
                 Action::Restore(snapshot) => {
-                    (*following, *committed_state) = restore(&snapshot)?;
+                    *following = restore(&snapshot, committed_state)?;
                     following.handle_epoch(leading.epoch, leading.parent);
                     following.handle_leader_commit(leading.epoch, leading.committed);
                 }
@@ -103,10 +103,13 @@ fn progress(
 /// Restores the state of a snapshot.
 pub(super) fn restore(
     snapshot: &SnapshotMetadata,
-) -> anyhow::Result<(CommittedStream<FrameUpdate>, CommittedState)> {
+    state: &mut CommittedState,
+) -> anyhow::Result<CommittedStream<FrameUpdate>> {
     let at = snapshot.info().position;
-    let state = CommittedState::restore(snapshot).with_context(|| format!("the snapshot after {at}"))?;
-    Ok((CommittedStream::resume(at, REMEMBERED_POSITIONS, state.ledger.epoch_info().cloned()), state))
+    let ledger =
+        cluster::StreamState::read(snapshot.ledger()).with_context(|| format!("the snapshot after {at}"))?;
+    state.restore(ledger, snapshot.definitions());
+    Ok(CommittedStream::resume(at, REMEMBERED_POSITIONS, state.ledger.epoch_info().cloned()))
 }
 
 /// Checks whether a sequencer can begin with a snapshot.
@@ -114,5 +117,9 @@ pub(super) fn restore(
 /// # Errors
 /// The reason why it cannot.
 pub fn check_snapshot(snapshot: &SnapshotMetadata) -> Result<(), String> {
-    restore(snapshot).map(|_| ()).map_err(|error| format!("{error:#}"))
+    let definitions = snapshot.definitions();
+    if wire::prelude::messages(definitions).map(<[u8]>::len).sum::<usize>() < definitions.len() {
+        return Err("the definitions end within an event".to_owned());
+    }
+    cluster::StreamState::read(snapshot.ledger()).map(drop).map_err(|error| error.to_string())
 }

@@ -52,13 +52,10 @@ impl<T: Transport> SequencerNode<T> {
                 let silence = leader.gateway_monitor.next_deadline().filter(|_| leader.is_open_stamped);
                 // A step that waits for the epoch's opening or for room is stamped after an acknowledgement.
                 let has_room = self.following.uncommitted() < self.settings.max_uncommitted;
-                let calendar = (leader.is_open_stamped && has_room)
-                    .then(|| self.clock_step.subtract_from(leader.calendar_steps.next()));
-                let due = asks
-                    .into_iter()
-                    .chain(silence)
-                    .chain(calendar)
-                    .chain([tick, self.next_leader_heartbeat_at]);
+                let step = (leader.is_open_stamped && has_room)
+                    .then(|| self.clock_step.subtract_from(leader.sequencer.time_limit()));
+                let due =
+                    asks.into_iter().chain(silence).chain(step).chain([tick, self.next_leader_heartbeat_at]);
                 Some(due.min().unwrap_or(tick))
             }
         };

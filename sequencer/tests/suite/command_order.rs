@@ -59,7 +59,13 @@ impl Bench {
     fn new(window: usize) -> Self {
         let stamper = Stamper::new(NodeId(1), Epoch(1), Position::GENESIS, Nanos(0));
         let gap = GapConfig { window, request_after_ns: 10, retry_after_ns: 100, ..GapConfig::default() };
-        let core = CommandSequencer::new(stamper, [NodeId(5), NodeId(6)], &StreamState::default(), gap);
+        let core = CommandSequencer::new(
+            &exchange_schema::ExchangeSchema,
+            stamper,
+            [NodeId(5), NodeId(6)],
+            &StreamState::default(),
+            gap,
+        );
         Self { core, room: usize::MAX, log: Vec::new() }
     }
 
@@ -73,7 +79,13 @@ impl Bench {
             last = frame.position();
         }
         let stamper = Stamper::new(NodeId(2), Epoch(last.epoch.0 + 1), last, ledger.timestamp());
-        self.core = CommandSequencer::new(stamper, [NodeId(5), NodeId(6)], &ledger, GapConfig::default());
+        self.core = CommandSequencer::new(
+            &exchange_schema::ExchangeSchema,
+            stamper,
+            [NodeId(5), NodeId(6)],
+            &ledger,
+            GapConfig::default(),
+        );
     }
 
     fn send(

@@ -56,7 +56,7 @@ impl History {
             stamper.stamp_command(Nanos(1), &RulesVersion { rules: Rules(1), reserved: [0; 4] }, &mut out);
         }
         for founding in founding.iter().skip(ledger.founding_commands()) {
-            stamper.stamp_founding(Nanos(1), (founding, wire::Attachments::NONE), &mut out);
+            stamper.stamp_encoded(Nanos(1), &exchange_control::encode(founding), &mut out);
         }
         new.truncate(at_most);
         self.log.extend(new);

@@ -38,8 +38,13 @@ fn packet(number: u64) -> Vec<u8> {
 fn a_command_is_received_stamped_and_published_without_an_allocation() {
     let packets: Vec<_> = (1..=10_000).map(packet).collect();
     let stamper = Stamper::new(NodeId(1), Epoch(1), Position::GENESIS, Nanos(0));
-    let mut core =
-        CommandSequencer::new(stamper, [INSTANCE.gateway], &StreamState::default(), GapConfig::default());
+    let mut core = CommandSequencer::new(
+        &exchange_schema::ExchangeSchema,
+        stamper,
+        [INSTANCE.gateway],
+        &StreamState::default(),
+        GapConfig::default(),
+    );
     let session = Session::new(*b"TST", StreamKind::Sequenced, 1).unwrap();
     let mut stream = Publisher::new(&PublisherConfig { ring: 1_024, ..PublisherConfig::new(session) });
     let mut before = 0;

@@ -88,7 +88,8 @@ fn take_over(data: &std::path::Path, target: Target<'_>, accepted: bool) -> anyh
         return Ok(());
     }
     let source = Source::open(data, site.cluster_id(), Some(Until::Frame(extent.last.seq)))?;
-    restore::install(&source, target, &mut std::io::stdout())?;
+    let replayer = engine_state::exchange_replayer(target.configuration);
+    restore::install(&source, target, &replayer, &mut std::io::stdout())?;
     for logger in target.loggers {
         println!("{} continues with it: {}", logger.name, site.data_of(logger).display());
     }

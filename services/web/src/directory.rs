@@ -2,9 +2,9 @@
 
 use crate::history::{LogKey, Record};
 use crate::state::ExchangeState;
+use exchange_control::actions::{Names, describe_event};
 use persist::{Bytes, Malformed, Persist, Reader};
 use std::collections::{BTreeMap, BTreeSet};
-use watch::actions::{Names, describe_event};
 use wire::customers::{CustomerTerms, Receipt, SessionLogin};
 use wire::keys::{TokenHash, Trusted};
 use wire::operators::{Approval, Debt};

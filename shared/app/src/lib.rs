@@ -1,6 +1,7 @@
 //! What an application gives the engines of a cluster: a deterministic [`Machine`]. No I/O.
 //!
 //! - `machine`: the traits
+//! - `agenda`: what a sequencer stamps for the application
 //! - `replica`: a machine at a position of the log, with the running digest
 //! - `sink`: the events of one command
 //!
@@ -16,10 +17,13 @@
 
 #![forbid(unsafe_code)]
 
+mod agenda;
 mod machine;
 mod replica;
 mod sink;
+mod state_digest;
 
+pub use agenda::{Agenda, Logged, NoAgenda, OwnCommand, Takeover};
 pub use machine::{
     Decoded, Executor, Gauges, LOOKAHEAD, Machine, RestoreError, UnknownRules, Usage, to_announce,
 };
@@ -27,3 +31,4 @@ pub use machine::{
 pub use machine::{Misreading, PlantedMisreading};
 pub use replica::{Divergence, MARK_EVERY, MARKS_KEPT, Mark, Replica, ReplicaCheckpoint};
 pub use sink::{EventSink, Savepoint, Written};
+pub use state_digest::digest_of;

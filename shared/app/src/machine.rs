@@ -51,7 +51,7 @@ pub struct Decoded<'a, C> {
 /// An [`Executor`] that an engine can create, store and restore.
 pub trait Machine: Executor + Debug + Send + 'static {
     /// What an engine's configuration says about it, such as the memory to reserve.
-    type Config: Clone + Debug + Send + 'static;
+    type Config: Clone + Debug + Send + Sync + 'static;
     /// Why no machine can have a configuration.
     type ConfigError: Error + Send + Sync + 'static;
     /// Why bytes are no state.

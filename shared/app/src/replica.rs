@@ -186,7 +186,7 @@ impl<S: Executor> Replica<S> {
     fn record_applied(&mut self, frame: &Frame<'_>) {
         let at = frame.position();
         self.position = at;
-        self.digest = if self.stream_state.rules().has_short_digest() && !self.events.is_empty() {
+        self.digest = if self.stream_state.cluster_rules().has_short_digest() && !self.events.is_empty() {
             fold_events(self.digest, &self.events)
         } else {
             fold(self.digest, at, &self.events)

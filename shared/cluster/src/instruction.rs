@@ -6,11 +6,10 @@ use crate::quorum_loss::RecoveryOrder;
 use serde::{Deserialize, Serialize};
 use wire::customers::Receipt;
 use wire::extra::Propose;
-use wire::keys::TokenHash;
-use wire::terms::{OperatorAction, Phase, Trading};
+use wire::terms::OperatorAction;
 use wire::{
-    AnyCommand, AttachmentKind, Attachments, Command, ExtraCommand, FrameError, Nanos, NodeId, OperatorName,
-    Position, ReasonText, Rules,
+    AnyCommand, AttachmentKind, Attachments, Command, FrameError, Nanos, NodeId, OperatorName, Position,
+    ReasonText,
 };
 
 /// The maximum validity of an instruction. It leaves enough time for the signature of a second operator.
@@ -139,24 +138,6 @@ impl AdminCommand {
         let in_receipt = self.parts().1.value().map(|Receipt { act, .. }| act);
         in_body.into_iter().chain(in_receipt).map(|act| act.by)
     }
-
-    /// The first rules under which engines execute all of it.
-    ///
-    /// # Errors
-    /// As [`AdminCommand::command`].
-    pub fn since(&self) -> Result<Rules, FrameError> {
-        let since = match self.any_command()? {
-            AnyCommand::Base(Command::DefineCurrency(body)) if body.decimals > 12 => Rules(6),
-            _ if [AttachmentKind::MinimumValue, AttachmentKind::UnlessDebt]
-                .iter()
-                .any(|kind| self.parts().1.get(*kind).is_some()) =>
-            {
-                Rules(7)
-            }
-            command => command.since(),
-        };
-        Ok(if self.parts().1.is_empty() { since } else { since.max(Rules::ATTACHMENTS_SINCE) })
-    }
 }
 
 /// A change of the work of a node.
@@ -196,21 +177,12 @@ pub enum Priority {
 impl OperatorRequest {
     /// How it competes with others.
     #[must_use]
-    pub fn priority(&self) -> Priority {
+    pub fn priority(&self, schema: &dyn crate::Schema) -> Priority {
         let Self::Command(command) = self else { return Priority::Urgent };
         if let Some(proposed) = command.proposed().and_then(|signed| signed.instruction().ok()) {
-            return proposed.request.priority();
+            return proposed.request.priority(schema);
         }
-        let is_urgent = match command.any_command() {
-            Ok(AnyCommand::Base(Command::SetPhase(body))) => body.phase == Phase::Halted,
-            Ok(AnyCommand::Base(Command::SetTrading(body))) => body.trading == Trading::Stopped,
-            Ok(AnyCommand::Extra(ExtraCommand::RevokeKey(_) | ExtraCommand::WithdrawProposal(_))) => true,
-            Ok(AnyCommand::Extra(ExtraCommand::TrustSession(body))) => body.token == TokenHash::NONE,
-            Ok(AnyCommand::Extra(ExtraCommand::SetSession(body))) => body.login.password == TokenHash::NONE,
-            Ok(AnyCommand::Extra(ExtraCommand::CreateCustomer(_))) => return Priority::Bulk,
-            _ => false,
-        };
-        if is_urgent { Priority::Urgent } else { Priority::Normal }
+        schema.priority(command)
     }
 }
 

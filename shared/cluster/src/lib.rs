@@ -58,10 +58,12 @@ pub mod planted;
 pub mod quarantine;
 pub mod quorum_loss;
 pub mod role;
+pub mod schema;
 pub mod status;
 pub mod stream_state;
 pub mod supervision;
 pub mod suspicion;
+pub mod text;
 
 pub use acceptor::{Acceptor, Promise};
 pub use candidacy::{Candidacy, CandidateAction, Grant, PrepareResponse, Quorum};
@@ -82,15 +84,12 @@ pub use instruction::{
 pub use leadership::{Leadership, LeadershipChange, LeadershipHistory};
 pub use message::{Envelope, HotEngine, IssuedIncarnation, LeaderHeartbeat, Message, NodeHeartbeat};
 pub use operators::{AcceptedInstruction, InstructionEffect, OperatorCommand, OperatorState};
-pub use permissions::{OperatorPermission, Signer};
+pub use permissions::{OperatorPermission, Requirement, Signer};
 pub use quarantine::{Quarantine, QuarantineRefusal, StoppedEngine};
 pub use quorum_loss::{QuorumLoss, RecoveryOrder, SurvivingLogger};
 pub use role::{EngineMode, Role};
+pub use schema::Schema;
 pub use status::{Status, Unready};
 pub use stream_state::{GatewayProgress, StreamState, StreamStateError, StreamUpdate};
 pub use supervision::{Hearing, Supervisor};
 pub use suspicion::SuspicionTimeout;
-
-/// The latest version of the exchange's rules that this release knows. Its engines can execute them, and all
-/// its nodes can decode their commands and events.
-pub const KNOWN_RULES: wire::Rules = wire::Rules(7);

@@ -11,15 +11,15 @@ use wire::{
 };
 
 /// The first of the administrative command kinds.
-const FIRST_ADMINISTRATIVE_KIND: u8 = 0x40;
+pub const FIRST_ADMINISTRATIVE_KIND: u8 = 0x40;
+/// The kinds of clients' requests, in any application.
+const REQUEST_KINDS: std::ops::Range<u8> = 0x20..FIRST_ADMINISTRATIVE_KIND;
 
 /// Whether a frame is one of those that change nothing but the time and the progress of their gateway. Nearly all are.
 #[inline]
 fn is_usual_request(header: &FrameHeader) -> bool {
-    use CommandKind::{CancelOrder, NewOrder, ReplaceOrder, TransferMoney};
     let is_numbered = { header.source_seq }.0 > 0;
-    [NewOrder, CancelOrder, ReplaceOrder, TransferMoney].iter().any(|kind| *kind as u8 == header.kind)
-        && is_numbered
+    REQUEST_KINDS.contains(&header.kind) && is_numbered
 }
 
 /// The changes that one frame makes to the [`StreamState`].
@@ -41,7 +41,8 @@ enum Change {
     Start(Box<EpochInfo>),
     /// The frame that opens the epoch, so that its frames can be committed.
     Open(Seq),
-    Rules,
+    /// The first rules of a log, with the [level](crate::schema::LEVEL) of the cluster.
+    Rules(u8),
     /// An administrative command of the sequencer itself.
     Administration,
     /// The frame with this number takes the time back.
@@ -84,7 +85,10 @@ impl StreamUpdate {
                     _ => Change::Other,
                 },
                 Some(CommandKind::EpochOpen) => Change::Open(frame.position().seq),
-                Some(CommandKind::RulesVersion) => Change::Rules,
+                Some(CommandKind::RulesVersion) => Change::Rules(match frame.command() {
+                    Ok(Command::RulesVersion(body)) => body.reserved[0],
+                    _ => 0,
+                }),
                 Some(CommandKind::Quarantine) => match frame.command() {
                     Ok(Command::Quarantine(body)) => {
                         Change::Quarantine(Position { epoch: body.epoch, seq: body.seq, chain: body.chain })
@@ -124,6 +128,8 @@ pub struct StreamState {
     timestamp: Nanos,
     /// The version of the active rules; 0 before the first.
     rules: Rules,
+    /// See [`crate::schema::LEVEL`]; 0 in an exchange's log.
+    level: u8,
     founding: Founding,
     last_snapshot: Position,
     /// The positions of quarantined commands, in the order of their quarantine.
@@ -175,7 +181,9 @@ impl StreamState {
         if let Some(at) = update.snapshot {
             self.last_snapshot = at;
         }
-        self.rules = update.rules.unwrap_or(self.rules);
+        // Only an exchange's log can go back to earlier rules.
+        self.rules =
+            update.rules.filter(|rules| self.level == 0 || *rules > self.rules).unwrap_or(self.rules);
         match update.change {
             Change::Command(gateway, number) | Change::ResetTime(gateway, number, _) => {
                 let GatewayInstance { gateway, incarnation } = gateway;
@@ -191,11 +199,12 @@ impl StreamState {
                     started.opens_at.get_or_insert(seq);
                 }
             }
-            Change::Start(_) | Change::Rules | Change::Administration | Change::Other => {}
+            Change::Rules(level) => self.level = level,
+            Change::Start(_) | Change::Administration | Change::Other => {}
         }
         self.founding = match (self.founding, &update.change) {
             (Founding::Partial(stamped), Change::Administration) => Founding::Partial(stamped + 1),
-            (progress, Change::Start(_) | Change::Rules) => progress,
+            (progress, Change::Start(_) | Change::Rules(_)) => progress,
             (_, _) => Founding::Complete,
         };
         if let Change::Start(started) = update.change {
@@ -239,6 +248,13 @@ impl StreamState {
         self.rules
     }
 
+    /// The version that decides the cluster's own behaviour: digests, datagrams and seals.
+    #[inline]
+    #[must_use]
+    pub fn cluster_rules(&self) -> Rules {
+        if self.level == 0 { self.rules } else { Rules(self.level.into()) }
+    }
+
     /// The number of founding commands in the stream; `usize::MAX` once there are others. An epoch begins
     /// with the missing founding commands, so they all come before any other command.
     #[must_use]
@@ -273,6 +289,7 @@ impl StreamState {
             gateways,
             timestamp,
             rules,
+            level,
             founding,
             last_snapshot,
             quarantined,
@@ -291,11 +308,13 @@ impl StreamState {
             Founding::Complete => FOUNDING_COMPLETE,
         };
         to.extend(founding.to_le_bytes());
-        for position in [last_snapshot].into_iter().chain(quarantined) {
+        for (position, level) in
+            [(last_snapshot, *level)].into_iter().chain(quarantined.iter().map(|at| (at, 0)))
+        {
             to.extend(position.seq.0.to_le_bytes());
             to.extend(position.chain.0.to_le_bytes());
             to.extend(position.epoch.0.to_le_bytes());
-            to.extend([0; 4]);
+            to.extend([level, 0, 0, 0]);
         }
         if let Some(EpochInfo { epoch, seq, opens_at, electorate }) = epoch_info {
             to.extend(seq.0.to_le_bytes());
@@ -341,8 +360,8 @@ impl StreamState {
             return Err(StreamStateError::Length(bytes.len()));
         }
         let zeros = positions.iter().flat_map(|position| &position[20..]);
-        let zeros = head[44..48].iter().chain(zeros).all(|byte| *byte == 0);
-        if knows > 1 || voters > MAX_LOGGERS * knows || !zeros {
+        let zeros = head[45..48].iter().chain(zeros).all(|byte| *byte == 0);
+        if head[44] > crate::schema::LEVEL || knows > 1 || voters > MAX_LOGGERS * knows || !zeros {
             return Err(StreamStateError::Value);
         }
         let founding = match u64_at(head, 16) {
@@ -353,6 +372,7 @@ impl StreamState {
             gateways: BTreeMap::new(),
             timestamp: Nanos(u64_at(head, 0)),
             rules: Rules(head[8].into()),
+            level: head[44],
             founding,
             last_snapshot: position_at(head, 24),
             quarantined: positions.iter().map(|position| position_at(position, 0)).collect(),
@@ -553,7 +573,7 @@ mod tests {
         one[15] = 1;
         assert!(StreamState::read(&one).is_err(), "more resets of the time than there are bytes");
         // Reserved bytes, reserved bytes of a gateway, and gateways in the wrong order.
-        for (at, value) in [(44, 1), (50, 1), (64, 2), (64, 1)] {
+        for (at, value) in [(44, 200), (45, 1), (50, 1), (64, 2), (64, 1)] {
             let mut bytes = good.clone();
             bytes[at] = value;
             assert_eq!(StreamState::read(&bytes), Err(StreamStateError::Value), "byte {at}");
@@ -611,39 +631,40 @@ mod tests {
     }
 
     proptest! {
-        #[test]
-        fn every_state_can_be_read_back(
-            gateways in prop::collection::btree_map(any::<u16>(), any::<(u32, u64)>(), 0..20),
-            (timestamp, rules, founding) in (any::<u64>(), any::<u8>(), prop::option::of(0..100_000_usize)),
-            (seq, chain, epoch) in any::<(u64, u64, u32)>(),
-            positions in prop::collection::vec(any::<(u64, u64, u32)>(), 0..20),
-            info in prop::option::of((any::<(u32, u64)>(), prop::option::of(1_u64..), 0..=MAX_LOGGERS)),
-        ) {
-            let position = |(seq, chain, epoch)| Position { epoch: Epoch(epoch), seq: Seq(seq), chain: Chain(chain) };
-            let gateways = gateways.into_iter().map(|(gateway, (incarnation, last))| {
-                (NodeId(gateway), GatewayProgress { incarnation: Incarnation(incarnation), last })
-            });
-            let state = StreamState {
-                gateways: gateways.collect(),
-                timestamp: Nanos(timestamp),
-                rules: Rules(rules.into()),
-                founding: founding.map_or(Founding::Complete, Founding::Partial),
-                last_snapshot: position((seq, chain, epoch)),
-                time_resets: Default::default(),
-                quarantined: positions.into_iter().map(position).collect(),
-                epoch_info: info.map(|((epoch, seq), opens_at, voters)| EpochInfo {
-                    epoch: Epoch(epoch),
-                    seq: Seq(seq),
-                    opens_at: opens_at.map(Seq),
-                    electorate: Electorate::new((0..voters).map(|n| Voter {
-                        node: NodeId(n as u16 * 9), // few
-                        incarnation: Incarnation(epoch ^ n as u32),
-                    })),
-                }),
-            };
-            let mut bytes = Vec::new();
-            state.write(&mut bytes);
-            prop_assert_eq!(StreamState::read(&bytes), Ok(state));
+            #[test]
+            fn every_state_can_be_read_back(
+                gateways in prop::collection::btree_map(any::<u16>(), any::<(u32, u64)>(), 0..20),
+                (timestamp, rules, founding) in (any::<u64>(), any::<u8>(), prop::option::of(0..100_000_usize)),
+                (seq, chain, epoch) in any::<(u64, u64, u32)>(),
+                positions in prop::collection::vec(any::<(u64, u64, u32)>(), 0..20),
+                info in prop::option::of((any::<(u32, u64)>(), prop::option::of(1_u64..), 0..=MAX_LOGGERS)),
+            ) {
+                let position = |(seq, chain, epoch)| Position { epoch: Epoch(epoch), seq: Seq(seq), chain: Chain(chain) };
+                let gateways = gateways.into_iter().map(|(gateway, (incarnation, last))| {
+                    (NodeId(gateway), GatewayProgress { incarnation: Incarnation(incarnation), last })
+                });
+                let state = StreamState {
+    level: 0,
+                    gateways: gateways.collect(),
+                    timestamp: Nanos(timestamp),
+                    rules: Rules(rules.into()),
+                    founding: founding.map_or(Founding::Complete, Founding::Partial),
+                    last_snapshot: position((seq, chain, epoch)),
+                    time_resets: Default::default(),
+                    quarantined: positions.into_iter().map(position).collect(),
+                    epoch_info: info.map(|((epoch, seq), opens_at, voters)| EpochInfo {
+                        epoch: Epoch(epoch),
+                        seq: Seq(seq),
+                        opens_at: opens_at.map(Seq),
+                        electorate: Electorate::new((0..voters).map(|n| Voter {
+                            node: NodeId(n as u16 * 9), // few
+                            incarnation: Incarnation(epoch ^ n as u32),
+                        })),
+                    }),
+                };
+                let mut bytes = Vec::new();
+                state.write(&mut bytes);
+                prop_assert_eq!(StreamState::read(&bytes), Ok(state));
+            }
         }
-    }
 }

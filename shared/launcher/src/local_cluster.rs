@@ -2,7 +2,6 @@
 
 use crate::NodeProcess;
 use crate::node_log::{log_of, log_of_process};
-use crate::node_process::CONSOLE;
 use crate::running_process::RunningProcess;
 use anyhow::Context;
 use cluster::Role;
@@ -31,7 +30,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Gateways are stopped first, so that clients are logged out. Supervisors are stopped before the sequencer, so that they appoint no other
 /// one, and loggers last, so that they keep everything that was sequenced.
-const STOP_ORDER: [&str; 9] =
+pub(crate) const STOP_ORDER: [&str; 9] =
     ["web", "publisher", "reporter", "relay", "gateway", "supervisor", "sequencer", "engine", "logger"];
 
 /// A node that has ended by itself.
@@ -170,7 +169,7 @@ impl LocalCluster {
                     .flatten()
                     .copied()
                     .collect();
-                let binary = existing(binaries.join(CONSOLE))?;
+                let binary = existing(program_in(binaries))?;
                 RunningProcess::start_shared(&name, nodes, &binary, config, &log, &environment)?
             }
         };
@@ -194,7 +193,7 @@ impl LocalCluster {
     /// # Errors
     /// It fails: with its output.
     pub fn console(&self, command: &[&str]) -> anyhow::Result<String> {
-        let output = Command::new(self.binaries.join(CONSOLE))
+        let output = Command::new(program_in(&self.binaries))
             .args(command)
             .arg("--config")
             .arg(&self.configuration.path)
@@ -226,7 +225,7 @@ impl LocalCluster {
 
     /// Starts a second process of a node, with another configuration, whose data lies elsewhere.
     pub fn start_duplicate(&mut self, name: &str, config: &Path) -> anyhow::Result<()> {
-        let configuration = Configuration::load(config)?;
+        let configuration = Configuration::load_for(self.configuration.schema(), config)?;
         let node = configuration.node(name)?.clone();
         let log = configuration.data_of(&node).join("node.log");
         let duplicate = self.spawn(&node, &binary_of(&self.binaries, node.role)?, config, &log)?;
@@ -536,7 +535,12 @@ fn binary_of(binaries: &Path, role: Role) -> anyhow::Result<PathBuf> {
     if core.iter().all(|role| binaries.join(role.name()).exists()) {
         return Ok(binaries.join(role.name()));
     }
-    existing(binaries.join(CONSOLE))
+    existing(program_in(binaries))
+}
+
+/// The program that contains all roles. A service names its own in place of a directory.
+fn program_in(binaries: &Path) -> PathBuf {
+    if binaries.is_file() { binaries.to_owned() } else { binaries.join("lockstep") }
 }
 
 fn existing(binary: PathBuf) -> anyhow::Result<PathBuf> {

@@ -7,9 +7,6 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, ExitStatus, Stdio};
 
-/// The program that contains all roles.
-pub(crate) const CONSOLE: &str = "lockstep";
-
 /// A running process. It is killed when this is dropped, and ends with the thread that started it.
 #[derive(Debug)]
 pub struct NodeProcess {
@@ -126,7 +123,8 @@ fn command(
     environment: &[(&'static str, &'static str)],
 ) -> Command {
     let mut command = Command::new(binary);
-    if binary.ends_with(CONSOLE) {
+    // The binary of a role has no subcommands.
+    if !crate::local_cluster::STOP_ORDER.iter().any(|role| binary.ends_with(role)) {
         command.arg("node");
     }
     command

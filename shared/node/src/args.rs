@@ -13,7 +13,8 @@ use std::sync::OnceLock;
 
 /// `--config cluster.toml --node NAME`.
 #[derive(Clone, Debug, clap::Parser)]
-#[command(version = version(), name = program_name())]
+#[cfg_attr(feature = "exchange", command(version = version()))]
+#[command(name = program_name())]
 pub struct NodeArgs {
     /// The file that describes the cluster.
     #[arg(long, value_name = "FILE", env = "LOCKSTEP_CONFIG")]
@@ -28,13 +29,15 @@ pub struct NodeArgs {
 
 /// The answer of a role's binary to `--version`, after its name.
 #[must_use]
+#[cfg(feature = "exchange")]
 pub fn version() -> &'static str {
     static VERSION: OnceLock<String> = OnceLock::new();
-    VERSION.get_or_init(|| format!("{} (rules {})", env!("CARGO_PKG_VERSION"), cluster::KNOWN_RULES))
+    VERSION.get_or_init(|| format!("{} (rules {})", env!("CARGO_PKG_VERSION"), exchange_schema::KNOWN_RULES))
 }
 
-/// The name of the running program, for its answer to `--version`.
-fn program_name() -> &'static str {
+/// The name of the running program.
+#[must_use]
+pub fn program_name() -> &'static str {
     static NAME: OnceLock<String> = OnceLock::new();
     NAME.get_or_init(|| {
         let program = std::env::args_os().next().map(PathBuf::from);
@@ -100,13 +103,23 @@ pub fn become_service() -> anyhow::Result<Shutdown> {
         .context("cannot listen for signals")
 }
 
-/// Reads the configuration, finds this node in it, and sets up logs, signals, the data directory and metrics.
+/// [`start_for`] the exchange.
+#[cfg(feature = "exchange")]
 pub fn start(args: &NodeArgs, role: Role) -> anyhow::Result<Started> {
+    start_for(&exchange_schema::ExchangeSchema, args, role)
+}
+
+/// Reads the configuration, finds this node in it, and sets up logs, signals, the data directory and metrics.
+pub fn start_for(
+    schema: &'static dyn cluster::Schema,
+    args: &NodeArgs,
+    role: Role,
+) -> anyhow::Result<Started> {
     logs::to_stderr();
     if args.with_parent {
         end_with_parent()?;
     }
-    let configuration = Configuration::load(&args.config)?;
+    let configuration = Configuration::load_for(schema, &args.config)?;
     let node = configuration.node(&args.node)?.clone();
     health::this_process().set_node(&node.name);
     if node.role != role {

@@ -45,6 +45,7 @@ pub mod configuration;
 pub mod control_group;
 pub mod disk;
 pub mod duty_cycle;
+#[cfg(feature = "exchange")]
 pub mod founding;
 pub mod health;
 mod link_monitor;
@@ -64,10 +65,13 @@ pub mod status;
 pub mod streams;
 pub mod token_bucket;
 
-pub use args::{ConfigurationConflict, EXIT_MISCONFIGURED, NodeArgs, Started, exit, exit_code, start};
+#[cfg(feature = "exchange")]
+pub use args::start;
+pub use args::{ConfigurationConflict, EXIT_MISCONFIGURED, NodeArgs, Started, exit, exit_code};
 pub use configuration::{Configuration, ConfigurationError, NodeEntry};
 pub use control_group::ControlGroup;
 pub use duty_cycle::{Duty, Idle, IdleStrategy, run};
+#[cfg(feature = "exchange")]
 pub use founding::FoundingCommand;
 pub use health::StreamPosition;
 pub use listener::listen;
@@ -91,6 +95,7 @@ pub type Strategy = IdleStrategy;
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `configuration`")]
+#[cfg(feature = "exchange")]
 pub mod description {
     pub use crate::configuration::*;
 

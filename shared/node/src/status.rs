@@ -8,7 +8,6 @@ use crate::disk::DiskUsage;
 use crate::health::{self, Health};
 use crate::{Configuration, MulticastSender, NodeEntry};
 use bus::{BusError, DatagramSocket, Socket, SubscriptionStats};
-use cluster::KNOWN_RULES;
 use cluster::control::{self, ControlError};
 use cluster::links::Link;
 use cluster::status::{Detail, Status, Traffic};
@@ -34,6 +33,8 @@ pub struct StatusPublisher<S = DatagramSocket> {
     node: NodeId,
     process: u32,
     interval: Nanos,
+    /// The newest rules of this build.
+    known_rules: Rules,
     due: Nanos,
     sender: MulticastSender<S>,
     /// The health of this process, if the process is this node alone.
@@ -71,7 +72,11 @@ impl StatusPublisher {
         let sender = configuration.multicast_sender(node, configuration.streams.status)?;
         let (cluster, process) = (configuration.cluster_id(), health::current().process());
         let publisher = Self::new(cluster, node.id, process, configuration.timing.status, sender);
-        Ok(Self { health: Some(health::current()), ..publisher })
+        Ok(Self {
+            health: Some(health::current()),
+            known_rules: configuration.schema().newest_rules(),
+            ..publisher
+        })
     }
 }
 
@@ -92,6 +97,7 @@ impl<S: Socket> StatusPublisher<S> {
             due: Nanos(0),
             sender,
             health: None,
+            known_rules: Rules(0),
             attested: None,
             active_rules: None,
             limits: Vec::new(),
@@ -130,7 +136,7 @@ impl<S: Socket> StatusPublisher<S> {
                 self.disk_usage = health.try_disk_usage().or(self.disk_usage.take());
                 let (attested, votes) = (self.attested, health.votes());
                 let disk_usage = self.disk_usage.as_deref().cloned();
-                let supplement = Supplement::new(cluster, node, process, &problems);
+                let supplement = Supplement::new(cluster, node, process, self.known_rules, &problems);
                 let (limits, free_memory) = (self.limits.clone(), health.free_memory());
                 let clock_offset_ms = health.clock_offset().map(|offset| offset.0 / 1_000_000);
                 let log_ahead_s = health.log_ahead().0 / Nanos::SECOND.0;
@@ -395,14 +401,14 @@ pub struct Supplement {
 impl Supplement {
     /// The supplement of a process of this release.
     #[must_use]
-    pub fn new(cluster: u64, node: NodeId, process: u32, problems: &[String]) -> Self {
+    pub fn new(cluster: u64, node: NodeId, process: u32, rules: Rules, problems: &[String]) -> Self {
         let problems = problems.iter().map(|problem| truncated(problem).to_owned());
         Self {
             cluster,
             node,
             process,
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            rules: KNOWN_RULES,
+            rules,
             problems: problems.collect(),
             ..Self::default()
         }
@@ -461,7 +467,7 @@ mod tests {
         let sent = Supplement {
             attested,
             votes,
-            ..Supplement::new(u64::MAX, NodeId(u16::MAX), u32::MAX, &problems)
+            ..Supplement::new(u64::MAX, NodeId(u16::MAX), u32::MAX, wire::Rules(7), &problems)
         };
         let read = Supplement::decode(&sent.encode().unwrap()).unwrap();
         assert!((1..9).contains(&read.problems.len()), "{read:?}");
@@ -485,10 +491,16 @@ mod tests {
         ];
         let disk_usage = Some(DiskUsage { disks: vec![disk; 2], files: files.map(usage).to_vec() });
         let problems = ["the disk is full".to_owned()];
-        let sent = Supplement { disk_usage, ..Supplement::new(u64::MAX, NodeId(9), u32::MAX, &problems) };
+        let sent = Supplement {
+            disk_usage,
+            ..Supplement::new(u64::MAX, NodeId(9), u32::MAX, wire::Rules(7), &problems)
+        };
         assert_eq!(Supplement::decode(&sent.encode().unwrap()), Some(sent.clone()));
         let long = ["x".repeat(MAX_PROBLEM_BYTES), "x".repeat(MAX_PROBLEM_BYTES)];
-        let long = Supplement { disk_usage: sent.disk_usage, ..Supplement::new(1, NodeId(9), 1, &long) };
+        let long = Supplement {
+            disk_usage: sent.disk_usage,
+            ..Supplement::new(1, NodeId(9), 1, wire::Rules(7), &long)
+        };
         assert_eq!(Supplement::decode(&long.encode().unwrap()).unwrap().problems.len(), 1);
     }
 
@@ -515,7 +527,7 @@ mod tests {
             detail: Detail::Follower { role: cluster::Role::Web, outbound: Outbound(1), current: true },
         };
         assert_eq!(Supplement::decode(&control::encode(&status).unwrap()), None);
-        let supplement = Supplement::new(7, NodeId(1), 1, &[]).encode().unwrap();
+        let supplement = Supplement::new(7, NodeId(1), 1, wire::Rules(7), &[]).encode().unwrap();
         // A release without supplements looks at the cluster's number first.
         assert!(control::decode::<Status>(&supplement).map_or(true, |read| read.cluster == SUPPLEMENT_MARK));
     }

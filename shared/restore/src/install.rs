@@ -58,12 +58,17 @@ impl Target<'_> {
 ///
 /// # Errors
 /// The source is not usable, a node runs, or the data cannot be written.
-pub fn install(source: &Source, target: Target<'_>, out: &mut dyn Write) -> anyhow::Result<Position> {
+pub fn install(
+    source: &Source,
+    target: Target<'_>,
+    replayer: &engine_state::Replayer,
+    out: &mut dyn Write,
+) -> anyhow::Result<Position> {
     let Target { configuration, loggers, .. } = target;
     let (first, others) = loggers.split_first().context("no logger is to get the log")?;
     // The source may be among the data that is set aside, so that happens last.
     let built = empty_directory(&configuration.data_of(first).join(STAGING))?;
-    let marked = rebuild(source, configuration, Clock::start().now(), &built)?;
+    let marked = rebuild(source, configuration, replayer, Clock::start().now(), &built)?;
     for other in others {
         let copy = empty_directory(&configuration.data_of(other).join(STAGING))?;
         copy_files(&built, &copy).with_context(|| format!("cannot write {}", copy.display()))?;

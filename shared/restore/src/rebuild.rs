@@ -5,6 +5,7 @@ use anyhow::{Context, ensure};
 use archive::{SnapshotInfo, SnapshotStore};
 use backup::{EVENTS, LOG, SNAPSHOTS};
 use cluster::Electorate;
+use engine_state::Replayer;
 use journal::{Journal, Options, Stream};
 use node::Configuration;
 use sequencer::Stamper;
@@ -30,6 +31,7 @@ fn fence(last: Epoch, now: Nanos) -> Epoch {
 pub(super) fn rebuild(
     source: &Source,
     configuration: &Configuration,
+    replayer: &Replayer,
     now: Nanos,
     into: &Path,
 ) -> anyhow::Result<Position> {
@@ -44,7 +46,7 @@ pub(super) fn rebuild(
         source.log.last.seq
     );
     builder.mark(&mut log, now)?;
-    builder.complete_events(&log, &snapshots)?;
+    builder.complete_events(&log, &snapshots, replayer)?;
     Ok(log.last_position())
 }
 
@@ -169,7 +171,12 @@ impl Builder<'_> {
     }
 
     /// Copies the events that the source has, and computes the others by executing the log.
-    fn complete_events(&self, log: &Journal, snapshots: &[SnapshotInfo]) -> anyhow::Result<()> {
+    fn complete_events(
+        &self,
+        log: &Journal,
+        snapshots: &[SnapshotInfo],
+        replayer: &Replayer,
+    ) -> anyhow::Result<()> {
         let is_whole = self.source.log.before == Position::GENESIS;
         let can_continue =
             |last: Seq| is_whole || snapshots.iter().any(|snapshot| snapshot.outbound.0 <= last.0);
@@ -188,11 +195,11 @@ impl Builder<'_> {
             }
         };
         let snapshots = SnapshotStore::open_read_only(&self.into.join(SNAPSHOTS));
-        engine_state::exchange_events(self.configuration, log.dir(), &snapshots, Outbound(events.next()))?
-            .run(|event| {
-                events.append(event)?;
-                Ok(true)
-            })?;
+        let mut replay = replayer.open(log.dir(), &snapshots, Outbound(events.next()))?;
+        replay(&mut |event| {
+            events.append(event)?;
+            Ok(true)
+        })?;
         events.sync_now()?;
         Ok(())
     }

@@ -19,6 +19,7 @@ impl LiveOperators {
     pub fn watch(configuration: &Configuration) -> anyhow::Result<Self> {
         let operators = Self(Arc::new(Mutex::new(Arc::new(configuration.operators.clone()))));
         let (shared, path) = (Arc::downgrade(&operators.0), configuration.path.clone());
+        let schema = configuration.schema();
         let mut changes = WatchedFiles::new(vec![path.clone()]);
         let reload_on_change = move || {
             let mut was_changed = false;
@@ -29,7 +30,7 @@ impl LiveOperators {
                 let is_changed = changes.have_changed();
                 if std::mem::replace(&mut was_changed, is_changed)
                     && !is_changed
-                    && let Err(error) = operators.reload(&path)
+                    && let Err(error) = operators.reload(schema, &path)
                 {
                     tracing::error!("{error:#}; the operators that were read before stay in force");
                 }
@@ -48,8 +49,8 @@ impl LiveOperators {
         Arc::clone(&self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    fn reload(&self, path: &Path) -> anyhow::Result<()> {
-        let read = Configuration::load(path)?.operators;
+    fn reload(&self, schema: &'static dyn cluster::Schema, path: &Path) -> anyhow::Result<()> {
+        let read = Configuration::load_for(schema, path)?.operators;
         if read != *self.current() {
             ensure!(
                 !read.entries.is_empty(),

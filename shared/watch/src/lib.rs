@@ -2,7 +2,6 @@
 //! and the web page.
 //!
 //! ```text
-//!   actions  what operators do, in words
 //!   board    the status of every node: as a table, as JSON, and until the cluster has settled
 //!   events   failovers, silent nodes, restarts and disputes, detected from status and control messages
 //!   monitor  a connection to a cluster, for a console
@@ -12,7 +11,6 @@
 
 #![forbid(unsafe_code)]
 
-pub mod actions;
 pub mod board;
 pub mod events;
 pub mod monitor;

@@ -177,6 +177,8 @@ pub enum AttachmentKind {
     CashHoldings = 0xC0,
     /// Its [`ShareHolding`](crate::holdings::ShareHolding)s.
     ShareHoldings = 0xC1,
+    /// The bytes of a request, reply or publication of a service. The exchange has none.
+    Payload = 0xC2,
 }
 
 /// An attachment with a fixed layout.

@@ -70,6 +70,15 @@ pub fn peek(bytes: &[u8]) -> Result<&Prelude, FrameError> {
     Ok(prelude)
 }
 
+/// The messages that stand back to back in these bytes, up to the first incomplete one. Only their lengths are checked.
+pub fn messages(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
+    std::iter::from_fn(move || {
+        let (message, rest) = bytes.split_at_checked(peek(bytes).ok()?.length.into())?;
+        bytes = rest;
+        Some(message)
+    })
+}
+
 /// Whether a message was damaged in transit, so that a receiver drops it and requests it again. Any other
 /// fault was there when it was sent, and a repetition would not help.
 #[must_use]

@@ -4,6 +4,7 @@
 use crate::process::Process;
 use crate::simulation::{PAUSE, SimEvent, Simulation};
 use crate::trace;
+use crate::workload::Workload;
 use archive::{
     FetchStart, Fetched, FetchedReports, HistoryRequest, HistorySource, ReportRange, ReportSource,
     SnapshotMetadata,
@@ -115,7 +116,7 @@ pub(crate) struct CatchUpFetch {
     wanted: HistoryRequest,
 }
 
-impl Simulation {
+impl<W: Workload> Simulation<W> {
     /// Starts what a node has asked for in its last cycle.
     pub(crate) fn start_catch_up(&mut self, at: usize) {
         let Some(wanted) = self.hosts[at].background.catch_up.take_request() else { return };
@@ -164,7 +165,7 @@ impl Simulation {
     }
 
     /// The loggers that serve this host and hold `upto`.
-    fn sources(&self, at: usize, upto: Position) -> impl Iterator<Item = usize> + use<'_> {
+    fn sources(&self, at: usize, upto: Position) -> impl Iterator<Item = usize> + use<'_, W> {
         self.loggers().into_iter().filter(move |logger| {
             *logger != at && self.is_served_by(*logger, at) && self.holds(*logger, upto)
         })
@@ -314,7 +315,7 @@ impl ReportSource for RecallWork {
     }
 }
 
-impl Simulation {
+impl<W: Workload> Simulation<W> {
     /// Schedules the reading of what a gateway has asked for, unless it is scheduled already.
     pub(crate) fn schedule_recall(&mut self, at: usize) {
         let begins = self.hosts[at].background.recall.with(|pending| {

@@ -4,19 +4,20 @@
 use crate::clock::START;
 use crate::history::{Verdict, Violation, broken};
 use crate::host_network::Simulated;
-use crate::injection::is_diverged;
 use crate::process::Process;
 use crate::simulation::Simulation;
 use crate::trace;
+use crate::workload::Workload;
 use cluster::ControlState;
 use cluster::clocks::CLOCK_TOLERANCE;
 use engine::EngineNode;
+use gateway::Frontend;
 use wire::{Ack, Epoch, Incarnation, Nanos};
 
 /// The most by which right clocks are off, with their drift.
 const CLOCK_ERRORS: Nanos = Nanos::from_millis(40);
 
-impl Simulation {
+impl<W: Workload> Simulation<W> {
     /// Checks what a node claims after a cycle.
     pub(crate) fn check_host(&mut self, at: usize) -> Verdict {
         let slack = CLOCK_TOLERANCE.0 + CLOCK_ERRORS.0 + self.jumped.0;
@@ -34,7 +35,8 @@ impl Simulation {
             }
             Some(Process::Engine(node)) => {
                 checker.claim(at, who, node.receiver.gate().last_committed(), disks)?;
-                host.diverged_at = host.diverged_at.filter(|_| is_diverged(node));
+                host.diverged_at =
+                    host.diverged_at.filter(|_| W::is_diverged(node.matcher.replica().machine()));
                 match host.diverged_at {
                     None => {
                         checker.check_digest(who, node.matcher.position(), node.matcher.digest())?;
@@ -52,7 +54,7 @@ impl Simulation {
             }
             Some(Process::Gateway(node)) => {
                 checker.claim(at, who, node.committed(), disks)?;
-                gateway_incarnation = Some(node.sessions().incarnation().0);
+                gateway_incarnation = Some(node.frontend().commands().instance.incarnation.0);
             }
             Some(Process::Logger(_)) => {
                 if let Some(disk) = &disks[at] {
@@ -135,7 +137,7 @@ impl Simulation {
                     position != last || self.checker.check_digest(&host.name, position, digest).is_err()
                 }
                 Process::Gateway(node) => {
-                    node.committed() != last || !self.checker.has_all(node.sessions().last_event().0)
+                    node.committed() != last || !self.checker.has_all(node.frontend().status().last_event.0)
                 }
                 Process::Logger(_) => self.disks[at].as_ref().is_some_and(|disk| {
                     disk.frames.borrow().last() != last
@@ -228,7 +230,7 @@ impl Simulation {
 /// Engines may differ only if one of them was made to.
 fn check_disputes(
     who: &str,
-    node: &EngineNode<Simulated, engine::Exchange>,
+    node: &EngineNode<Simulated, impl engine::app::Machine>,
     control: &ControlState,
     diverged: u32,
 ) -> Verdict {

@@ -1,9 +1,10 @@
 //! The connections between clients and gateways. Bytes arrive in order, each after a delay of its own.
 
-use crate::clients::{ClientAction, Connection};
 use crate::history::Verdict;
 use crate::simulation::{PAUSE, RETRY, SimEvent, Simulation};
 use crate::trace;
+use crate::workload::Workload;
+use crate::workload::{ClientAction, Connection};
 use cluster::Role;
 use std::collections::VecDeque;
 use wire::Nanos;
@@ -25,7 +26,7 @@ pub(crate) struct ClientConnection {
     last_arrival: [Nanos; 2],
 }
 
-impl Simulation {
+impl<W: Workload> Simulation<W> {
     /// Runs a client at this time, unless it runs earlier anyway.
     pub(crate) fn schedule_client(&mut self, client: usize, when: Nanos) {
         if when < self.client_next[client] {

@@ -3,6 +3,7 @@
 use crate::random::Random;
 use crate::simulation::{PAUSE, SimEvent, Simulation};
 use crate::trace;
+use crate::workload::Workload;
 use journal::JournalError;
 use logger::{DurableState, Extent, Log, Overruled, PromiseStore, Unsynced};
 use std::cell::RefCell;
@@ -419,7 +420,7 @@ impl Disk {
     }
 }
 
-impl Simulation {
+impl<W: Workload> Simulation<W> {
     fn stored_log(&self, at: usize, log: usize) -> Option<Rc<RefCell<StoredLog>>> {
         let disk = self.disks[at].as_ref()?;
         Some(Rc::clone(if log == Content::Frames as usize { &disk.frames } else { &disk.events }))

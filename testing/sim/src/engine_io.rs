@@ -5,14 +5,15 @@
 
 use crate::catch_up::{CatchUpWork, RecallWork};
 use crate::history::Verdict;
-use crate::process::{MATCHER, Process, limits};
+use crate::process::{MATCHER, Process};
 use crate::simulation::{PAUSE, SimEvent, Simulation};
 use crate::snapshots;
 use crate::trace;
+use crate::workload::Workload;
 use cluster::Role;
-use engine::app::{Replica, ReplicaCheckpoint};
+use engine::app::{Machine, Replica, ReplicaCheckpoint};
 use engine::node::SnapshotTaker;
-use engine::{Exchange, FetchStart, Fetched, HistoryRequest, HistorySource, SnapshotOutcome};
+use engine::{FetchStart, Fetched, HistoryRequest, HistorySource, SnapshotOutcome};
 use std::collections::VecDeque;
 use std::io::{self, Cursor};
 use std::rc::Rc;
@@ -55,9 +56,9 @@ pub struct FetchRequest {
 
 /// One part of the answer to a [`FetchRequest`].
 #[derive(Debug)]
-pub enum FetchedItem {
+pub enum FetchedItem<M> {
     /// The state to begin with.
-    Snapshot(Box<Replica<Exchange>>),
+    Snapshot(Box<Replica<M>>),
     /// The next frame.
     Frame(Vec<u8>),
     /// Nothing follows.
@@ -67,10 +68,10 @@ pub enum FetchedItem {
 }
 
 /// A request until the simulation takes it, and what was fetched until the engine takes that.
-#[derive(Debug, Default)]
-struct FetchState {
+#[derive(Debug)]
+struct FetchState<M> {
     request: Option<FetchRequest>,
-    items: VecDeque<FetchedItem>,
+    items: VecDeque<FetchedItem<M>>,
 }
 
 /// A snapshot that is being written.
@@ -95,10 +96,10 @@ struct SnapshotDrafts {
 }
 
 /// The background work of one process. It ends with the process.
-#[derive(Clone, Debug, Default)]
-pub struct BackgroundWork {
+#[derive(Debug)]
+pub struct BackgroundWork<M> {
     /// By [`FetchPurpose`].
-    fetches: [Arc<Mutex<FetchState>>; 2],
+    fetches: [Arc<Mutex<FetchState<M>>>; 2],
     drafts: Arc<Mutex<SnapshotDrafts>>,
     /// The fetches of nodes that are no engines.
     pub(crate) catch_up: CatchUpWork,
@@ -111,10 +112,35 @@ fn lock<T>(cell: &Mutex<T>) -> MutexGuard<'_, T> {
     cell.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl BackgroundWork {
+impl<M> Clone for BackgroundWork<M> {
+    fn clone(&self) -> Self {
+        let Self { fetches, drafts, catch_up, recall } = self;
+        Self {
+            fetches: fetches.clone(),
+            drafts: Arc::clone(drafts),
+            catch_up: catch_up.clone(),
+            recall: recall.clone(),
+        }
+    }
+}
+
+impl<M> Default for BackgroundWork<M> {
+    fn default() -> Self {
+        let fetches = FetchPurpose::ALL
+            .map(|_| Arc::new(Mutex::new(FetchState { request: None, items: VecDeque::new() })));
+        Self {
+            fetches,
+            drafts: Arc::default(),
+            catch_up: CatchUpWork::default(),
+            recall: RecallWork::default(),
+        }
+    }
+}
+
+impl<M> BackgroundWork<M> {
     /// The engine's port for fetches of this purpose.
     #[must_use]
-    pub fn history_source(&self, purpose: FetchPurpose) -> SimHistorySource {
+    pub fn history_source(&self, purpose: FetchPurpose) -> SimHistorySource<M> {
         let state = Arc::clone(&self.fetches[purpose as usize]);
         SimHistorySource { state, next: None, ended: Some(false) }
     }
@@ -132,7 +158,7 @@ impl BackgroundWork {
     }
 
     /// Hands the engine the next part of its answer.
-    pub fn answer(&self, purpose: FetchPurpose, item: FetchedItem) {
+    pub fn answer(&self, purpose: FetchPurpose, item: FetchedItem<M>) {
         lock(&self.fetches[purpose as usize]).items.push_back(item);
     }
 
@@ -159,14 +185,14 @@ impl BackgroundWork {
 
 /// Gives an engine what the simulation has fetched.
 #[derive(Debug)]
-pub struct SimHistorySource {
-    state: Arc<Mutex<FetchState>>,
+pub struct SimHistorySource<M> {
+    state: Arc<Mutex<FetchState<M>>>,
     next: Option<Vec<u8>>,
     /// Set once the answer has ended; true if no log holds what follows.
     ended: Option<bool>,
 }
 
-impl HistorySource<Replica<Exchange>> for SimHistorySource {
+impl<M: Machine> HistorySource<Replica<M>> for SimHistorySource<M> {
     fn request(&mut self, HistoryRequest { start: since, upto }: HistoryRequest) {
         let (after, or_snapshot) = match since {
             FetchStart::NewestSnapshot => (None, false),
@@ -178,7 +204,7 @@ impl HistorySource<Replica<Exchange>> for SimHistorySource {
         *lock(&self.state) = FetchState { request, items: VecDeque::new() };
     }
 
-    fn poll(&mut self) -> Fetched<'_, Exchange> {
+    fn poll(&mut self) -> Fetched<'_, M> {
         if self.next.is_none() && self.ended.is_none() {
             match lock(&self.state).items.pop_front() {
                 None => return Fetched::Pending,
@@ -207,14 +233,14 @@ pub struct SimSnapshotWriter {
     drafts: Arc<Mutex<SnapshotDrafts>>,
 }
 
-impl SnapshotTaker<Exchange> for SimSnapshotWriter {
-    fn begin(&mut self, exchange: &Exchange, at: &ReplicaCheckpoint) -> io::Result<()> {
+impl<M: Machine> SnapshotTaker<M> for SimSnapshotWriter {
+    fn begin(&mut self, machine: &M, at: &ReplicaCheckpoint) -> io::Result<()> {
         let mut drafts = lock(&self.drafts);
         if drafts.current.is_some() {
             return Err(io::Error::other("another snapshot is being written"));
         }
         let (head, to) =
-            engine::snapshot::snapshots::write_to(exchange, at, self.cluster, Cursor::new(Vec::new()))?;
+            engine::snapshot::snapshots::write_to(machine, at, self.cluster, Cursor::new(Vec::new()))?;
         drafts.current = Some(SnapshotDraft {
             at: at.position,
             head,
@@ -265,7 +291,7 @@ pub(crate) struct EngineFetch {
     is_rebuild: bool,
 }
 
-impl Simulation {
+impl<W: Workload> Simulation<W> {
     /// Starts what an engine has asked for in its last cycle.
     pub(crate) fn start_engine_io(&mut self, at: usize) {
         if self.hosts[at].role != Role::Engine {
@@ -422,14 +448,14 @@ impl Simulation {
         purpose: FetchPurpose,
         upto: Position,
         is_rebuild: bool,
-    ) -> Result<Option<Replica<Exchange>>, crate::Violation> {
+    ) -> Result<Option<Replica<W::Machine>>, crate::Violation> {
         let mut offers: Vec<(Seq, usize)> =
             self.hosts[at].snapshot_files.upto(upto.seq).map(|seq| (seq, at)).collect();
         for logger in self.loggers().into_iter().filter(|logger| self.is_served_by(*logger, at)) {
             offers.extend(self.hosts[logger].snapshot_files.upto(upto.seq).map(|seq| (seq, logger)));
         }
         offers.sort_by_key(|(seq, from)| (std::cmp::Reverse(*seq), *from != at));
-        let (limits, cluster) = (limits(&self.configuration), self.configuration.cluster_id());
+        let (limits, cluster) = (W::config(&self.configuration), self.configuration.cluster_id());
         for (seq, from) in offers {
             let Some(bytes) = self.hosts[from].snapshot_files.get(seq) else { continue };
             let read = snapshots::verify(&bytes).map_err(|fault| fault.to_string());
@@ -441,7 +467,7 @@ impl Simulation {
                         self.configuration.snapshot.keep,
                     );
                 }
-                let replica = snapshots::read(&bytes, limits, cluster).map_err(|unfit| unfit.to_string())?;
+                let replica = snapshots::read(&bytes, &limits, cluster).map_err(|unfit| unfit.to_string())?;
                 Ok((head.info.position, replica))
             });
             let (position, replica) = match read {

@@ -3,28 +3,18 @@
 //! once.
 
 use crate::disk::{Disk, StoredLog};
-use crate::process::limits;
-use crate::trace;
-use cluster::planted::is_poison;
+use crate::workload::Workload;
 use commit::CommitChecker;
-use engine::app::Replica;
-use engine::{Divergence, EventSink, Exchange, StateMachine};
+use engine::app::{Machine, Replica};
 use node::Configuration;
 use node::configuration::Durability;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
-use wire::event::{self, CancelReason, EventData};
-use wire::{
-    Ack, ClOrdId, Command, Digest, Event, Frame, Incarnation, NodeId, OPERATORS, Outbound, Position,
-    ReasonText, Seq, SessionId,
-};
+use wire::event::{self};
+use wire::{Ack, Digest, Event, Frame, Incarnation, NodeId, OPERATORS, Outbound, Position, ReasonText, Seq};
 
 mod commit;
-mod reports;
-
-pub use reports::ClientReport;
 
 /// A broken guarantee.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,7 +41,9 @@ pub fn broken(check: &'static str, text: fmt::Arguments<'_>) -> Violation {
 
 /// The one history of a run, and what nodes have claimed of it.
 #[derive(Debug)]
-pub struct HistoryChecker {
+pub struct HistoryChecker<W: Workload> {
+    /// What the application's checks remember.
+    pub record: W::Record,
     configuration: Rc<Configuration>,
     /// No frame may be stamped later: orders and holds would expire early.
     pub(crate) latest_time: wire::Nanos,
@@ -59,19 +51,11 @@ pub struct HistoryChecker {
     frames: Vec<Rc<[u8]>>,
     positions: Vec<Position>,
     /// An engine that executes only this history.
-    reference: Replica<Exchange>,
+    reference: Replica<W::Machine>,
     digests: Vec<Digest>,
     events: Vec<Box<[u8]>>,
-    /// Cancel rejects in the history.
-    cancel_rejects: BTreeMap<(SessionId, ClOrdId), u64>,
-    /// Mass cancels in the history, each with the number of cancelled orders.
-    mass_cancels: BTreeSet<(SessionId, ClOrdId, u64)>,
     /// The last command of each gateway, in its present incarnation.
     gateway_progress: BTreeMap<NodeId, (Incarnation, u64)>,
-    /// New orders that were accepted, and how often.
-    accepted: BTreeMap<(SessionId, ClOrdId), u64>,
-    /// Client requests in the history, and how often each one is there.
-    requests: BTreeMap<(SessionId, ClOrdId), u64>,
     commits: CommitChecker,
     /// The last claim of each node.
     claims: Vec<Position>,
@@ -86,25 +70,20 @@ pub struct HistoryChecker {
     excused_as_hot: Vec<u64>,
 }
 
-impl HistoryChecker {
+impl<W: Workload> HistoryChecker<W> {
     /// The checker of a cluster with so many nodes, before anything is committed.
     #[must_use]
     pub fn new(configuration: Rc<Configuration>, nodes: usize) -> Self {
-        let limits = limits(&configuration);
-        let exchange = Exchange::new(limits).expect("the configured limits are small");
         Self {
+            reference: Replica::empty(&W::config(&configuration)).expect("the configured limits are small"),
+            record: W::Record::default(),
             configuration,
             latest_time: wire::Nanos(u64::MAX),
             frames: Vec::new(),
             positions: Vec::new(),
-            reference: Replica::new(exchange, EventSink::with_capacity(limits.events_reserved as usize)),
             digests: Vec::new(),
             events: Vec::new(),
-            cancel_rejects: BTreeMap::new(),
-            mass_cancels: BTreeSet::new(),
             gateway_progress: BTreeMap::new(),
-            accepted: BTreeMap::new(),
-            requests: BTreeMap::new(),
             commits: CommitChecker::default(),
             claims: vec![Position::GENESIS; nodes],
             compared: vec![0; nodes],
@@ -132,7 +111,7 @@ impl HistoryChecker {
 
     /// Whether a diverged engine has published this event or a later one. Until the right engines have passed its last number, gateways
     /// drop their events.
-    pub(crate) fn is_excused_from(&self, number: u64) -> bool {
+    pub fn is_excused_from(&self, number: u64) -> bool {
         self.excused.iter().any(|(_, next)| number < *next)
     }
 
@@ -189,24 +168,8 @@ impl HistoryChecker {
     }
 
     /// Whether an engine has published events that are not those of the history.
-    pub(crate) fn has_diverged(&self) -> bool {
+    pub fn has_diverged(&self) -> bool {
         !self.excused.is_empty()
-    }
-
-    /// How often a request is in the history.
-    #[must_use]
-    pub fn times_requested(&self, session: SessionId, name: ClOrdId) -> u64 {
-        self.requests.get(&(session, name)).copied().unwrap_or_default()
-    }
-
-    /// Whether a request became an order.
-    #[must_use]
-    pub fn is_accepted(&self, session: SessionId, name: ClOrdId) -> bool {
-        self.events.iter().filter_map(|bytes| Event::read(bytes).ok()).any(|event| {
-            let accepted =
-                matches!(event.data(), Ok(EventData::Accepted(e)) if { e.order.cl_ord_id } == name);
-            accepted && { event.header().session } == session
-        })
     }
 
     /// The position of a committed frame.
@@ -281,40 +244,14 @@ impl HistoryChecker {
             ));
         }
         self.check_fifo(&frame)?;
-        execute(&mut self.reference, &frame).map_err(|error| broken("execution", format_args!("{error}")))?;
-        let Self { reference, events, cancel_rejects, mass_cancels, accepted, .. } = self;
+        W::execute(&mut self.reference, &frame)
+            .map_err(|error| broken("execution", format_args!("{error}")))?;
+        let Self { reference, events, record, .. } = self;
         for bytes in reference.events_mut() {
             event::set_publisher(bytes, event::PublishingEngine::default());
             let event = Event::read(bytes).map_err(|error| broken("event", format_args!("{error}")))?;
             let header = event.header();
-            let session = header.session;
-            match event.data() {
-                Ok(EventData::Accepted(taken)) => {
-                    let times = accepted.entry((session, taken.order.cl_ord_id)).or_default();
-                    *times += 1;
-                    if *times > 1 {
-                        let name = { taken.order.cl_ord_id };
-                        return Err(broken(
-                            "exactly once",
-                            format_args!("session {session}'s order {name:?} was taken twice, at {here}"),
-                        ));
-                    }
-                }
-                Ok(EventData::Cancelled(cancelled)) if cancelled.reason == CancelReason::ClientGone => {
-                    trace::count("order cancelled since its client was gone");
-                }
-                Ok(EventData::CancelRejected(rejected)) => {
-                    *cancel_rejects.entry((session, rejected.request)).or_default() += 1;
-                }
-                Ok(EventData::MassCancelled(done)) => {
-                    mass_cancels.insert((session, done.request, u64::from(done.count)));
-                }
-                // Clients get the same report as for a mass cancel that found no order.
-                Ok(EventData::MassCancelRejected(rejected)) => {
-                    mass_cancels.insert((session, rejected.request, 0));
-                }
-                _ => {}
-            }
+            W::record_event(record, &event)?;
             if { header.outbound }.0 != events.len() as u64 + 1 {
                 return Err(broken(
                     "outbound",
@@ -334,7 +271,7 @@ impl HistoryChecker {
     pub fn operator_commands(&self) -> Vec<ReasonText> {
         let frames = self.frames.iter().filter_map(|bytes| Frame::read(bytes).ok());
         let orders = frames.filter(|frame| { frame.header().source } == OPERATORS);
-        orders.filter_map(|frame| Some(frame.command().ok()?.act()?.why)).collect()
+        orders.filter_map(|frame| Some(frame.any_command().ok()?.act()?.why)).collect()
     }
 
     /// Each gateway's commands are numbered in order and without gaps, and no earlier incarnation follows a
@@ -346,16 +283,7 @@ impl HistoryChecker {
         if number == 0 {
             return Ok(());
         }
-        let request = match frame.command() {
-            Ok(Command::NewOrder(order)) => Some((order.session, order.cl_ord_id)),
-            Ok(Command::CancelOrder(cancel)) => Some((cancel.session, cancel.cl_ord_id)),
-            Ok(Command::ReplaceOrder(replace)) => Some((replace.session, replace.cl_ord_id)),
-            Ok(Command::MassCancel(cancel)) => Some((cancel.session, cancel.cl_ord_id)),
-            _ => None,
-        };
-        if let Some(request) = request {
-            *self.requests.entry(request).or_default() += 1;
-        }
+        W::record_command(&mut self.record, frame);
         let progress = self.gateway_progress.entry(gateway).or_default();
         let next = if incarnation > progress.0 { 1 } else { progress.1 + 1 };
         if incarnation < progress.0 || number != next {
@@ -384,7 +312,7 @@ impl HistoryChecker {
     }
 
     /// Checks a state that an engine was restored to. It must equal the history's, byte for byte.
-    pub fn check_restored(&self, who: &str, replica: &Replica<Exchange>) -> Verdict {
+    pub fn check_restored(&self, who: &str, replica: &Replica<W::Machine>) -> Verdict {
         let (at, digest) = (replica.position(), replica.digest());
         if self.position_at(at.seq) != Some(at) {
             return Err(broken("snapshot", format_args!("{who} begins at {at}, which is not committed")));
@@ -392,11 +320,11 @@ impl HistoryChecker {
         self.check_digest(who, at, digest)?;
         let replayed = if at == self.last() { None } else { Some(self.replay(at)?) };
         let own = replayed.as_ref().unwrap_or(&self.reference);
-        let state = |of: &Replica<Exchange>| {
+        let state = |of: &Replica<W::Machine>| {
             let mut bytes = Vec::new();
             of.machine().snapshot(&mut bytes).map(|()| bytes)
         };
-        let stream_state = |of: &Replica<Exchange>| {
+        let stream_state = |of: &Replica<W::Machine>| {
             let mut bytes = Vec::new();
             of.stream_state().write(&mut bytes);
             bytes
@@ -412,13 +340,12 @@ impl HistoryChecker {
     }
 
     /// Executes the history once more, up to this position.
-    fn replay(&self, upto: Position) -> Result<Replica<Exchange>, Violation> {
-        let limits = limits(&self.configuration);
-        let exchange = Exchange::new(limits).expect("the configured limits are small");
-        let mut replica = Replica::new(exchange, EventSink::with_capacity(limits.events_reserved as usize));
+    fn replay(&self, upto: Position) -> Result<Replica<W::Machine>, Violation> {
+        let mut replica =
+            Replica::empty(&W::config(&self.configuration)).expect("the configured limits are small");
         for bytes in &self.frames[..upto.seq.0 as usize] {
             let frame = Frame::read(bytes).map_err(|error| broken("frame", format_args!("{error}")))?;
-            execute(&mut replica, &frame).map_err(|error| broken("execution", format_args!("{error}")))?;
+            W::execute(&mut replica, &frame).map_err(|error| broken("execution", format_args!("{error}")))?;
         }
         Ok(replica)
     }
@@ -504,19 +431,4 @@ impl HistoryChecker {
         self.compared[node] = 0;
         self.check_journal(node, who, &disk.events.borrow())
     }
-}
-
-/// Executes a frame. A command that makes engines panic is left out, as it is once the operator has
-/// quarantined it.
-fn execute(replica: &mut Replica<Exchange>, frame: &Frame<'_>) -> Result<(), Divergence> {
-    let poisonous =
-        matches!(frame.command(), Ok(Command::NewOrder(order)) if is_poison({ order.cl_ord_id }.as_bytes()));
-    if poisonous {
-        let mut try_out = replica.clone();
-        let panics = catch_unwind(AssertUnwindSafe(|| try_out.apply(frame))).is_err();
-        if panics {
-            return replica.skip(frame);
-        }
-    }
-    replica.apply(frame)
 }

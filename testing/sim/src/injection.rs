@@ -8,6 +8,7 @@ use crate::host_network::Simulated;
 use crate::process::Process;
 use crate::simulation::{SimEvent, Simulation};
 use crate::trace;
+use crate::workload::Workload;
 use cluster::{Role, Voter};
 use engine::EngineNode;
 use node::configuration::Durability;
@@ -19,7 +20,7 @@ const MOUNT_RETRY: Nanos = Nanos::from_millis(20);
 /// The longest power cut.
 const MAX_OUTAGE: Nanos = Nanos::from_millis(200);
 
-impl Simulation {
+impl<W: Workload> Simulation<W> {
     /// Injects a planned fault.
     pub(crate) fn begin_fault(&mut self, nth: usize) -> Verdict {
         if self.repaired {
@@ -383,7 +384,7 @@ impl Simulation {
         let host = &mut self.hosts[at];
         let Some(Process::Engine(node)) = &mut host.process else { return };
         make_diverge(node);
-        if is_diverged(node) && host.diverged_at.is_none() {
+        if W::is_diverged(node.matcher.replica().machine()) && host.diverged_at.is_none() {
             host.diverged_at = Some(node.matcher.replica().outbound());
             self.diverged_engines += 1;
             trace::count("engine made to diverge");
@@ -392,22 +393,10 @@ impl Simulation {
     }
 }
 
-/// Whether an engine executes orders wrongly.
 #[cfg(lockstep_planted)]
-pub(crate) fn is_diverged(node: &EngineNode<Simulated, engine::Exchange>) -> bool {
-    node.matcher.replica().machine().misreading() != engine::misreading::Misreading::None
-}
-
-/// Whether an engine executes orders wrongly. Without planted faults no engine can.
-#[cfg(not(lockstep_planted))]
-pub(crate) fn is_diverged(_: &EngineNode<Simulated, engine::Exchange>) -> bool {
-    false
-}
-
-#[cfg(lockstep_planted)]
-fn make_diverge(node: &mut EngineNode<Simulated, engine::Exchange>) {
-    node.matcher.misread_orders(engine::misreading::Misreading::All);
+fn make_diverge(node: &mut EngineNode<Simulated, impl engine::app::Machine>) {
+    node.matcher.misread_orders(engine::app::Misreading::All);
 }
 
 #[cfg(not(lockstep_planted))]
-fn make_diverge(_: &mut EngineNode<Simulated, engine::Exchange>) {}
+fn make_diverge(_: &mut EngineNode<Simulated, impl engine::app::Machine>) {}

@@ -11,9 +11,9 @@
 //!     net, disk, clock      datagrams; logs, synced or not; clocks that drift and jump
 //!     raft                  the supervisors' replicated log
 //!     engine_io, catch_up   fetches and snapshots, which nodes leave to other threads
-//!     clients, connections  FIX sessions that trade, and their connections
+//!     workload, connections an application with its clients, and their connections
 //!     operator              accepts losses, quarantines commands, gives instructions
-//!     ledger                requests to the ledger, given by a test
+//!   trading                 the exchange as a workload: clients that trade, and the checks of their reports
 //!   history, checks         what is checked, after every cycle and at the end
 //!   trace                   log messages and actions, counted and printed
 //! ```
@@ -30,7 +30,6 @@
 
 pub mod catch_up;
 mod checks;
-pub mod clients;
 pub mod clock;
 mod connections;
 pub mod disk;
@@ -39,7 +38,6 @@ pub mod faults;
 pub mod history;
 pub mod host_network;
 mod injection;
-mod ledger;
 pub mod net;
 mod operator;
 pub mod plan;
@@ -51,11 +49,15 @@ pub mod run;
 pub mod simulation;
 pub mod snapshots;
 pub mod trace;
+#[cfg(feature = "exchange")]
+pub mod trading;
+pub mod workload;
 pub mod zones;
 
 pub use history::Violation;
-pub use run::{Outcome, run, run_plan};
-pub use simulation::Simulation;
+pub use run::{Outcome, run_workload};
+#[cfg(feature = "exchange")]
+pub use trading::{Simulation, clients, run, run_plan};
 
 #[expect(clippy::print_stdout, reason = "the trace is printed on request")]
 fn print(text: std::fmt::Arguments<'_>) {

@@ -7,14 +7,14 @@
 use crate::process::Process;
 use crate::simulation::{SimEvent, Simulation, THREADS};
 use crate::trace;
+use crate::workload::Workload;
 use cluster::{
-    AdminCommand, Envelope, Instruction, Message, NodeOperation, OperatorRequest, QuorumLoss, Role,
-    SignedInstruction, control,
+    Envelope, Instruction, Message, NodeOperation, OperatorRequest, QuorumLoss, Role, SignedInstruction,
+    control,
 };
 use std::net::{SocketAddr, SocketAddrV4};
-use wire::command::MoveMoney;
-use wire::terms::{OperatorAction, Transfer};
-use wire::{AccountId, CurrencyId, Money, Nanos, OPERATORS, OperatorName, Position, ReasonText};
+use wire::terms::OperatorAction;
+use wire::{Nanos, OPERATORS, OperatorName, Position, ReasonText};
 
 /// How often the operator looks at the cluster.
 const INTERVAL: Nanos = Nanos::from_millis(40);
@@ -40,7 +40,7 @@ pub(crate) struct Operator {
     sent: usize,
 }
 
-impl Simulation {
+impl<W: Workload> Simulation<W> {
     pub(crate) fn run_operator(&mut self) {
         self.schedule(self.now.saturating_add(INTERVAL), SimEvent::Operator);
         self.quarantine_poison();
@@ -110,13 +110,9 @@ impl Simulation {
                 _ => NodeOperation::Return(node),
             })
         } else {
-            OperatorRequest::Command(AdminCommand::of(&MoveMoney {
-                account: AccountId(1),
-                currency: CurrencyId(1),
-                direction: Transfer::Deposit,
-                reserved: 0,
-                amount: Money(1),
-                act: OperatorAction { by: operator(), why: reason(number) },
+            OperatorRequest::Command(W::operator_command(OperatorAction {
+                by: operator(),
+                why: reason(number),
             }))
         };
         self.operator.sent += 1;
@@ -149,31 +145,6 @@ impl Simulation {
         }
     }
 
-    /// Creates the API key of the binary client's participant, and trusts its session. Runs the first part of the faults meanwhile.
-    pub(crate) fn create_api_key(&mut self) -> crate::history::Verdict {
-        use crate::clients::binary::{NUMBER, TOKEN};
-        use wire::extra::{CreateKey, TrustSession};
-        use wire::keys::{Scopes, TokenHash};
-        const ATTEMPTS: u64 = 16;
-        let act = OperatorAction { by: operator(), why: ReasonText::new(b"API key").expect("short") };
-        let (participant, token) = (wire::ParticipantId(NUMBER), TokenHash::of_token(b"key"));
-        let key =
-            CreateKey { participant, scopes: Scopes::ALL, reserved: [0; 3], expires: Nanos(0), token, act };
-        let trust = TrustSession {
-            session: wire::SessionId(NUMBER),
-            reserved: [0; 4],
-            token: TokenHash::of_token(TOKEN),
-            act,
-        };
-        for attempt in 1..=ATTEMPTS {
-            self.run_until(Nanos(self.plan.fault_period.0 / 2 / ATTEMPTS * attempt))?;
-            let at = attempt as usize % self.hosts.len();
-            self.send_instruction(at, u64::MAX, OperatorRequest::Command(AdminCommand::of_extra(&key)));
-            self.send_instruction(at, u64::MAX - 1, OperatorRequest::Command(AdminCommand::of_extra(&trust)));
-        }
-        Ok(())
-    }
-
     /// Multicasts an instruction in the control group, from the host of this node.
     pub(crate) fn send_instruction(&mut self, at: usize, id: u64, what: OperatorRequest) {
         let cluster = self.configuration.cluster_id();
@@ -192,7 +163,7 @@ impl Simulation {
     }
 }
 
-fn operator() -> OperatorName {
+pub(crate) fn operator() -> OperatorName {
     OperatorName::new(b"operator").expect("short")
 }
 

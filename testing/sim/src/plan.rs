@@ -1,12 +1,10 @@
 //! What a seed decides before the run begins: the cluster, its network, its disks, its load.
 
-use crate::clients::{binary, makers};
 use crate::faults::{InjectedFault, PlannedFault};
 use crate::net::Quality;
 use crate::raft::RaftTiming;
 use crate::random::Random;
 use crate::zones::{self, HOSTS};
-use cluster::Role;
 use node::Configuration;
 use node::configuration::{Durability, ProcessEntry, Standby};
 use std::fmt::Write;
@@ -24,9 +22,6 @@ const ENGINE_SEED: u64 = 0x0065_6E67_696E_6573;
 
 /// Seeds the cluster and the fault of a plan with network faults.
 const NETWORK_SEED: u64 = 0x7A6F_6E65_7300_0000;
-
-/// Seeds the cluster and the faults of a plan with market makers.
-const MAKER_SEED: u64 = 0x6D61_6B65_7273_0000;
 
 /// How long syncs take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -86,91 +81,20 @@ pub struct Plan {
     pub snapshot_random: Random,
 }
 
+/// The application that a plan's configuration is for.
+#[derive(Clone, Copy, Debug)]
+pub struct Subject {
+    /// Its schema.
+    pub schema: &'static dyn cluster::Schema,
+    /// Its sections of the configuration, for so many clients.
+    pub sections: fn(usize, &mut Random) -> String,
+}
+
 impl Plan {
-    /// The plan of a seed with wrong clocks and bit rot, in the middle of a trading day.
-    ///
-    /// # Panics
-    /// As [`Plan::of`].
+    /// Crashes, freezes, power cuts, and faults of the network and the disks.
     #[must_use]
-    pub fn with_host_faults(seed: u64) -> Self {
-        const CALENDAR: &str = r#"
-[calendar]
-zone = "UTC"
-weekdays = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"]
-open = "07:59:00"
-close = "08:01:00"
-"#;
-        let text = configuration_text(1, 1, 1, 1, Durability::Synced, &mut Random::new(0)) + CALENDAR;
-        let mut plan = Self { has_host_faults: true, ..Self::of(seed) };
-        plan.configuration.calendar = Configuration::parse(Path::new("simulated.toml"), &text)
-            .unwrap_or_else(|error| panic!("the simulator's calendar is refused: {error}"))
-            .calendar;
-        plan
-    }
-
-    /// The plan of a seed.
-    ///
-    /// # Panics
-    /// If the cluster's configuration is refused, which is a bug of the simulator.
-    #[must_use]
-    pub fn of(seed: u64) -> Self {
-        Self::with_text(seed, |text| text)
-    }
-
-    /// The plan of a seed with a client of the binary protocol beside those of FIX.
-    ///
-    /// # Panics
-    /// As [`Plan::of`].
-    #[must_use]
-    pub fn with_binary_client(seed: u64) -> Self {
-        let session = member_text(binary::NUMBER, binary::COMP_ID);
-        // The configuration's commands must fit into the frames that can be uncommitted.
-        Self::with_text(seed, |text| text.replace("uncommitted = 48", "uncommitted = 56") + &session)
-    }
-
-    /// A short plan with market makers in both protocols, who exceed their rates and change between two or three gateways. Logs are
-    /// synced, so no fault excuses a missing answer.
-    ///
-    /// # Panics
-    /// As [`Plan::of`].
-    #[must_use]
-    pub fn with_makers(seed: u64) -> Self {
-        let mut random = Random::new(seed ^ MAKER_SEED);
-        let gateways = *random.pick(&[2, 2, 3]);
-        let mut text = configuration_text(3, 1, gateways, 1, Durability::Synced, &mut random);
-        let members = makers::NUMBERS.map(|number| (number, makers::comp_id(number)));
-        for (number, comp_id) in members.into_iter().chain([(binary::NUMBER, binary::COMP_ID.to_owned())]) {
-            text +=
-                &format!("{}max_rate = {}\n", member_text(number, &comp_id), random.pick(&[40, 150, 600]));
-        }
-        let plan = Self::with_text(seed, |_| text.replace("uncommitted = 48", "uncommitted = 64"));
-        let fault_period = random.time(Nanos::from_millis(400), Nanos::from_millis(700));
-        let nodes = &plan.configuration.nodes;
-        let gateways: Vec<_> = (0..nodes.len()).filter(|at| nodes[*at].role == Role::Gateway).collect();
-        let extra_faults = (0..random.between(1, 3)).map(|_| {
-            let fault = random.pick(&[
-                InjectedFault::Crash,
-                InjectedFault::Crash,
-                InjectedFault::Freeze,
-                InjectedFault::DropOutgoing,
-            ]);
-            let at = random.time(Nanos::from_millis(150), fault_period);
-            PlannedFault {
-                at,
-                lasts: random.tailed(Nanos::from_millis(30)),
-                fault: fault(*random.pick(&gateways)),
-            }
-        });
-        Self {
-            extra_faults: extra_faults.collect(),
-            clients: 1,
-            requests: 60,
-            think_time: Nanos(fault_period.0 / 60),
-            fault_period,
-            fault_count: seed as usize % 3,
-            has_makers: true,
-            ..plan
-        }
+    pub fn ordinary(subject: Subject, seed: u64) -> Self {
+        Self::with_text(subject, seed, |text| text)
     }
 
     /// The plan of a seed in the shape of `lockstep init`: the nth node of each role is in the nth process, and two loggers keep a
@@ -179,12 +103,12 @@ close = "08:01:00"
     /// # Panics
     /// As [`Plan::of`].
     #[must_use]
-    pub fn with_shared_processes(seed: u64) -> Self {
+    pub fn shared_processes(subject: Subject, seed: u64) -> Self {
         let without_events = |text: String, n| {
             let name = format!("name = \"logger-{n}\"\n");
             text.replace(&name, &format!("{name}events = false\n"))
         };
-        let mut plan = Self::with_text(seed, |text| (3..=5).fold(text, without_events));
+        let mut plan = Self::with_text(subject, seed, |text| (3..=5).fold(text, without_events));
         let nodes = &plan.configuration.nodes;
         let members = |n: u64| (0..nodes.len()).filter(move |at| nodes[*at].name.ends_with(&format!("-{n}")));
         let process = |n| ProcessEntry {
@@ -204,9 +128,9 @@ close = "08:01:00"
     /// # Panics
     /// As [`Plan::of`].
     #[must_use]
-    pub fn with_network_faults(seed: u64) -> Self {
+    pub fn network_faults(subject: Subject, seed: u64) -> Self {
         let mut random = Random::new(seed ^ NETWORK_SEED);
-        let text = configuration_text(HOSTS, HOSTS, HOSTS, HOSTS, Durability::Synced, &mut random);
+        let text = configuration_text(subject, HOSTS, HOSTS, HOSTS, HOSTS, Durability::Synced, &mut random);
         let (timing, rings) = text.find("[timing]").zip(text.find("[rings]")).expect("it has both sections");
         let mut text = [&text[..timing], &text[rings..]].concat().replace("\"512B\"", "\"1472B\"");
         text = text.replace("name = \"logger-3\"\n", "name = \"logger-3\"\nevents = false\n");
@@ -218,7 +142,7 @@ close = "08:01:00"
             // Writing to a string does not fail.
             let _ = writeln!(text, "[[process]]\nname = \"host-{host}\"\nnodes = {nodes:?}");
         }
-        let (mut plan, fault) = (Self::with_text(seed, |_| text), zones::plan_fault(&mut random));
+        let (mut plan, fault) = (Self::with_text(subject, seed, |_| text), zones::plan_fault(&mut random));
         plan.configuration.standby = Standby::Echo;
         // What the supervisors' real log takes with the default timeouts is at most twice this.
         plan.raft.election = Nanos::SECOND;
@@ -240,14 +164,14 @@ close = "08:01:00"
     /// # Panics
     /// As [`Plan::of`].
     #[must_use]
-    pub fn with_removals(seed: u64) -> Self {
-        let plan = Self::of(seed);
+    pub fn removals(subject: Subject, seed: u64) -> Self {
+        let plan = Self::ordinary(subject, seed);
         let removes_loggers = plan.configuration.loggers().len() > 1;
         Self { removes_loggers, instructions: 6 * (1 + seed % 4), ..plan }
     }
 
     /// The plan of a seed, with a change to its configuration file.
-    fn with_text(seed: u64, change: impl FnOnce(String) -> String) -> Self {
+    pub(crate) fn with_text(subject: Subject, seed: u64, change: impl FnOnce(String) -> String) -> Self {
         let mut random = Random::new(seed);
         let loggers = *random.pick(&[1, 3, 3, 3, 3, 3, 3, 3, 5, 5]);
         let supervisors = *random.pick(&[1, 3, 3, 3]);
@@ -269,13 +193,15 @@ close = "08:01:00"
             refuse: bad / 5,
             queue: *random.pick(&[64, 512, 4_096]),
         };
-        let mut text = configuration_text(loggers, supervisors, gateways, clients, durability, &mut random);
+        let mut text =
+            configuration_text(subject, loggers, supervisors, gateways, clients, durability, &mut random);
         let mut engine_random = Random::new(seed ^ ENGINE_SEED);
         if engine_random.per_mille(300) {
             text += "[[node]]\nname = \"engine-3\"\nid = 30\nrole = \"engine\"\naddress = \"10.0.0.30:2000\"\nmode = \"warm\"\n";
         }
-        let mut configuration = Configuration::parse(Path::new("simulated.toml"), &change(text))
-            .unwrap_or_else(|error| panic!("the simulator's configuration is refused: {error}"));
+        let mut configuration =
+            Configuration::parse_for(subject.schema, Path::new("simulated.toml"), &change(text))
+                .unwrap_or_else(|error| panic!("the simulator's configuration is refused: {error}"));
         if engine_random.per_mille(300) {
             configuration.standby = Standby::Muted;
         }
@@ -319,30 +245,9 @@ close = "08:01:00"
     }
 }
 
-/// A participant with an account and a session, which all have this number. Keys that follow are the session's.
-fn member_text(number: u32, comp_id: &str) -> String {
-    format!(
-        r#"
-[[participant]]
-id = {number}
-name = "{comp_id}"
-
-[[account]]
-id = {number}
-participant = {number}
-money = [{{ currency = "USD", amount = "100000" }}]
-shares = [{{ symbol = "ABC", qty = 300 }}]
-
-[[session]]
-id = {number}
-comp_id = "{comp_id}"
-participant = {number}
-"#
-    )
-}
-
 /// The configuration file of the cluster. Every node has a host of its own.
-fn configuration_text(
+pub(crate) fn configuration_text(
+    subject: Subject,
     loggers: usize,
     supervisors: usize,
     gateways: usize,
@@ -359,6 +264,8 @@ fn configuration_text(
     let failover = random.between(40, 120);
     let beat = random.between(200, 2_000);
     let takeover = beat * random.between(2, 6);
+    let application =
+        subject.schema.name().map_or_else(String::new, |name| format!("application = {name:?}"));
     let compact_events = !beat.is_multiple_of(4);
     let mut text = format!(
         r#"
@@ -367,6 +274,7 @@ name = "simulated"
 tag = "SIM"
 data = "nowhere"
 compact_events = {compact_events}
+{application}
 
 [network]
 max_datagram = "{datagram}B"
@@ -403,22 +311,6 @@ uncommitted = {uncommitted}
 [log]
 durability = "{durability}"
 
-[engine]
-instruments = 16
-sessions = 16
-resting_orders = 4096
-levels = 256
-names = 8192
-participants = 16
-accounts = 16
-currencies = 4
-holdings = 64
-trades = 256
-
-[fix]
-comp_id = "EXCHANGE"
-resend_messages = 4096
-resend_bytes = "1MiB"
 "#,
         datagram = if beat.is_multiple_of(4) { 512 } else { 1_472 },
         heartbeat = random.between(4, 10),
@@ -451,58 +343,7 @@ resend_bytes = "1MiB"
             };
         }
     }
-    text.push_str("[[currency]]\nid = 1\ncode = \"USD\"\ndecimals = 4\n");
-    for client in 1..=clients {
-        // So little that some orders are refused.
-        let (money, shares) = (random.between(20_000, 200_000), random.between(50, 500));
-        let _ = writeln!(
-            text,
-            r#"
-[[participant]]
-id = {client}
-name = "Client {client}"
-
-[[account]]
-id = {client}
-participant = {client}
-money = [{{ currency = "USD", amount = "{money}" }}]
-shares = [{{ symbol = "ABC", qty = {shares} }}]
-
-[[session]]
-id = {client}
-comp_id = "CLIENT{client}"
-participant = {client}"#
-        );
-        if client == 1 {
-            // Some clients reconnect within this time, and some do not.
-            text.push_str("\ncancel_when = \"gone\"\ncancel_after = \"20ms\"\n");
-        }
-    }
-    text.push_str(
-        r#"
-[[instrument]]
-id = 1
-symbol = "ABC"
-price_decimals = 2
-tick = 5
-lot = 1
-currency = "USD"
-checks = "funds"
-maker_fee_ppm = 200
-taker_fee_ppm = 500
-dynamic_corridor = "1.2%"
-interruption = "5ms"
-random_end = "5ms"
-
-[[instrument]]
-id = 2
-symbol = "LOT"
-price_decimals = 0
-tick = 1
-lot = 10
-algorithm = "pro-rata"
-"#,
-    );
+    text += &(subject.sections)(clients, random);
     text
 }
 

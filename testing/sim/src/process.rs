@@ -4,11 +4,12 @@ use crate::disk::{Disk, SimLog, SimPromiseStore};
 use crate::engine_io::{BackgroundWork, FetchPurpose};
 use crate::host_network::{HostNetwork, Simulated};
 use crate::raft::{RaftMember, SharedRaft};
+use crate::workload::Workload;
 use archive::{CatchUp, NoEventSource};
 use bus::StreamKind;
 use cluster::Role;
-use engine::{EngineNode, EnginePorts, EngineSettings, InlineDisputeReplay, Limits, PoisonInMemory};
-use gateway::{ClientOutput, GatewayNode, GatewayPorts, GatewaySettings, SessionsConfig};
+use engine::{EngineNode, EnginePorts, EngineSettings, InlineDisputeReplay, PoisonInMemory};
+use gateway::{ClientOutput, GatewayNode, GatewayPorts, GatewaySettings};
 use logger::{LoggerDisk, LoggerNode, LoggerPorts, LoggerSettings};
 use node::{Configuration, Duty};
 use sequencer::{SequencerNode, SequencerPorts, SequencerSettings};
@@ -16,15 +17,15 @@ use supervisor::{InstructionVerifier, SupervisorNode, SupervisorPorts, roster, t
 use wire::Nanos;
 
 /// A running process.
-pub enum Process {
+pub enum Process<W: Workload> {
     /// A sequencer.
     Sequencer(Box<SequencerNode<Simulated>>),
     /// An engine: one thread receives, the other one matches.
-    Engine(Box<EngineNode<Simulated, engine::Exchange>>),
+    Engine(Box<EngineNode<Simulated, W::Machine>>),
     /// A logger.
     Logger(Box<LoggerNode<Simulated, SimLog, SimPromiseStore>>),
     /// A gateway.
-    Gateway(Box<GatewayNode<Simulated>>),
+    Gateway(Box<GatewayNode<Simulated, W::Frontend>>),
     /// A supervisor.
     Supervisor(Box<SupervisorNode<Simulated, RaftMember>>),
 }
@@ -36,15 +37,16 @@ const REPLAY_BATCH: usize = 64;
 /// Digests that an engine remembers. A run has more, so some are gone when they are asked for.
 const REMEMBERED_DIGESTS: usize = 1_024;
 
-impl Process {
+impl<W: Workload> Process<W> {
     /// Starts the process of a node. `token` distinguishes it from the node's other processes. A logger needs
     /// `disk`, a supervisor `member`.
     pub fn start(
+        workload: &W,
         network: HostNetwork<'_>,
         token: u64,
         disk: Option<&Disk>,
         poison: &PoisonInMemory,
-        background: &BackgroundWork,
+        background: &BackgroundWork<W::Machine>,
         member: Option<(&SharedRaft, usize)>,
     ) -> anyhow::Result<Self> {
         let HostNetwork { configuration, entry, .. } = network;
@@ -64,7 +66,7 @@ impl Process {
                     catch_up: CatchUp::new(Box::new(background.catch_up.source())),
                     status_publisher: network.beacon(),
                 };
-                Self::Sequencer(Box::new(SequencerNode::new(settings, ports)))
+                Self::Sequencer(Box::new(SequencerNode::new(settings, W::agenda(configuration), ports)))
             }
             (Role::Engine, ..) => {
                 let matcher = network.for_reader(network.reader + MATCHER);
@@ -81,14 +83,14 @@ impl Process {
                     snapshot_writer: Box::new(background.snapshot_writer(configuration.cluster_id())),
                     dispute_replayer: Box::new(InlineDisputeReplay::new(
                         Box::new(background.history_source(FetchPurpose::DisputeReplay)),
-                        limits(configuration),
+                        W::config(configuration),
                         REPLAY_BATCH,
                     )),
                 };
                 Self::Engine(Box::new(EngineNode::new(
                     EngineSettings {
                         remembered_digests: REMEMBERED_DIGESTS.max(4 * rings.uncommitted),
-                        ..EngineSettings::of(configuration, entry, token, limits(configuration))
+                        ..EngineSettings::of(configuration, entry, token, W::config(configuration))
                     },
                     ports,
                 )?))
@@ -133,8 +135,11 @@ impl Process {
                     status_publisher: network.beacon(),
                 };
                 let settings = GatewaySettings::of(configuration, entry, token);
-                let config = SessionsConfig::of(configuration, entry);
-                Self::Gateway(Box::new(GatewayNode::new(&config, settings, ports)))
+                Self::Gateway(Box::new(GatewayNode::new(
+                    workload.frontend(configuration, entry),
+                    settings,
+                    ports,
+                )))
             }
             (Role::Supervisor, _, Some((raft, member))) => {
                 let ports = SupervisorPorts {
@@ -142,8 +147,11 @@ impl Process {
                     log: RaftMember::new(raft, member),
                     status_publisher: network.beacon(),
                 };
-                let verifier =
-                    InstructionVerifier::new(configuration.cluster_id(), configuration.operators.clone());
+                let verifier = InstructionVerifier::new(
+                    configuration.schema(),
+                    configuration.cluster_id(),
+                    configuration.operators.clone(),
+                );
                 let mut node =
                     SupervisorNode::new(roster(configuration), timeouts(configuration), verifier, ports);
                 node.set_placement(configuration, entry);
@@ -188,11 +196,4 @@ impl Process {
             Self::Supervisor(node) => node.next_deadline(),
         }
     }
-}
-
-/// The limits of every engine. A run has many engines, so none reserves room for events that it will not
-/// have.
-#[must_use]
-pub fn limits(configuration: &Configuration) -> Limits {
-    Limits { events_reserved: 64, ..engine::limits_of(configuration) }
 }

@@ -4,6 +4,7 @@
 use crate::random::Random;
 use crate::simulation::{SimEvent, Simulation};
 use crate::trace;
+use crate::workload::Workload;
 use cluster::{ControlLog, ControlRecord, Hearing, Role};
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -248,7 +249,7 @@ impl ControlLog for RaftMember {
     }
 }
 
-impl Simulation {
+impl<W: Workload> Simulation<W> {
     /// Advances the supervisors' Raft, and wakes the supervisors that learn something.
     pub(crate) fn advance_raft(&mut self) {
         let (wakes, next, elections) = {

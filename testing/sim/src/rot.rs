@@ -6,6 +6,7 @@ use crate::history::{Verdict, Violation, broken};
 use crate::random::Random;
 use crate::simulation::{SimEvent, Simulation};
 use crate::trace;
+use crate::workload::Workload;
 use journal::Stream;
 use journal::repair::{DamagedRange, RecordSource, Records, RepairError, intact_records};
 use logger::{Resolution, resolve_damage};
@@ -43,7 +44,7 @@ fn flip(log: &mut StoredLog, at: usize, random: &mut Random) {
     log.damaged.insert(at, bytes.leak());
 }
 
-impl Simulation {
+impl<W: Workload> Simulation<W> {
     fn log_of(&self, logger: usize) -> Option<Rc<RefCell<StoredLog>>> {
         self.disks[logger].as_ref().map(|disk| Rc::clone(&disk.frames))
     }

@@ -2,8 +2,10 @@
 
 use crate::history::{Verdict, Violation, broken};
 use crate::plan::Plan;
+use crate::random::Random;
 use crate::simulation::Simulation;
 use crate::trace::{self, Counts, Listener};
+use crate::workload::Workload;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use wire::Nanos;
 
@@ -39,24 +41,25 @@ pub struct Outcome {
     pub cycles: u64,
 }
 
-/// Runs a seed. `traced` prints everything that happens.
-#[must_use]
-pub fn run(seed: u64, traced: bool) -> Outcome {
-    run_plan(Plan::of(seed), traced)
-}
-
 /// Runs a plan.
 #[must_use]
-pub fn run_plan(plan: Plan, traced: bool) -> Outcome {
+pub fn run_workload<W: Workload>(
+    plan: Plan,
+    traced: bool,
+    clients: impl FnOnce(&Plan, usize, &mut Random) -> W,
+) -> Outcome {
     let seed = plan.seed;
     let level = if traced { tracing::Level::DEBUG } else { tracing::Level::INFO };
     let listener = tracing::Dispatch::new(Listener { level });
     tracing::dispatcher::with_default(&listener, || {
         trace::begin(traced);
-        let mut simulation = Simulation::new(plan);
+        let mut simulation = Simulation::with(plan, clients);
         let verdict = catch_unwind(AssertUnwindSafe(|| simulate(&mut simulation)));
         let verdict = verdict
             .unwrap_or_else(|panic| Err(broken("assertion", format_args!("{}", panic_message(&*panic)))));
+        let logs = simulation.disks.iter().flatten().map(|disk| disk.frames.borrow());
+        let longest = logs.max_by_key(|log| log.written().len());
+        let verdict = longest.map_or(Ok(()), |log| W::check_log(log.written())).and(verdict);
         if let Err(violation) = &verdict {
             trace::set_context(simulation.now(), "checker");
             trace::log(format_args!("{violation}"));
@@ -80,11 +83,9 @@ pub fn run_plan(plan: Plan, traced: bool) -> Outcome {
     })
 }
 
-fn simulate(simulation: &mut Simulation) -> Verdict {
-    if crate::clients::binary::acts_for_key(&simulation.plan) {
-        simulation.create_api_key()?;
-    }
-    simulation.run_until(simulation.plan.fault_period.saturating_add(Nanos::from_millis(100)))?;
+fn simulate<W: Workload>(simulation: &mut Simulation<W>) -> Verdict {
+    W::prepare(simulation)?;
+    simulation.advance_to(simulation.plan.fault_period.saturating_add(Nanos::from_millis(100)))?;
     simulation.repair_all();
     if simulation.plan.has_network_faults {
         simulation.clients.stop_requests();
@@ -94,7 +95,7 @@ fn simulate(simulation: &mut Simulation) -> Verdict {
         if simulation.now() >= until {
             return Err(simulation.liveness_violation());
         }
-        simulation.run_until(simulation.now().saturating_add(CHECK_INTERVAL))?;
+        simulation.advance_to(simulation.now().saturating_add(CHECK_INTERVAL))?;
     }
     simulation.check_final_state()
 }

@@ -1,7 +1,6 @@
 //! One run: hosts, processes, network, disks, clocks and clients, and the event queue that drives them.
 
 use crate::catch_up::CatchUpFetch;
-use crate::clients::{Clients, Connection};
 use crate::clock::Clock;
 use crate::connections::{ClientConnection, ClientInput};
 use crate::disk::{Disk, SyncInProgress};
@@ -17,9 +16,11 @@ use crate::raft::{SharedRaft, SimulatedRaft};
 use crate::random::Random;
 use crate::snapshots::SnapshotFiles;
 use crate::trace;
+use crate::workload::Connection;
+use crate::workload::Workload;
 use cluster::{ControlState, Role};
 use engine::{FencedTwice, PoisonInMemory, Poisoned};
-use gateway::{ClientEvent, ClientOutput, ConnectionId, UsedIdIndex};
+use gateway::{ClientEvent, ClientOutput, ConnectionId};
 use logger::Unsynced;
 use node::Configuration;
 use std::cell::RefCell;
@@ -86,10 +87,10 @@ pub(crate) enum SimEvent {
 }
 
 /// A host and its node. The process comes and goes; the rest outlives it.
-pub(crate) struct SimHost {
+pub(crate) struct SimHost<W: Workload> {
     pub(crate) name: String,
     pub(crate) role: Role,
-    pub(crate) process: Option<Process>,
+    pub(crate) process: Option<Process<W>>,
     pub(crate) clock: Clock,
     /// How many processes the host has started.
     pub(crate) starts: u64,
@@ -109,7 +110,7 @@ pub(crate) struct SimHost {
     /// The file in which an engine notes the command that made it panic.
     poison: PoisonInMemory,
     pub(crate) snapshot_files: SnapshotFiles,
-    pub(crate) background: BackgroundWork,
+    pub(crate) background: BackgroundWork<W::Machine>,
     pub(crate) engine_fetches: [Option<EngineFetch>; 2],
     pub(crate) catch_up_fetch: Option<CatchUpFetch>,
     /// The next event of an engine at the time when it was made to diverge, for as long as it does.
@@ -123,17 +124,15 @@ pub(crate) struct SimHost {
 }
 
 /// One run. The same plan makes the same run.
-pub struct Simulation {
+pub struct Simulation<W: Workload> {
     pub(crate) plan: Plan,
-    /// Makes the index of used ids for a gateway that starts. Without it, gateways have none.
-    pub(crate) used_ids: Option<Box<dyn Fn() -> Box<dyn UsedIdIndex>>>,
     pub(crate) configuration: Rc<Configuration>,
     pub(crate) network: net::SharedNetwork,
     pub(crate) raft: SharedRaft,
-    pub(crate) hosts: Vec<SimHost>,
+    pub(crate) hosts: Vec<SimHost<W>>,
     pub(crate) disks: Vec<Option<Disk>>,
-    pub(crate) checker: HistoryChecker,
-    pub(crate) clients: Clients,
+    pub(crate) checker: HistoryChecker<W>,
+    pub(crate) clients: W,
     pub(crate) connections: BTreeMap<Connection, ClientConnection>,
     pub(crate) random: Random,
     /// Decides everything about snapshots, so that they do not shift other choices.
@@ -166,10 +165,10 @@ pub struct Simulation {
     cycles: u64,
 }
 
-impl Simulation {
+impl<W: Workload> Simulation<W> {
     /// The run of a plan, before its first event.
     #[must_use]
-    pub fn new(mut plan: Plan) -> Self {
+    pub fn with(mut plan: Plan, clients: impl FnOnce(&Plan, usize, &mut Random) -> W) -> Self {
         let mut random = plan.random.fork();
         let configuration = Rc::new(plan.configuration.clone());
         let host_count = configuration.nodes.len();
@@ -216,7 +215,7 @@ impl Simulation {
         });
         let hosts: Vec<_> = hosts.collect();
         let disks = hosts.iter().map(|host| (host.role == Role::Logger).then(Disk::default)).collect();
-        let clients = Clients::new(&plan, gateways, &mut random);
+        let clients = clients(&plan, gateways, &mut random);
         let faults = faults::schedule(&plan, &mut random.fork());
         let mut simulation = Self {
             checker: HistoryChecker::new(Rc::clone(&configuration), host_count),
@@ -247,15 +246,14 @@ impl Simulation {
             raft_next: Nanos(u64::MAX),
             stamped: BTreeMap::new(),
             cycles: 0,
-            used_ids: None,
             plan,
         };
         for at in 0..host_count {
             let when = simulation.random.time(Nanos(0), Nanos::from_millis(20));
             simulation.schedule(when, SimEvent::StartProcess(at, 0));
         }
-        simulation.client_next = vec![Nanos(u64::MAX); simulation.clients.len()];
-        for client in 0..simulation.clients.len() {
+        simulation.client_next = vec![Nanos(u64::MAX); simulation.clients.count()];
+        for client in 0..simulation.clients.count() {
             simulation.schedule_client(client, Nanos::from_millis(20));
         }
         simulation.schedule(Nanos(0), SimEvent::Operator);
@@ -310,7 +308,7 @@ impl Simulation {
     }
 
     /// Handles all events up to this time.
-    pub fn run_until(&mut self, end: Nanos) -> Verdict {
+    pub fn advance_to(&mut self, end: Nanos) -> Verdict {
         loop {
             let due = self.events.peek().map_or(Nanos(u64::MAX), |Reverse((at, ..))| *at);
             let arrival = self.network.borrow().next_arrival().unwrap_or(Nanos(u64::MAX));
@@ -431,6 +429,7 @@ impl Simulation {
         };
         let member = (host.role == Role::Supervisor).then(|| (&self.raft, member(&configuration, at)));
         let process = Process::start(
+            &self.clients,
             network,
             host.token,
             self.disks[at].as_ref(),
@@ -439,12 +438,6 @@ impl Simulation {
             member,
         );
         let process = process.map_err(|error| broken("start", format_args!("{}: {error:#}", host.name)))?;
-        let process = match (process, &self.used_ids) {
-            (Process::Gateway(gateway), Some(index)) => {
-                Process::Gateway(Box::new(gateway.with_used_ids(index())))
-            }
-            (process, _) => process,
-        };
         trace::log(format_args!("starts, token {}", host.token));
         if let Some(disk) = &mut self.disks[at] {
             disk.opened();

@@ -2,10 +2,8 @@
 
 use crate::random::Random;
 use archive::{SnapshotFault, SnapshotHead, SnapshotReader};
-use engine::app::Replica;
+use engine::app::{Machine, Replica};
 use engine::snapshot::snapshots;
-use engine::snapshot_file::UnusableSnapshot;
-use engine::{Exchange, Limits};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use wire::Seq;
@@ -74,14 +72,19 @@ pub fn verify(bytes: &[u8]) -> Result<SnapshotHead, SnapshotFault> {
 }
 
 /// Reads the state of a file.
-pub fn read(bytes: &[u8], limits: Limits, cluster: u64) -> Result<Replica<Exchange>, UnusableSnapshot> {
-    Ok(snapshots::read(SnapshotReader::open(bytes)?, &limits, cluster)?)
+pub fn read<M: Machine>(
+    bytes: &[u8],
+    config: &M::Config,
+    cluster: u64,
+) -> Result<Replica<M>, snapshots::Unusable<M>> {
+    snapshots::read(SnapshotReader::open(bytes)?, config, cluster)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use engine::EventSink;
+    use engine::{Exchange, Limits};
     use std::io::Cursor;
 
     fn file() -> Rc<[u8]> {
@@ -95,14 +98,14 @@ mod tests {
     #[test]
     fn a_damaged_file_is_refused_by_verification_and_by_reading() {
         let whole = file();
-        assert!(verify(&whole).is_ok() && read(&whole, Limits::default(), 7).is_ok());
+        assert!(verify(&whole).is_ok() && read::<Exchange>(&whole, &Limits::default(), 7).is_ok());
         let mut random = Random::new(1);
         for _ in 0..200 {
             let mut files = SnapshotFiles::default();
             files.put(Seq(1), Rc::clone(&whole), 3);
             assert_eq!(files.corrupt_one(&mut random), Some(Seq(1)));
             let damaged = files.get(Seq(1)).unwrap();
-            assert!(verify(&damaged).is_err() && read(&damaged, Limits::default(), 7).is_err());
+            assert!(verify(&damaged).is_err() && read::<Exchange>(&damaged, &Limits::default(), 7).is_err());
         }
         assert_eq!(SnapshotFiles::default().corrupt_one(&mut random), None);
     }

@@ -9,6 +9,7 @@ use crate::process::Process;
 use crate::random::Random;
 use crate::simulation::{SimEvent, Simulation};
 use crate::trace;
+use crate::workload::Workload;
 use cluster::Role;
 use wire::Nanos;
 
@@ -85,7 +86,7 @@ pub(crate) fn plan_fault(random: &mut Random) -> PlannedFault {
     PlannedFault { at, lasts: LASTS, fault: InjectedFault::Zone(fault) }
 }
 
-impl Simulation {
+impl<W: Workload> Simulation<W> {
     /// The number of a node's host, from 0.
     fn zone_of(&self, at: usize) -> usize {
         (0..at).filter(|other| self.hosts[*other].role == self.hosts[at].role).count()

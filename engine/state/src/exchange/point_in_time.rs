@@ -1,6 +1,7 @@
 //! Rebuilds the state of the exchange at a past moment from the snapshots and the log of the loggers.
 
 use super::snapshot_file::{self, UnusableSnapshot};
+use crate::Moment;
 use crate::panics::catch_panic;
 use archive::{ClientError, HistoryClient, SnapshotStore};
 use exchange::{Divergence, EventSink, Exchange, Limits, LimitsError, Replica};
@@ -179,36 +180,6 @@ impl PointInTimeReplay {
         // The file is not needed any more.
         let _ = std::fs::remove_file(self.store.path(seq));
         Ok(Some(Box::new(replica?)))
-    }
-}
-
-/// A moment of the log. Frames whose time was taken back later count as stamped at the time of that reset.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Moment {
-    at: Nanos,
-    /// The last reset of the time at or before this moment.
-    reset: Seq,
-}
-
-impl Moment {
-    /// `resets` are those of [`cluster::StreamState::time_resets`].
-    #[must_use]
-    pub fn new(at: Nanos, resets: &[(Seq, Nanos)]) -> Self {
-        Self { at, reset: resets.iter().rfind(|(_, time)| *time <= at).map_or(Seq(0), |(seq, _)| *seq) }
-    }
-
-    /// The same with the resets that the newest of these snapshots knows.
-    #[must_use]
-    pub fn by_snapshots(store: &SnapshotStore, at: Nanos) -> Self {
-        let state = store
-            .newest(&mut |_, _| {}, |seq| anyhow::Ok(cluster::StreamState::read(store.read(seq)?.ledger())?));
-        Self::new(at, state.ok().flatten().unwrap_or_default().time_resets())
-    }
-
-    /// Whether the frame with this number and time stamp is at or before the moment.
-    #[must_use]
-    pub fn includes(self, seq: Seq, timestamp: Nanos) -> bool {
-        seq <= self.reset || timestamp <= self.at
     }
 }
 

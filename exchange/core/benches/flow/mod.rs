@@ -62,7 +62,7 @@ impl BenchExchange {
     pub fn new(instruments: u32, checks: Checks, limits: Limits) -> Self {
         let exchange = Exchange::new(limits).expect("the bench's limits can be granted");
         let mut venue = Self { exchange, sink: EventSink::with_capacity(1 << 16), seq: 0 };
-        venue.receive(&RulesVersion { rules: cluster::KNOWN_RULES, reserved: [0; 4] });
+        venue.receive(&RulesVersion { rules: exchange::RULES, reserved: [0; 4] });
         set_up(instruments, checks, &mut venue);
         venue
     }

@@ -136,7 +136,7 @@ impl Scenario {
     /// A matching thread that has executed what comes before.
     pub(crate) fn thread(&self, checks: Checks) -> MatchingThread {
         let mut thread = MatchingThread::new(self.limits());
-        thread.receive(&RulesVersion { rules: cluster::KNOWN_RULES, reserved: [0; 4] });
+        thread.receive(&RulesVersion { rules: exchange::RULES, reserved: [0; 4] });
         flow::set_up(self.instruments, checks, &mut thread);
         thread.replica.prefault();
         for commands in self.before.chunks(RING) {

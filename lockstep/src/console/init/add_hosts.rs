@@ -47,7 +47,7 @@ pub(crate) fn add_hosts(args: &AddHostsArgs) -> anyhow::Result<()> {
     let new: Vec<_> = (present + 1..).zip(&args.hosts).collect();
     for &(number, host) in &new {
         let nodes: Vec<_> = nodes_of_host(number, host).collect();
-        nodes.iter().try_for_each(|node| node.write(&mut addition, "", &mut ports))?;
+        nodes.iter().try_for_each(|node| node.write(&mut addition, "fix", "", &mut ports))?;
         addition.push('\n');
         write_process(&mut addition, number, &nodes)?;
     }

@@ -1,8 +1,9 @@
 //! What the console checks before it sends a command: that the cluster's rules and nodes can execute it.
 
+use super::ExchangeClient as _;
 use super::InstructionClient;
 use super::limits::RaiseLimitArgs;
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, bail};
 use cluster::AdminCommand;
 use std::io::Write;
 use wire::{AnyCommand, Command, ExtraCommand, Nanos, Rules};
@@ -18,7 +19,7 @@ pub(super) fn check(
 ) -> anyhow::Result<()> {
     let (mut needed, mut activated, mut needs_all_reports) = (Rules(1), Rules(1), false);
     for order in commands {
-        needed = needed.max(order.since()?);
+        needed = needed.max(exchange_schema::rules_of(order)?);
         match order.any_command()? {
             AnyCommand::Base(Command::RulesVersion(body)) => {
                 (activated, needs_all_reports) = (body.rules, true);
@@ -38,7 +39,7 @@ pub(super) fn check(
             client.receive("the nodes to say which rules they know", &mut |_| {})?;
         }
         if !is_enough(client) {
-            check_nodes(rules, client, out)?;
+            client.check_nodes(rules, out)?;
         }
         if let Some(active) = client.active_rules().filter(|active| *active < needed) {
             bail!(
@@ -47,24 +48,6 @@ pub(super) fn check(
         }
     }
     commands.iter().try_for_each(|order| check_command(order, client))
-}
-
-/// An error if a running node does not know these rules: it would stop at the command.
-fn check_nodes(rules: Rules, client: &InstructionClient, out: &mut impl Write) -> anyhow::Result<()> {
-    let (without, silent) = client.monitor.board.without_rules(rules, client.monitor.now());
-    ensure!(
-        without.is_empty(),
-        "some nodes do not know rules {rules}, and would stop at them: {}. Nothing was changed: upgrade these nodes first, then run `lockstep rules {rules}`",
-        without.join("; ")
-    );
-    if !silent.is_empty() {
-        writeln!(
-            out,
-            "No report from: {}. Start them with a release that knows rules {rules}.",
-            silent.join(", ")
-        )?;
-    }
-    Ok(())
 }
 
 /// Refuses a command by what the nodes have reported.

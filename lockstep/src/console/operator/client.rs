@@ -1,61 +1,41 @@
-//! Sends an instruction until the supervisors have decided about it, and shows the result.
+//! Sends commands to the exchange, and shows their results.
 
-use super::{Identity, describe};
-use anyhow::{Context, bail, ensure};
-use archive::HistoryClient;
-use cluster::status::Detail;
-use cluster::{AdminCommand, InstructionRefusal};
-use cluster::{EngineMode, LeaderHeartbeat, Message, Role, SignedInstruction};
-use node::{Configuration, Shutdown, Supplement};
+use super::{ApproveArgs, Identity, InstructionClient, checks, describe};
+use cluster::{AdminCommand, SignedInstruction};
+use node::Supplement;
 use std::io::Write;
-use std::time::Duration;
-use watch::monitor::ClusterMonitor;
 use wire::customers::Receipt;
-use wire::{Event, Frame, Nanos, OPERATORS, Outbound, Position, Rules, Seq, prelude};
+use wire::{Nanos, Rules};
 
-/// How often an instruction is repeated until it is answered.
-const REPEAT_INTERVAL: Nanos = Nanos::from_millis(100);
 /// Engines report the active rules twice a second.
 const RULES_TIMEOUT: Nanos = Nanos::SECOND;
-const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Sends instructions to a cluster, and waits for their results.
-pub(crate) struct InstructionClient {
-    pub(crate) monitor: ClusterMonitor,
-    shutdown: Shutdown,
-    until: Nanos,
-    leading: Option<LeaderHeartbeat>,
-    send_at: Nanos,
+/// What a client does only for an exchange.
+pub(super) trait ExchangeClient {
+    /// Completes the configuration with what operators have listed at run time. False if no logger answers.
+    fn add_listed(&mut self) -> bool;
+
+    /// Adds the operator to a command whose body names none, for the audit trail. One for a second operator gets a receipt in any case, so
+    /// that it can carry the approval.
+    fn with_operator(&mut self, command: AdminCommand, identity: &Identity) -> anyhow::Result<AdminCommand>;
+
+    /// The supplement of the hot engine, once it has sent one.
+    fn hot_supplement(&self) -> Option<&Supplement>;
+
+    /// The rules under which the cluster runs; `None` until the hot engine has reported them.
+    fn active_rules(&self) -> Option<Rules>;
+
+    /// Sends a command, and shows its result.
+    fn send_command(&mut self, signed: &SignedInstruction, out: &mut impl Write) -> anyhow::Result<()>;
 }
 
-impl InstructionClient {
-    /// Connects to the cluster.
-    pub(crate) fn open(target: &super::ClusterArgs) -> anyhow::Result<Self> {
-        let configuration = Configuration::load(&target.config)?;
-        let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
-        let monitor = ClusterMonitor::open(configuration, target.interface)?;
-        let until = monitor.now().saturating_add(Nanos(target.patience.saturating_mul(Nanos::SECOND.0)));
-        Ok(Self { monitor, shutdown, until, leading: None, send_at: Nanos(0) })
-    }
-
-    /// The cluster's configuration.
-    pub(crate) fn configuration(&self) -> &Configuration {
-        &self.monitor.configuration
-    }
-
-    /// Completes the configuration with what operators have listed at run time. False if no logger answers.
-    pub(super) fn add_listed(&mut self) -> bool {
+impl ExchangeClient for InstructionClient {
+    fn add_listed(&mut self) -> bool {
         let log = crate::console::configuration::definitions(self.configuration());
         log.map(|(log, _)| self.monitor.configuration.add_listed(&log)).is_ok()
     }
 
-    /// Adds the operator to a command whose body names none, for the audit trail. One for a second operator gets a receipt in any case, so
-    /// that it can carry the approval.
-    pub(super) fn with_operator(
-        &mut self,
-        command: AdminCommand,
-        identity: &Identity,
-    ) -> anyhow::Result<AdminCommand> {
+    fn with_operator(&mut self, command: AdminCommand, identity: &Identity) -> anyhow::Result<AdminCommand> {
         if command.any_command()?.act().is_some() && identity.hand_over.is_none() {
             return Ok(command);
         }
@@ -71,178 +51,25 @@ impl InstructionClient {
         })
     }
 
-    /// Receives messages for a moment. An error if the time is over.
-    pub(crate) fn receive(
-        &mut self,
-        waiting_for: &str,
-        on_message: &mut dyn FnMut(&Message),
-    ) -> anyhow::Result<()> {
-        let Self { monitor, leading, .. } = self;
-        monitor.poll(&mut |_, message| {
-            if let Message::Leader(newer) = &message
-                && leading.is_none_or(|known| known.epoch <= newer.epoch)
-            {
-                *leading = Some(*newer);
-            }
-            on_message(&message);
-        })?;
-        ensure!(!self.shutdown.requested(), "stopped while waiting for {waiting_for}");
-        ensure!(self.monitor.now() < self.until, "waited in vain for {waiting_for}: see `lockstep status`");
-        Ok(())
-    }
-
-    /// Sends the instruction again if it is due, and receives messages for a moment. An error if it is refused.
-    pub(crate) fn repeat(
-        &mut self,
-        signed: &SignedInstruction,
-        waiting_for: &str,
-        on_message: &mut dyn FnMut(&Message),
-    ) -> anyhow::Result<()> {
-        let own = signed.instruction().context("the instruction cannot be read")?.id;
-        if self.monitor.now() >= self.send_at {
-            self.send_at = self.monitor.now().saturating_add(REPEAT_INTERVAL);
-            self.monitor.send(Message::Instruction(signed.clone()));
-        }
-        let mut refusal = None;
-        self.receive(waiting_for, &mut |message| {
-            if let Message::InstructionRefused { id, why } = message
-                && (*id == own || *id == 0)
-            {
-                refusal = Some(why.clone());
-            }
-            on_message(message);
-        })?;
-        match refusal {
-            // Commands of the administration API may fill the queue for a moment.
-            Some(InstructionRefusal::TooManyPending)
-                if self.monitor.now().saturating_add(Nanos::SECOND) < self.until =>
-            {
-                Ok(())
-            }
-            Some(why) => bail!("the supervisors reject it: {why}; nothing was changed"),
-            None => Ok(()),
-        }
-    }
-
-    /// Sends an instruction until the supervisors have decided. Returns the number of the command, if it is one.
-    pub(crate) fn send(&mut self, signed: &SignedInstruction) -> anyhow::Result<Option<u64>> {
-        let own = signed.instruction().context("the instruction cannot be read")?.id;
-        loop {
-            let mut accepted = None;
-            self.repeat(signed, "the supervisors' answer", &mut |message| {
-                if let Message::InstructionAccepted { id, number } = message
-                    && *id == own
-                {
-                    accepted = Some(*number);
-                }
-            })?;
-            if let Some(number) = accepted {
-                return Ok(number);
-            }
-        }
-    }
-
-    /// Sends a command of the log, and prints its frame and its events once it is committed.
-    pub(crate) fn send_command(
-        &mut self,
-        signed: &SignedInstruction,
-        out: &mut impl Write,
-    ) -> anyhow::Result<()> {
-        while self.leading.is_none_or(|leading| !leading.open) || self.hot().is_none() {
-            self.receive("a sequencer that leads and an engine that is hot", &mut |_| {})?;
-        }
-        let before = self.leading.context("a leader is known")?;
-        let (_, after) = self.hot().context("no engine is hot")?;
-        let number = self.send(signed)?.context("the supervisors took a command for something else")?;
-        while self.leading.is_none_or(|leading| leading.operator_commands < number) {
-            self.receive("the command to be committed", &mut |_| {})?;
-        }
-        let upto = self.leading.context("a leader is known")?.committed;
-        let Some(frame) = self.find(before.committed, upto, number) else {
-            bail!(
-                "it is committed, as number {number} of the operators' commands, but no logger answers over TCP, so it is not known \
-                 whether the exchange has accepted it: look at its effect before you repeat it"
-            );
-        };
-        let seq = Frame::read(&frame).context("a logger's frame cannot be read")?.position().seq;
-        // Reading and printing millions of events must not delay the nodes of this host, which have the same to do.
-        node::process::lower_priority(node::process::BACKGROUND_NICE);
-        let events = loop {
-            self.receive("its events", &mut |_| {})?;
-            // The engine has executed the command, so its events are not behind this one.
-            let upto = self.hot().filter(|(at, _)| *at >= seq).map(|(_, outbound)| outbound);
-            if let Some(events) = upto.and_then(|upto| self.events_of(seq, after, upto)) {
-                break events;
-            }
-        };
-        describe::result(&frame, &events, self.configuration(), out)
-    }
-
-    /// The supplement of the hot engine, once it has sent one.
-    pub(super) fn hot_supplement(&self) -> Option<&Supplement> {
+    fn hot_supplement(&self) -> Option<&Supplement> {
         super::limits::hot_engine(&self.monitor.board, self.configuration())
     }
 
-    /// The rules under which the cluster runs; `None` until the hot engine has reported them.
-    pub(super) fn active_rules(&self) -> Option<Rules> {
+    fn active_rules(&self) -> Option<Rules> {
         self.hot_supplement()?.active_rules
     }
 
-    /// The last command and the last event of the hot engine.
-    fn hot(&self) -> Option<(Seq, u64)> {
-        let engines = self.monitor.configuration.nodes_of(Role::Engine);
-        let hot =
-            engines.filter_map(|node| self.monitor.board.status(node.id)).filter_map(|status| match &status
-                .detail
-            {
-                Detail::Engine { mode: EngineMode::Hot, term, outbound, .. } => {
-                    Some((*term, status.position.seq, outbound.0))
-                }
-                _ => None,
-            });
-        hot.max().map(|(_, seq, outbound)| (seq, outbound))
+    fn send_command(&mut self, signed: &SignedInstruction, out: &mut impl Write) -> anyhow::Result<()> {
+        let executed = self.execute(signed)?;
+        describe::result(&executed.frame, &executed.events, self.configuration(), out)
     }
+}
 
-    /// Reads the frame of the operators' command with this number from a logger.
-    fn find(&self, after: Position, upto: Position, number: u64) -> Option<Vec<u8>> {
-        self.monitor.configuration.nodes_of(Role::Logger).find_map(|logger| {
-            let mut client =
-                HistoryClient::connect(self.monitor.configuration.peer(logger), CONNECT_TIMEOUT).ok()?;
-            let mut frames = client.fetch_log(after, upto).ok()?;
-            while let Some(bytes) = frames.next_frame().ok()? {
-                let header = Frame::read(bytes).ok()?.header();
-                if ({ header.source }, { header.source_seq }.0) == (OPERATORS, number) {
-                    return Some(bytes.to_vec());
-                }
-            }
-            None
-        })
-    }
-
-    /// The events that a command has caused, from a logger that has all behind `after` up to `upto`. Nodes of one host may send
-    /// them to each other through memory, where the console would not receive them.
-    fn events_of(&self, seq: Seq, after: u64, upto: u64) -> Option<Vec<Vec<u8>>> {
-        self.monitor.configuration.event_loggers().find_map(|logger| {
-            let client =
-                HistoryClient::connect(self.monitor.configuration.peer(logger), CONNECT_TIMEOUT).ok()?;
-            let mut stream = client.follow_events(Outbound(after + 1)).ok()?;
-            let (mut last, mut found) = (after, Vec::new());
-            while last < upto {
-                let mut rest = stream.next_piece().ok()?;
-                if rest.is_empty() {
-                    return None;
-                }
-                while let Ok(prelude) = prelude::peek(rest) {
-                    let length = usize::from(prelude.length);
-                    let event = Event::read(rest.get(..length)?).ok()?;
-                    last = event.header().outbound.0;
-                    if event.cause().seq == seq {
-                        found.push(rest[..length].to_vec());
-                    }
-                    rest = rest.get(length.next_multiple_of(8)..).unwrap_or_default();
-                }
-            }
-            Some(found)
-        })
-    }
+/// `lockstep approve`.
+pub(crate) fn approve(args: &ApproveArgs) -> anyhow::Result<()> {
+    args.run(&exchange_schema::ExchangeSchema, describe::command, |client, order, signed| {
+        let mut out = launcher::stdout();
+        checks::check(std::slice::from_ref(order), client, &mut out)?;
+        client.send_command(signed, &mut out)
+    })
 }

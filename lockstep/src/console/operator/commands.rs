@@ -1,5 +1,6 @@
 //! The commands of the log that only operators give.
 
+use super::ExchangeClient as _;
 use super::account::{AccountArgs, LedgerRightsArgs, MoveAccountArgs};
 use super::api_keys::{CreateKeyArgs, RevokeKeyArgs, TrustArgs};
 use super::deposit::TransferArgs;
@@ -161,7 +162,7 @@ impl<T: clap::Args> WithIdentity<T> {
         commands: impl Fn(&T, &mut InstructionClient, &Identity) -> anyhow::Result<Vec<AdminCommand>>,
     ) -> anyhow::Result<()> {
         let Self { what, identity, target } = self;
-        let mut client = InstructionClient::open(target)?;
+        let mut client = InstructionClient::open(&exchange_schema::ExchangeSchema, target)?;
         let commands = commands(what, &mut client, identity).or_else(|error| {
             // The log may have an instrument or a currency that the file lacks. Reading it takes a while.
             let is_unlisted = format!("{error:#}").contains(" lists no instrument ");

@@ -1,5 +1,6 @@
 //! `lockstep deposit` and `lockstep withdraw`.
 
+use super::ExchangeClient as _;
 use super::account::Account;
 use super::commands::instrument;
 use super::{Identity, InstructionClient};

@@ -3,9 +3,9 @@
 
 use anyhow::{Context, bail};
 use cluster::AdminCommand;
+use exchange_control::actions::{Names, describe_command, describe_debts, describe_event};
 use node::Configuration;
 use std::io::Write;
-use watch::actions::{Names, describe_command, describe_debts, describe_event};
 use wire::batch::{MovementId, NamedAccount};
 use wire::event::RejectReason;
 use wire::keys::ApiKey;
@@ -85,7 +85,8 @@ fn movement(
 pub(super) fn command(order: &AdminCommand, configuration: &Configuration) -> anyhow::Result<String> {
     let (command, attached) = (order.any_command()?, order.parts().1);
     Ok(movement(&command, attached, configuration).unwrap_or_else(|| {
-        let exact = logger::format_any_command(&command) + &logger::format_attachments(attached);
+        let exact =
+            exchange_schema::format_any_command(&command) + &exchange_schema::format_attachments(attached);
         let words = describe_command(&command, attached, &Configured(configuration));
         words.map_or_else(|| exact.clone(), |words| format!("{words}\n  in the log: {exact}"))
     }))
@@ -95,8 +96,10 @@ pub(super) fn command(order: &AdminCommand, configuration: &Configuration) -> an
 fn frame(bytes: &[u8], configuration: &Configuration) -> anyhow::Result<String> {
     let frame = Frame::read(bytes).context("a logger's frame cannot be read")?;
     Ok(match movement(&frame.any_command()?, frame.attachments(), configuration) {
-        Some(text) => format!("{} {}: {text}", frame.position(), logger::Utc(frame.header().timestamp)),
-        None => logger::format_frame(bytes),
+        Some(text) => {
+            format!("{} {}: {text}", frame.position(), cluster::text::Utc(frame.header().timestamp))
+        }
+        None => exchange_schema::format_frame(bytes),
     })
 }
 
@@ -127,7 +130,7 @@ pub(super) fn result(
             ),
             (Ok(EventData::AccountMoved(body)), _) if { body.currency } != CurrencyId(0) => {
                 let left = balance(body.available, body.withheld, body.currency);
-                format!("{}\n  still here: {left}", logger::format_event(bytes))
+                format!("{}\n  still here: {left}", exchange_schema::format_event(bytes))
             }
             (Ok(EventData::SessionAssigned(body)), _) if body.session.is_key() => {
                 let is_revoked = event.attachments().value().is_some_and(|key: ApiKey| key.is_revoked != 0);
@@ -162,10 +165,10 @@ pub(super) fn result(
             (Ok(EventData::AdministrationRefused(body)), _) => {
                 bail!(
                     "the exchange rejects it: {}; nothing was changed",
-                    logger::format_rejection(body.reason)
+                    exchange_schema::format_rejection(body.reason)
                 )
             }
-            _ => logger::format_event(bytes),
+            _ => exchange_schema::format_event(bytes),
         };
         lines.push(line);
         // A rejection is the first event of its command. One that cancels a large book has millions.

@@ -2,8 +2,7 @@
 //!
 //! | module | what it holds |
 //! |---|---|
-//! | [`key`] | an operator's key, and signatures with it |
-//! | [`client`] | sends an instruction until the supervisors have decided, and shows the result |
+//! | [`client`] | sends a command, and shows its result |
 //! | [`commands`] | the commands of the log that only operators give |
 //! | [`checks`] | whether the cluster can execute a command |
 //! | [`describe`] | commands and their results as text |
@@ -12,158 +11,22 @@
 //! | [`api_keys`] | API keys, and the sessions that act for them |
 //! | [`limits`] | the limits of the exchange, and those of an account |
 //! | [`market`] | ticks, lots, fees and delisting |
-//! | [`nodes`] | which nodes work |
 //! | [`remove_host`] | which hosts vote |
-//! | [`approve`] | a second operator approves an instruction |
 
 mod account;
 mod api_keys;
-mod approve;
 mod checks;
 mod client;
 mod commands;
 mod deposit;
 mod describe;
-mod key;
 mod limits;
 mod market;
-mod nodes;
 mod remove_host;
 
-pub(crate) use approve::{ApproveArgs, approve};
-pub(crate) use client::InstructionClient;
 pub(crate) use commands::ExchangeCommand;
-pub(crate) use key::{KeyArgs, make, write_new_key};
-pub(crate) use nodes::NodeCommand;
 pub(crate) use remove_host::RemoveHostArgs;
 
-use anyhow::Context;
-use cluster::{Instruction, OperatorRequest, SignedInstruction, instruction};
-use std::io::{BufRead, Write};
-use std::net::Ipv4Addr;
-use std::path::PathBuf;
-use watch::monitor::ClusterMonitor;
-use wire::terms::OperatorAction;
-use wire::{Nanos, OperatorName, ReasonText, TextError};
-
-/// An instruction is valid for this time: longer than the console waits for a result, and too short to be replayed later.
-const VALID_FOR: Nanos = Nanos(60 * Nanos::SECOND.0);
-
-/// Longer than the election of a supervisor, and its next report.
-const INSTANCE_TIMEOUT: Nanos = Nanos(5 * Nanos::SECOND.0);
-
-pub(crate) fn name(text: &str) -> Result<OperatorName, TextError> {
-    OperatorName::new(text.as_bytes())
-}
-
-pub(crate) fn why(text: &str) -> Result<ReasonText, TextError> {
-    ReasonText::new(text.as_bytes())
-}
-
-/// The cluster, and how to reach it.
-#[derive(Clone, Debug, clap::Args)]
-pub(crate) struct ClusterArgs {
-    /// The cluster's configuration.
-    #[arg(long, value_name = "FILE", default_value = "cluster.toml")]
-    pub(crate) config: PathBuf,
-    /// This host's address on the cluster's network, if the configuration names none.
-    #[arg(long, value_name = "ADDRESS")]
-    pub(crate) interface: Option<Ipv4Addr>,
-    /// Seconds to wait for the result.
-    #[arg(long, default_value_t = 10)]
-    pub(crate) patience: u64,
-}
-
-/// The operator who gives the instruction.
-#[derive(Clone, Debug, clap::Args)]
-pub(crate) struct Identity {
-    /// The operator's name: 16 characters of ASCII at most. It is recorded in the log.
-    #[arg(long, value_name = "NAME", value_parser = name)]
-    pub(crate) by: OperatorName,
-    /// The reason: 32 characters of ASCII at most. It is recorded in the log.
-    #[arg(long, value_name = "TEXT", value_parser = why)]
-    pub(crate) why: ReasonText,
-    /// The operator's key, made by `lockstep operator`. Required if the configuration lists operators.
-    #[arg(long, value_name = "FILE")]
-    pub(crate) key: Option<PathBuf>,
-    /// Write the instruction into this file instead of sending it. A second operator can `lockstep approve` it within a day.
-    #[arg(long, value_name = "FILE")]
-    pub(crate) hand_over: Option<PathBuf>,
-    /// Do not ask for a confirmation.
-    #[arg(long)]
-    pub(crate) yes: bool,
-}
-
-impl Identity {
-    /// Name and reason, for commands of the log.
-    pub(crate) fn act(&self) -> OperatorAction {
-        OperatorAction { by: self.by, why: self.why }
-    }
-
-    /// Signs an instruction. Returns `None` if it was written into a file for another operator.
-    pub(crate) fn sign(
-        &self,
-        monitor: &mut ClusterMonitor,
-        what: OperatorRequest,
-    ) -> anyhow::Result<Option<SignedInstruction>> {
-        let (cluster, now) = (self.cluster_to_sign_for(monitor)?, monitor.now());
-        let valid_for = if self.hand_over.is_some() { instruction::MAX_VALIDITY } else { VALID_FOR };
-        // A minute less than the maximum, since clocks differ.
-        let until = Nanos(now.0 + valid_for.0 - if self.hand_over.is_some() { VALID_FOR.0 } else { 0 });
-        let instruction =
-            Instruction { cluster, id: rand::random(), until, by: self.by, why: self.why, request: what };
-        let mut signed = SignedInstruction::new(&instruction).context("the instruction is too long")?;
-        if let Some(key) = &self.key {
-            key::sign(&mut signed, self.by, key)?;
-        }
-        let Some(path) = &self.hand_over else { return Ok(Some(signed)) };
-        approve::hand_over(&signed, path)?;
-        let path = path.display();
-        writeln!(
-            launcher::stdout(),
-            "Nothing was sent yet. The instruction is in {path}: have another operator `lockstep approve {path}`."
-        )?;
-        Ok(None)
-    }
-
-    /// A signature is to be valid for this cluster alone, and not for a rehearsal with the same name and operators.
-    fn cluster_to_sign_for(&self, monitor: &mut ClusterMonitor) -> anyhow::Result<u64> {
-        let name = monitor.configuration.cluster_id();
-        if self.key.is_none() {
-            return Ok(name);
-        }
-        let until = monitor.now().saturating_add(INSTANCE_TIMEOUT);
-        while monitor.board.instance().is_none() && monitor.now() < until {
-            monitor.poll(&mut |_, _| {})?;
-        }
-        if monitor.board.instance().is_none() {
-            writeln!(
-                std::io::stderr(),
-                "warning: no leading supervisor is heard, so this instruction is valid for every cluster with this name and these operators"
-            )?;
-        }
-        Ok(monitor.board.instance().unwrap_or(name))
-    }
-
-    /// Asks for a confirmation, unless `--yes` is given.
-    pub(crate) fn confirm(&self, question: &str) -> anyhow::Result<()> {
-        if self.yes { Ok(()) } else { confirm(question, "yes") }
-    }
-}
-
-/// Asks for a confirmation by exactly these words. Anything else is an error, so that a script notices it.
-pub(crate) fn confirm(question: &str, words: &str) -> anyhow::Result<()> {
-    let mut out = launcher::stdout();
-    write!(out, "{question} Type \"{words}\" if so: ")?;
-    out.flush()?;
-    let mut line = String::new();
-    std::io::stdin().lock().read_line(&mut line).context("cannot read the answer")?;
-    if line.is_empty() {
-        writeln!(out)?;
-        anyhow::bail!(
-            "there was no answer, so nothing was changed: add --yes where no person can confirm it"
-        );
-    }
-    anyhow::ensure!(line.trim() == words, "the answer was not \"{words}\", so nothing was changed");
-    Ok(())
-}
+use client::ExchangeClient;
+pub(crate) use client::approve;
+pub(crate) use cluster_console::operator::*;

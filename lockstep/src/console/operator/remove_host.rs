@@ -27,7 +27,7 @@ fn may_vote(node: &&NodeEntry) -> bool {
 impl RemoveHostArgs {
     /// Asks for a confirmation, removes one voter after the other, and changes the file.
     pub(crate) fn run(&self) -> anyhow::Result<()> {
-        let mut client = InstructionClient::open(&self.target)?;
+        let mut client = InstructionClient::open(&exchange_schema::ExchangeSchema, &self.target)?;
         let (configuration, mut out) = (client.configuration().clone(), launcher::stdout());
         let mut leaving = self.named(&configuration)?;
         let mut voters = known_voters(&mut client)?;
@@ -49,8 +49,10 @@ impl RemoveHostArgs {
         }
         for node in leaving {
             // Each gets the whole patience.
-            let (mut client, operation) =
-                (InstructionClient::open(&self.target)?, NodeOperation::Remove(node.id));
+            let (mut client, operation) = (
+                InstructionClient::open(&exchange_schema::ExchangeSchema, &self.target)?,
+                NodeOperation::Remove(node.id),
+            );
             let request = OperatorRequest::Node(operation);
             let Some(signed) = self.identity.sign(&mut client.monitor, request)? else {
                 return Ok(());

@@ -1,6 +1,6 @@
 //! The text of ledger batches and their events.
 
-use logger::{format_event, format_frame};
+use exchange_schema::{format_event, format_frame};
 use wire::batch::*;
 use wire::event::{self, AccountStatusChanged, EventMetadata, PublishingEngine};
 use wire::terms::{AccountStatus, OperatorAction, Overdraft};

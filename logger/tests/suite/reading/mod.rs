@@ -67,7 +67,7 @@ fn write(dir: &Path, stream: Stream, messages: &[Vec<u8>]) {
 
 fn dumped(dir: &Path, from: u64, to: u64) -> Vec<String> {
     let mut out = Vec::new();
-    let dumped = dump(dir, from, to, &mut out).unwrap();
+    let dumped = dump(&exchange_schema::ExchangeSchema, dir, from, to, &mut out).unwrap();
     let lines: Vec<String> = String::from_utf8(out).unwrap().lines().map(str::to_owned).collect();
     assert_eq!(dumped.lines, lines.len() as u64);
     lines
@@ -94,7 +94,7 @@ fn a_range_is_dumped_from_the_segment_that_holds_it() {
     assert_eq!(dumped(dir.path(), 150, 160), all[149..160]);
     assert_eq!(dumped(dir.path(), 299, 1000), all[298..]);
     assert!(dumped(dir.path(), 400, 500).is_empty());
-    assert!(dump(dir.path(), 1, 10, &mut Vec::new()).is_err());
+    assert!(dump(&exchange_schema::ExchangeSchema, dir.path(), 1, 10, &mut Vec::new()).is_err());
 }
 
 #[test]

@@ -18,6 +18,7 @@ use base64::prelude::BASE64_STANDARD;
 use cluster::{
     AdminCommand, Instruction, OperatorRequest, OperatorSignature, Priority, SignedInstruction, control,
 };
+use exchange_schema::ExchangeSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -50,7 +51,7 @@ impl Approvals {
         signed: SignedInstruction,
     ) -> Result<(), Problem> {
         let mut waiting = self.at(now);
-        if waiting.len() >= MAX_WAITING && instruction.request.priority() != Priority::Urgent {
+        if waiting.len() >= MAX_WAITING && instruction.request.priority(&ExchangeSchema) != Priority::Urgent {
             let detail = format!(
                 "{MAX_WAITING} instructions wait for a second operator: approve or discard some first"
             );

@@ -12,6 +12,7 @@ use base64::prelude::BASE64_STANDARD;
 use cluster::{
     InstructionRefusal, OperatorPermission, OperatorRequest, OperatorSignature, SignedInstruction, Signer,
 };
+use exchange_schema::ExchangeSchema;
 use ring::signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey};
 use serde::Serialize;
 use std::sync::Arc;
@@ -77,7 +78,10 @@ impl Operator {
     /// It may not give the request at all.
     pub(super) fn suffices_for(&self, admin: &Admin, request: &OperatorRequest) -> Result<bool, Problem> {
         let alone = [Signer { name: self.name, key: &[], may: &self.may }];
-        match request.requirement().and_then(|needed| needed.check(&admin.operators.current().two, &alone)) {
+        match request
+            .requirement(&ExchangeSchema)
+            .and_then(|needed| needed.check(&admin.operators.current().two, &alone))
+        {
             Ok(()) => Ok(true),
             Err(InstructionRefusal::NeedsSecondOperator(_)) => Ok(false),
             Err(why) => Err(super::submit::refused(&why)),

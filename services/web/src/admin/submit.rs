@@ -10,13 +10,14 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use cluster::instruction::MAX_VALIDITY;
 use cluster::{AdminCommand, Instruction, InstructionRefusal, OperatorRequest, SignedInstruction, control};
+use exchange_control::actions::{describe_command, describe_debts, describe_event};
+use exchange_schema::ExchangeSchema;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::oneshot;
 use utoipa::ToSchema;
-use watch::actions::{describe_command, describe_debts, describe_event};
 use wire::batch::MovementId;
 use wire::customers::Receipt;
 use wire::event::RejectReason;
@@ -142,8 +143,9 @@ impl Admin {
         operator: &Operator,
         (command, act): (AdminCommand, OperatorAction),
     ) -> Result<Outcome, Problem> {
-        if let Some(needed) =
-            command.since().ok().filter(|needed| *needed > self.app.state().administered_rules())
+        if let Some(needed) = exchange_schema::rules_of(&command)
+            .ok()
+            .filter(|needed| *needed > self.app.state().administered_rules())
         {
             let detail =
                 format!("this needs rules {needed}: upgrade all nodes, then run `lockstep rules {needed}`");
@@ -270,7 +272,7 @@ impl Admin {
             );
             match self
                 .control
-                .submit(instruction.id, signed, instruction.request.priority())
+                .submit(instruction.id, signed, instruction.request.priority(&ExchangeSchema))
                 .await
                 .ok_or(busy.later(Nanos::SECOND))?
             {

@@ -45,7 +45,7 @@ pub(super) struct PendingInstructions {
 
 impl Supervisor {
     /// Handles an instruction whose signatures were verified.
-    pub fn handle_instruction(&mut self, now: Nanos, instruction: Instruction) {
+    pub fn handle_instruction(&mut self, now: Nanos, instruction: Instruction, priority: Priority) {
         match instruction.request {
             OperatorRequest::Recover(order) => self.handle_recovery_order(now, &order),
             OperatorRequest::Quarantine(position) => {
@@ -63,7 +63,7 @@ impl Supervisor {
                     self.instructions.received.retain(|id, _| operators.accepted(*id).is_none());
                 }
                 let known = self.instructions.received.get(&instruction.id);
-                let is_urgent = instruction.request.priority() == Priority::Urgent;
+                let is_urgent = priority == Priority::Urgent;
                 let places = if is_urgent { 2 * MAX_RECEIVED } else { MAX_RECEIVED };
                 if known.is_some() || self.instructions.received.len() < places {
                     let (first, committed) =

@@ -142,7 +142,8 @@ impl Bench {
         let (by, why) = (OperatorName::new(b"anna").unwrap(), ReasonText::new(b"a test").unwrap());
         let until = Nanos(self.now + 1_000);
         let instruction = Instruction { cluster: 1, id, until, by, why, request: what };
-        self.supervisor.handle_instruction(Nanos(self.now), instruction);
+        let priority = instruction.request.priority(&exchange_schema::ExchangeSchema);
+        self.supervisor.handle_instruction(Nanos(self.now), instruction, priority);
     }
 
     /// All announcements.
@@ -960,7 +961,8 @@ fn any_number_of_instructions_is_accepted_before_the_first_expires_and_none_twic
     for id in (1..=20_000).chain([1, 20_000]) {
         let (until, request) = (Nanos::SECOND, OperatorRequest::Command(end_day()));
         let instruction = Instruction { cluster: 1, id, until, by, why, request };
-        bench.supervisor.handle_instruction(Nanos(bench.now), instruction);
+        let priority = instruction.request.priority(&exchange_schema::ExchangeSchema);
+        bench.supervisor.handle_instruction(Nanos(bench.now), instruction, priority);
         let recorded = bench.supervisor.control().operators().last_command();
         bench.leading.as_mut().unwrap().1.operator_commands = recorded;
         bench.pass(10);

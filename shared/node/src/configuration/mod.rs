@@ -11,20 +11,33 @@
 
 mod address;
 mod archive;
+#[cfg(feature = "exchange")]
 mod calendar;
+#[cfg(feature = "exchange")]
 mod comparison;
+#[cfg(feature = "exchange")]
 mod definitions;
 mod event_journals;
 mod host_names;
+#[cfg(feature = "exchange")]
 mod instruments;
+#[cfg(feature = "exchange")]
 mod market;
+#[cfg(feature = "exchange")]
+mod market_rules;
 mod network;
 mod nodes;
 mod operators;
+#[cfg(feature = "exchange")]
 mod parties;
+#[cfg(feature = "exchange")]
 mod price_controls;
 mod processes;
 mod publishers;
+#[cfg_attr(
+    not(feature = "exchange"),
+    allow(dead_code, reason = "the market is parsed, to be rejected by name")
+)]
 mod raw;
 mod reachability;
 mod reports;
@@ -34,19 +47,23 @@ mod web;
 
 use crate::duty_cycle::IdleStrategy;
 use crate::process::ThreadConfig;
+#[cfg(feature = "exchange")]
 use ::calendar::{TradingCalendar, Zone};
 use bus::GroupTransport;
-use cluster::{EngineMode, Role};
+use cluster::{EngineMode, Role, Schema};
 use seal::{Key, Peer};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::path::{Path, PathBuf};
-use wire::terms::{EngineLimit, InstrumentTerms};
+use wire::terms::EngineLimit;
 use wire::{Nanos, NodeId};
 
+#[cfg(feature = "exchange")]
 pub use comparison::{Addition, Comparison, Contradiction, Entry};
+#[cfg(feature = "exchange")]
 pub use definitions::Definitions;
+#[cfg(feature = "exchange")]
 pub use market::{
     AccountEntry, CurrencyEntry, DropCopyEntry, LimitsEntry, MoneyDeposit, ParticipantEntry, PermissionEntry,
     SessionEntry, SessionLimits, ShareDeposit,
@@ -155,6 +172,7 @@ pub struct Configuration {
     /// The other site that the log is shipped to.
     pub relay: Option<Relay>,
     /// The trading calendar. Without one, operators open and close the exchange.
+    #[cfg(feature = "exchange")]
     pub calendar: Option<TradingCalendar>,
     /// Who may operate the running cluster.
     pub operators: Operators,
@@ -163,15 +181,20 @@ pub struct Configuration {
     /// The processes that host several nodes.
     pub processes: Vec<ProcessEntry>,
     /// The currencies that a new exchange begins with.
+    #[cfg(feature = "exchange")]
     pub currencies: Vec<CurrencyEntry>,
     /// The participants that a new exchange begins with.
+    #[cfg(feature = "exchange")]
     pub participants: Vec<ParticipantEntry>,
     /// Their accounts.
+    #[cfg(feature = "exchange")]
     pub accounts: Vec<AccountEntry>,
     /// The sessions that may log on.
+    #[cfg(feature = "exchange")]
     pub sessions: Vec<SessionEntry>,
     /// The instruments that a new exchange begins with.
-    pub instruments: Vec<InstrumentTerms>,
+    #[cfg(feature = "exchange")]
+    pub instruments: Vec<wire::terms::InstrumentTerms>,
     /// The settings of later releases.
     pub extensions: Extensions,
 }
@@ -196,12 +219,16 @@ pub struct Extensions {
     /// `cluster.compact_events`: whether gateways ask for compact events.
     pub compact_events: bool,
     /// The corridors and auction settings of the instruments that have any.
+    #[cfg(feature = "exchange")]
     pub price_controls: std::collections::BTreeMap<wire::InstrumentId, wire::auction::PriceControls>,
     /// The self-trade prevention of each participant's orders that name none.
+    #[cfg(feature = "exchange")]
     pub self_trade: std::collections::BTreeMap<wire::ParticipantId, wire::terms::SelfTrade>,
     /// The terms of the instruments that have a base asset, a tick table, a rebate or tiers of fees.
+    #[cfg(feature = "exchange")]
     pub markets: BTreeMap<wire::InstrumentId, wire::market::MarketTerms>,
     /// The limits and the schedule of the sessions that operators create: those of `[fix]`.
+    #[cfg(feature = "exchange")]
     pub created_sessions: (SessionLimits, ::calendar::SessionSchedule),
     /// Where web nodes serve operators.
     pub admin: BTreeMap<NodeId, SocketAddr>,
@@ -221,6 +248,7 @@ pub struct Extensions {
     pub web_threads: Option<usize>,
     /// `archive.postings`: how long a web node keeps them; `None`: for ever.
     pub kept_postings: Option<Nanos>,
+    schema: &'static dyn Schema,
     host_names: host_names::HostNames,
     loggers_without_events: std::collections::BTreeSet<NodeId>,
     publishers: BTreeMap<NodeId, PublisherSettings>,
@@ -615,14 +643,36 @@ impl NodeEntry {
 }
 
 impl Configuration {
-    /// Reads and validates a file.
+    /// Reads and validates the file of an exchange.
+    #[cfg(feature = "exchange")]
     pub fn load(path: &Path) -> Result<Self, ConfigurationError> {
-        Self::parse(path, &source::load(path)?)
+        Self::load_for(&exchange_schema::ExchangeSchema, path)
     }
 
-    /// Validates a text. Errors name `path`, and relative paths begin in its folder.
+    /// Validates the text of an exchange. Errors name `path`, and relative paths begin in its folder.
+    #[cfg(feature = "exchange")]
     pub fn parse(path: &Path, text: &str) -> Result<Self, ConfigurationError> {
-        validate::configuration(path, &source::normalize(text))
+        Self::parse_for(&exchange_schema::ExchangeSchema, path, text)
+    }
+
+    /// Reads and validates the file of a cluster that runs this application.
+    pub fn load_for(schema: &'static dyn Schema, path: &Path) -> Result<Self, ConfigurationError> {
+        Self::parse_for(schema, path, &source::load(path)?)
+    }
+
+    /// The same for a text. Errors name `path`, and relative paths begin in its folder.
+    pub fn parse_for(
+        schema: &'static dyn Schema,
+        path: &Path,
+        text: &str,
+    ) -> Result<Self, ConfigurationError> {
+        validate::configuration(schema, path, &source::normalize(text))
+    }
+
+    /// The schema of the cluster's application.
+    #[must_use]
+    pub fn schema(&self) -> &'static dyn Schema {
+        self.extensions.schema
     }
 
     /// The node of this name.
@@ -675,6 +725,7 @@ impl Configuration {
 
     /// The market's time zone: that of its calendar, or UTC.
     #[must_use]
+    #[cfg(feature = "exchange")]
     pub fn zone(&self) -> Zone {
         self.calendar.as_ref().map_or(Zone::UTC, |calendar| calendar.zone().clone())
     }
@@ -699,6 +750,9 @@ impl Configuration {
     /// The number that stands for the cluster in logs and messages.
     #[must_use]
     pub fn cluster_id(&self) -> u64 {
-        wire::cluster_id(&self.name)
+        match self.schema().name() {
+            None => wire::cluster_id(&self.name),
+            Some(application) => wire::cluster_id(&format!("{application}\0{}", self.name)),
+        }
     }
 }

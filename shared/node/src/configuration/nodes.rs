@@ -257,6 +257,9 @@ fn node(
         return refused("fix and fix_tls need a port each, as in \"127.0.0.1:9878\"");
     }
     if clients.is_empty() == (raw.role == Role::Gateway) {
+        if file.cluster.application.is_some() {
+            return refused("clients = \"address:port\" belongs to every gateway, and to gateways only");
+        }
         return refused(
             "fix = \"address:port\" belongs to every gateway, or fix_tls, or both; and to gateways only",
         );

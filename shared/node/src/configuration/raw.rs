@@ -85,6 +85,8 @@ pub(super) struct Cluster {
     pub(super) tag: Spanned<String>,
     /// Each node keeps its files in a directory of its name below this one.
     pub(super) data: PathBuf,
+    /// The name of the service that the cluster runs instead of the exchange.
+    pub(super) application: Option<String>,
     /// With `true`, consecutive transfers of a batch share [one event and its number](../wallet.md#compact-events). Off unless
     /// it is given; `lockstep init` writes it.
     #[serde(default)]
@@ -554,6 +556,8 @@ pub(super) struct Node {
     /// Loggers: with `false` it keeps no journal of events. Two loggers must keep one, or the only logger.
     pub(super) events: Option<bool>,
     /// Gateways: where clients connect.
+    /// For a service, write `clients`.
+    #[serde(alias = "clients")]
     pub(super) fix: Option<HostPort>,
     /// Gateways: the same with TLS. A gateway needs at least one of the two.
     pub(super) fix_tls: Option<HostPort>,
@@ -914,6 +918,7 @@ pub(super) enum Version {
     Fix44,
 }
 
+#[cfg(feature = "exchange")]
 impl From<Version> for fix::Version {
     fn from(version: Version) -> Self {
         match version {

@@ -3,12 +3,9 @@
 
 use super::Standby;
 use super::archive::archive;
-use super::calendar::calendar;
-use super::instruments::instruments;
 use super::network::network;
 use super::nodes::{Nodes, nodes};
 use super::operators::operators;
-use super::parties;
 use super::processes::processes;
 use super::raw;
 use super::reports::reports;
@@ -53,13 +50,14 @@ const MIN_UNSENT_BYTES: u64 = 64 << 10;
 /// Limits of `failed_logon_wait`, in nanoseconds. A client that mistyped its password waits this long.
 const FAILED_LOGON_WAIT_NS: std::ops::RangeInclusive<u64> = Nanos::SECOND.0..=3_600 * Nanos::SECOND.0;
 
-/// Frames at the beginning of the first epoch in addition to the founding commands: its start, the rules, its
-/// opening.
-const EPOCH_START_FRAMES: usize = 3;
-
-pub(super) fn configuration(path: &Path, text: &str) -> Result<Configuration, ConfigurationError> {
+pub(super) fn configuration(
+    schema: &'static dyn cluster::Schema,
+    path: &Path,
+    text: &str,
+) -> Result<Configuration, ConfigurationError> {
     let file = source::parse(path, text)?;
     let source = SourceFile { path, text };
+    check_application(&source, &file, schema.name())?;
     let tag = tag(&source, &file.cluster.tag)?;
     let name = name(&source, &file.cluster.name)?;
     let streams = streams(&source, &file.streams)?;
@@ -87,16 +85,12 @@ pub(super) fn configuration(path: &Path, text: &str) -> Result<Configuration, Co
             source.error_near("drop", "more than 50% of dropped datagrams leaves no network to repair")
         );
     }
-    let currencies = parties::currencies(&source, &file)?;
-    let participants = parties::participants(&source, &file)?;
-    let sessions = parties::sessions(&source, &file, &participants)?;
-    let instruments = instruments(&source, &file, &currencies, &participants)?;
-    let accounts = parties::accounts(&source, &file, &currencies, &participants, &instruments)?;
-    let markets = super::instruments::markets(&source, &file, &currencies, &instruments)?;
-    let created_sessions = parties::created_sessions(&file);
-    let price_controls = super::price_controls::price_controls(&source, &file)?;
-    let participant_entries = file.participant.iter().map(|entry| entry.get_ref());
-    let self_trade = participant_entries.map(|raw| (wire::ParticipantId(raw.id), raw.self_trade.into()));
+    #[cfg(feature = "exchange")]
+    let market = super::market_rules::market(&source, &file)?;
+    #[cfg(feature = "exchange")]
+    let sessions = market.sessions.len();
+    #[cfg(not(feature = "exchange"))]
+    let sessions = 0;
     let configuration = Configuration {
         path: path.to_owned(),
         name,
@@ -128,7 +122,7 @@ pub(super) fn configuration(path: &Path, text: &str) -> Result<Configuration, Co
             holdings: file.engine.holdings,
             trades: file.engine.trades,
         },
-        fix: fix(&source, &file.fix, sessions.len())?,
+        fix: fix(&source, &file.fix, sessions)?,
         ids: ids(&source, &file.ids)?,
         reports: reports(&source, &file)?,
         web: web(&source, &file)?,
@@ -140,15 +134,21 @@ pub(super) fn configuration(path: &Path, text: &str) -> Result<Configuration, Co
             key: source.resolve(&relay.key),
             authority: source.resolve(&relay.authority),
         }),
-        calendar: calendar(&source, &file, &price_controls)?,
+        #[cfg(feature = "exchange")]
+        calendar: market.calendar,
         operators: operators(&source, &file)?,
         nodes,
         processes,
-        currencies,
-        participants,
-        accounts,
-        sessions,
-        instruments,
+        #[cfg(feature = "exchange")]
+        currencies: market.currencies,
+        #[cfg(feature = "exchange")]
+        participants: market.participants,
+        #[cfg(feature = "exchange")]
+        accounts: market.accounts,
+        #[cfg(feature = "exchange")]
+        sessions: market.sessions,
+        #[cfg(feature = "exchange")]
+        instruments: market.instruments,
         extensions: super::Extensions {
             backup: super::archive::backup(&source, &file)?,
             fix_proxies: file.fix.proxies.clone(),
@@ -163,28 +163,58 @@ pub(super) fn configuration(path: &Path, text: &str) -> Result<Configuration, Co
                 .collect(),
             compact_events: file.cluster.compact_events,
             scrub_rate: file.log.scrub_rate.0,
-            price_controls,
-            markets,
-            created_sessions,
+            #[cfg(feature = "exchange")]
+            price_controls: market.price_controls,
+            #[cfg(feature = "exchange")]
+            markets: market.markets,
+            #[cfg(feature = "exchange")]
+            created_sessions: market.created_sessions,
             admin,
             payments: super::web::payments(&source, &file.web)?,
             webhooks: file.web.webhooks.as_ref().map(|path| source.resolve(path)),
-            self_trade: self_trade.collect(),
+            #[cfg(feature = "exchange")]
+            self_trade: market.self_trade,
+            schema,
             host_names,
             publishers,
             reachability,
         },
     };
-    let founding = configuration.founding().len();
-    // The sequencer stamps all founding commands at once, after the first frames of the first epoch.
-    if founding + EPOCH_START_FRAMES > configuration.rings.uncommitted {
-        let reason = format!(
-            "founding this exchange takes {founding} commands at once: uncommitted must be at least {}",
-            founding + EPOCH_START_FRAMES
-        );
-        return Err(source.error_in("rings", "uncommitted", reason));
-    }
+    #[cfg(feature = "exchange")]
+    super::market_rules::check_founding(&source, &configuration)?;
     Ok(configuration)
+}
+
+/// A program would take the files of another application for those of another cluster, and name no cause.
+fn check_application(
+    source: &SourceFile<'_>,
+    file: &raw::File,
+    own: Option<&str>,
+) -> Result<(), ConfigurationError> {
+    let named = file.cluster.application.as_deref();
+    if named != own {
+        let text = |name: Option<&str>| name.map_or("the exchange".to_owned(), |name| format!("\"{name}\""));
+        let reason = format!(
+            "this cluster runs {}, and this program is {}: use the other program, or correct cluster.application",
+            text(named),
+            text(own)
+        );
+        return Err(source.error_in("cluster", "application", reason));
+    }
+    let of_exchange = [
+        ("[calendar]", file.calendar.is_some()),
+        ("[[currency]]", !file.currency.is_empty()),
+        ("[[participant]]", !file.participant.is_empty()),
+        ("[[account]]", !file.account.is_empty()),
+        ("[[session]]", !file.session.is_empty()),
+        ("[[instrument]]", !file.instrument.is_empty()),
+        ("[fix.tls]", file.fix.tls.is_some()),
+        ("credentials", file.fix.credentials.is_some()),
+    ];
+    match of_exchange.into_iter().find(|(_, is_there)| *is_there && own.is_some()) {
+        Some((key, _)) => Err(source.error_near(key, format!("only an exchange has {key}: remove it"))),
+        None => Ok(()),
+    }
 }
 
 pub(super) fn bytes(size: u64) -> usize {

@@ -253,7 +253,7 @@ mod tests {
                 traffic: Traffic::default(),
                 detail,
             };
-            let supplement = node::Supplement::new(status.cluster, node, 1, &[]);
+            let supplement = node::Supplement::new(status.cluster, node, 1, wire::Rules(7), &[]);
             self.board.supplements.entry(node).or_insert(supplement);
             record(&mut self.board.nodes, status, SocketAddr::from(([127, 0, 0, 1], 1)), self.now);
         }
@@ -261,7 +261,8 @@ mod tests {
         /// An engine reports that another one had the same digest at this position.
         fn attest(&mut self, seq: u64) {
             let engine = self.board.configuration.nodes_of(Role::Engine).next().unwrap().id;
-            let supplement = node::Supplement::new(self.board.configuration.cluster_id(), engine, 1, &[]);
+            let supplement =
+                node::Supplement::new(self.board.configuration.cluster_id(), engine, 1, wire::Rules(7), &[]);
             let attested = Some(at(seq));
             self.board.supplements.insert(engine, node::Supplement { attested, ..supplement });
         }

@@ -132,7 +132,7 @@ impl Rounds<'_> {
     fn activate_rules(&mut self) -> anyhow::Result<()> {
         let act = ["--by", "chaos", "--why", "an upgrade", "--yes"];
         let order = |words: &[&str]| self.cluster.console(&[words, &act].concat());
-        order(&["rules", &cluster::KNOWN_RULES.to_string()])?;
+        order(&["rules", &exchange_schema::KNOWN_RULES.to_string()])?;
         let names = self.cluster.configuration().engine.names;
         order(&["raise-limit", "names", &(2 * names).to_string()])?;
         let limits = self.cluster.console(&["limits"])?;

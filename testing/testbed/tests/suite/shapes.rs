@@ -281,7 +281,7 @@ fn every_program_says_its_version() {
         assert!(output.status.success(), "{name}: {}", String::from_utf8_lossy(&output.stderr));
         assert_eq!(text.split_whitespace().take(2).collect::<Vec<_>>(), [name, env!("CARGO_PKG_VERSION")]);
         if !["checker", "model", "sim"].contains(&name) {
-            assert!(text.trim().ends_with(&format!("rules {})", cluster::KNOWN_RULES)), "{text}");
+            assert!(text.trim().ends_with(&format!("rules {})", exchange_schema::KNOWN_RULES)), "{text}");
         }
         assert_eq!(text.contains("(commit "), name == "lockstep", "{text}");
     }

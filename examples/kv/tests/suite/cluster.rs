@@ -1,0 +1,90 @@
+//! Three processes of the store, with the configuration that `init` writes.
+
+use lockstep_cluster::Client;
+use std::fs::File;
+use std::process::{Child, Command, Output};
+use std::time::Duration;
+use tempfile::TempDir;
+
+pub(crate) struct Cluster {
+    hosts: [Option<Child>; 3],
+    pub(crate) directory: TempDir,
+    /// `init` takes the first free ports, so only one cluster runs at a time.
+    _turn: File,
+}
+
+impl Cluster {
+    pub(crate) fn start(transport: &str) -> Self {
+        let turn = File::create(concat!(env!("CARGO_TARGET_TMPDIR"), "/kv.lock")).unwrap();
+        turn.lock().unwrap();
+        let mut cluster = Self { hosts: [None, None, None], directory: TempDir::new().unwrap(), _turn: turn };
+        cluster.run(&format!("init --shape three-hosts --transport {transport}"));
+        // Other tests of this machine may want the same ports.
+        let text = cluster.configuration().replace("127.0.0.1:", "127.0.68.1:");
+        std::fs::write(cluster.directory.path().join("cluster.toml"), text).unwrap();
+        cluster.start_missing();
+        cluster
+    }
+
+    fn configuration(&self) -> String {
+        std::fs::read_to_string(self.directory.path().join("cluster.toml")).unwrap()
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_kv"));
+        command.args(line.split(' ')).current_dir(self.directory.path());
+        command
+    }
+
+    /// The output of a command that must succeed.
+    pub(crate) fn run(&self, line: &str) -> String {
+        let Output { status, stdout, stderr } = self.command(line).output().unwrap();
+        assert!(status.success(), "kv {line}: {}", String::from_utf8_lossy(&stderr));
+        String::from_utf8(stdout).unwrap()
+    }
+
+    /// The error of one that must fail.
+    pub(crate) fn fail(&self, line: &str) -> String {
+        let Output { status, stderr, .. } = self.command(line).output().unwrap();
+        assert!(!status.success(), "kv {line} has succeeded");
+        String::from_utf8(stderr).unwrap()
+    }
+
+    /// Starts the processes that do not run, and waits until all nodes are ready.
+    pub(crate) fn start_missing(&mut self) {
+        for host in 0..3 {
+            if self.hosts[host].is_none() {
+                self.hosts[host] = Some(
+                    self.command(&format!("node --with-parent --node host-{}", host + 1)).spawn().unwrap(),
+                );
+            }
+        }
+        self.run("status --until up --patience 120");
+    }
+
+    pub(crate) fn kill(&mut self, host: usize) {
+        if let Some(mut process) = self.hosts[host].take() {
+            process.kill().unwrap();
+            process.wait().unwrap();
+        }
+    }
+
+    /// The values of a key of the nodes.
+    pub(crate) fn addresses(&self, key: &str) -> Vec<String> {
+        let value = |line: &str| Some(line.strip_prefix(key)?.split('"').nth(1)?.to_owned());
+        self.configuration().lines().filter_map(value).collect()
+    }
+
+    /// A client that begins with the nth gateway.
+    pub(crate) fn client(&self, nth: usize) -> Client {
+        let mut client = Client::new(self.addresses("clients").iter().cycle().skip(nth).take(3));
+        client.set_timeout(Duration::from_secs(120));
+        client
+    }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        (0..3).for_each(|host| self.kill(host));
+    }
+}

@@ -1,0 +1,235 @@
+//! What a leader stamps by itself: the steps of the trading calendar, and entries of the configuration that the log does not
+//! define yet.
+
+use crate::calendar_steps::CalendarSteps;
+use crate::defined::{Defined, encode};
+use app::{Agenda, Logged, OwnCommand, Takeover};
+use calendar::{CalendarStep, ScheduledStep};
+use node::configuration::Entry;
+use node::{Configuration, FoundingCommand};
+use std::collections::VecDeque;
+use wire::command::{EndDay, NameSession, OperatorAction, Phase, SetPhase};
+use wire::{CommandKind, InstrumentId, Nanos, OperatorName, ReasonText, Rules};
+
+/// The first rules under which the log has the CompIDs of sessions.
+const NAMING: Rules = CommandKind::NameSession.since();
+
+/// The rules under which quantities can have decimals.
+const FRACTIONS: Rules = Rules::QUANTITY_DECIMALS_SINCE;
+
+/// The most entries of the configuration that are reported one by one.
+const MOST_NAMED: usize = 20;
+
+/// The agenda of the exchange.
+#[derive(Debug)]
+pub struct ExchangeAgenda {
+    configuration: Configuration,
+    committed: Defined,
+    /// The active rules. This field and the following ones are set when the sequencer begins to lead.
+    rules: Rules,
+    calendar_steps: CalendarSteps,
+    /// Entries of the configuration that the log does not define yet. The commands of one entry are stamped together.
+    additions: VecDeque<Vec<FoundingCommand>>,
+    /// CompIDs that the log does not have yet.
+    names: VecDeque<NameSession>,
+}
+
+impl Agenda for ExchangeAgenda {
+    fn restore(&mut self, definitions: &[u8]) {
+        self.committed = Defined::restore(definitions);
+    }
+
+    fn handle_committed(&mut self, frame: &Logged) {
+        self.committed.apply(frame);
+    }
+
+    fn begin(&mut self, time: Nanos, log: Takeover<'_>) -> Vec<OwnCommand> {
+        let mut present = self.committed.clone();
+        log.adopted.iter().for_each(|frame| present.apply(frame));
+        self.rules = log.rules;
+        self.calendar_steps = CalendarSteps::new(self.configuration.calendar.clone(), log.since, time);
+        self.additions.clear();
+        self.names.clear();
+        self.compare(&present, log.founded < usize::MAX);
+
+        let limits = self.configuration.founding_limits();
+        let limits = if self.rules >= CommandKind::RaiseLimit.since() { &limits[..] } else { &[] };
+        let entries =
+            self.configuration.founding().into_iter().skip(log.founded.saturating_sub(limits.len()));
+        let limits = limits.iter().skip(log.founded).map(OwnCommand::of);
+        limits.chain(entries.map(|founding| self.definition(time, founding))).collect()
+    }
+
+    fn barrier(&self) -> Nanos {
+        self.calendar_steps.next()
+    }
+
+    fn poll_step(&mut self, time: Nanos) -> Option<(Nanos, OwnCommand)> {
+        let ScheduledStep { at, step } = self.calendar_steps.poll(time)?;
+        let act = OperatorAction {
+            by: OperatorName::new(b"calendar").expect("eight printable characters"),
+            why: ReasonText::new(b"trading calendar").expect("sixteen printable characters"),
+        };
+        let zone = self.configuration.zone();
+        let (scheduled, next) = (zone.show(at), zone.show(self.barrier()));
+        let command = match step {
+            CalendarStep::Phase(phase) => {
+                tracing::info!(
+                    ?phase,
+                    scheduled,
+                    next,
+                    "the calendar has all instruments go into this phase"
+                );
+                OwnCommand::of(&SetPhase { instrument: InstrumentId::ALL, phase, reserved: [0; 3], act })
+            }
+            CalendarStep::EndDay => {
+                tracing::info!(scheduled, next, "the calendar ends the trading day");
+                OwnCommand::of(&EndDay { act })
+            }
+        };
+        Some((at, command))
+    }
+
+    fn poll_commands(&mut self, time: Nanos, uncommitted: usize, limit: usize) -> Option<Vec<OwnCommand>> {
+        if self.additions.front().is_some_and(|commands| uncommitted + commands.len() <= limit) {
+            let commands = self.additions.pop_front()?;
+            return Some(commands.into_iter().map(|founding| self.definition(time, founding)).collect());
+        }
+        // There may be many names, and no client waits for them, so half of the room stays free.
+        if uncommitted >= limit / 2 {
+            return None;
+        }
+        Some(vec![OwnCommand::of(&self.names.pop_front()?)])
+    }
+
+    fn handle_rules(&mut self, rules: Rules) {
+        self.rules = rules;
+        if rules >= NAMING {
+            self.names = self.configuration.compare(&self.committed.definitions).names.into();
+        }
+    }
+
+    fn handle_time_reset(&mut self, time: Nanos) {
+        self.calendar_steps = CalendarSteps::new(self.configuration.calendar.clone(), time, time);
+    }
+}
+
+impl ExchangeAgenda {
+    /// The agenda of this configuration, before the first frame.
+    #[must_use]
+    pub fn new(configuration: &Configuration) -> Self {
+        Self {
+            configuration: configuration.clone(),
+            committed: Defined::default(),
+            rules: Rules(0),
+            calendar_steps: CalendarSteps::new(None, Nanos(0), Nanos(0)),
+            additions: VecDeque::new(),
+            names: VecDeque::new(),
+        }
+    }
+
+    /// The command that defines an entry of the configuration at this time.
+    fn definition(&self, time: Nanos, mut founding: FoundingCommand) -> OwnCommand {
+        let mut attachments = self.configuration.founding_attachments(&founding);
+        if let FoundingCommand::Instrument(body) = &mut founding {
+            // With a calendar, a new instrument begins in the present phase.
+            if let Some(calendar) = &self.configuration.calendar
+                && matches!(body.terms.phase, Phase::Closed | Phase::Continuous)
+            {
+                body.terms.phase = calendar.phase(time);
+            }
+            if !attachments.get().is_empty() && !self.rules.has_attachments() {
+                let (symbol, since) = (body.terms.symbol, Rules::ATTACHMENTS_SINCE);
+                tracing::warn!(
+                    "{symbol} is defined without its corridors and extensions, which need rules version {since}. To set them: \
+                     lockstep rules {since}; lockstep bands {symbol}"
+                );
+                attachments.clear();
+            }
+        }
+        OwnCommand { attachments, ..encode(&founding) }
+    }
+
+    /// Reports where the configuration contradicts the log, and queues its new entries. A new exchange gets all entries
+    /// anyway.
+    fn compare(&mut self, present: &Defined, is_new: bool) {
+        let configuration = &self.configuration;
+        let found = configuration.compare(&present.definitions);
+        if self.rules >= NAMING {
+            self.names = found.names.into();
+        }
+        if is_new {
+            return;
+        }
+        for contradiction in found.contradictions.iter().take(MOST_NAMED) {
+            tracing::warn!("the configuration contradicts the log, which counts: {contradiction}");
+        }
+        for difference in found.differences.iter().take(MOST_NAMED) {
+            tracing::warn!("the configuration differs from the log: {difference}");
+        }
+        let more = [found.contradictions.len(), found.differences.len()]
+            .map(|count| count.saturating_sub(MOST_NAMED));
+        if more != [0, 0] {
+            let more = more[0] + more[1];
+            tracing::warn!(more, "further entries of the configuration differ from the log");
+        }
+        let may_define = configuration.operators.entries.is_empty();
+        for (nth, addition) in found.additions.iter().enumerate() {
+            let (name, define) = (&addition.name, &addition.define);
+            let is_fractional = |command: &FoundingCommand| match command {
+                FoundingCommand::Instrument(body) => {
+                    body.terms.quantity_decimals() > 0 && FRACTIONS > self.rules
+                }
+                _ => false,
+            };
+            if addition.commands.iter().any(is_fractional) {
+                tracing::warn!(
+                    "new in the configuration: {name} has quantity_decimals, which need rules version {FRACTIONS}. It is not defined, and \
+                     neither are the new entries after it. Activate the rules, then add it: lockstep rules {FRACTIONS}; lockstep define {define}"
+                );
+                break;
+            }
+            let is_fine = |command: &FoundingCommand| matches!(command, FoundingCommand::Currency(body) if body.decimals > 12);
+            if !self.rules.allows_fine_currencies() && addition.commands.iter().any(is_fine) {
+                tracing::warn!(
+                    "new in the configuration: {name} has more than 12 decimals, which need rules version 6. It is not defined, and \
+                     neither are the new entries after it. Activate the rules, then add it: lockstep rules 6; lockstep define {define}"
+                );
+                break;
+            }
+            let has_market = matches!(addition.entry, Entry::Instrument(id) if configuration.extensions.markets.contains_key(&id));
+            if has_market && !self.rules.has_assets() {
+                tracing::warn!(
+                    "new in the configuration: {name} has a base asset, ticks, a rebate or fee_tiers, which need rules version 6. It is \
+                     not defined, and neither are the new entries after it. Activate the rules, then add it: lockstep rules 6; lockstep \
+                     define {define}"
+                );
+                break;
+            }
+            if may_define {
+                tracing::info!("new in the configuration: {name} is defined in the log");
+                self.additions.push_back(addition.commands.clone());
+            } else if nth < MOST_NAMED {
+                tracing::warn!(
+                    "new in the configuration, and not in the log: {name}. An operator adds it: lockstep define {define}"
+                );
+            }
+        }
+        // The last leader may have been lost among the commands of one entry.
+        for group in groups(&configuration.founding()) {
+            let rest = present.missing_commands(&group);
+            if !rest.is_empty() {
+                self.additions.push_front(rest);
+            }
+        }
+    }
+}
+
+/// Groups the commands by their entry of the configuration.
+fn groups(founding: &[FoundingCommand]) -> Vec<Vec<FoundingCommand>> {
+    let mut groups = std::collections::BTreeMap::new();
+    for founding in founding {
+        groups.entry(founding.entry()).or_insert_with(Vec::new).push(*founding);
+    }
+    groups.into_values().collect()
+}

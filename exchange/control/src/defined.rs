@@ -1,0 +1,165 @@
+//! What the log defines, as far as a new leader needs it.
+
+use app::{Logged, OwnCommand};
+use node::FoundingCommand;
+use node::configuration::Definitions;
+use wire::frame::{FRAME_HEADER_LEN, Origin};
+use wire::{AttachmentBuffer, Command, Event, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, SourceSeq, prelude};
+
+/// A pure function of the frames up to some position, or of a snapshot and the frames after it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Defined {
+    pub(crate) definitions: Definitions,
+    /// The administrative commands of sequencers at the end of the log. A leader may have been lost before it stamped the
+    /// rest of a group.
+    last: Vec<Logged>,
+}
+
+impl Defined {
+    /// From the definitions in a snapshot.
+    pub(crate) fn restore(events: &[u8]) -> Self {
+        let mut definitions = Definitions::default();
+        for bytes in prelude::messages(events) {
+            // A later release may have events that this one cannot read.
+            if let Ok(event) = Event::read(bytes)
+                && let Ok(data) = event.data()
+            {
+                definitions.handle_attached(&data, event.attachments());
+            }
+        }
+        Self { definitions, last: Vec::new() }
+    }
+
+    /// Applies the next frame.
+    pub(crate) fn apply(&mut self, frame: &Logged) {
+        if let Logged::Administration { kind, body, .. } = frame
+            && let Ok(command) = Command::read(*kind, body)
+        {
+            self.definitions.handle_command(&command);
+        }
+        match frame {
+            Logged::Administration { is_own: true, .. } => self.last.push(frame.clone()),
+            Logged::Beginning => {}
+            _ => self.last.clear(),
+        }
+    }
+
+    /// The rest of a group of commands of which the last leader has stamped only the first ones. Empty if it has stamped
+    /// none or all.
+    pub(crate) fn missing_commands(&self, commands: &[FoundingCommand]) -> Vec<FoundingCommand> {
+        let (there, missing): (Vec<FoundingCommand>, Vec<FoundingCommand>) =
+            commands.iter().partition(|founding| {
+                let OwnCommand { kind, body, .. } = encode(founding);
+                self.last.contains(&Logged::Administration { kind, body: body.into(), is_own: true })
+            });
+        if there.is_empty() { Vec::new() } else { missing }
+    }
+}
+
+/// A founding command as the sequencer takes it, without attachments.
+#[must_use]
+pub fn encode(founding: &FoundingCommand) -> OwnCommand {
+    let mut frame = [0; MAX_FRAME_LEN];
+    let origin = Origin {
+        source: NodeId(0),
+        incarnation: Incarnation(0),
+        source_seq: SourceSeq(0),
+        received: Nanos(0),
+    };
+    let length = founding.write(&mut frame, origin);
+    let kind = wire::frame::kind_of(&frame).expect("it was just written");
+    OwnCommand {
+        kind: kind as u8,
+        body: frame[FRAME_HEADER_LEN..length].into(),
+        attachments: AttachmentBuffer::default(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use node::Configuration;
+    use wire::command::{CommitStart, EpochOpen, EpochStart, LoggerMember, MAX_LOGGERS, Tick};
+    use wire::{CommandBody, Epoch, Frame, Position, frame};
+
+    const MARKET: &str = "\n[[account]]\nid = 3\nparticipant = 1\nmoney = [{ currency = \"USD\", amount = \"5\" }]\nshares = [{ symbol = \"AMZN\", qty = 7 }]\n";
+
+    fn described(more: &str) -> Configuration {
+        let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../cluster.toml");
+        let text = std::fs::read_to_string(&path).expect("the default cluster");
+        Configuration::parse(&path, &(text + more)).expect("a good cluster")
+    }
+
+    /// A log and its state.
+    #[derive(Clone, Default)]
+    struct History {
+        state: Defined,
+        at: Position,
+    }
+
+    impl History {
+        fn stamp(&mut self, write: impl FnOnce(&mut [u8; MAX_FRAME_LEN], Origin) -> usize) {
+            let origin = Origin {
+                source: NodeId(1),
+                incarnation: Incarnation(0),
+                source_seq: SourceSeq(0),
+                received: Nanos(1),
+            };
+            let mut bytes = [0; MAX_FRAME_LEN];
+            let length = write(&mut bytes, origin);
+            self.at = frame::stamp(&mut bytes[..length], self.at, Epoch(1), Nanos(1));
+            self.state.apply(&Logged::of(&Frame::read(&bytes[..length]).expect("just stamped")));
+        }
+
+        fn append(&mut self, body: &impl CommandBody) {
+            self.stamp(|to, origin| frame::write(to, origin, body));
+        }
+
+        fn begin_epoch(&mut self) {
+            let Position { epoch, seq, chain } = self.at;
+            self.append(&EpochStart {
+                parent_epoch: epoch,
+                sequencer: NodeId(1),
+                logger_count: 1,
+                parent_seq: seq,
+                parent_chain: chain,
+                nonce: 1,
+                cluster: 1,
+                loggers: [LoggerMember::default(); MAX_LOGGERS],
+                opening: CommitStart::AtStart,
+                adopted: Default::default(),
+                reserved: [0; 6],
+            });
+        }
+
+        fn found(&mut self, commands: &[FoundingCommand]) {
+            commands.iter().for_each(|founding| self.stamp(|to, origin| founding.write(to, origin)));
+        }
+    }
+
+    #[test]
+    fn a_new_account_gets_its_initial_balances_once_though_a_leader_is_lost_before_the_last() {
+        let mut founded = History::default();
+        founded.found(&described("").founding());
+        founded.append(&EpochOpen {});
+        let added = described(MARKET).compare(&founded.state.definitions).additions;
+        let [account] = &added[..] else { panic!("one account is new: {added:?}") };
+        assert_eq!(account.commands.len(), 3);
+        for stamped in 0..=account.commands.len() {
+            let mut history = founded.clone();
+            history.found(&account.commands[..stamped]);
+            // The next leader begins its epoch.
+            history.begin_epoch();
+            let rest = history.state.missing_commands(&account.commands);
+            let again = described(MARKET).compare(&history.state.definitions).additions;
+            if stamped == 0 {
+                assert_eq!((rest.len(), again.len()), (0, 1));
+            } else {
+                assert_eq!((rest.as_slice(), again.len()), (&account.commands[stamped..], 0));
+            }
+            // Once another command follows, the group was complete.
+            history.append(&Tick {});
+            assert_eq!(history.state.missing_commands(&account.commands), []);
+        }
+    }
+}

@@ -1,0 +1,365 @@
+//! Looks the ids of orders and of requests to the ledger up in the index of used ones, since engines remember only the
+//! latest.
+
+use crate::exchange::reference_data::DefaultAccounts;
+use crate::fix::requests::{LedgerRequest, PossResendRequest, Request};
+use crate::session::Out;
+use frontend::CommandSender;
+use identifiers::{IdFile, IdLookup, IdOwner, IdReader};
+use wire::batch::{self, FirstAnswer, Operation, Operations, RecalledId};
+use wire::command::{
+    CancelOrder, NewOrder, OpenAccount, ReplaceOrder, ResolveHold, ResolveSent, SendMoney, StatusRequest,
+    TransferLegs, TransferMoney,
+};
+use wire::extension::{ChangeIdCheck, Extended, IdCheck, LedgerIdCheck, PossibleResend, Resent};
+use wire::extra::RecallIds;
+use wire::{
+    AttachmentBuffer, AttachmentKind, ClOrdId, CommandBody, Event, FrameError, Nanos, NodeId, OrderId,
+    ParticipantId, Rules, Seq, SessionId,
+};
+use zerocopy::{Immutable, IntoBytes};
+
+/// The index of the client order ids that were used on this trading day, and of the ids of all requests to the ledger. It
+/// never waits for a disk.
+pub trait UsedIdIndex: Send {
+    /// Takes the latest ids. Returns the command up to which the next look-ups are complete; `None` while there is no
+    /// index.
+    fn refresh(&mut self) -> Option<Seq>;
+
+    /// Looks up an id of a session or participant.
+    fn find(&self, owner: IdOwner, id: ClOrdId) -> IdLookup;
+
+    /// The same for a request to the ledger, with its first answer if the index has that.
+    fn find_request(&self, participant: ParticipantId, id: ClOrdId) -> (IdLookup, Option<FirstAnswer>) {
+        (self.find(IdOwner::Participant(participant), id), None)
+    }
+
+    /// Starts to load the memory that a look-up of this id reads.
+    fn prefetch(&self, _owner: IdOwner, _id: ClOrdId) {}
+
+    /// Whether it is so far behind the events that ledger batches are to wait.
+    fn is_behind(&self) -> bool {
+        false
+    }
+
+    /// Gets the committed events that the gateway receives, in their order.
+    ///
+    /// # Errors
+    /// The event cannot be read.
+    fn handle_event(&mut self, _event: &Event<'_>) -> Result<(), FrameError> {
+        Ok(())
+    }
+
+    /// No further event has arrived for now.
+    fn end_events(&mut self) {}
+
+    /// Gets the messages of the control group, which tell whose events count.
+    fn handle_control(&mut self, _now: Nanos, _from: NodeId, _message: &cluster::Message) {}
+}
+
+impl<F: IdFile> UsedIdIndex for IdReader<F> {
+    fn refresh(&mut self) -> Option<Seq> {
+        Self::refresh(self)
+    }
+
+    fn find(&self, owner: IdOwner, id: ClOrdId) -> IdLookup {
+        Self::find(self, owner, id)
+    }
+
+    fn find_request(&self, participant: ParticipantId, id: ClOrdId) -> (IdLookup, Option<FirstAnswer>) {
+        Self::find_request(self, participant, id)
+    }
+}
+
+/// What the gateway knows of the ids in a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RequestIds {
+    /// Nothing: the engine decides by what it remembers.
+    Unchecked,
+    Checked(ChangeIdCheck),
+    /// Of a request to the ledger that is no batch.
+    Ledger(LedgerIdCheck),
+    /// The index reads the answer from its disk, or is catching up.
+    Loading,
+}
+
+impl RequestIds {
+    /// What is sent with a cancel or replace.
+    fn of_change(self) -> Option<ChangeIdCheck> {
+        match self {
+            Self::Checked(ids) => Some(ids),
+            Self::Unchecked | Self::Ledger(_) | Self::Loading => None,
+        }
+    }
+
+    /// What is sent with a request that names no other one.
+    fn own(self) -> Option<IdCheck> {
+        self.of_change().map(|ids| ids.own)
+    }
+
+    /// Whether the index has found the request's own id in use.
+    pub(crate) fn is_reused(self) -> bool {
+        self.own().is_some_and(|own| { own.known } != OrderId(0))
+    }
+
+    /// What is sent with a request to the ledger.
+    fn of_ledger(self) -> Option<LedgerIdCheck> {
+        if let Self::Ledger(check) = self { Some(check) } else { None }
+    }
+}
+
+/// The ids of a request about an order, and whose they are: its own, and the one of the order that it changes.
+fn ids_of(request: &Request) -> Option<(IdOwner, ClOrdId, Option<ClOrdId>)> {
+    let new = |order: &NewOrder| (IdOwner::Session(order.session), order.cl_ord_id, None);
+    let cancel = |cancel: &CancelOrder| {
+        (IdOwner::Session(cancel.session), cancel.cl_ord_id, Some(cancel.orig_cl_ord_id))
+    };
+    let replace = |replace: &ReplaceOrder| {
+        (IdOwner::Session(replace.session), replace.cl_ord_id, Some(replace.orig_cl_ord_id))
+    };
+    Some(match request {
+        Request::New(order) => new(order),
+        Request::Cancel(body) => cancel(body),
+        Request::Replace(body) => replace(body),
+        Request::Status(query) => (IdOwner::Session(query.session), query.cl_ord_id, None),
+        Request::PossResend(PossResendRequest::New(Extended { body, .. })) => new(body),
+        Request::PossResend(PossResendRequest::Cancel(Extended { body, .. })) => cancel(body),
+        Request::PossResend(PossResendRequest::Replace(Extended { body, .. })) => replace(body),
+        _ => return None,
+    })
+}
+
+/// The gateway's end of the index.
+#[derive(Default)]
+pub(crate) struct UsedIds {
+    index: Option<Box<dyn UsedIdIndex>>,
+    /// The command up to which the gateway knows whose session is whose. The index may be ahead of that.
+    known_owners: Seq,
+    /// The used ids of the request to the ledger that was looked up last.
+    recalled: Vec<RecalledId>,
+}
+
+impl UsedIds {
+    pub(crate) fn new(index: Box<dyn UsedIdIndex>) -> Self {
+        Self { index: Some(index), ..Self::default() }
+    }
+
+    /// The gateway knows the participants of all sessions as of this command.
+    pub(crate) fn set_known_owners(&mut self, upto: Seq) {
+        self.known_owners = upto;
+    }
+
+    /// Takes the next committed event.
+    #[inline]
+    pub(crate) fn handle_event(&mut self, event: &Event<'_>) -> Result<(), FrameError> {
+        self.known_owners = event.cause().seq;
+        self.index.as_mut().map_or(Ok(()), |index| index.handle_event(event))
+    }
+
+    /// No further event has arrived for now.
+    pub(crate) fn end_events(&mut self) {
+        self.index.iter_mut().for_each(|index| index.end_events());
+    }
+
+    /// Takes a message of the control group.
+    pub(crate) fn handle_control(&mut self, now: Nanos, from: NodeId, message: &cluster::Message) {
+        if let Some(index) = &mut self.index {
+            index.handle_control(now, from, message);
+        }
+    }
+
+    /// Whether a request has to wait for the index to catch up.
+    pub(crate) fn must_wait(&self, request: &Request) -> bool {
+        matches!(request, Request::Ledger(LedgerRequest::Batch(_)))
+            && self.index.as_ref().is_some_and(|index| index.is_behind())
+    }
+
+    /// Looks up the ids of a request. For a batch the results are written into its operations, which are `attached`.
+    pub(crate) fn check(
+        &mut self,
+        request: &Request,
+        rules: Rules,
+        accounts: &DefaultAccounts,
+        attached: &mut AttachmentBuffer,
+    ) -> RequestIds {
+        // Engines of earlier rules remember all ids of the day, and do not know the extension.
+        if !rules.forgets_old_ids() {
+            return RequestIds::Unchecked;
+        }
+        let Some(index) = &mut self.index else { return RequestIds::Unchecked };
+        let Some(checked) = index.refresh().filter(|checked| *checked != Seq(0)) else {
+            return RequestIds::Unchecked;
+        };
+        if let Request::Ledger(request) = request {
+            self.recalled.clear();
+            let recalled = rules.recalls_forgotten_ids().then_some(&mut self.recalled);
+            let lookup =
+                LedgerLookup { index: index.as_ref(), checked: checked.min(self.known_owners), recalled };
+            return lookup.check(request, accounts, attached);
+        }
+        let Some((owner, own, original)) = ids_of(request) else { return RequestIds::Unchecked };
+        original.into_iter().for_each(|id| index.prefetch(owner, id));
+        let mut is_loading = false;
+        let mut find = |id| match index.find(owner, id) {
+            IdLookup::Unused => Some(OrderId(0)),
+            IdLookup::Used(command) => Some(OrderId(command.0)),
+            IdLookup::Loading => {
+                is_loading = true;
+                Some(OrderId(0))
+            }
+            IdLookup::Unreadable => None,
+        };
+        let (Some(known), Some(original)) = (find(own), original.map_or(Some(OrderId(0)), &mut find)) else {
+            return RequestIds::Unchecked;
+        };
+        if is_loading {
+            return RequestIds::Loading;
+        }
+        RequestIds::Checked(ChangeIdCheck { own: IdCheck { checked, known }, original })
+    }
+
+    /// Sends the first answers that the last look-up has found, before its request. Without room for both, the request is turned away
+    /// if the engine has forgotten its id.
+    pub(crate) fn recall(
+        &mut self,
+        now: Nanos,
+        session: SessionId,
+        commands: &mut CommandSender,
+        out: Out<'_>,
+    ) {
+        if !self.recalled.is_empty() && commands.admission.in_flight() + 1 < commands.admission.limit() {
+            let of_request = std::mem::take(&mut commands.attached);
+            commands.attached.add_bytes(AttachmentKind::RecalledIds, self.recalled.as_bytes());
+            commands.send_extra(now, &RecallIds { session }, out);
+            commands.attached = of_request;
+        }
+        self.recalled.clear();
+    }
+}
+
+/// Looks up the ids of one request to the ledger.
+struct LedgerLookup<'a> {
+    index: &'a dyn UsedIdIndex,
+    checked: Seq,
+    /// Gets the used ones, if the engine takes them.
+    recalled: Option<&'a mut Vec<RecalledId>>,
+}
+
+impl LedgerLookup<'_> {
+    fn check(
+        mut self,
+        request: &LedgerRequest,
+        accounts: &DefaultAccounts,
+        attached: &mut AttachmentBuffer,
+    ) -> RequestIds {
+        let sender = accounts.participant(request.session());
+        match request {
+            _ if self.checked == Seq(0) => RequestIds::Unchecked,
+            LedgerRequest::Batch(_) => self.check_batch(sender, accounts, attached),
+            _ => self.find(sender, request.id()),
+        }
+    }
+
+    /// Writes into each operation what the index says of its id. One that is not known yet stays unchecked.
+    fn check_batch(
+        mut self,
+        sender: Option<ParticipantId>,
+        accounts: &DefaultAccounts,
+        attached: &mut AttachmentBuffer,
+    ) -> RequestIds {
+        let Ok(operations) = Operations::of(attached.get()) else { return RequestIds::Unchecked };
+        let owner_of = |operation: &Operation<'_>| match operation.acts_for() {
+            Some(acts_for) => accounts.participant(acts_for.key),
+            None => operation.booked_for().or(sender),
+        };
+        for operation in operations.iter() {
+            self.index
+                .prefetch(IdOwner::Participant(owner_of(&operation).unwrap_or_default()), operation.id());
+        }
+        let mut is_loading = false;
+        batch::set_checks(attached, |operation| {
+            let found = self.find(owner_of(operation), operation.id());
+            is_loading |= found == RequestIds::Loading;
+            found.of_ledger().unwrap_or(LedgerIdCheck::unused_up_to(Seq(0)))
+        });
+        if is_loading || self.index.is_behind() { RequestIds::Loading } else { RequestIds::Unchecked }
+    }
+
+    fn find(&mut self, owner: Option<ParticipantId>, id: ClOrdId) -> RequestIds {
+        let Some(participant) = owner else { return RequestIds::Unchecked };
+        match (self.index.find_request(participant, id), &mut self.recalled) {
+            ((IdLookup::Unused, _), _) => RequestIds::Ledger(LedgerIdCheck::unused_up_to(self.checked)),
+            // Unchecked, it is only turned away if the engine forgets the id between the two commands.
+            ((IdLookup::Used(first), Some(answer)), Some(recalled)) => {
+                recalled.push(RecalledId { participant, id, first, answer });
+                RequestIds::Unchecked
+            }
+            ((IdLookup::Used(first), _), _) => RequestIds::Ledger(LedgerIdCheck::first_used_by(first)),
+            ((IdLookup::Loading, _), _) => RequestIds::Loading,
+            ((IdLookup::Unreadable, _), _) => RequestIds::Unchecked,
+        }
+    }
+}
+
+/// A command that can carry what was looked up.
+pub(crate) trait CheckedCommand: CommandBody + Copy {
+    /// What it carries.
+    type Check: IntoBytes + Immutable + Copy;
+
+    fn check(ids: RequestIds) -> Option<Self::Check>;
+}
+
+macro_rules! checked_commands {
+    ($($command:ty: $check:ty = $read:path;)*) => {
+        $(impl CheckedCommand for $command {
+            type Check = $check;
+
+            fn check(ids: RequestIds) -> Option<$check> {
+                $read(ids)
+            }
+        })*
+    };
+}
+checked_commands! {
+    NewOrder: IdCheck = RequestIds::own;
+    StatusRequest: IdCheck = RequestIds::own;
+    CancelOrder: ChangeIdCheck = RequestIds::of_change;
+    ReplaceOrder: ChangeIdCheck = RequestIds::of_change;
+    OpenAccount: LedgerIdCheck = RequestIds::of_ledger;
+    TransferMoney: LedgerIdCheck = RequestIds::of_ledger;
+    ResolveHold: LedgerIdCheck = RequestIds::of_ledger;
+    TransferLegs: LedgerIdCheck = RequestIds::of_ledger;
+    SendMoney: LedgerIdCheck = RequestIds::of_ledger;
+    ResolveSent: LedgerIdCheck = RequestIds::of_ledger;
+}
+
+/// Sends a command with what is known of its ids. The caller has checked the pressure.
+pub(crate) fn send_checked<B: CheckedCommand>(
+    commands: &mut CommandSender,
+    now: Nanos,
+    body: B,
+    ids: RequestIds,
+    out: Out<'_>,
+) {
+    match B::check(ids) {
+        Some(extension) => commands.send(now, &Extended { body, extension }, out),
+        None => commands.send(now, &body, out),
+    }
+}
+
+/// The same for a command that the client may have sent before.
+pub(crate) fn send_possible_resend<B: CheckedCommand>(
+    commands: &mut CommandSender,
+    now: Nanos,
+    request: Extended<B, PossibleResend>,
+    ids: RequestIds,
+    out: Out<'_>,
+) {
+    let Extended { body, extension: possible_resend } = request;
+    match B::check(ids) {
+        Some(check) => {
+            commands.send(now, &Extended { body, extension: Resent { check, possible_resend } }, out);
+        }
+        None => commands.send(now, &request, out),
+    }
+}

@@ -1,0 +1,202 @@
+//! The sessions and their threads, as a gateway drives them.
+
+use crate::exchange::beginning::{self, RestoredState};
+use crate::io::used_ids::{self, IdIndexWriter};
+use crate::{ClientSessions, PasswordThread, PasswordVerifier, SessionsConfig, UsedIdIndex};
+use anyhow::Context;
+use archive::{FetchedReports, SnapshotMetadata};
+use cluster::{Message, Role};
+use frontend::{ClientEvent, CommandSender, ConnectionId, Frontend, FrontendStatus, Out, Restrictions};
+use node::{Idle, Started};
+use std::ops::RangeInclusive;
+use std::sync::{Arc, OnceLock};
+use wire::{CommandKind, Event, FrameError, Nanos, NodeId};
+
+/// The frontend of the exchange.
+pub struct ExchangeFrontend {
+    config: SessionsConfig,
+    sessions: ClientSessions,
+    /// `None`: a Logon needs no password.
+    verifier: Option<Box<dyn PasswordVerifier + Send>>,
+    id_index: Option<IdIndexWriter>,
+    /// Wakes the gateway's thread when a password was checked.
+    waker: Arc<OnceLock<Arc<mio::Waker>>>,
+}
+
+impl ExchangeFrontend {
+    /// One without threads, which knows nothing of the exchange yet.
+    #[must_use]
+    pub fn new(config: &SessionsConfig) -> Self {
+        Self {
+            config: config.clone(),
+            sessions: ClientSessions::new(config),
+            verifier: None,
+            id_index: None,
+            waker: Arc::default(),
+        }
+    }
+
+    /// The frontend of a gateway's process.
+    ///
+    /// # Errors
+    /// One of its files or threads cannot be opened.
+    pub fn open(started: &Started, commit_gate: bool) -> anyhow::Result<Self> {
+        let Started { description: configuration, node, .. } = started;
+        let fix = &configuration.fix;
+        let (used_ids, id_index) = used_ids::start(started, commit_gate)
+            .context("cannot start the thread for used client order ids")?;
+        let mut gateway =
+            Self::new(&SessionsConfig::of(configuration, node)).with_used_ids(Box::new(used_ids));
+        gateway.id_index = Some(id_index);
+        if let Some(file) = &fix.credentials {
+            let waker = Arc::clone(&gateway.waker);
+            let wake = move || {
+                if let Some(Err(error)) = waker.get().map(|waker| waker.wake()) {
+                    tracing::warn!(%error, "cannot wake the gateway's thread; it looks again by itself");
+                }
+            };
+            gateway = gateway.with_passwords(Box::new(PasswordThread::open(file, started, wake)?));
+        } else if node.listeners.fix.is_some() || fix.tls.as_ref().is_none_or(|tls| !tls.client_required) {
+            tracing::warn!(
+                "no fix.credentials: anybody who reaches this gateway can log on as any session. It trusts its network"
+            );
+        }
+        tracing::info!(
+            comp_id = fix.comp_id,
+            sessions = configuration.sessions.len(),
+            "taking the sessions' clients"
+        );
+        Ok(gateway)
+    }
+
+    /// Requires a password of every Logon, which `verifier` checks.
+    #[must_use]
+    pub fn with_passwords(mut self, verifier: Box<dyn PasswordVerifier + Send>) -> Self {
+        self.sessions.require_passwords();
+        self.verifier = Some(verifier);
+        self
+    }
+
+    /// Sends with each request what this index knows of its client order ids. Without, engines decide by the ids that
+    /// they remember.
+    #[must_use]
+    pub fn with_used_ids(mut self, index: Box<dyn UsedIdIndex>) -> Self {
+        self.sessions.set_used_ids(index);
+        self
+    }
+
+    /// The clients' sessions.
+    #[must_use]
+    pub fn sessions(&self) -> &ClientSessions {
+        &self.sessions
+    }
+}
+
+impl Frontend for ExchangeFrontend {
+    const TIMED_KINDS: RangeInclusive<u8> = CommandKind::NewOrder as u8..=CommandKind::ReplaceOrder as u8;
+
+    #[inline]
+    fn commands(&self) -> &CommandSender {
+        &self.sessions.commands
+    }
+
+    #[inline]
+    fn commands_mut(&mut self) -> &mut CommandSender {
+        &mut self.sessions.commands
+    }
+
+    #[inline]
+    fn status(&self) -> FrontendStatus<'_> {
+        let sessions = &self.sessions;
+        FrontendStatus {
+            is_open: sessions.is_open(),
+            sessions: sessions.logged_on(),
+            unanswered: sessions.unanswered(),
+            last_event: sessions.last_event(),
+            cluster_rules: sessions.rules(),
+            shed: sessions.shed(),
+        }
+    }
+
+    fn handle_client(&mut self, now: Nanos, connection: ConnectionId, event: ClientEvent<'_>, out: Out<'_>) {
+        self.sessions.handle_client(now, connection, event, out);
+    }
+
+    fn handle_event(&mut self, now: Nanos, event: &Event<'_>) -> Result<(), FrameError> {
+        self.sessions.handle_event(now, event)
+    }
+
+    fn handle_fetched(&mut self, now: Nanos, fetched: &FetchedReports) -> Result<(), FrameError> {
+        self.sessions.handle_fetched(now, fetched)
+    }
+
+    fn handle_control(&mut self, now: Nanos, from: NodeId, message: &Message) {
+        self.sessions.handle_control(now, from, message);
+        if matches!(message, Message::Heartbeat(heartbeat) if heartbeat.role == Role::Gateway) {
+            self.sessions.handle_gateway_alive(now, from);
+        }
+    }
+
+    fn set_restrictions(&mut self, now: Nanos, restrictions: Restrictions, out: Out<'_>) {
+        self.sessions.set_halted(restrictions.is_halted);
+        self.sessions.set_drained(now, restrictions.is_drained, out);
+    }
+
+    fn do_work(&mut self, now: Nanos, answered: u64, out: Out<'_>) -> usize {
+        let Self { sessions, verifier, .. } = self;
+        sessions.end_events();
+        sessions.handle_answered(answered);
+        let mut work = 0;
+        if let Some(verifier) = verifier {
+            while let Some((connection, verdict)) = verifier.poll() {
+                sessions.handle_verdict(now, connection, verdict, out);
+                work += 1;
+            }
+            while verifier.has_room()
+                && let Some(check) = sessions.poll_password_check(now)
+            {
+                verifier.submit(check);
+                work += 1;
+            }
+        }
+        work + sessions.handle_time(now, out)
+    }
+
+    fn is_idle(&self, now: Nanos) -> bool {
+        self.sessions.is_idle(now)
+    }
+
+    fn next_deadline(&self) -> Option<Nanos> {
+        self.sessions.next_deadline()
+    }
+
+    fn check_snapshot(snapshot: &SnapshotMetadata) -> Result<(), String> {
+        beginning::check_snapshot(snapshot)
+    }
+
+    fn restore(&mut self, snapshot: &SnapshotMetadata) -> anyhow::Result<()> {
+        Ok(self.sessions.begin_with(RestoredState::of(snapshot, self.config.gateway)?)?)
+    }
+
+    fn restart(&mut self, now: Nanos, out: Out<'_>) {
+        self.sessions.restart(now, &self.config, out);
+    }
+
+    fn begin_shutdown(&mut self, now: Nanos) {
+        self.sessions.begin_shutdown(now);
+    }
+
+    fn handle_shutdown(&mut self, now: Nanos, out: Out<'_>) {
+        self.sessions.handle_shutdown(now, out);
+    }
+
+    fn on_start(&mut self, idle: &Idle) {
+        self.waker.get_or_init(|| idle.waker());
+    }
+
+    fn close(&mut self) {
+        if let Some(index) = self.id_index.take() {
+            index.finish();
+        }
+    }
+}

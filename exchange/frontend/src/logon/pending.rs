@@ -1,0 +1,337 @@
+//! Connections that have not logged on yet, and the limits that keep them cheap.
+
+use crate::logon::identity::{
+    FirstMessage, LogonCredentials, PasswordCheck, PasswordVerdict, read_first_message,
+};
+use crate::logon::throttle::{LoginThrottle, ThrottleSettings};
+use crate::session::ConnectionId;
+use fix::FieldTable;
+use frontend::{ConnectionRefusal, RefusalLog};
+use std::collections::{BTreeMap, VecDeque};
+use std::net::IpAddr;
+use wire::Nanos;
+use wire::keys::TokenHash;
+use zeroize::Zeroizing;
+
+/// Limits for connections that have not logged on.
+#[derive(Clone, Copy, Debug)]
+pub struct PendingLogonLimits {
+    /// Time from the connection to an accepted Logon.
+    pub logon_timeout: Nanos,
+    /// The longest Logon, in bytes.
+    pub max_logon_bytes: usize,
+    /// Bytes that a connection may send before its Logon is accepted.
+    pub max_received_bytes: usize,
+    /// Connections that have not logged on, at the same time.
+    pub max_connections: usize,
+    /// Slows down clients that guess passwords.
+    pub throttle: ThrottleSettings,
+}
+
+impl PendingLogonLimits {
+    /// Those of `[fix]`.
+    #[must_use]
+    pub fn of(fix: &node::configuration::Fix) -> Self {
+        Self {
+            logon_timeout: fix.logon_timeout,
+            max_logon_bytes: fix.max_logon,
+            max_received_bytes: fix.max_before_logon,
+            max_connections: fix.max_strangers,
+            throttle: ThrottleSettings {
+                max_failures: fix.failed_logons,
+                retry_interval: fix.failed_logon_wait,
+            },
+        }
+    }
+}
+
+/// All connections that have not logged on, at a gateway or a publisher. Their numbers must rise.
+pub struct PendingLogons {
+    limits: PendingLogonLimits,
+    /// Whether a Logon needs a password.
+    needs_password: bool,
+    /// The passwords that the log has, by CompID. They are always needed.
+    logged_passwords: BTreeMap<Vec<u8>, TokenHash>,
+    connections: BTreeMap<ConnectionId, PendingLogon>,
+    /// Connections whose password waits to be checked, in the order of their Logons.
+    queue: VecDeque<ConnectionId>,
+    /// Checks that were submitted. A wrong password counts even if its connection is gone.
+    submitted: BTreeMap<ConnectionId, SubmittedCheck>,
+    /// Refused connections that are still to be closed.
+    refused: Vec<ConnectionId>,
+    throttle: LoginThrottle,
+    log: RefusalLog,
+    fields: FieldTable,
+}
+
+struct PendingLogon {
+    address: IpAddr,
+    /// The CompIDs that its certificate names, if it has one.
+    certified: Option<Vec<String>>,
+    received: Zeroizing<Vec<u8>>,
+    deadline: Nanos,
+    state: LogonState,
+}
+
+enum LogonState {
+    /// The Logon is not complete.
+    AwaitingLogon,
+    /// The password waits to be checked.
+    Queued(LogonCredentials),
+    /// The password is being checked.
+    Checking,
+}
+
+struct SubmittedCheck {
+    address: IpAddr,
+    comp_id: Vec<u8>,
+}
+
+/// What to do with a connection that has sent something, or whose password was checked.
+pub enum LogonDecision {
+    /// Nothing yet.
+    Wait,
+    /// Close it without an answer.
+    Close,
+    /// Hand it to its session.
+    Accept(IdentifiedConnection),
+}
+
+/// A connection whose CompID is known and, where that is required, authenticated.
+pub struct IdentifiedConnection {
+    /// Where it comes from.
+    pub address: IpAddr,
+    /// It has proved its CompID with a password or a certificate.
+    pub is_authenticated: bool,
+    /// SenderCompID (49) of its Logon.
+    pub comp_id: Vec<u8>,
+    /// The Logon, with the password overwritten, and the bytes that followed it.
+    pub received: Zeroizing<Vec<u8>>,
+}
+
+impl PendingLogons {
+    /// Begins without a connection, and requires no passwords.
+    #[must_use]
+    pub fn new(limits: PendingLogonLimits) -> Self {
+        Self {
+            limits,
+            needs_password: false,
+            logged_passwords: BTreeMap::new(),
+            connections: BTreeMap::new(),
+            queue: VecDeque::new(),
+            submitted: BTreeMap::new(),
+            refused: Vec::new(),
+            throttle: LoginThrottle::new(limits.throttle),
+            log: RefusalLog::default(),
+            fields: FieldTable::new(),
+        }
+    }
+
+    /// Requires a password of every Logon from now on.
+    pub fn require_passwords(&mut self) {
+        self.needs_password = true;
+    }
+
+    /// The session with this CompID has this password from now on.
+    pub fn set_password(&mut self, comp_id: Vec<u8>, password: TokenHash) {
+        self.logged_passwords.insert(comp_id, password);
+    }
+
+    /// Adds a connection. Returns another one that is to be closed if there are too many.
+    pub fn handle_connected(
+        &mut self,
+        now: Nanos,
+        connection: ConnectionId,
+        address: IpAddr,
+    ) -> Option<ConnectionId> {
+        let deadline = now.saturating_add(self.limits.logon_timeout);
+        let (received, state) = (Zeroizing::default(), LogonState::AwaitingLogon);
+        self.connections
+            .insert(connection, PendingLogon { address, certified: None, received, deadline, state });
+        let is_crowded = self.connections.len() > self.limits.max_connections;
+        if is_crowded { self.make_room(now, ConnectionRefusal::TooManyPending) } else { None }
+    }
+
+    /// Refuses a connection to make room for another: the oldest one of the address with the most
+    /// connections. So an address that takes all the room loses it first.
+    pub fn make_room(&mut self, now: Nanos, refusal: ConnectionRefusal) -> Option<ConnectionId> {
+        let mut counts = BTreeMap::<IpAddr, usize>::new();
+        for pending in self.connections.values() {
+            *counts.entry(pending.address).or_default() += 1;
+        }
+        let most = counts.values().max()?;
+        let (&oldest, _) = self.connections.iter().find(|(_, pending)| counts[&pending.address] == *most)?;
+        self.refuse(now, oldest, refusal, &[]);
+        Some(oldest)
+    }
+
+    /// The certificate of a connection was verified. It names these CompIDs; the connection can log on as no
+    /// other.
+    pub fn handle_certificate(&mut self, connection: ConnectionId, comp_ids: Vec<String>) {
+        if let Some(pending) = self.connections.get_mut(&connection) {
+            pending.certified = Some(comp_ids);
+        }
+    }
+
+    /// Forgets a connection that has ended.
+    pub fn handle_disconnected(&mut self, connection: ConnectionId) {
+        self.connections.remove(&connection);
+    }
+
+    /// Takes what a connection has sent.
+    pub fn handle_bytes(&mut self, now: Nanos, connection: ConnectionId, bytes: &[u8]) -> LogonDecision {
+        let Some(pending) = self.connections.get_mut(&connection) else { return LogonDecision::Wait };
+        let PendingLogon { address, certified, received, state, .. } = pending;
+        append(received, bytes);
+        if !matches!(state, LogonState::AwaitingLogon) {
+            if received.len() <= self.limits.max_received_bytes {
+                return LogonDecision::Wait;
+            }
+            return self.refuse(now, connection, ConnectionRefusal::TooMuchData, &[]);
+        }
+        let credentials = match read_first_message(received, self.limits.max_logon_bytes, &mut self.fields) {
+            FirstMessage::Incomplete => return LogonDecision::Wait,
+            FirstMessage::NotLogon => {
+                return self.refuse(now, connection, ConnectionRefusal::NotLogon, &[]);
+            }
+            FirstMessage::TooLong => {
+                return self.refuse(now, connection, ConnectionRefusal::LogonTooLong, &[]);
+            }
+            FirstMessage::Logon(credentials) => credentials,
+        };
+        let is_named = |names: &Vec<String>| names.iter().any(|name| name.as_bytes() == credentials.comp_id);
+        if !certified.as_ref().is_none_or(is_named) {
+            let refusal = ConnectionRefusal::CertificateMismatch;
+            return self.refuse(now, connection, refusal, &credentials.comp_id);
+        }
+        let logged = self.logged_passwords.get(&credentials.comp_id).copied();
+        if !self.needs_password && logged.is_none() {
+            return self.accept(connection, credentials.comp_id);
+        }
+        if self.throttle.remaining_wait(now, *address, &credentials.comp_id).is_some() {
+            return self.refuse(now, connection, ConnectionRefusal::Throttled, &credentials.comp_id);
+        }
+        if let Some(logged) = logged {
+            // Such a password is random and long, so its hash is a fast one.
+            let is_right = logged == TokenHash::of_token(credentials.password.expose());
+            self.submitted
+                .insert(connection, SubmittedCheck { address: *address, comp_id: credentials.comp_id });
+            return self.handle_verdict(
+                now,
+                connection,
+                if is_right { PasswordVerdict::Passed } else { PasswordVerdict::Wrong },
+            );
+        }
+        *state = LogonState::Queued(credentials);
+        self.queue.push_back(connection);
+        LogonDecision::Wait
+    }
+
+    /// Returns the next password to be checked.
+    pub fn poll_password_check(&mut self, now: Nanos) -> Option<PasswordCheck> {
+        loop {
+            let connection = self.queue.pop_front()?;
+            let Some(pending) = self.connections.get_mut(&connection) else { continue };
+            let address = pending.address;
+            let LogonState::Queued(credentials) = std::mem::replace(&mut pending.state, LogonState::Checking)
+            else {
+                continue;
+            };
+            // Other passwords from there may have failed while this one waited.
+            if self.throttle.remaining_wait(now, address, &credentials.comp_id).is_some() {
+                self.refuse(now, connection, ConnectionRefusal::Throttled, &credentials.comp_id);
+                self.refused.push(connection);
+                continue;
+            }
+            self.submitted
+                .insert(connection, SubmittedCheck { address, comp_id: credentials.comp_id.clone() });
+            return Some(PasswordCheck { connection, credentials });
+        }
+    }
+
+    /// Takes the result of a check.
+    pub fn handle_verdict(
+        &mut self,
+        now: Nanos,
+        connection: ConnectionId,
+        verdict: PasswordVerdict,
+    ) -> LogonDecision {
+        let Some(SubmittedCheck { address, comp_id }) = self.submitted.remove(&connection) else {
+            return LogonDecision::Wait;
+        };
+        let refusal = match verdict {
+            PasswordVerdict::Passed => return self.accept(connection, comp_id),
+            PasswordVerdict::Wrong => ConnectionRefusal::WrongPassword,
+            PasswordVerdict::Unknown => ConnectionRefusal::NoPassword,
+        };
+        self.throttle.record_failure(now, address, &comp_id);
+        self.refuse(now, connection, refusal, &comp_id)
+    }
+
+    /// Returns a connection that is to be closed: it was refused, or its time is over.
+    pub fn poll_closed(&mut self, now: Nanos) -> Option<ConnectionId> {
+        if let Some(connection) = self.refused.pop() {
+            return Some(connection);
+        }
+        let (&connection, pending) = self.connections.first_key_value()?;
+        if pending.deadline > now {
+            return None;
+        }
+        let refusal = match pending.state {
+            LogonState::AwaitingLogon => ConnectionRefusal::LogonTimeout,
+            LogonState::Queued(_) | LogonState::Checking => ConnectionRefusal::PasswordCheckTimeout,
+        };
+        self.refuse(now, connection, refusal, &[]);
+        Some(connection)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.connections.is_empty() && self.refused.is_empty()
+    }
+
+    pub(crate) fn next_deadline(&self) -> Option<Nanos> {
+        // Connections are ordered by their numbers, and all have the same time.
+        self.connections.values().next().map(|pending| pending.deadline)
+    }
+
+    /// Logs that a connection was refused though its Logon was accepted here.
+    pub fn log_refusal(&mut self, now: Nanos, refusal: ConnectionRefusal, identified: &IdentifiedConnection) {
+        self.log.log_refusal(now, refusal, identified.address, &identified.comp_id);
+    }
+
+    fn refuse(
+        &mut self,
+        now: Nanos,
+        connection: ConnectionId,
+        refusal: ConnectionRefusal,
+        comp_id: &[u8],
+    ) -> LogonDecision {
+        let Some(pending) = self.connections.remove(&connection) else { return LogonDecision::Wait };
+        self.log.log_refusal(now, refusal, pending.address, comp_id);
+        LogonDecision::Close
+    }
+
+    fn accept(&mut self, connection: ConnectionId, comp_id: Vec<u8>) -> LogonDecision {
+        match self.connections.remove(&connection) {
+            Some(PendingLogon { address, received, certified, .. }) => {
+                let is_authenticated = self.needs_password
+                    || certified.is_some()
+                    || self.logged_passwords.contains_key(&comp_id);
+                LogonDecision::Accept(IdentifiedConnection { address, is_authenticated, comp_id, received })
+            }
+            None => LogonDecision::Wait,
+        }
+    }
+}
+
+/// Like `extend_from_slice`, but no copy of the bytes stays behind in memory when the buffer grows: they may
+/// hold a password.
+fn append(to: &mut Zeroizing<Vec<u8>>, bytes: &[u8]) {
+    let needed = to.len() + bytes.len();
+    if needed > to.capacity() {
+        let mut larger = Zeroizing::new(Vec::with_capacity(needed.next_power_of_two()));
+        larger.extend_from_slice(to);
+        *to = larger;
+    }
+    to.extend_from_slice(bytes);
+}

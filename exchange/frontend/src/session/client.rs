@@ -1,0 +1,289 @@
+//! One client's session: the core, and on top of it the protocol of its present connection.
+
+use crate::fix::reports::ReportContext;
+use crate::session::Out;
+use crate::session::binary::BinarySession;
+use crate::session::core::SessionCore;
+use crate::session::delivery::{DeliveryDecision, DeliveryMark, events};
+use crate::session::fix::FixSession;
+use archive::ReportRange;
+use fix::session::Counters;
+use frontend::CommandSender;
+use sbe::session::RejectCode;
+use std::fmt;
+use wire::{ClOrdId, Event, FrameError, Nanos, ReportSeq};
+
+/// Why a valid request is not sent to the exchange.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Obstacle {
+    /// The session has asked for too much.
+    Quota,
+    /// The exchange cannot take it now.
+    Unavailable,
+}
+
+/// While `binary` has a connection, `fix` is disconnected and keeps its numbers.
+pub(crate) struct ClientSession {
+    pub(crate) core: SessionCore,
+    pub(crate) fix: FixSession,
+    pub(crate) binary: BinarySession,
+}
+
+impl ClientSession {
+    // -- the connection -------------------------------------------------------------------------------------
+
+    /// The session gets a connection that has sent these bytes.
+    pub(super) fn connected(&mut self, now: Nanos, bytes: &[u8]) {
+        if sbe::begins_message(bytes) {
+            self.binary.connected(now);
+        } else {
+            self.fix.session.connected(now);
+        }
+        self.handle_bytes(now, bytes);
+    }
+
+    pub(super) fn disconnected(&mut self, now: Nanos) {
+        self.binary.disconnected();
+        self.fix.session.disconnected(now);
+    }
+
+    pub(super) fn is_binary(&self) -> bool {
+        self.binary.connection.is_some()
+    }
+
+    pub(super) fn handle_bytes(&mut self, now: Nanos, bytes: &[u8]) {
+        match &mut self.binary.connection {
+            Some(binary) => binary.handle_bytes(now, bytes),
+            None => self.fix.session.handle_bytes(now, bytes),
+        }
+    }
+
+    pub(super) fn is_logged_on(&self) -> bool {
+        self.binary
+            .connection
+            .as_ref()
+            .map_or(self.fix.session.is_logged_on(), |binary| binary.is_logged_on())
+    }
+
+    /// Messages since the first connection, with those that could not be read.
+    pub(super) fn received_messages(&self) -> u64 {
+        let Counters { received, garbled, .. } = self.fix.session.counters();
+        received + garbled + self.binary.received()
+    }
+
+    pub(super) fn next_deadline(&self) -> Option<Nanos> {
+        match &self.binary.connection {
+            Some(binary) => binary.next_deadline(),
+            None => self.fix.session.next_deadline(),
+        }
+    }
+
+    pub(super) fn handle_timeout(&mut self, now: Nanos) {
+        match &mut self.binary.connection {
+            Some(binary) => binary.handle_timeout(now),
+            None => self.fix.session.handle_timeout(now),
+        }
+    }
+
+    /// Asks the client for a sign of life.
+    pub(super) fn probe(&mut self, now: Nanos) {
+        match &mut self.binary.connection {
+            Some(binary) => binary.probe(now),
+            None => self.fix.session.send_test_request(now),
+        }
+    }
+
+    /// Answers the Logon that the exchange has sequenced as report `opened`, and starts the reports.
+    pub(super) fn accept_logon(&mut self, now: Nanos, opened: ReportSeq) {
+        let delivery = &mut self.core.delivery;
+        let is_accepted = match &mut self.binary.connection {
+            Some(binary) => {
+                let after = binary.accept_logon(now, delivery.delivered(), opened);
+                after.map(|after| delivery.continue_after(after)).is_some()
+            }
+            None => self.fix.session.accept_logon(now).is_ok(),
+        };
+        if !is_accepted {
+            tracing::debug!(client = self.core.comp_id, "the client was gone before its logon was sequenced");
+        }
+        if self.is_logged_on() {
+            self.core.begin(now);
+        }
+    }
+
+    /// Refuses the pending Logon with this reason.
+    pub(super) fn refuse_logon(&mut self, now: Nanos, text: &str) {
+        self.core.ownership.queued_logon = None;
+        match &mut self.binary.connection {
+            Some(binary) => binary.refuse_logon(now, text),
+            None => self.fix.refuse_logon(now, self.core.ownership.is_owned, text),
+        }
+    }
+
+    /// Nothing happens unless the client is logged on.
+    pub(super) fn logout(&mut self, now: Nanos, text: fmt::Arguments<'_>) {
+        match &mut self.binary.connection {
+            Some(binary) => binary.logout(now, text),
+            None => self.fix.session.logout(now, text),
+        }
+    }
+
+    /// Refuses the last request, which has this id and may be accepted later.
+    pub(super) fn refuse_for_now(
+        &mut self,
+        now: Nanos,
+        obstacle: Obstacle,
+        id: ClOrdId,
+        text: impl fmt::Display,
+    ) {
+        if let Some(binary) = &mut self.binary.connection {
+            return binary.reject(now, RejectCode::Busy, text);
+        }
+        // BusinessRejectReason (380): other, or application not available.
+        let reason = if obstacle == Obstacle::Quota { 0 } else { 4 };
+        self.fix.reject_request(now, reason, &self.core.attached.get().string_of(id), text);
+    }
+
+    // -- which gateway owns the session ---------------------------------------------------------------------
+
+    /// This gateway owns the session from report `opened` on, and continues the numbers that the log shows.
+    pub(super) fn take_ownership(&mut self, opened: ReportSeq) {
+        if let Some((numbers, is_new_owner)) = self.core.take_ownership() {
+            self.fix.continue_numbers(&numbers, is_new_owner.then_some(opened));
+        }
+    }
+
+    /// Another gateway owns the session.
+    pub(super) fn release_ownership(&mut self) {
+        let ownership = &mut self.core.ownership;
+        (ownership.is_owned, ownership.is_open_at_exchange) = (false, ownership.logon_requested_at.is_some());
+        self.fix.release();
+        self.stop_reports();
+    }
+
+    /// Both numbers begin at 1 with the next Logon, through this gateway or another one.
+    pub(super) fn handle_reset(&mut self) {
+        self.release_ownership();
+        self.core.ownership.handle_reset();
+        self.fix.forget_requests();
+    }
+
+    // -- reports --------------------------------------------------------------------------------------------
+
+    pub(super) fn stop_reports(&mut self) {
+        self.core.delivery.pause();
+        self.fix.recall = None;
+    }
+
+    /// Returns missing events that are to be fetched now, if there is room for their reports.
+    pub(super) fn fetch_missing(&mut self) -> Option<ReportRange> {
+        if self.fix.has_backlog() { None } else { self.core.delivery.fetch_missing() }
+    }
+
+    /// Reports an event of the session. Returns events that are to be fetched first, if some are missing.
+    pub(super) fn handle_event(
+        &mut self,
+        now: Nanos,
+        event: &Event<'_>,
+        context: ReportContext<'_>,
+    ) -> Result<Option<ReportRange>, FrameError> {
+        if self.fix.has_backlog() {
+            self.core.delivery.defer(event.header().report);
+            return Ok(None);
+        }
+        self.report(now, event, context)
+    }
+
+    fn report(
+        &mut self,
+        now: Nanos,
+        event: &Event<'_>,
+        context: ReportContext<'_>,
+    ) -> Result<Option<ReportRange>, FrameError> {
+        let report = event.header().report;
+        match (self.core.delivery.handle_event(report, event.bytes()), &mut self.binary.connection) {
+            (DeliveryDecision::Deliver, Some(connection)) => {
+                crate::binary::reports::report(connection, now, event)?;
+                connection.handle_delivered(now, report);
+            }
+            (DeliveryDecision::Deliver, None) => {
+                self.fix.report(now, event, self.core.delivery.is_uncertain(), context)?;
+            }
+            (DeliveryDecision::Skip, _) => {}
+            (DeliveryDecision::Fetch(reports), _) => return Ok(Some(reports)),
+        }
+        Ok(None)
+    }
+
+    /// Takes fetched events, for the delivery or for a recall. Returns the events that are to be fetched next.
+    pub(super) fn handle_fetched(
+        &mut self,
+        now: Nanos,
+        wanted: &ReportRange,
+        fetched: &[u8],
+        context: ReportContext<'_>,
+    ) -> Result<Option<ReportRange>, FrameError> {
+        if let Some(recall) = self.fix.recall.take_if(|recall| recall.events == *wanted) {
+            return self.fix.answer_recall(now, recall, fetched, context);
+        }
+        let Some(held) = self.core.delivery.end_fetch(wanted) else { return Ok(None) };
+        if self.fix.has_backlog() {
+            // The events are fetched again when there is room.
+            return Ok(None);
+        }
+        for event in events(fetched) {
+            let event = event?;
+            self.skip_lost(now, ReportSeq({ event.header().report }.0 - 1));
+            self.report(now, &event, context)?;
+        }
+        self.skip_lost(now, wanted.upto);
+        let mut missing = None;
+        for event in events(&held) {
+            missing = missing.or(self.handle_event(now, &event?, context)?);
+        }
+        Ok(missing.or_else(|| self.fetch_missing()))
+    }
+
+    /// Skips events up to this one that no log has any more.
+    fn skip_lost(&mut self, now: Nanos, upto: ReportSeq) {
+        let delivered = self.core.delivery.delivered();
+        if delivered < upto {
+            let (client, missing) = (&self.core.comp_id, upto.0 - delivered.0);
+            tracing::error!(
+                client,
+                missing,
+                from = delivered.0 + 1,
+                "events of this session are in no log any more: its client gets no reports of them"
+            );
+            self.core.delivery.skip_to(upto);
+            if let Some(connection) = &mut self.binary.connection {
+                connection.handle_lost_reports();
+                connection.handle_delivered(now, upto);
+            }
+        }
+    }
+
+    // -- delivery marks -------------------------------------------------------------------------------------
+
+    pub(super) fn mark(&self) -> DeliveryMark {
+        DeliveryMark { report: self.core.delivery.delivered(), seq: self.fix.session.next_out() - 1 }
+    }
+
+    /// Whether this many more messages without an event may be sent: see [`super::delivery::DeliveryMarks`]. `committed` is the last
+    /// committed command of this gateway.
+    pub(super) fn may_send(&mut self, messages: usize, committed: u64) -> bool {
+        let DeliveryMark { report, seq } = self.mark();
+        !self.core.ownership.is_owned
+            || self.core.marks.allow_more(DeliveryMark { report, seq: seq + messages as u64 }, committed)
+    }
+
+    /// Writes the present mark into the log. Returns false if no command can be sent.
+    pub(super) fn send_mark(&mut self, now: Nanos, commands: &mut CommandSender, out: Out<'_>) -> bool {
+        let mark = self.mark();
+        let is_sent = commands.try_send(now, &mark.to_command(self.core.id), out);
+        if is_sent {
+            self.core.marks.handle_sent(commands.admission.numbered(), mark);
+        }
+        is_sent
+    }
+}

@@ -1,0 +1,392 @@
+//! What a client sends in FIX. Its new requests continue in [`crate::session::requests`]; those that come again are decided here.
+
+use super::poss_dup::{IdRetention, PossDupRequest, refused_upto};
+use crate::exchange::used_ids::RequestIds;
+use crate::exchange::used_ids::send_checked;
+use crate::fix::reports::{self, GatewayReportId};
+use crate::fix::requests::{self, ReferenceDataRequest, Refusal, RefusalReason, RefusedOrder, Request};
+use crate::session::client::{ClientSession, Obstacle};
+use crate::session::{ClientSessions, Out, SessionOutput};
+use fix::{Message, tags};
+use wire::event::RejectReason;
+use wire::{ClOrdId, Nanos};
+
+/// Before rules 6 a gateway's refusals stand in no log, and one may be what a client has missed. Then so many of the client's messages
+/// are asked for again.
+const REQUESTS_ASKED_AGAIN: u64 = 128;
+
+/// Text (58) for a request that was in flight when a gateway died, and comes again.
+const ORPHANED: &str = "not executed: the gateway failed while the request was in flight; resend it";
+
+/// Text (58) for an order, replace or mass quote of a former day that comes again.
+const DAY_OVER: &str =
+    "its trading day is over: it was sent before the present one began; resend it if it is still wanted";
+
+/// The same under another number (97=Y): it may have been executed on that day.
+const FORMER_DAY: &str = "it may have been sent before, on a trading day that is over, and is not done now: the reports of that day say what became of it; \
+                          send it without PossResend(97) if it is still wanted";
+
+/// Text (58) for a request to the ledger that comes again after it went to another gateway.
+const LEDGER_RESENT: &str = "it went to another gateway, and is not done because of this message; resend it with the same LedgerReqID(5001): \
+                             it is executed once, and you learn its outcome";
+
+/// Text (58) for a mass quote that comes again after it went to another gateway.
+const QUOTES_RESENT: &str =
+    "it went to another gateway, and is not executed again: send the current quotes, or cancel them";
+
+/// Whether a request was sent before, and must not be executed as a new one.
+enum Resubmission {
+    No,
+    /// Another gateway received it first, or it is older than the session's numbers. The engine knows what
+    /// became of it, if it has an id.
+    PossDup(Option<PossDupRequest>),
+    /// It was in flight to a gateway that died.
+    Orphaned,
+    /// It is for a trading day that is over.
+    FormerDay,
+    /// The same, and the client may have sent it on that day under another number.
+    FormerDayResend,
+}
+
+impl Resubmission {
+    /// `uncertain_below` and `orphaned_below` are those of the client's session.
+    fn of(
+        now: Nanos,
+        message: &Message<'_>,
+        request: &Result<Request, Refusal>,
+        (uncertain_below, orphaned_below): (u64, u64),
+        day_began: Nanos,
+    ) -> Self {
+        let seq = message.seq().unwrap_or(u64::MAX);
+        if message.is_poss_dup() && seq < uncertain_below {
+            return Self::PossDup(PossDupRequest::read(now, message));
+        }
+        let Ok(request) = request else { return Self::No };
+        if message.is_poss_dup() && seq < orphaned_below && !request.is_query() {
+            return Self::Orphaned;
+        }
+        match (is_of_former_day(request, message, day_began), message.flag(tags::POSS_RESEND)) {
+            (false, _) => Self::No,
+            (true, false) => Self::FormerDay,
+            (true, true) => Self::FormerDayResend,
+        }
+    }
+}
+
+/// Whether a request that adds to an order or quote for the day was first sent before the present day began.
+fn is_of_former_day(request: &Request, message: &Message<'_>, day_began: Nanos) -> bool {
+    let sent_at = match (message.is_poss_dup(), message.flag(tags::POSS_RESEND)) {
+        (true, _) => tags::ORIG_SENDING_TIME,
+        (_, true) => tags::TRANSACT_TIME,
+        _ => return false,
+    };
+    request.is_for_its_day() && message.timestamp(sent_at).is_ok_and(|at| at < day_began)
+}
+
+impl ClientSessions {
+    /// Carries out what a client's FIX session wants done. Returns false if it has sent too much since the last delivery mark.
+    pub(in crate::session) fn process_fix(&mut self, now: Nanos, index: usize, out: Out<'_>) -> bool {
+        loop {
+            let client = &mut self.clients[index];
+            if !client.may_send(0, self.commands.admission.committed()) {
+                return false;
+            }
+            let (ClientSession { core, fix, .. }, exchange) = (&mut *client, &self.exchange);
+            if core.held.is_some() {
+                break;
+            }
+            let session = (core.id, core.self_trade);
+            let plain = fix.session.poll_plain_order(|order| {
+                let request = requests::read_plain(
+                    order,
+                    session,
+                    &exchange.instruments,
+                    &exchange.accounts,
+                    &mut core.attached,
+                );
+                Some((order.seq, request?))
+            });
+            if let Some((seq, request)) = plain {
+                fix.last_request = seq;
+                b"D".as_slice().clone_into(&mut fix.last_type);
+                self.handle_new_request(now, index, Ok(request), out);
+                continue;
+            }
+            let Some(output) = fix.session.poll_output() else { break };
+            match output {
+                fix::Output::Transmit(bytes) => {
+                    if let Some(connection) = core.connection_id() {
+                        out(SessionOutput::Transmit(connection, bytes));
+                    }
+                }
+                fix::Output::Application(message) => {
+                    fix.last_request = message.seq().unwrap_or(u64::MAX);
+                    message.msg_type().clone_into(&mut fix.last_type);
+                    let calendar = self.config.cluster.as_ref().and_then(|cluster| cluster.calendar.as_ref());
+                    let request = requests::read(
+                        &message,
+                        session,
+                        &exchange.instruments,
+                        &exchange.accounts,
+                        calendar,
+                        &mut core.attached,
+                    );
+                    let limits = (fix.uncertain_below, fix.orphaned_below);
+                    let resubmission = Resubmission::of(now, &message, &request, limits, exchange.day_began);
+                    self.handle_message(now, index, request, resubmission, out);
+                }
+                fix::Output::RecallRequested { below, count } => {
+                    tracing::debug!(
+                        client = core.comp_id,
+                        below,
+                        count,
+                        "the client asks for messages that another gateway sent"
+                    );
+                    if !exchange.instruments.rules.has_attachments() {
+                        fix.session.request_resend(now, REQUESTS_ASKED_AGAIN);
+                    }
+                    let events = fix.recall_messages(now, core.id, below - count);
+                    self.work.missing_events.extend(events.map(|reports| (reports, exchange.last_event)));
+                }
+                fix::Output::LogonRequested(logon) => {
+                    match requests::cancel_on_disconnect(&logon.message, core.cancel_on_disconnect) {
+                        Ok(cancel) => {
+                            let (seq, resets) = (logon.seq, logon.reset);
+                            self.request_logon(now, index, (seq, resets), cancel, out);
+                        }
+                        Err(error) => client.refuse_logon(now, &error.to_string()),
+                    }
+                }
+                fix::Output::LoggedOn { heartbeat_secs, reset } => {
+                    tracing::info!(client = core.comp_id, heartbeat_secs, reset, "logged on");
+                }
+                fix::Output::PeerRejected(message) => {
+                    let text = message.get(tags::TEXT).unwrap_or_default().escape_ascii();
+                    tracing::warn!(client = core.comp_id, %text, "the client rejected a message of ours");
+                }
+                fix::Output::LoggedOut { text } => {
+                    let text = text.unwrap_or_default().escape_ascii();
+                    tracing::info!(client = core.comp_id, %text, "the client logs out");
+                    core.ownership.handle_logout(now, self.commands.instance);
+                }
+                fix::Output::Disconnect(why) => {
+                    tracing::info!(client = core.comp_id, %why, "closing the connection");
+                    self.close(now, index, why, out);
+                }
+            }
+        }
+        true
+    }
+
+    /// Tells the log which requests were refused here before another gateway took the session.
+    #[inline]
+    pub(in crate::session) fn send_refused_upto(&mut self, now: Nanos, index: usize, out: Out<'_>) {
+        let ClientSession { core, fix, .. } = &mut self.clients[index];
+        if let Some(upto) = fix.refused_upto
+            && self.commands.try_send(now, &refused_upto(core.id, upto), out)
+        {
+            fix.refused_upto = None;
+        }
+    }
+
+    #[inline(always)]
+    fn handle_new_request(
+        &mut self,
+        now: Nanos,
+        index: usize,
+        request: Result<Request, Refusal>,
+        out: Out<'_>,
+    ) {
+        match request {
+            Ok(request) => {
+                if !request.is_query() && !matches!(request, Request::Ledger(_) | Request::Quote(_)) {
+                    self.clients[index].fix.poss_dup.supersede(request.id());
+                }
+                self.check_ids(now, index, request, out);
+            }
+            refusal => self.handle_request(now, index, &refusal, RequestIds::Unchecked, out),
+        }
+    }
+
+    fn handle_message(
+        &mut self,
+        now: Nanos,
+        index: usize,
+        request: Result<Request, Refusal>,
+        resubmission: Resubmission,
+        out: Out<'_>,
+    ) {
+        match (resubmission, request) {
+            (Resubmission::PossDup(None), Ok(request @ (Request::Ledger(_) | Request::Quote(_)))) => {
+                let text = if matches!(request, Request::Quote(_)) { QUOTES_RESENT } else { LEDGER_RESENT };
+                self.clients[index].refuse_for_now(now, Obstacle::Unavailable, request.id(), text);
+            }
+            (Resubmission::PossDup(request), _) => {
+                request.into_iter().for_each(|request| self.queue_poss_dup(now, index, request));
+            }
+            // A dead gateway may have answered it by itself, so it is not executed late.
+            (Resubmission::Orphaned, Ok(request)) => {
+                self.refuse_too_late(now, index, &request, (4, ORPHANED));
+            }
+            (Resubmission::FormerDay, Ok(request)) => {
+                self.refuse_too_late(now, index, &request, (0, DAY_OVER));
+            }
+            (Resubmission::FormerDayResend, Ok(request)) => {
+                self.reject(now, index, request.id(), (0, FORMER_DAY));
+            }
+            (_, request) => self.handle_new_request(now, index, request, out),
+        }
+    }
+
+    // -- answers of the gateway -----------------------------------------------------------------------------
+
+    pub(in crate::session) fn refuse(&mut self, now: Nanos, index: usize, refusal: &Refusal) {
+        let ClientSession { core, fix, .. } = &mut self.clients[index];
+        let (fix, attached) = (&mut fix.session, core.attached.get());
+        match refusal {
+            Refusal::Unsupported => _ = fix.unsupported_current(now),
+            Refusal::Field(error) => _ = fix.reject_current(now, error),
+            Refusal::Id(error, why) => _ = fix.reject_current_because(now, error, format_args!("{why}")),
+            Refusal::Order(refused) => self.refuse_order(now, index, refused),
+            Refusal::Cancel(refused) => reports::refuse_cancel(fix, now, refused, attached),
+            Refusal::MassCancel(refused) => reports::refuse_mass_cancel(fix, now, refused, attached),
+            Refusal::Query(refused) => reports::refuse_query(fix, now, refused, attached),
+        }
+    }
+
+    pub(in crate::session) fn refuse_order(&mut self, now: Nanos, index: usize, refused: &RefusedOrder) {
+        let id = self.next_report_id();
+        let ClientSession { core, fix, .. } = &mut self.clients[index];
+        reports::refuse_order(&mut fix.session, now, &id, refused, core.attached.get());
+    }
+
+    /// `why` has the BusinessRejectReason (380) for requests that are no new order.
+    fn refuse_too_late(&mut self, now: Nanos, index: usize, request: &Request, why: (u64, &str)) {
+        let Some(order) = request.new_order() else { return self.reject(now, index, request.id(), why) };
+        let (attached, reason) =
+            (self.clients[index].core.attached.get(), RefusalReason::Invalid(RejectReason::TooLate));
+        let refused = reports::refused_order((order, attached), &self.exchange.instruments, reason, why.1);
+        self.refuse_order(now, index, &refused);
+    }
+
+    fn reject(&mut self, now: Nanos, index: usize, id: ClOrdId, (reason, text): (u64, &str)) {
+        let ClientSession { core, fix, .. } = &mut self.clients[index];
+        fix.reject_request(now, reason, &core.attached.get().string_of(id), text);
+    }
+
+    fn next_report_id(&mut self) -> GatewayReportId {
+        self.own_reports += 1;
+        GatewayReportId { instance: self.commands.instance, count: self.own_reports }
+    }
+
+    pub(in crate::session) fn answer_reference_data(
+        &mut self,
+        now: Nanos,
+        index: usize,
+        request: &ReferenceDataRequest,
+    ) {
+        let messages = reports::max_answers(&self.exchange.instruments);
+        if !self.clients[index].may_send(messages, self.commands.admission.committed()) {
+            let text = "answers to earlier requests of this kind are still in flight: ask again in a moment";
+            return self.reject(now, index, request.id, (0, text));
+        }
+        let id = self.next_report_id();
+        reports::answer(&mut self.clients[index].fix.session, now, &id, request, &self.exchange.instruments);
+        self.subscriptions.handle_request(index, request);
+    }
+
+    // -- possible duplicates --------------------------------------------------------------------------------
+
+    /// Queues a question about a request that the client has sent again. Without the ids of that time the
+    /// engine cannot answer.
+    fn queue_poss_dup(&mut self, now: Nanos, index: usize, request: PossDupRequest) {
+        // No gateway has sent an id to the exchange that other nodes cannot read.
+        let is_known = request.is_allowed_by(self.exchange.instruments.rules);
+        if is_known && request.id_retention(self.exchange.ids_known_since) != IdRetention::Dropped {
+            let fix = &mut self.clients[index].fix;
+            fix.poss_dup
+                .add(request)
+                .into_iter()
+                .for_each(|oldest| oldest.refuse_unchecked(&mut fix.session, now));
+            self.work.poss_dups.insert(index);
+        }
+    }
+
+    /// Asks the engine about requests that clients have sent again. After the death of a gateway there are
+    /// many, so the questions take no more than a quarter of the commands in flight.
+    pub(in crate::session) fn ask_about_poss_dups(&mut self, now: Nanos, out: Out<'_>) -> usize {
+        let mut work = 0;
+        while self.commands.admission.in_flight() * 4 < self.commands.admission.limit()
+            && let Some(&index) = self.work.poss_dups.first()
+        {
+            let ClientSession { core, fix, .. } = &mut self.clients[index];
+            // The engine does not answer after the session's end. It is asked after the next Logon.
+            let question = core
+                .ownership
+                .is_open_at_exchange
+                .then(|| fix.poss_dup.poll_status_request(core.id))
+                .flatten();
+            if let Some(question) = question {
+                let (request, exchange) = (Request::Status(question), &self.exchange);
+                let ids = self.used_ids.check(
+                    &request,
+                    exchange.instruments.rules,
+                    &exchange.accounts,
+                    &mut self.commands.attached,
+                );
+                send_checked(&mut self.commands, now, question, ids, out);
+                self.quotas.handle_sent(self.commands.admission.numbered(), index, false);
+            } else {
+                self.work.poss_dups.pop_first();
+            }
+            work += 1;
+        }
+        work
+    }
+
+    /// Refuses the requests that the client has sent again, and that the engine does not know or cannot look up.
+    pub(in crate::session) fn refuse_unknown_poss_dups(&mut self, now: Nanos, index: usize) {
+        while let Some(request) = self.clients[index].fix.poss_dup.poll_unknown() {
+            // If the day has ended before the engine was asked, it has dropped the ids of executed orders too.
+            let retention = request.id_retention(self.exchange.ids_known_since);
+            if retention == IdRetention::Dropped {
+                continue;
+            }
+            let (id, order) =
+                (self.next_report_id(), request.refused_order().filter(|_| retention == IdRetention::Kept));
+            // Another gateway may have sent the client a refusal.
+            self.clients[index].fix.write_for_event(true, |session| match order {
+                Some(refused) => reports::refuse_order(session, now, &id, &refused, request.strings.get()),
+                None => request.refuse(session, now, retention),
+            });
+        }
+        let fix = &mut self.clients[index].fix;
+        while let Some(request) = fix.poss_dup.poll_unchecked() {
+            fix.write_for_event(false, |session| request.refuse_unchecked(session, now));
+        }
+    }
+
+    // -- resends --------------------------------------------------------------------------------------------
+
+    /// Continues a resend in the next cycle: other clients are served in between, and a client that does not read gets no more.
+    #[inline]
+    pub(in crate::session) fn queue_resend(&mut self, index: usize) {
+        let client = &self.clients[index];
+        if client.fix.session.is_resending() && !client.core.is_send_blocked() {
+            self.work.resends.insert(index);
+        }
+    }
+
+    pub(in crate::session) fn continue_resends(&mut self, now: Nanos, out: Out<'_>) -> usize {
+        let mut work = 0;
+        for index in std::mem::take(&mut self.work.resends) {
+            let client = &mut self.clients[index];
+            if !client.core.is_send_blocked() {
+                client.fix.session.go_on_resending(now);
+                self.process_outputs(now, index, out);
+                work += 1;
+            }
+        }
+        work
+    }
+}

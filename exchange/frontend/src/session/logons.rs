@@ -1,0 +1,367 @@
+//! How a session begins: a connection is identified, its Logon is sent to the exchange, and the exchange
+//! answers by an event.
+
+use crate::logon::duplicates::{DuplicateLogon, DuplicateLogons, refuse_duplicate};
+use crate::logon::identity::{PasswordCheck, PasswordVerdict, is_addressed_to};
+use crate::logon::pending::{IdentifiedConnection, LogonDecision, PendingLogonLimits, PendingLogons};
+use crate::session::core::ClientConnection;
+use crate::session::{ClientSessions, ConnectionId, Out, SessionOutput};
+use frontend::ConnectionRefusal;
+use std::collections::BTreeMap;
+use wire::attachment::Renumber;
+use wire::command::{BeginNumbers, CancelOnDisconnect, ResetSeqNums, SequenceNumberRequest, SessionLogon};
+use wire::keys::{LogonToken, TokenHash};
+use wire::{CommandBody, Nanos, NodeId};
+
+/// Time for the exchange to sequence a logon. Then the client is told that the exchange cannot be reached.
+pub(super) const LOGON_TIMEOUT: Nanos = Nanos(5_000_000_000);
+
+/// A connection that has sent bytes so recently is not half open. This counts only where a Logon needs no
+/// password: any program may have sent the second Logon, and the client that is connected is not to be disturbed.
+const RECENTLY_ACTIVE: Nanos = Nanos(2_000_000_000);
+
+/// Another gateway that was received so recently is alive.
+const GATEWAY_TIMEOUT: Nanos = Nanos(1_000_000_000);
+
+/// Connections without a session, and what decides whether they get one.
+pub(super) struct Logons {
+    pub(super) pending: PendingLogons,
+    pub(super) duplicates: DuplicateLogons,
+    /// When each other gateway was last known to be alive.
+    pub(super) live_gateways: BTreeMap<NodeId, Nanos>,
+    /// Why this gateway accepts no clients, if it does not.
+    pub(super) closed_text: Option<&'static str>,
+}
+
+impl Logons {
+    pub(super) fn new(limits: PendingLogonLimits) -> Self {
+        Self {
+            pending: PendingLogons::new(limits),
+            duplicates: DuplicateLogons::default(),
+            live_gateways: BTreeMap::new(),
+            closed_text: None,
+        }
+    }
+}
+
+impl ClientSessions {
+    // -- identification -------------------------------------------------------------------------------------
+
+    /// Takes bytes of a connection without a session.
+    pub(super) fn handle_logon_bytes(
+        &mut self,
+        now: Nanos,
+        connection: ConnectionId,
+        bytes: &[u8],
+        out: Out<'_>,
+    ) {
+        if let Some(may_wait) = self.logons.duplicates.handle_bytes(connection, bytes) {
+            if !may_wait && let Some(duplicate) = self.logons.duplicates.remove(connection) {
+                let refusal = ConnectionRefusal::TooMuchData;
+                self.logons.pending.log_refusal(now, refusal, &duplicate.identified);
+                out(SessionOutput::Close(connection));
+            }
+            return;
+        }
+        let decision = self.logons.pending.handle_bytes(now, connection, bytes);
+        self.carry_out(now, connection, decision, out);
+    }
+
+    /// Requires a password of every Logon from now on: see [`ClientSessions::poll_password_check`].
+    pub fn require_passwords(&mut self) {
+        self.logons.pending.require_passwords();
+    }
+
+    /// Returns the next password to be checked.
+    pub fn poll_password_check(&mut self, now: Nanos) -> Option<PasswordCheck> {
+        self.logons.pending.poll_password_check(now)
+    }
+
+    /// Takes the result of a check.
+    pub fn handle_verdict(
+        &mut self,
+        now: Nanos,
+        connection: ConnectionId,
+        verdict: PasswordVerdict,
+        out: Out<'_>,
+    ) {
+        let decision = self.logons.pending.handle_verdict(now, connection, verdict);
+        self.carry_out(now, connection, decision, out);
+    }
+
+    fn carry_out(&mut self, now: Nanos, connection: ConnectionId, decision: LogonDecision, out: Out<'_>) {
+        match decision {
+            LogonDecision::Wait => {}
+            LogonDecision::Close => out(SessionOutput::Close(connection)),
+            LogonDecision::Accept(identified) => self.handle_identified(now, connection, identified, out),
+        }
+    }
+
+    /// Hands an identified connection to its session, unless that has another one.
+    fn handle_identified(
+        &mut self,
+        now: Nanos,
+        connection: ConnectionId,
+        identified: IdentifiedConnection,
+        out: Out<'_>,
+    ) {
+        let Some(&index) = self.clients.by_comp_id.get(&identified.comp_id) else {
+            self.logons.pending.log_refusal(now, ConnectionRefusal::UnknownCompId, &identified);
+            return out(SessionOutput::Close(connection));
+        };
+        let client = &mut self.clients[index];
+        let Some(present) = &client.core.connection else {
+            return self.connect_session(now, index, connection, &identified, out);
+        };
+        if !identified.is_authenticated && now.since(present.received_at) < RECENTLY_ACTIVE {
+            self.logons.pending.log_refusal(now, ConnectionRefusal::AlreadyConnected, &identified);
+            return out(SessionOutput::Close(connection));
+        }
+        client.probe(now);
+        let earlier = self.logons.duplicates.add(now, connection, index, identified);
+        earlier.into_iter().for_each(|earlier| out(SessionOutput::Close(earlier)));
+        self.work.enqueue(index);
+    }
+
+    fn connect_session(
+        &mut self,
+        now: Nanos,
+        index: usize,
+        connection: ConnectionId,
+        identified: &IdentifiedConnection,
+        out: Out<'_>,
+    ) {
+        self.clients.by_connection.insert(connection, index);
+        let client = &mut self.clients[index];
+        client.core.connection = Some(ClientConnection::new(now, connection, identified.address));
+        let explains =
+            identified.is_authenticated || is_addressed_to(&self.config.comp_id, &identified.received, now);
+        client.fix.session.set_explains_refusals(explains);
+        client.connected(now, &identified.received);
+        self.process_outputs(now, index, out);
+    }
+
+    /// Decides on a second connection of a session: it gets the session if the older one is closed or silent.
+    pub(super) fn decide_duplicate_logon(&mut self, now: Nanos, out: Out<'_>) -> usize {
+        let decided = self.logons.duplicates.take_if(|duplicate| {
+            let present = self.clients[duplicate.client].core.connection.as_ref();
+            present.is_none_or(|present| present.received_at > duplicate.probed_at)
+                || duplicate.deadline() <= now
+        });
+        let Some((connection, DuplicateLogon { client: index, identified, probed_at })) = decided else {
+            return 0;
+        };
+        let client = &mut self.clients[index];
+        if let Some(present) =
+            client.core.connection.as_ref().filter(|present| present.received_at > probed_at)
+        {
+            self.logons.pending.log_refusal(now, ConnectionRefusal::AlreadyConnected, &identified);
+            let address = Some(present.address).filter(|_| identified.is_authenticated);
+            let address = address.map_or_else(String::new, |address| format!(" from {address}"));
+            let text = format!(
+                "this session is connected already{address}, and that client answers: one client at a time uses a session"
+            );
+            let (config, next_out) = (client.fix.session.config(), client.fix.session.next_out());
+            refuse_duplicate(config, next_out, now, &identified.received, &text, &mut |bytes| {
+                out(SessionOutput::Transmit(connection, bytes));
+            });
+            out(SessionOutput::Close(connection));
+            return 1;
+        }
+        if client.core.connection.is_some() {
+            tracing::warn!(
+                client = client.core.comp_id,
+                "the client has connected again, and its former connection is silent: that one is closed"
+            );
+            client.disconnected(now);
+            self.close(now, index, fix::DisconnectReason::HeartbeatTimeout, out);
+        }
+        self.connect_session(now, index, connection, &identified, out);
+        1
+    }
+
+    // -- the Logon ------------------------------------------------------------------------------------------
+
+    /// Sends a Logon to the exchange, or refuses it. `seq` is its MsgSeqNum (34); `resets` says whether it
+    /// resets both numbers.
+    pub(super) fn request_logon(
+        &mut self,
+        now: Nanos,
+        index: usize,
+        (seq, resets): (u64, bool),
+        cancel: CancelOnDisconnect,
+        out: Out<'_>,
+    ) {
+        let client = &mut self.clients[index];
+        client.fix.reset_logon_seq = if resets { seq } else { 0 };
+        // The Logon may be a reset within the session. Events until it is sequenced are reported after it.
+        client.stop_reports();
+        let logon = SessionLogon {
+            session: client.core.id,
+            client_seq: u32::try_from(seq).unwrap_or(u32::MAX),
+            reset: if resets { ResetSeqNums::Yes } else { ResetSeqNums::No },
+            numbers: SequenceNumberRequest::Asked,
+            cancel,
+        };
+        let obstacle = self.logon_obstacle(now, index, resets);
+        let client = &mut self.clients[index];
+        // This gateway may know more than the log about the delivery. If the mark cannot be sent, some
+        // reports are sent again.
+        if obstacle.is_none() && client.core.ownership.has_mark() {
+            client.send_mark(now, &mut self.commands, out);
+        }
+        if let Some(text) = obstacle {
+            tracing::warn!(client = client.core.comp_id, text, "logon refused");
+            client.refuse_logon(now, &text);
+        } else {
+            client.core.ownership.logon_requested_at = Some(now);
+            client.core.ownership.queued_logon = Some(logon);
+            self.work.logons.insert(index);
+            self.send_queued_logons(now, out);
+        }
+    }
+
+    /// Returns why a client cannot log on now, if it cannot.
+    fn logon_obstacle(&mut self, now: Nanos, index: usize, resets: bool) -> Option<String> {
+        if self.clients[index].core.delivery.latest() >= self.config.max_report && !resets {
+            return Some(super::logouts::NUMBERS_USED_UP.to_owned());
+        }
+        let is_mismatched = self.exchange.is_open && self.contradicts_log(index);
+        let is_alive = |received: &Nanos| now.since(*received) < GATEWAY_TIMEOUT;
+        let text = if let Some(text) = self.logons.closed_text {
+            text
+        } else if !self.has_incarnation() {
+            "the exchange is not reachable yet; try again in a moment"
+        } else if !self.exchange.is_open {
+            "the gateway is still catching up with the exchange; try again in a moment"
+        } else if is_mismatched {
+            "this session is not configured as the exchange's log knows it: its operator has to fix that, and its gateway's log says how"
+        } else if self.exchange.accounts.trusted_token(self.clients[index].core.id).is_some()
+            && !self.is_trusted(index)
+        {
+            // Its missed reports are those of all customers.
+            "this session acts for API keys: log on with the token that an operator has given to `lockstep trust`"
+        } else if let Some(text) = self.clients[index].core.closed_text(now) {
+            return Some(text);
+        } else if self.quotas.is_locked_out(now, index) {
+            "the session was logged out for sending too many messages: log on again after a second"
+        } else if let Some(gateway) = self.clients[index].core.ownership.competing_gateway(now)
+            && self.logons.live_gateways.get(&gateway).is_some_and(is_alive)
+        {
+            return Some(format!(
+                "another client uses this session through gateway {gateway}: one client at a time does; log that one out first"
+            ));
+        } else {
+            return None;
+        };
+        Some(text.to_owned())
+    }
+
+    /// Whether the configuration of a session contradicts the log: its client would trade for another
+    /// participant. Each contradiction is logged once.
+    pub(super) fn contradicts_log(&mut self, index: usize) -> bool {
+        let Some(cluster) = &self.config.cluster else { return false };
+        let found = cluster
+            .sessions
+            .get(index)
+            .and_then(|session| cluster.contradiction(session, &self.exchange.definitions));
+        let found = found.map(|found| found.to_string());
+        let client = &mut self.clients[index];
+        if found != client.core.config_mismatch {
+            if let Some(text) = &found {
+                tracing::warn!("{text}. This session cannot log on until then; others can");
+            }
+            client.core.config_mismatch = found;
+        }
+        client.core.config_mismatch.is_some()
+    }
+
+    /// Sends logons as long as there is room for commands. One that waits too long is refused by its timer.
+    pub(super) fn send_queued_logons(&mut self, now: Nanos, out: Out<'_>) -> usize {
+        let mut work = 0;
+        while let Some(&index) = self.work.logons.first() {
+            let client = &mut self.clients[index];
+            if let Some(logon) = client.core.ownership.queued_logon {
+                let is_binary = client.is_binary();
+                // The numbers of its answers may be others after the logon.
+                if !self.record_answers(now, index, true, out) {
+                    break;
+                }
+                let begins = (logon.reset == ResetSeqNums::No && !is_binary)
+                    .then(|| self.begin_numbers(now, index, logon.client_seq))
+                    .flatten();
+                if let Some(begins) = begins
+                    && !self.commands.try_send(now, &begins, out)
+                {
+                    break;
+                }
+                let client = &self.clients[index];
+                if is_binary && client.binary.token != TokenHash::NONE {
+                    self.commands.attached.add(&LogonToken(client.binary.token));
+                }
+                if client.core.delivery.latest() >= self.config.max_report
+                    && self.exchange.instruments.rules.has_attachments()
+                {
+                    self.commands.attached.add(&Renumber(1));
+                }
+                let is_sent = self.commands.try_send(now, &logon, out);
+                self.commands.attached.clear();
+                if !is_sent {
+                    break;
+                }
+                let client = &mut self.clients[index];
+                if is_binary && logon.reset == ResetSeqNums::Yes {
+                    client.fix.session.reset();
+                    client.fix.forget_requests();
+                }
+                client.core.ownership.queued_logon = None;
+                client.core.ownership.logons_in_flight += 1;
+                client.core.ownership.is_open_at_exchange = true;
+                // The logon replaces the former one. A logout after it would end the new session.
+                client.core.ownership.queued_logout = None;
+                self.work.logouts.remove(&index);
+            }
+            self.work.logons.pop_first();
+            work += 1;
+        }
+        work
+    }
+
+    /// Asks the exchange to begin both numbers at 1 if a new day of the session has begun since they did. The
+    /// log shows when that was. A client that begins at 1 itself is accepted then; one that continues its
+    /// numbers keeps them.
+    fn begin_numbers(&self, now: Nanos, index: usize, client_seq: u32) -> Option<BeginNumbers> {
+        let client = &self.clients[index];
+        let since = client.core.schedule.last_reset(now, self.exchange.day_began)?;
+        if self.exchange.instruments.rules < <BeginNumbers as CommandBody>::KIND.since() {
+            if client_seq == 1 {
+                tracing::warn!(
+                    client = client.core.comp_id,
+                    "the numbers of this session cannot begin with its day under the rules that are active: `lockstep rules 2` makes it so"
+                );
+            }
+            return None;
+        }
+        Some(BeginNumbers { session: client.core.id, client_seq, since })
+    }
+
+    /// Refuses a Logon that the exchange has not sequenced in time.
+    pub(super) fn give_up_logon(&mut self, now: Nanos, index: usize) {
+        let client = &mut self.clients[index];
+        if let Some(since) = client.core.ownership.logon_requested_at
+            && since.saturating_add(LOGON_TIMEOUT) <= now
+        {
+            let text = if client.core.ownership.queued_logon.is_some() {
+                "the exchange is too busy; try again later"
+            } else {
+                "the exchange core cannot be reached; try again later"
+            };
+            tracing::error!(
+                client = client.core.comp_id,
+                text,
+                "the exchange core did not answer a logon in time: is the sequencer up, and an engine hot?"
+            );
+            client.refuse_logon(now, text);
+        }
+    }
+}

@@ -1,0 +1,293 @@
+//! What clients send in any protocol: each request goes to the exchange, or is refused here. A new order passes
+//! [`ClientSessions::handle_bytes`], its codec, [`ClientSessions::handle_request`] and [`CommandSender::send`].
+//!
+//! [`CommandSender::send`]: frontend::CommandSender::send
+
+use crate::exchange::used_ids::RequestIds;
+use crate::exchange::used_ids::{send_checked, send_possible_resend};
+use crate::fix::reports;
+use crate::fix::requests::{
+    self, InvalidRequest, LedgerRequest, PossResendRequest, Refusal, RefusalReason, RefusedOrder, Request,
+};
+use crate::session::client::Obstacle;
+use crate::session::customers::TrustedSender;
+use crate::session::quotas::QuotaExceeded;
+use crate::session::{ClientSessions, Out};
+use frontend::Pressure;
+use wire::command::NewOrder;
+use wire::extension::Extended;
+use wire::{Attachments, Nanos};
+
+/// Text (58) for a new order or a replace while engines differ.
+pub const HALTED_TEXT: &str = "trading is halted: the engines disagree, and it is being decided which one is right; cancels still pass, \
+                          try again later";
+
+/// The same for a command, which has room for a short text only.
+const HALTED_COMMAND_TEXT: &str =
+    "trading is halted while the engines disagree; cancels still pass, try again later";
+
+/// Text (58) for a request to the ledger while engines differ.
+const LEDGER_HALTED: &str = "no money is moved while it is decided which of two engines is right: nothing was done, send it again later";
+
+/// Text (58) for a request to the ledger while the exchange is overloaded.
+const LEDGER_BUSY: &str = "the exchange is too busy for transfers: nothing was done, send it again later";
+
+/// Text (58) for a mass quote while the exchange is overloaded, or engines differ.
+const QUOTES_BUSY: &str = "the exchange takes no quotes now: the earlier ones stand, and can be cancelled";
+
+/// Bytes that are kept of a client during a pending logout.
+const MAX_UNPROCESSED_BYTES: usize = 1 << 20;
+
+impl ClientSessions {
+    /// Takes bytes of a client that has a session.
+    pub(super) fn handle_bytes(&mut self, now: Nanos, index: usize, bytes: &[u8], out: Out<'_>) {
+        let client = &mut self.clients[index];
+        if let Some(connection) = &mut client.core.connection {
+            connection.received_at = now;
+            if let Some(pending) = &mut connection.pending_logout
+                && pending.unprocessed.len() < MAX_UNPROCESSED_BYTES
+            {
+                return pending.unprocessed.extend_from_slice(bytes);
+            }
+        }
+        client.handle_bytes(now, bytes);
+        self.process_outputs(now, index, out);
+        self.enforce_hard_limit(now, index, bytes.len(), out);
+    }
+
+    /// Handles what a client has sent, and sends what waits for it.
+    pub(super) fn process_outputs(&mut self, now: Nanos, index: usize, out: Out<'_>) {
+        self.send_refused_upto(now, index, out);
+        // Under overload the client's cancels would take the last room for commands.
+        if self.commands.admission.overload().is_some() {
+            self.send_due_mark(now, index, out);
+        }
+        if self.clients[index].is_binary() {
+            self.process_binary(now, index, out);
+        } else if !self.process_fix(now, index, out) {
+            return self.close_unmarked(now, index, out);
+        }
+        self.record_due_answers(now, index, out);
+        let client = &mut self.clients[index];
+        self.work
+            .missing_events
+            .extend(client.fetch_missing().map(|reports| (reports, self.exchange.last_event)));
+        self.send_due_mark(now, index, out);
+        self.set_timer(index);
+        self.clients.update_count(index);
+        self.queue_resend(index);
+    }
+
+    fn send_due_mark(&mut self, now: Nanos, index: usize, out: Out<'_>) {
+        let client = &mut self.clients[index];
+        let mark = client.mark();
+        if client.core.ownership.is_settled()
+            && client.core.marks.is_due(mark, self.commands.admission.committed())
+        {
+            client.send_mark(now, &mut self.commands, out);
+        }
+    }
+
+    /// Handles a request once the index has answered for its ids.
+    #[inline(always)]
+    pub(super) fn check_ids(&mut self, now: Nanos, index: usize, request: Request, out: Out<'_>) {
+        let (exchange, attached) = (&self.exchange, &mut self.clients[index].core.attached);
+        match self.used_ids.check(&request, exchange.instruments.rules, &exchange.accounts, attached) {
+            RequestIds::Loading => self.hold(now, index, request),
+            ids => self.handle_request(now, index, &Ok(request), ids, out),
+        }
+    }
+
+    /// Sends a request to the exchange, or refuses it.
+    pub(super) fn handle_request(
+        &mut self,
+        now: Nanos,
+        index: usize,
+        request: &Result<Request, Refusal>,
+        ids: RequestIds,
+        out: Out<'_>,
+    ) {
+        let is_trusted = self.is_trusted(index);
+        let exceeded = if is_trusted {
+            let client = &mut self.clients[index];
+            let (limits, accounts) = (self.quotas.limits(index), &self.exchange.accounts);
+            let sender = TrustedSender {
+                session: client.core.id,
+                limits,
+                owner: client.binary.request_owner,
+                accounts,
+            };
+            self.customers.check(now, &sender, request, &mut client.core.attached)
+        } else {
+            self.quotas.check(now, index, request)
+        };
+        let request = match request {
+            Ok(request) => request,
+            Err(refusal) => return self.refuse(now, index, refusal),
+        };
+        if exceeded.is_none() && (self.unavailable_text(request).is_none() || ids.is_reused()) {
+            // If some do not fit, there is no room for this request either.
+            self.record_answers(now, index, false, out);
+        }
+        let numbered = self.commands.admission.numbered();
+        self.commands.attached.set(self.clients[index].core.attached.get());
+        let client = &mut self.clients[index];
+        match (request, exceeded) {
+            (Request::New(order), _) => self.handle_new_order(now, index, order, (exceeded, ids), out),
+            (_, Some(exceeded)) => client.refuse_for_now(now, Obstacle::Quota, request.id(), exceeded),
+            (_, None) => self.forward(now, index, *request, ids, out),
+        }
+        self.commands.attached.clear();
+        if self.commands.admission.numbered() > numbered {
+            let lists_orders = matches!(request, Request::MassStatus(_));
+            self.clients[index].fix.handle_forwarded();
+            self.quotas.handle_sent(self.commands.admission.numbered(), index, lists_orders);
+            if is_trusted {
+                self.customers.handle_sent(self.commands.admission.numbered(), lists_orders);
+            }
+        }
+    }
+
+    /// Why a request that adds risk is refused now, if it is.
+    #[inline]
+    fn unavailable_text(&self, request: &Request) -> Option<&'static str> {
+        let (is_halted, overload) = (self.exchange.is_halted, self.commands.admission.overload());
+        match request {
+            Request::New(_) if is_halted => Some(HALTED_TEXT),
+            Request::New(_) => overload.map(reports::overload_text),
+            Request::Ledger(_) if is_halted => Some(LEDGER_HALTED),
+            Request::Ledger(ledger) if overload.is_some() && !ledger.ends_hold() => Some(LEDGER_BUSY),
+            Request::Quote(quote) if (is_halted || overload.is_some()) && !quote.is_cancel() => {
+                Some(QUOTES_BUSY)
+            }
+            _ => None,
+        }
+    }
+
+    /// Sends a new order to the exchange. An overload of the exchange is a reason to refuse it before the
+    /// client's own quota is.
+    fn handle_new_order(
+        &mut self,
+        now: Nanos,
+        index: usize,
+        order: &NewOrder,
+        (exceeded, ids): (Option<QuotaExceeded>, RequestIds),
+        out: Out<'_>,
+    ) {
+        let unavailable = self.unavailable_text(&Request::New(*order));
+        if unavailable.is_some() {
+            self.shed.add(self.commands.admission.overload().filter(|_| !self.exchange.is_halted));
+        }
+        let is_within_quota = exceeded.is_none();
+        let Some(text) = unavailable.map(str::to_owned).or(exceeded.map(|exceeded| exceeded.to_string()))
+        else {
+            return send_checked(&mut self.commands, now, *order, ids, out);
+        };
+        let attached = self.clients[index].core.attached.get();
+        let invalid = RefusedOrder::attached(order.cl_ord_id, attached);
+        let is_invalid = invalid.is_some();
+        let refused = invalid.unwrap_or_else(|| {
+            reports::refused_order(
+                (order, attached),
+                &self.exchange.instruments,
+                RefusalReason::Temporary,
+                &text,
+            )
+        });
+        if !ids.is_reused() {
+            let client = &mut self.clients[index];
+            if client.is_binary() {
+                return client.refuse_for_now(now, Obstacle::Unavailable, order.cl_ord_id, &refused.text);
+            }
+            return self.refuse_order(now, index, &refused);
+        }
+        // A report under this ClOrdID must show the order that has it, which only the engine knows.
+        let has_room = !matches!(self.commands.admission.pressure(), Pressure::Full(_));
+        if is_within_quota && has_room && self.exchange.instruments.rules.has_attachments() {
+            if !is_invalid {
+                refused.attach_to(&mut self.commands.attached);
+            }
+            send_checked(&mut self.commands, now, *order, ids, out);
+        } else {
+            let text = format_args!("{text}. An earlier order has this ClOrdID(11), and is not affected");
+            self.clients[index].refuse_for_now(now, Obstacle::Quota, order.cl_ord_id, text);
+        }
+    }
+
+    /// Sends any other request to the exchange as far as it accepts requests now, or answers it here.
+    fn forward(&mut self, now: Nanos, index: usize, request: Request, ids: RequestIds, out: Out<'_>) {
+        if let Some(text) = self.unavailable_text(&request) {
+            return self.clients[index].refuse_for_now(now, Obstacle::Unavailable, request.id(), text);
+        }
+        let is_full = matches!(self.commands.admission.pressure(), Pressure::Full(_));
+        let (commands, client) = (&mut self.commands, &mut self.clients[index]);
+        match request {
+            // Engines with older rules cannot refuse it for the gateway.
+            Request::Replace(replace)
+                if self.exchange.is_halted && !self.exchange.instruments.rules.commands_have_extensions() =>
+            {
+                reports::refuse_cancel(
+                    &mut client.fix.session,
+                    now,
+                    &reports::refused_replace(&replace, HALTED_TEXT),
+                    Attachments::NONE,
+                );
+            }
+            Request::ReferenceData(request) => self.answer_reference_data(now, index, &request),
+            Request::Definitions(request) => self.answer_definitions(now, index, request),
+            _ if is_full => {
+                let text = if request.is_query() {
+                    "the exchange core cannot be reached; this is no answer to the question, ask again later"
+                } else {
+                    "the exchange core cannot be reached; nothing was changed, try again later"
+                };
+                client.refuse_for_now(now, Obstacle::Unavailable, request.id(), text);
+            }
+            // The engine refuses it, and reports how the order stands.
+            Request::Replace(body)
+            | Request::PossResend(PossResendRequest::Replace(Extended { body, .. }))
+                if self.exchange.is_halted =>
+            {
+                let refused = requests::refuse(body, RefusalReason::Temporary, HALTED_COMMAND_TEXT);
+                commands.send(now, &refused, out);
+            }
+            // No new order is accepted now; but this one may have come before, and be live.
+            Request::PossResend(PossResendRequest::New(order))
+                if self.exchange.is_halted || commands.admission.overload().is_some() =>
+            {
+                let question = PossResendRequest::status_request(&{ order.body });
+                send_checked(commands, now, question, ids, out);
+            }
+            Request::Ledger(request) => {
+                self.used_ids.recall(now, client.core.id, commands, out);
+                match request {
+                    LedgerRequest::Open(body) => send_checked(commands, now, body, ids, out),
+                    LedgerRequest::Transfer(body) => send_checked(commands, now, body, ids, out),
+                    LedgerRequest::Resolve(body) => send_checked(commands, now, body, ids, out),
+                    LedgerRequest::Legs(body) => send_checked(commands, now, body, ids, out),
+                    LedgerRequest::Send(body) => send_checked(commands, now, body, ids, out),
+                    LedgerRequest::ResolveSent(body) => send_checked(commands, now, body, ids, out),
+                    LedgerRequest::Batch(batch) => commands.send_extra(now, &batch.command, out),
+                }
+            }
+            Request::Quote(quote) => commands.send_extra(now, &quote.command, out),
+            Request::New(order) => send_checked(commands, now, order, ids, out),
+            Request::Cancel(cancel) => send_checked(commands, now, cancel, ids, out),
+            Request::Replace(replace) => send_checked(commands, now, replace, ids, out),
+            Request::MassCancel(cancel) => commands.send(now, &cancel, out),
+            Request::Status(query) => send_checked(commands, now, query, ids, out),
+            Request::MassStatus(query) => commands.send(now, &query, out),
+            Request::PossResend(PossResendRequest::New(order)) => {
+                send_possible_resend(commands, now, order, ids, out);
+            }
+            Request::PossResend(PossResendRequest::Cancel(cancel)) => {
+                send_possible_resend(commands, now, cancel, ids, out);
+            }
+            Request::PossResend(PossResendRequest::Replace(replace)) => {
+                send_possible_resend(commands, now, replace, ids, out);
+            }
+            Request::Invalid(InvalidRequest::Cancel(cancel)) => commands.send(now, &cancel, out),
+            Request::Invalid(InvalidRequest::Replace(replace)) => commands.send(now, &replace, out),
+        }
+    }
+}

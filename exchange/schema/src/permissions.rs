@@ -1,0 +1,236 @@
+//! The permission and the priority of each command of the exchange's operators.
+
+use cluster::OperatorPermission::{self, Market, Members, Money, Nodes, Recovery};
+use cluster::{AdminCommand, InstructionRefusal, Priority, Requirement};
+use wire::keys::{Scopes, TokenHash};
+use wire::terms::{Phase, Trading};
+use wire::{AnyCommand, AttachmentKind, Command, CommandKind, ExtraCommand, ExtraCommandKind, ParticipantId};
+
+/// A kind of command, its permission, and whether it can reach a participant's money without being a command of `money`.
+type Row = (u8, OperatorPermission, bool);
+
+/// All commands that operators can give. `scripts/reference` makes the manual's table of these rows and their comments.
+#[rustfmt::skip]
+const COMMANDS: [Row; 39] = [
+    // `define`: lists an instrument.
+    (CommandKind::DefineInstrument as u8, Market, false),
+    // `halt`, `phase`: changes the trading phase.
+    (CommandKind::SetPhase as u8, Market, false),
+    // `bands`: changes the prices that orders may have.
+    (CommandKind::SetBands as u8, Market, false),
+    // `define`: gives a lead market maker its share of the fills.
+    (CommandKind::SetLead as u8, Market, false),
+    // `reference`: sets the reference price and the corridors.
+    (ExtraCommandKind::SetReference as u8, Market, false),
+    // `market`: changes ticks, lots and fees, or delists. Only fees reach money: a rebate gives the taker's fee to the maker.
+    (ExtraCommandKind::SetMarket as u8, Market, true),
+    // `participant`: stops a participant's trading, or allows it.
+    (CommandKind::SetTrading as u8, Market, false),
+    // `cancel`: cancels an order.
+    (CommandKind::CancelFor as u8, Market, false),
+    // `cancel`: cancels many orders.
+    (CommandKind::MassCancelFor as u8, Market, false),
+    // `end-day`: ends the trading day, and its orders.
+    (CommandKind::EndDay as u8, Market, false),
+    // `bust`: takes the money and shares of a trade back.
+    (CommandKind::BustTrade as u8, Market, true),
+    // `correct`: settles a trade at another price or quantity.
+    (CommandKind::CorrectTrade as u8, Market, true),
+    // `define`: adds a currency or an asset.
+    (CommandKind::DefineCurrency as u8, Money, false),
+    // `deposit`, `withdraw`, `pay-fees`: moves money.
+    (CommandKind::MoveMoney as u8, Money, false),
+    // `deposit`, `withdraw`: moves shares.
+    (CommandKind::MoveShares as u8, Money, false),
+    // `limits`: sets the risk limits of an account.
+    (CommandKind::SetLimits as u8, Money, false),
+    // `account`: freezes, closes or reopens an account, or allows an overdraft.
+    (CommandKind::SetAccountStatus as u8, Money, false),
+    // `move-account`: moves an account to another cluster.
+    (CommandKind::MoveAccount as u8, Money, false),
+    // `ledger-rights`: allows credit, transit accounts, or debits of others' accounts.
+    (ExtraCommandKind::SetLedgerRights as u8, Money, false),
+    // `fee-tier`: sets a participant's fees.
+    (ExtraCommandKind::SetFeeTier as u8, Money, false),
+    // `POST /customers/limits`: sets the risk limits that customers have by default.
+    (ExtraCommandKind::SetCustomerLimits as u8, Money, false),
+    // `POST /customers/terms`: sets customers' shares of the tables, and their self-trade prevention.
+    (ExtraCommandKind::SetCustomerTerms as u8, Members, false),
+    // `define`: adds a participant.
+    (CommandKind::DefineParticipant as u8, Members, false),
+    // `define`: adds a numbered account.
+    (CommandKind::DefineAccount as u8, Members, false),
+    // `participant`: sets the verification.
+    (CommandKind::SetVerification as u8, Members, false),
+    // `limits`: sets what an account may do in an instrument.
+    (CommandKind::SetPermission as u8, Members, false),
+    // `define`: shows a participant's reports to another session.
+    (CommandKind::SetDropCopy as u8, Members, false),
+    // `reset-session`: resets a session's sequence numbers.
+    (CommandKind::ResetSession as u8, Members, false),
+    // `revoke-key`: revokes an API key.
+    (ExtraCommandKind::RevokeKey as u8, Members, false),
+    // `define`: lets a session act for a participant. Taking that away reaches no money.
+    (CommandKind::AssignSession as u8, Members, true),
+    // `define`: gives a session to a CompID.
+    (CommandKind::NameSession as u8, Members, true),
+    // `create-key`: creates an API key. One that only reads reaches no money.
+    (ExtraCommandKind::CreateKey as u8, Members, true),
+    // `trust`: lets a session act for every API key. Ending that reaches no money.
+    (ExtraCommandKind::TrustSession as u8, Members, true),
+    // `POST /participants`: creates a customer, which `signup` allows too. One without a key, or with one that only reads, reaches no money.
+    (ExtraCommandKind::CreateCustomer as u8, Members, true),
+    // `POST /accounts`: decides who gets the money that is sent to a name.
+    (ExtraCommandKind::OpenAccountFor as u8, Members, true),
+    // `POST /sessions`: creates a session, or sets its password. Disabling it reaches no money.
+    (ExtraCommandKind::SetSession as u8, Members, true),
+    // `rules`: activates newer rules.
+    (CommandKind::RulesVersion as u8, Nodes, false),
+    // `raise-limit`: raises a limit of the exchange.
+    (CommandKind::RaiseLimit as u8, Nodes, false),
+    // `reset-time`: takes the log's time back.
+    (ExtraCommandKind::ResetTime as u8, Recovery, false),
+];
+
+/// Whether a command of a kind that can reach money gives nothing that could.
+fn is_harmless(encoded: &AdminCommand) -> bool {
+    let only_reads = |scopes| Scopes::READ.includes(scopes);
+    let Ok(command) = encoded.any_command() else { return false };
+    match command {
+        AnyCommand::Extra(ExtraCommand::SetMarket(_)) => {
+            encoded.parts().1.get(AttachmentKind::FeeSchedule).is_none()
+        }
+        AnyCommand::Base(Command::AssignSession(body)) => ParticipantId(0) == { body.participant },
+        AnyCommand::Extra(ExtraCommand::CreateKey(body)) => only_reads(body.scopes),
+        AnyCommand::Extra(ExtraCommand::CreateCustomer(body)) => {
+            body.token == TokenHash::NONE || only_reads(body.scopes)
+        }
+        AnyCommand::Extra(ExtraCommand::TrustSession(body)) => body.token == TokenHash::NONE,
+        AnyCommand::Extra(ExtraCommand::SetSession(body)) => body.login.password == TokenHash::NONE,
+        _ => false,
+    }
+}
+
+pub(crate) fn requirement(command: &AdminCommand) -> Result<Requirement, InstructionRefusal> {
+    let withdrawn = match command.any_command() {
+        Ok(AnyCommand::Extra(ExtraCommand::WithdrawProposal(body))) => Some(body.proposed),
+        _ => None,
+    };
+    let row = COMMANDS.into_iter().find(|(kind, ..)| *kind == withdrawn.unwrap_or(command.kind));
+    let (kind, permission, can_reach) = row.ok_or(InstructionRefusal::NotAnOperatorCommand(command.kind))?;
+    Ok(Requirement {
+        permission,
+        reaches_money: can_reach && !is_harmless(command),
+        is_signup: kind == ExtraCommandKind::CreateCustomer as u8,
+        is_withdrawal: withdrawn.is_some(),
+    })
+}
+
+pub(crate) fn priority(command: &AdminCommand) -> Priority {
+    let is_urgent = match command.any_command() {
+        Ok(AnyCommand::Base(Command::SetPhase(body))) => body.phase == Phase::Halted,
+        Ok(AnyCommand::Base(Command::SetTrading(body))) => body.trading == Trading::Stopped,
+        Ok(AnyCommand::Extra(ExtraCommand::RevokeKey(_) | ExtraCommand::WithdrawProposal(_))) => true,
+        Ok(AnyCommand::Extra(ExtraCommand::TrustSession(body))) => body.token == TokenHash::NONE,
+        Ok(AnyCommand::Extra(ExtraCommand::SetSession(body))) => body.login.password == TokenHash::NONE,
+        Ok(AnyCommand::Extra(ExtraCommand::CreateCustomer(_))) => return Priority::Bulk,
+        _ => false,
+    };
+    if is_urgent { Priority::Urgent } else { Priority::Normal }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ExchangeSchema;
+    use cluster::OperatorPermission::Signup;
+    use cluster::{OperatorRequest, Signer};
+    use wire::OperatorName;
+    use wire::extra::{CreateCustomer, CreateKey, SetMarket};
+    use wire::market::{Delisted, Fees};
+    use wire::terms::{OperatorAction, Verification};
+    use wire::{AccountName, AttachmentBuffer, InstrumentId, Nanos};
+    use zerocopy::IntoBytes;
+
+    fn of_kind(kind: u8) -> OperatorRequest {
+        OperatorRequest::Command(AdminCommand { kind, body: Vec::new() })
+    }
+
+    /// Checks a request that operators with these keys and permissions have signed.
+    fn check(
+        request: &OperatorRequest,
+        two: &[OperatorPermission],
+        signers: &[(&str, &[OperatorPermission])],
+    ) -> Result<(), InstructionRefusal> {
+        let name = OperatorName::default();
+        let signers: Vec<_> =
+            signers.iter().map(|(key, may)| Signer { name, key: key.as_bytes(), may }).collect();
+        request.requirement(&ExchangeSchema)?.check(two, &signers)
+    }
+
+    fn lacks(permission: OperatorPermission) -> Result<(), InstructionRefusal> {
+        Err(InstructionRefusal::NotAllowed { by: OperatorName::default(), permission })
+    }
+
+    #[test]
+    fn exactly_the_commands_of_operators_need_a_permission() {
+        for kind in CommandKind::ALL {
+            assert_eq!(
+                of_kind(*kind as u8).requirement(&ExchangeSchema).is_ok(),
+                kind.from_operator(),
+                "{kind:?}"
+            );
+        }
+        for kind in ExtraCommandKind::ALL {
+            use ExtraCommandKind::{Propose, WithdrawProposal};
+            // A proposal and its withdrawal need the permission of the proposed command.
+            let has_none = kind.from_gateway() || matches!(kind, Propose | WithdrawProposal);
+            assert_eq!(of_kind(*kind as u8).requirement(&ExchangeSchema).is_err(), has_none, "{kind:?}");
+        }
+    }
+
+    #[test]
+    fn a_bust_needs_what_a_deposit_needs_only_where_money_needs_two_operators() {
+        let (bust, both) = (of_kind(CommandKind::BustTrade as u8), &[Market, Money][..]);
+        assert_eq!(check(&bust, &[], &[("a", &[Market])]), Ok(()));
+        assert_eq!(check(&bust, &[Money], &[("a", &[Market]), ("b", both)]), lacks(Money));
+        assert_eq!(check(&bust, &[Money], &[("a", both), ("b", &[Money])]), lacks(Market));
+        let second = Err(InstructionRefusal::NeedsSecondOperator(Money));
+        assert_eq!(check(&bust, &[Money], &[("a", both)]), second);
+        assert_eq!(check(&bust, &[Money], &[("a", both), ("a", both)]), second, "one key");
+        assert_eq!(check(&bust, &[Money], &[("a", both), ("b", both)]), Ok(()));
+    }
+
+    #[test]
+    fn of_the_changes_of_a_market_only_fees_need_what_money_needs() {
+        let market = SetMarket { instrument: InstrumentId(1), act: OperatorAction::default() };
+        let change = |attached: &AttachmentBuffer| {
+            let request = OperatorRequest::Command(AdminCommand::of_extra(&market).with(attached.get()));
+            check(&request, &[Money], &[("a", &[Market])])
+        };
+        let mut attached = AttachmentBuffer::of(&Delisted(1));
+        assert_eq!(change(&attached), Ok(()));
+        attached.add_bytes(AttachmentKind::FeeSchedule, Fees { maker: -500_000, taker: 500_000 }.as_bytes());
+        assert_eq!(change(&attached), lacks(Money));
+    }
+
+    #[test]
+    fn one_operator_creates_only_keys_that_read_and_a_sign_up_service_only_first_keys() {
+        let (expires, token, act) = (Nanos(0), TokenHash([1; 32]), OperatorAction::default());
+        for scopes in Scopes::NAMED.map(|(_, scope)| scope.with(Scopes::READ)) {
+            let participant = ParticipantId(1);
+            let key = CreateKey { participant, scopes, reserved: [0; 3], expires, token, act };
+            let (name, account) = (Default::default(), AccountName::default());
+            let verification = Verification::Verified;
+            let customer = CreateCustomer { name, account, verification, scopes, expires, token, act };
+            let [key, customer] = [AdminCommand::of_extra(&key), AdminCommand::of_extra(&customer)]
+                .map(OperatorRequest::Command);
+            for request in [&key, &customer] {
+                let expected = if scopes == Scopes::READ { Ok(()) } else { lacks(Money) };
+                assert_eq!(check(request, &[Money], &[("a", &[Members])]), expected, "{scopes}");
+            }
+            assert_eq!(check(&customer, &[Money, Members], &[("a", &[Signup])]), Ok(()));
+            assert_eq!(check(&key, &[], &[("a", &[Signup])]), lacks(Members));
+        }
+    }
+}

@@ -1,0 +1,478 @@
+//! Decides from the reports of sequencer and engines whether new orders are refused, and why. No I/O:
+//! messages and time come in, a reason comes out.
+//!
+//! No node reports how full a ring is. Every engine reports the last position that it has executed, and the
+//! gateway knows the last committed one. What lies between waits for that engine, in its ring or in the
+//! network. This also holds for an engine that is frozen and reports nothing.
+
+use cluster::status::Overload;
+use cluster::{HotEngine, LeaderHeartbeat, NodeHeartbeat};
+use frontend::WatermarkGauge;
+use std::collections::BTreeMap;
+use wire::{Nanos, NodeId, Seq};
+
+/// How far the exchange may fall behind before new orders are refused, and how long reports count.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct BackpressureLimits {
+    /// Committed frames that may wait for an engine: the length of its ring.
+    pub engine_backlog: usize,
+    /// Frames that may be stamped and not committed: there the sequencer stops stamping.
+    pub uncommitted: usize,
+    /// Silence after which no sequencer leads. Longer than a failover takes.
+    pub leader_timeout: Nanos,
+    /// How long an engine's last report counts. Longer than the time between two reports.
+    pub report_validity: Nanos,
+    /// How long new orders are refused for a successor that lags. It has to catch up before it is waited for
+    /// again.
+    pub successor_patience: Nanos,
+}
+
+/// Below this share of its ring the successor has caught up, in per cent.
+const CAUGHT_UP_PERCENT: u64 = 10;
+
+/// The last report of an engine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct EngineReport {
+    at: Nanos,
+    /// The last position that the engine has executed.
+    executed: Seq,
+    /// Committed frames that waited for the engine at that time.
+    waiting: u64,
+}
+
+/// The load of the exchange, as its nodes report it.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Backpressure {
+    limits: BackpressureLimits,
+    /// Time of the last leader heartbeat; `None` before the first.
+    heartbeat_at: Option<Nanos>,
+    /// Time of the last check. A gateway checks in every cycle.
+    checked_at: Option<Nanos>,
+    uncommitted: WatermarkGauge,
+    /// The hot engine and its successor.
+    hot: Option<HotEngine>,
+    engines: BTreeMap<NodeId, EngineReport>,
+    engine: WatermarkGauge,
+    successor: WatermarkGauge,
+    /// Since when the successor lags without having caught up.
+    lags_since: Option<Nanos>,
+}
+
+impl Backpressure {
+    /// Begins without any report; nothing is refused.
+    pub(crate) fn new(limits: BackpressureLimits) -> Self {
+        Self {
+            heartbeat_at: None,
+            checked_at: None,
+            uncommitted: WatermarkGauge::new(limits.uncommitted as u64),
+            hot: None,
+            engines: BTreeMap::new(),
+            engine: WatermarkGauge::new(limits.engine_backlog as u64),
+            successor: WatermarkGauge::new(limits.engine_backlog as u64),
+            lags_since: None,
+            limits,
+        }
+    }
+
+    /// The sequencer of the followed epoch reports its positions.
+    pub(crate) fn handle_leader_heartbeat(&mut self, now: Nanos, heartbeat: &LeaderHeartbeat) {
+        self.heartbeat_at = Some(now);
+        self.uncommitted.update(heartbeat.last.seq.0.saturating_sub(heartbeat.committed.seq.0));
+    }
+
+    /// An engine or a supervisor reports which engine is hot, and its successor. An engine that has just
+    /// become hot does not know its successor. The supervisors do; they alone name the engine that writes
+    /// snapshots.
+    pub(crate) fn handle_hot(&mut self, hot: HotEngine) {
+        let is_newer = self.hot.is_none_or(|known| {
+            hot.rank() > known.rank() || hot.rank() == known.rank() && hot.snapshot_writer.is_some()
+        });
+        if is_newer {
+            if self.hot.and_then(|known| known.successor) != hot.successor {
+                // A new successor gets its own time to catch up.
+                self.lags_since = None;
+            }
+            self.hot = Some(hot);
+        }
+    }
+
+    /// An engine reports that it is alive. `committed` is the last committed position.
+    pub(crate) fn handle_engine_heartbeat(
+        &mut self,
+        now: Nanos,
+        engine: NodeId,
+        heartbeat: &NodeHeartbeat,
+        committed: Seq,
+    ) {
+        // This report and the engine's events come over two channels, so the highest position counts. An
+        // engine that is not ready may have started again: then only its report counts.
+        let known = self.engines.get(&engine).filter(|_| heartbeat.ready);
+        let executed = known.map_or(Seq(0), |report| report.executed).max(heartbeat.position.seq);
+        self.record(now, engine, executed, committed);
+    }
+
+    /// An event shows that its engine has executed this frame.
+    pub(crate) fn handle_event(&mut self, now: Nanos, engine: NodeId, cause: Seq, committed: Seq) {
+        let known = self.engines.get(&engine).map_or(Seq(0), |report| report.executed);
+        self.record(now, engine, cause.max(known), committed);
+    }
+
+    fn record(&mut self, at: Nanos, engine: NodeId, executed: Seq, committed: Seq) {
+        let waiting = committed.0.saturating_sub(executed.0);
+        self.engines.insert(engine, EngineReport { at, executed, waiting });
+    }
+
+    /// Returns why new orders are refused now, if they are.
+    pub(crate) fn overload(&mut self, now: Nanos, committed: Seq) -> Option<Overload> {
+        let BackpressureLimits { leader_timeout, successor_patience, .. } = self.limits;
+        let engine_backlog = self.waiting_for(now, self.hot.map(|hot| hot.engine), committed);
+        let successor_backlog = self.waiting_for(now, self.hot.and_then(|hot| hot.successor), committed);
+        let (engine_lags, successor_lags) =
+            (self.engine.update(engine_backlog), self.successor.update(successor_backlog));
+        if successor_lags {
+            self.lags_since.get_or_insert(now);
+        } else if successor_backlog * 100 < self.successor.capacity() * CAUGHT_UP_PERCENT {
+            self.lags_since = None;
+        }
+        let is_waited_for = self.lags_since.is_some_and(|since| now.since(since) < successor_patience);
+        // A gateway that stood still has received nothing meanwhile. That is not the leader's silence.
+        if self.checked_at.is_some_and(|at| now.since(at) >= leader_timeout) {
+            self.heartbeat_at = self.heartbeat_at.map(|_| now);
+        }
+        self.checked_at = Some(now);
+        if self.heartbeat_at.is_some_and(|at| now.since(at) >= leader_timeout) {
+            Some(Overload::Leaderless)
+        } else if self.uncommitted.is_high() {
+            Some(Overload::Loggers)
+        } else if engine_lags {
+            Some(Overload::Engine)
+        } else if successor_lags && is_waited_for {
+            Some(Overload::Successor)
+        } else {
+            None
+        }
+    }
+
+    /// Committed frames that wait for an engine. While its last report counts, what was committed since is on
+    /// its way. A silent engine has executed nothing since its last report, as far as is known.
+    fn waiting_for(&self, now: Nanos, engine: Option<NodeId>, committed: Seq) -> u64 {
+        let Some(report) = engine.and_then(|engine| self.engines.get(&engine)) else { return 0 };
+        if now.since(report.at) < self.limits.report_validity {
+            report.waiting
+        } else {
+            committed.0.saturating_sub(report.executed.0)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use cluster::Role;
+    use proptest::prelude::*;
+    use wire::{Epoch, Incarnation, Position, Term};
+
+    const HOT: NodeId = NodeId(2);
+    const SUCCESSOR: NodeId = NodeId(3);
+    const LIMITS: BackpressureLimits = BackpressureLimits {
+        engine_backlog: 100,
+        uncommitted: 10,
+        leader_timeout: Nanos(500),
+        report_validity: Nanos(50),
+        successor_patience: Nanos(1_000),
+    };
+
+    fn at(seq: u64) -> Position {
+        Position { seq: Seq(seq), ..Position::GENESIS }
+    }
+
+    fn leading(uncommitted: u64) -> LeaderHeartbeat {
+        LeaderHeartbeat {
+            epoch: Epoch(1),
+            nonce: 1,
+            parent: Position::GENESIS,
+            last: at(1_000 + uncommitted),
+            committed: at(1_000),
+            start_held: true,
+            open: true,
+            operator_commands: 0,
+        }
+    }
+
+    fn hot(term: u32, engine: NodeId, successor: Option<NodeId>, scribe: Option<NodeId>) -> HotEngine {
+        HotEngine { term: Term(term), engine, token: 1, successor, snapshot_writer: scribe }
+    }
+
+    fn present(executed: u64, ready: bool) -> NodeHeartbeat {
+        NodeHeartbeat {
+            role: Role::Engine,
+            token: 1,
+            incarnation: Incarnation(0),
+            epoch: Epoch(1),
+            position: at(executed),
+            ready,
+            term: Term(1),
+            digest: None,
+        }
+    }
+
+    /// A cluster without load at time 0, with a thousand committed frames.
+    fn without_load() -> Backpressure {
+        let mut backpressure = Backpressure::new(LIMITS);
+        backpressure.handle_leader_heartbeat(Nanos(0), &leading(0));
+        backpressure.handle_hot(hot(1, HOT, Some(SUCCESSOR), Some(SUCCESSOR)));
+        for engine in [HOT, SUCCESSOR] {
+            backpressure.handle_engine_heartbeat(Nanos(0), engine, &present(1_000, true), Seq(1_000));
+        }
+        assert_eq!(backpressure.overload(Nanos(0), Seq(1_000)), None);
+        backpressure
+    }
+
+    #[test]
+    fn new_orders_are_refused_while_the_hot_engine_lags_and_until_it_is_below_seventy_per_cent() {
+        let mut backpressure = without_load();
+        let steps = [
+            (1_011, 1_100, None),
+            (1_011, 1_101, Some(Overload::Engine)),
+            (1_130, 1_200, Some(Overload::Engine)),
+            (1_131, 1_200, None),
+        ];
+        for (executed, committed, why) in steps {
+            backpressure.handle_event(Nanos(1), HOT, Seq(executed), Seq(committed));
+            assert_eq!(backpressure.overload(Nanos(1), Seq(committed)), why, "{executed} of {committed}");
+        }
+    }
+
+    #[test]
+    fn a_frozen_engine_is_noticed_though_it_reports_nothing() {
+        let mut backpressure = without_load();
+        assert_eq!(backpressure.overload(Nanos(49), Seq(1_500)), None, "its last report still holds");
+        assert_eq!(backpressure.overload(Nanos(50), Seq(1_089)), None);
+        assert_eq!(backpressure.overload(Nanos(50), Seq(1_090)), Some(Overload::Engine));
+    }
+
+    #[test]
+    fn new_orders_are_refused_for_a_lagging_successor_for_a_limited_time_and_again_only_after_it_caught_up() {
+        let mut backpressure = without_load();
+        let mut overload = |now, behind: u64| {
+            let committed = Seq(5_000);
+            backpressure.handle_leader_heartbeat(Nanos(now), &leading(0));
+            backpressure.handle_engine_heartbeat(Nanos(now), HOT, &present(5_000, true), committed);
+            // An engine that is not ready may have started again, so its report counts as it is.
+            backpressure.handle_engine_heartbeat(
+                Nanos(now),
+                SUCCESSOR,
+                &present(5_000 - behind, false),
+                committed,
+            );
+            backpressure.overload(Nanos(now), committed)
+        };
+        assert_eq!(overload(1, 90), Some(Overload::Successor));
+        assert_eq!(overload(400, 69), None);
+        assert_eq!(overload(800, 95), Some(Overload::Successor));
+        assert_eq!(overload(1_001, 95), None, "it has had its time");
+        assert_eq!(overload(1_100, 10), None);
+        assert_eq!(overload(1_200, 95), None, "it never caught up");
+        assert_eq!(overload(1_300, 9), None);
+        assert_eq!(overload(1_400, 95), Some(Overload::Successor));
+    }
+
+    #[test]
+    fn a_successor_that_takes_over_counts_as_the_hot_engine() {
+        let mut backpressure = without_load();
+        backpressure.handle_engine_heartbeat(Nanos(1), SUCCESSOR, &present(1_000, true), Seq(1_095));
+        assert_eq!(backpressure.overload(Nanos(1), Seq(1_095)), Some(Overload::Successor));
+        backpressure.handle_hot(hot(2, SUCCESSOR, Some(HOT), None));
+        assert_eq!(backpressure.overload(Nanos(1), Seq(1_095)), Some(Overload::Engine));
+        // Late messages of the former term change nothing.
+        backpressure.handle_hot(hot(1, HOT, Some(SUCCESSOR), Some(SUCCESSOR)));
+        assert_eq!(backpressure.overload(Nanos(1), Seq(1_095)), Some(Overload::Engine));
+    }
+
+    #[test]
+    fn many_uncommitted_frames_and_a_silent_leader_are_different_overloads() {
+        let mut backpressure = without_load();
+        backpressure.handle_leader_heartbeat(Nanos(10), &leading(9));
+        for now in [10, 200, 509] {
+            assert_eq!(backpressure.overload(Nanos(now), Seq(1_000)), Some(Overload::Loggers));
+        }
+        assert_eq!(backpressure.overload(Nanos(510), Seq(1_000)), Some(Overload::Leaderless));
+        backpressure.handle_leader_heartbeat(Nanos(511), &leading(6));
+        assert_eq!(backpressure.overload(Nanos(511), Seq(1_000)), None);
+    }
+
+    #[test]
+    fn a_gateway_that_stood_still_does_not_take_the_leader_for_silent() {
+        let mut backpressure = without_load();
+        backpressure.handle_leader_heartbeat(Nanos(10), &leading(0));
+        assert_eq!(backpressure.overload(Nanos(10), Seq(1_000)), None);
+        assert_eq!(backpressure.overload(Nanos(5_000), Seq(1_000)), None, "it has only just woken");
+        assert_eq!(backpressure.overload(Nanos(5_300), Seq(1_000)), None);
+        assert_eq!(backpressure.overload(Nanos(5_500), Seq(1_000)), Some(Overload::Leaderless));
+    }
+
+    #[derive(Clone, Copy, Debug)]
+    enum Report {
+        Leading(u64),
+        Hot(HotEngine),
+        Present(NodeId, u64, bool),
+        Event(NodeId, u64),
+        None,
+    }
+
+    /// A message and its time. The backpressure is checked after each.
+    #[derive(Clone, Copy, Debug)]
+    struct Step {
+        now: u64,
+        committed: u64,
+        report: Report,
+    }
+
+    fn steps() -> impl Strategy<Value = Vec<Step>> {
+        let engine = || prop::sample::select(vec![HOT, SUCCESSOR, NodeId(4)]);
+        let named = || prop::option::of(engine());
+        // Frames behind the last committed one.
+        let behind = || prop_oneof![0u64..120, 60u64..100, 0u64..12];
+        let report = prop_oneof![
+            3 => (0u64..12).prop_map(Report::Leading),
+            1 => (1u32..4, engine(), named(), named()).prop_map(|(t, e, s, w)| Report::Hot(hot(t, e, s, w))),
+            4 => (engine(), behind(), prop::bool::weighted(0.8)).prop_map(|(e, b, ready)| Report::Present(e, b, ready)),
+            4 => (engine(), behind()).prop_map(|(e, b)| Report::Event(e, b)),
+            1 => Just(Report::None),
+        ];
+        let passes = prop_oneof![5 => 0u64..30, 1 => 0u64..700];
+        prop::collection::vec((passes, 0u64..60, report), 1..50).prop_map(|steps| {
+            let (mut now, mut committed) = (0, 1_000);
+            let step = |(passes, more, report): (u64, u64, Report)| {
+                now += passes;
+                committed += more;
+                let report = match report {
+                    Report::Present(engine, behind, ready) => {
+                        Report::Present(engine, committed - behind, ready)
+                    }
+                    Report::Event(engine, behind) => Report::Event(engine, committed - behind),
+                    report => report,
+                };
+                Step { now, committed, report }
+            };
+            steps.into_iter().map(step).collect()
+        })
+    }
+
+    /// A model that decides from the whole history and remembers nothing.
+    struct Model<'m>(&'m [Step]);
+
+    impl Model<'_> {
+        fn upto(&self, step: usize) -> Model<'_> {
+            Model(&self.0[..=step])
+        }
+
+        fn now(&self) -> Step {
+            *self.0.last().expect("there is one")
+        }
+
+        fn hot(&self) -> Option<HotEngine> {
+            let reports = self.0.iter().filter_map(|step| match step.report {
+                Report::Hot(hot) => Some(hot),
+                _ => None,
+            });
+            let highest = reports.clone().map(|hot| hot.rank()).max()?;
+            let of_highest = || reports.clone().filter(|hot| hot.rank() == highest);
+            of_highest().rfind(|hot| hot.snapshot_writer.is_some()).or(of_highest().next())
+        }
+
+        /// How many frames wait for this engine.
+        fn waiting(&self, engine: Option<NodeId>) -> u64 {
+            let reports = self.0.iter().rev().filter_map(|step| match step.report {
+                Report::Present(by, executed, ready) if Some(by) == engine => Some((step, executed, ready)),
+                Report::Event(by, executed) if Some(by) == engine => Some((step, executed, true)),
+                _ => None,
+            });
+            let Some((last, ..)) = reports.clone().next() else { return 0 };
+            let mut executed = 0;
+            for (_, reported, ready) in reports {
+                executed = executed.max(reported);
+                if !ready {
+                    break;
+                }
+            }
+            let fresh = self.now().now - last.now < LIMITS.report_validity.0;
+            (if fresh { last.committed } else { self.now().committed }).saturating_sub(executed)
+        }
+
+        fn successor_backlog(&self) -> u64 {
+            self.waiting(self.hot().and_then(|hot| hot.successor))
+        }
+
+        /// Whether a level is high: the last level outside the watermarks decides.
+        fn is_high(&self, level: impl Fn(&Model<'_>) -> u64, capacity: u64) -> bool {
+            let readings = (0..self.0.len()).rev().map(|step| level(&self.upto(step)) * 100);
+            let mut clear = readings.filter(|level| *level >= 90 * capacity || *level < 70 * capacity);
+            clear.next().is_some_and(|level| level >= 90 * capacity)
+        }
+
+        /// Since when the successor lags without having caught up.
+        fn lags_since(&self) -> Option<u64> {
+            let successor = |step: usize| self.upto(step).hot().and_then(|hot| hot.successor);
+            let last = self.0.len() - 1;
+            let caught_up = |step: &usize| self.upto(*step).successor_backlog() < 10;
+            let from = (0..=last).rfind(caught_up).map_or(0, |step| step + 1);
+            let from = (from.max(1)..=last).rfind(|m| successor(*m) != successor(*m - 1)).unwrap_or(from);
+            let began =
+                (from..=last).find(|m| self.upto(*m).is_high(|model| model.successor_backlog(), 100))?;
+            Some(self.0[began].now)
+        }
+
+        fn overload(&self) -> Option<Overload> {
+            let leading = |step: &Step| match step.report {
+                Report::Leading(uncommitted) => Some((step.now, uncommitted)),
+                _ => None,
+            };
+            let uncommitted =
+                |model: &Model<'_>| model.0.iter().rev().find_map(leading).map_or(0, |(_, level)| level);
+            let now = self.now().now;
+            let mut heartbeat_at = None;
+            for (nth, step) in self.0.iter().enumerate() {
+                let stood_still = nth > 0 && step.now - self.0[nth - 1].now >= LIMITS.leader_timeout.0;
+                heartbeat_at = heartbeat_at.filter(|_| !stood_still).or(heartbeat_at.map(|_| step.now));
+                heartbeat_at = leading(step).map(|(at, _)| at).or(heartbeat_at);
+            }
+            if heartbeat_at.is_some_and(|at| now - at >= LIMITS.leader_timeout.0) {
+                return Some(Overload::Leaderless);
+            }
+            if self.is_high(uncommitted, 10) {
+                return Some(Overload::Loggers);
+            }
+            if self.is_high(|model| model.waiting(model.hot().map(|hot| hot.engine)), 100) {
+                return Some(Overload::Engine);
+            }
+            let lags = self.is_high(|model| model.successor_backlog(), 100);
+            let in_time = self.lags_since().is_some_and(|since| now - since < LIMITS.successor_patience.0);
+            (lags && in_time).then_some(Overload::Successor)
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn the_overload_is_that_of_a_model_which_sees_the_whole_history(
+            steps in steps(),
+        ) {
+            let mut backpressure = Backpressure::new(LIMITS);
+            for nth in 0..steps.len() {
+                let Step { now, committed, report } = steps[nth];
+                let (now, committed) = (Nanos(now), Seq(committed));
+                match report {
+                    Report::Leading(uncommitted) => backpressure.handle_leader_heartbeat(now, &leading(uncommitted)),
+                    Report::Hot(hot) => backpressure.handle_hot(hot),
+                    Report::Present(engine, executed, ready) => {
+                        backpressure.handle_engine_heartbeat(now, engine, &present(executed, ready), committed);
+                    }
+                    Report::Event(engine, cause) => backpressure.handle_event(now, engine, Seq(cause), committed),
+                    Report::None => {}
+                }
+                let wanted = Model(&steps[..=nth]).overload();
+                prop_assert_eq!(backpressure.overload(now, committed), wanted, "step {}", nth);
+            }
+        }
+    }
+}

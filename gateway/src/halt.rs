@@ -1,0 +1,53 @@
+//! Whether the gateway rejects new requests because engines differ.
+
+use cluster::Disputes;
+use node::configuration::Divergence;
+
+/// Stops new orders while two engines differ and it is not known which one is wrong, unless the configuration
+/// says to follow the hot one.
+#[derive(Clone, Debug)]
+pub(crate) struct TradingHalt {
+    policy: Divergence,
+    /// The latest state that supervisors have reported. Their messages may come late, and twice.
+    disputes: Disputes,
+}
+
+impl TradingHalt {
+    pub(crate) fn new(policy: Divergence) -> Self {
+        Self { policy, disputes: Disputes::default() }
+    }
+
+    /// A supervisor reports the cluster's disputes.
+    pub(crate) fn handle_disputed(&mut self, disputes: Disputes) {
+        if disputes.rank() <= self.disputes.rank() {
+            return;
+        }
+        let was_open = self.disputes.open.is_some();
+        self.disputes = disputes;
+        let Disputes { number, open, .. } = &self.disputes;
+        match (open, self.policy) {
+            (Some(_), Divergence::Halt) => tracing::warn!(
+                dispute = number,
+                "engines differ: no new order and no replace is taken until it is decided which one is right; cancels pass"
+            ),
+            (Some(_), Divergence::Follow) => tracing::warn!(
+                dispute = number,
+                "engines differ: going on with what the hot one says, which may be wrong (engine.divergence = \"follow\")"
+            ),
+            (None, _) if was_open => {
+                tracing::info!(dispute = number, "the dispute is decided: trading goes on");
+            }
+            (None, _) => {}
+        }
+    }
+
+    /// Whether new orders are refused.
+    pub(crate) fn is_active(&self) -> bool {
+        self.policy == Divergence::Halt && self.is_disputed()
+    }
+
+    /// Whether engines differ, and it is not decided which one is right.
+    pub(crate) fn is_disputed(&self) -> bool {
+        self.disputes.open.is_some()
+    }
+}

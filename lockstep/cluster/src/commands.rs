@@ -1,0 +1,123 @@
+//! The command line of a service's program.
+
+use crate::application::Hosted;
+use crate::operator::{self, OperatorArgs};
+use clap::{CommandFactory as _, FromArgMatches as _};
+use cluster::AdminCommand;
+use cluster_console::operator::{ApproveArgs, KeyArgs, NodeCommand};
+use cluster_console::replay::{ReplayArgs, Replayed};
+use cluster_console::{Application, backup, disk, health, host, loggers, quarantine, recover, status, up};
+use launcher::stdout;
+use sessions::{Service, ServiceMachine, schema_of};
+use std::marker::PhantomData;
+use std::process::ExitCode;
+use wire::Rules;
+use wire::command::RulesVersion;
+use wire::extra::ResetTime;
+
+/// A replicated service. Start with `up` in an empty folder.
+#[derive(clap::Parser)]
+enum Command {
+    /// Writes the configuration of a new cluster.
+    Init(crate::init::InitArgs),
+    /// Runs all processes of a cluster on this machine. Without a configuration it writes one.
+    Up(up::UpArgs),
+    /// Runs one node, or the nodes of one process.
+    Node(host::HostArgs),
+    #[command(flatten)]
+    Client(crate::requests::ClientCommand),
+    /// Shows the state of every node.
+    Status(status::StatusArgs),
+    /// Prints failovers, restarts and silent nodes as they happen.
+    Events(status::EventsArgs),
+    /// Asks a process whether it is healthy.
+    Health(health::HealthArgs),
+    #[command(flatten)]
+    NodeWork(NodeCommand),
+    /// Activates a newer version of the service's behaviour. All running nodes must have it, and it cannot be undone.
+    Rules {
+        /// The version.
+        #[arg(id = "VERSION")]
+        version: u8,
+        #[command(flatten)]
+        args: OperatorArgs,
+    },
+    /// Takes the time of the log back to the present, after wrong clocks have taken it ahead. Correct the clocks first.
+    ResetTime(OperatorArgs),
+    /// Has the engines take a snapshot now.
+    Snapshot(loggers::SnapshotArgs),
+    /// Copies the log and the snapshots of the running cluster.
+    Backup(backup::BackupArgs),
+    /// Replaces the data of a stopped cluster by a backup.
+    Restore(backup::RestoreArgs),
+    /// Continues after a majority of the logs was lost.
+    Recover(recover::RecoverArgs),
+    /// Skips a command at which the engines stop.
+    Quarantine(quarantine::QuarantineArgs),
+    /// Executes a log again, or compares two builds over it.
+    Replay(ReplayArgs),
+    /// Prints or verifies the files of a logger.
+    #[command(subcommand)]
+    Log(logger::JournalTool),
+    /// Shows the logs of the running loggers.
+    Wal(loggers::WalArgs),
+    /// Shows what the files of each node take.
+    Disk(disk::DiskArgs),
+    /// Creates the key of an operator.
+    Operator(KeyArgs),
+    /// Signs and sends another operator's instruction.
+    Approve(ApproveArgs),
+}
+
+/// The whole program of a service: its nodes, its operators' commands, and a client. `--help` lists them.
+#[must_use]
+pub fn main<S: Service>() -> ExitCode {
+    run(&Hosted::<S>(PhantomData), |args| {
+        let replayed = Replayed::<ServiceMachine<S>> {
+            schema: schema_of::<S>(),
+            config: |_| (),
+            show_event: |event, out| {
+                Ok(writeln!(out, "{}", cluster::text::event_line(schema_of::<S>(), event.bytes()))?)
+            },
+        };
+        args.run(&replayed, &mut stdout())
+    })
+}
+
+fn run(application: &'static dyn Application, replay: fn(&ReplayArgs) -> anyhow::Result<()>) -> ExitCode {
+    node::logs::to_stderr();
+    let schema = application.schema();
+    let version = format!("{} (Lockstep {})", schema.newest_rules(), env!("CARGO_PKG_VERSION"));
+    let parser = Command::command().name(cluster_console::program_name()).version(&*version.leak());
+    let command = Command::from_arg_matches(&cluster_console::with_environment(parser).get_matches());
+    let command = command.unwrap_or_else(|error| error.exit());
+    let result = match &command {
+        Command::Init(args) => args.run(schema),
+        Command::Up(args) => args.run(application),
+        Command::Node(args) => host::run(application, args),
+        Command::Client(command) => command.run(schema),
+        Command::Status(args) => args.run(schema),
+        Command::Events(args) => status::events(schema, args),
+        Command::Health(args) => health::health(args),
+        Command::NodeWork(command) => command.run(schema),
+        Command::Rules { version, args } => args.give(
+            schema,
+            &AdminCommand::of(&RulesVersion { rules: Rules((*version).into()), reserved: [0; 4] }),
+        ),
+        Command::ResetTime(args) => {
+            args.give(schema, &AdminCommand::of_extra(&ResetTime { act: args.identity.act() }))
+        }
+        Command::Snapshot(args) => loggers::snapshot(schema, args),
+        Command::Backup(args) => args.run(schema, &mut stdout()),
+        Command::Restore(args) => args.run(application, &mut stdout()),
+        Command::Recover(args) => recover::recover(schema, args),
+        Command::Quarantine(args) => quarantine::quarantine(schema, args),
+        Command::Replay(args) => replay(args),
+        Command::Log(tool) => tool.run(schema),
+        Command::Wal(args) => loggers::wal(schema, args),
+        Command::Disk(args) => disk::disk(schema, args),
+        Command::Operator(args) => cluster_console::operator::make(args),
+        Command::Approve(args) => args.run(schema, operator::describe, operator::send),
+    };
+    cluster_console::exit(result, matches!(command, Command::Node(_)))
+}

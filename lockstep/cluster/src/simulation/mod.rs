@@ -1,0 +1,128 @@
+//! Runs a service in a simulated cluster, in an ordinary test: the real nodes and clients in virtual time, with faults of processes,
+//! networks, disks and clocks. A seed decides everything, so it repeats a run.
+//!
+//! Every run checks that replies and publications are those of one committed log, that the service is deterministic, and that its
+//! snapshot has all of its state.
+
+mod clients;
+mod determinism;
+
+pub use sim::random::Random;
+
+use crate::{Error, Service};
+use clients::Clients;
+use sim::plan::{Plan, Subject};
+use std::cell::RefCell;
+use std::fmt;
+use std::marker::PhantomData;
+use std::ops::Range;
+use std::time::Duration;
+
+/// Names the seeds to run instead of those of the test: `7`, or `0..1000`.
+const SEEDS_VARIABLE: &str = "LOCKSTEP_SEEDS";
+/// If it is set, a run prints its faults and what the nodes log.
+const TRACE_VARIABLE: &str = "LOCKSTEP_TRACE";
+
+/// A request as its client has seen it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Call {
+    /// The client, from 0. It sends one request at a time.
+    pub client: usize,
+    /// The request.
+    pub request: Vec<u8>,
+    /// Its outcome.
+    pub reply: Result<Vec<u8>, Error>,
+    /// When it was sent, since the start of the run.
+    pub began: Duration,
+    /// When its outcome was known; [`Duration::MAX`] with [`Error::Unknown`].
+    pub ended: Duration,
+}
+
+/// What the clients of a run have seen. It ends early if all hosts lose their power with `durability = "written"`, which may lose
+/// requests that had a reply.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct History {
+    /// The requests, in the order in which they were sent.
+    pub calls: Vec<Call>,
+    /// The publications.
+    pub publications: Vec<Vec<u8>>,
+}
+
+/// Why a run has failed.
+#[derive(Clone, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "seed {seed}: {reason}\nRepeat it with {SEEDS_VARIABLE}={seed}; {TRACE_VARIABLE}=1 prints what happens."
+)]
+pub struct Failure {
+    /// Its seed.
+    pub seed: u64,
+    /// What was wrong.
+    pub reason: String,
+}
+
+/// A test that returns the error shows it with this.
+impl fmt::Debug for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+type Requests = dyn Fn(&mut Random, usize) -> Vec<u8>;
+
+/// A service with a workload.
+pub struct Simulator<S> {
+    requests: Box<Requests>,
+    service: PhantomData<S>,
+}
+
+impl<S: Service> Simulator<S> {
+    /// `request` makes the nth request of a run. A run has about a thousand, from two to four clients.
+    pub fn new<B: Into<Vec<u8>>>(request: impl Fn(&mut Random, usize) -> B + 'static) -> Self {
+        Self { requests: Box::new(move |random, nth| request(random, nth).into()), service: PhantomData }
+    }
+
+    /// Runs these seeds, or those in the environment variable `LOCKSTEP_SEEDS`, and checks the history of each.
+    ///
+    /// # Panics
+    /// If that variable is neither a number nor a range.
+    pub fn check(
+        &self,
+        seeds: Range<u64>,
+        check: impl Fn(&History) -> Result<(), String>,
+    ) -> Result<(), Failure> {
+        let mut seeds = std::env::var(SEEDS_VARIABLE).map_or(seeds, |text| {
+            parse_seeds(&text)
+                .unwrap_or_else(|| panic!("cannot read {SEEDS_VARIABLE}={text}: write 7, or 0..1000"))
+        });
+        seeds.try_for_each(|seed| check(&self.run(seed)?).map_err(|reason| Failure { seed, reason }))
+    }
+
+    /// Runs one seed.
+    pub fn run(&self, seed: u64) -> Result<History, Failure> {
+        let subject = Subject { schema: sessions::schema_of::<S>(), sections: |_, _| String::new() };
+        let plan = match seed % 8 {
+            1 | 5 => Plan::shared_processes(subject, seed),
+            2 => Plan { has_host_faults: true, ..Plan::ordinary(subject, seed) },
+            3 => Plan::network_faults(subject, seed),
+            6 => Plan::removals(subject, seed),
+            _ => Plan::ordinary(subject, seed),
+        };
+        let history = RefCell::default();
+        let outcome =
+            sim::run_workload(plan, std::env::var_os(TRACE_VARIABLE).is_some(), |plan, _, random| {
+                Clients::<S>::new(plan, random.fork(), &*self.requests, &history)
+            });
+        outcome.violation.map_or(Ok(history.into_inner()), |violation| {
+            Err(Failure { seed, reason: violation.to_string() })
+        })
+    }
+}
+
+fn parse_seeds(text: &str) -> Option<Range<u64>> {
+    let number = |text: &str| text.trim().parse::<u64>().ok();
+    match text.split_once("..") {
+        Some((first, end)) => Some(number(first)?..number(end)?),
+        None => number(text).and_then(|seed| Some(seed..seed.checked_add(1)?)),
+    }
+}

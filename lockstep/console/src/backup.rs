@@ -1,0 +1,149 @@
+//! `lockstep backup` and `lockstep restore`.
+
+use crate::Application;
+use crate::Time;
+use anyhow::{anyhow, ensure};
+use backup::{Download, is_url};
+use cluster::Role;
+use cluster::Schema;
+use node::{Configuration, NodeEntry};
+use restore::{Source, Target, Until};
+use std::io::Write;
+use std::net::{Ipv4Addr, UdpSocket};
+use std::path::{Path, PathBuf};
+use wire::Seq;
+
+/// The options of `lockstep backup`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct BackupArgs {
+    /// A directory, or s3://bucket/folder. A backup that is there is continued.
+    #[arg(long, value_name = "PLACE")]
+    to: String,
+    /// The cluster's configuration.
+    #[arg(long, value_name = "FILE", default_value = "cluster.toml")]
+    config: PathBuf,
+}
+
+impl BackupArgs {
+    /// Runs the command.
+    ///
+    /// # Errors
+    /// The backup is not complete, or an earlier part of it is missing.
+    pub fn run(&self, schema: &'static dyn Schema, out: &mut dyn Write) -> anyhow::Result<()> {
+        let taken = backup::take(&Configuration::load_for(schema, &self.config)?, &self.to, None)?;
+        writeln!(out, "{} {taken}", self.to)?;
+        taken.damage.map_or(Ok(()), |damage| Err(anyhow!(damage)))
+    }
+}
+
+fn parse_until(text: &str) -> Result<Until, String> {
+    match text.parse() {
+        Ok(number) => Ok(Until::Frame(Seq(number))),
+        Err(_) => text.parse().map(|Time(time)| Until::Time(time)),
+    }
+}
+
+/// The options of `lockstep restore`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct RestoreArgs {
+    /// A backup (a directory, or s3://bucket/folder), the directory of the archive, or that of a logger.
+    #[arg(long, value_name = "PLACE")]
+    from: String,
+    /// The last frame to restore, by its number or by a time in UTC, as in 2026-12-19T14:30:00Z. By default the last one there is.
+    #[arg(long, value_name = "FRAME|TIME", value_parser = parse_until)]
+    until: Option<Until>,
+    /// Restore, and accept the loss of all that came later. Without it the source is checked, and nothing is changed.
+    #[arg(long)]
+    accept_loss: bool,
+    /// The logger that gets the log. By default each one whose address is on this host.
+    #[arg(long, value_name = "NAME")]
+    logger: Option<String>,
+    /// The cluster's configuration.
+    #[arg(long, value_name = "FILE", default_value = "cluster.toml")]
+    config: PathBuf,
+    /// This host's address on the cluster's network, if the configuration names none.
+    #[arg(long, value_name = "ADDRESS")]
+    interface: Option<Ipv4Addr>,
+}
+
+impl RestoreArgs {
+    /// Runs the command.
+    ///
+    /// # Errors
+    /// The source is damaged or not usable, a node runs, or the data cannot be written.
+    pub fn run(&self, application: &dyn Application, out: &mut dyn Write) -> anyhow::Result<()> {
+        let configuration = Configuration::load_for(application.schema(), &self.config)?;
+        let loggers = if self.accept_loss { self.local_loggers(&configuration)? } else { Vec::new() };
+        let target = Target { configuration: &configuration, loggers: &loggers, interface: self.interface };
+        if self.accept_loss {
+            target.check_stopped()?;
+            // So that a download can be continued. If this fails, the restore says so below.
+            let _ = std::fs::create_dir_all(&configuration.data);
+        }
+        let downloaded =
+            is_url(&self.from).then(|| Download::of(&self.from, &configuration.data)).transpose()?;
+        let root = downloaded.as_ref().map_or(Path::new(&self.from), Download::path);
+        let source = Source::open(root, configuration.cluster_id(), self.until)?;
+        let log = &source.log;
+        let name = log.directory.strip_prefix(root).unwrap_or(&log.directory).display();
+        writeln!(
+            out,
+            "{}: {name} has the frames {} to {} intact.",
+            self.from,
+            log.before.seq.next(),
+            source.end
+        )?;
+        if let Some(damage) = &log.damage {
+            anyhow::bail!(
+                "the log ends early, at DAMAGE: {damage}. Nothing was changed. Use another copy, or add --until {} to restore what is intact",
+                source.end
+            );
+        }
+        writeln!(
+            out,
+            "The restored history ends with frame {}, stamped {}.\n{}",
+            log.last.seq,
+            cluster::text::Utc(log.time),
+            application.restore_warning()
+        )?;
+        if !self.accept_loss {
+            let damage = source.other_damage(configuration.cluster_id());
+            ensure!(
+                damage.is_empty(),
+                "the log is intact, but there is other DAMAGE: {}. Nothing was changed",
+                damage.join("; ")
+            );
+            return Ok(writeln!(
+                out,
+                "Nothing was changed. To restore: stop all nodes, and add --accept-loss."
+            )?);
+        }
+        let marked = restore::install(&source, target, &application.replayer(&configuration), out)?;
+        for logger in &loggers {
+            writeln!(out, "{} has the restored log", logger.name)?;
+        }
+        Ok(writeln!(
+            out,
+            "Frame {} marks the loss and begins epoch {}. Run this on the other hosts, or on a majority at least, then start all \
+             nodes. The archive continues in new folders; make the next backup in an empty place.",
+            marked.seq, marked.epoch
+        )?)
+    }
+
+    fn local_loggers<'a>(&self, configuration: &'a Configuration) -> anyhow::Result<Vec<&'a NodeEntry>> {
+        if let Some(name) = &self.logger {
+            let node = configuration.node(name)?;
+            ensure!(node.role == Role::Logger, "--logger {name}: that node is no logger");
+            return Ok(vec![node]);
+        }
+        let is_here =
+            |node: &&NodeEntry| node.known_host().is_some_and(|host| UdpSocket::bind((host, 0)).is_ok());
+        let loggers: Vec<_> = configuration.nodes_of(Role::Logger).filter(is_here).collect();
+        ensure!(
+            !loggers.is_empty(),
+            "no logger has its address on this host: name one with --logger. On a host without a logger, move {} away instead",
+            configuration.data.display()
+        );
+        Ok(loggers)
+    }
+}

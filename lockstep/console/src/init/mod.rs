@@ -1,0 +1,234 @@
+//! A commented `cluster.toml` of one of the three shapes, for this machine or for hosts of its own.
+
+pub mod nodes;
+pub mod ports;
+pub mod prometheus;
+
+use anyhow::{Context, ensure};
+use launcher::{DEVELOPMENT_SECTIONS, Shape, Transport};
+use nodes::{PlannedNode, nodes_of_host, write_process};
+use ports::PortChooser;
+use rand::Rng as _;
+use std::fmt::Write as _;
+use std::fs::File;
+use std::io::{ErrorKind, Write as _};
+use std::path::Path;
+
+/// Where the nodes keep their files, beside the configuration.
+pub const DATA_DIRECTORY: &str = "data";
+
+/// The same on hosts of their own: where the systemd unit and the image let them write.
+const SERVICE_DATA_DIRECTORY: &str = "/var/lib/lockstep";
+
+/// How many nodes of each role have hosts of their own.
+const SINGLE_NODES: [(&str, usize); 5] =
+    [("sequencer", 2), ("engine", 2), ("logger", 3), ("gateway", 2), ("supervisor", 3)];
+
+/// The options of `init` that every application has.
+#[derive(Clone, Debug, clap::Args)]
+pub struct LayoutArgs {
+    /// The topology of the cluster.
+    #[arg(long, value_enum, default_value_t = Shape::Development)]
+    pub shape: Shape,
+    /// The names or addresses of the hosts, as in host-1,host-2,host-3: one for each process. By default all run on this machine.
+    #[arg(long, value_name = "HOSTS", value_delimiter = ',', value_parser = parse_host)]
+    pub hosts: Vec<String>,
+    /// What carries the groups. Most clouds and container networks need unicast: `lockstep check --network` finds out.
+    #[arg(long, value_enum, default_value_t)]
+    pub transport: Transport,
+}
+
+impl LayoutArgs {
+    /// The value of `cluster.data`.
+    #[must_use]
+    pub fn data(&self) -> &'static str {
+        if self.hosts.is_empty() { DATA_DIRECTORY } else { SERVICE_DATA_DIRECTORY }
+    }
+}
+
+/// What decides a new configuration.
+#[derive(Clone, Copy, Debug)]
+pub struct Layout<'a> {
+    /// See [`cluster::Schema::name`].
+    pub application: Option<&'a str>,
+    /// The cluster's name.
+    pub name: &'a str,
+    /// Which nodes share a process.
+    pub shape: Shape,
+    /// A host for each process, or none for this machine.
+    pub hosts: &'a [String],
+    /// How the streams are carried.
+    pub transport: Transport,
+    /// The value of `cluster.data`.
+    pub data: &'a str,
+    /// The line with the cluster's key.
+    pub network_key: Option<&'a str>,
+    /// Further sections, before the nodes.
+    pub sections: &'a str,
+    /// The file with API keys, if there is a web node.
+    pub web_keys: Option<&'a str>,
+}
+
+/// Writes a file that does not exist yet.
+pub fn create(path: &Path, text: &str) -> anyhow::Result<()> {
+    let shown = path.display();
+    let mut file = match File::create_new(path) {
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => {
+            anyhow::bail!("{shown} exists already: move it away, or name another file with --config")
+        }
+        created => created.with_context(|| format!("cannot create {shown}"))?,
+    };
+    file.write_all(text.as_bytes()).with_context(|| format!("cannot write {shown}"))?;
+    Ok(())
+}
+
+/// A host on the command line.
+pub fn parse_host(text: &str) -> Result<String, String> {
+    let host = text.trim();
+    let fits = |letter: u8| letter.is_ascii_alphanumeric() || b"-._".contains(&letter);
+    let is_host = !host.is_empty() && host.bytes().all(fits);
+    is_host
+        .then(|| host.to_owned())
+        .ok_or_else(|| "write a name or an IPv4 address, without a port".to_owned())
+}
+
+/// As in `1 process` and `3 processes`.
+pub fn count(number: usize, one: &str) -> String {
+    let plural = if one.ends_with('s') { "es" } else { "s" };
+    format!("{number} {one}{}", if number == 1 { "" } else { plural })
+}
+
+/// The nodes of a cluster.
+fn nodes(cluster: Layout<'_>) -> anyhow::Result<Vec<PlannedNode<'_>>> {
+    let Layout { shape, hosts, .. } = cluster;
+    let host = |process: usize| hosts.get(process).map_or("127.0.0.1", String::as_str);
+    let mut nodes: Vec<_> = match shape.hosts() {
+        0 => {
+            let of_role =
+                |(role, count): (&'static str, usize)| (1..=count).map(move |number| (role, number));
+            let all = SINGLE_NODES.into_iter().flat_map(of_role).enumerate();
+            all.map(|(at, (role, number))| PlannedNode { role, number, id: at + 1, host: host(at) }).collect()
+        }
+        processes => (1..=processes).flat_map(|number| nodes_of_host(number, host(number - 1))).collect(),
+    };
+    let processes = if shape.hosts() == 0 { nodes.len() } else { shape.hosts() };
+    ensure!(
+        hosts.is_empty() || hosts.len() == processes,
+        "--hosts names {}: the topology {} has {}",
+        count(hosts.len(), "host"),
+        shape.name(),
+        count(processes, "process")
+    );
+    if cluster.web_keys.is_some() {
+        let last_id = nodes.iter().map(|node| node.id).max().unwrap_or(0);
+        nodes.push(PlannedNode { role: "web", number: 1, id: last_id + 1, host: host(0) });
+    }
+    Ok(nodes)
+}
+
+/// The section `[network]`, unless it would have only defaults.
+fn network_section(cluster: Layout<'_>) -> String {
+    let Layout { hosts, transport, .. } = cluster;
+    let mut keys = Vec::new();
+    let chosen = format!("transport = \"{}\" # docs/reference/network.md", transport.name());
+    if transport != Transport::Multicast {
+        keys.push(&*chosen);
+    }
+    if !hosts.is_empty() {
+        keys.push(if transport.uses_multicast() {
+            "ttl = 1               # routers between the hosts, plus 1"
+        } else {
+            "max_datagram = \"1372B\" # fits the tunnels of cloud and container networks; 1472B on plain Ethernet"
+        });
+        keys.push("# listen = \"0.0.0.0\"  # if a host's address is translated, or changes");
+    }
+    let without = (!hosts.is_empty())
+        .then_some("# key = \"cluster.key\" # authenticates the nodes: docs/guides/security.md");
+    keys.extend(cluster.network_key.or(without));
+    if keys.is_empty() { String::new() } else { format!("\n[network]\n{}\n", keys.join("\n")) }
+}
+
+/// The text of the file.
+pub fn text(cluster: Layout<'_>, mut ports: PortChooser) -> anyhow::Result<String> {
+    let Layout { shape, hosts, data, .. } = cluster;
+    let nodes = nodes(cluster)?;
+    let guarantee = match shape {
+        Shape::Development => {
+            "# A cluster for development: one process, in which each role has one node. When the process ends, the cluster stops;\n\
+             # what it had acknowledged is in its log, and is there again after a restart."
+        }
+        Shape::ThreeHosts => {
+            "# A cluster of three processes, best on a host each. Any one of them may die: nothing acknowledged is lost, the others continue,\n\
+             # and its clients log on at another gateway."
+        }
+        Shape::OneRoleAHost => {
+            "# A cluster whose nodes have a process each. Any one of them may die: nothing acknowledged is lost, and the others continue."
+        }
+    };
+    let mut text = format!("{guarantee}\n# docs/reference/configuration.md has every key.\n\n");
+    let name = cluster.name;
+    let (tag, clients_key, last_line) = match cluster.application {
+        Some(application) => ("APP", "clients", format!("application = {}", toml::Value::from(application))),
+        None => (
+            "EXC",
+            "fix",
+            "compact_events = true    # the transfers of a batch share one event, and its number".to_owned(),
+        ),
+    };
+    // Other clusters of the same network have other groups.
+    let mut random = rand::rng();
+    let group: [u8; 2] = [random.random(), random.random_range(0..=30)];
+    let group = |last: u8| format!("239.255.{}.{}", group[0], group[1] * 8 + last);
+    writeln!(
+        text,
+        "[cluster]\nname = \"{name}\"    # logs of a cluster with another name are refused; fixed once there is a log\n\
+         tag = \"{tag}\"          # three upper-case letters or digits: begins every MoldUDP64 session\n\
+         data = \"{data}\"        # each node keeps its files in {data}/NAME\n\
+         {last_line}"
+    )?;
+    text += &network_section(cluster);
+    let groups = if cluster.transport.uses_multicast() {
+        "multicast groups, chosen at random: nothing else in your network may use them"
+    } else {
+        "the groups: without multicast their addresses are only names"
+    };
+    writeln!(text, "\n[streams]            # {groups}")?;
+    for (last, stream) in (1..).zip(["sequenced", "status", "events", "acks", "control", "engines"]) {
+        writeln!(text, "{stream} = \"{}:{}\"", group(last), 31_000 + u16::from(last))?;
+    }
+    // A host of its own may get others beside it.
+    let is_for_development = shape == Shape::Development && hosts.is_empty();
+    for (section, keys) in DEVELOPMENT_SECTIONS.iter().filter(|_| is_for_development) {
+        write!(text, "\n{section}\n{keys}")?;
+        if *section == "[log]" {
+            writeln!(
+                text,
+                "durability = \"synced\" # survives a crash of the machine; \"written\" is faster, and then needs `lockstep recover`"
+            )?;
+        }
+    }
+    if !is_for_development {
+        writeln!(
+            text,
+            "\n[log]\n# \"synced\": each request waits for a disk sync on a majority of the loggers, and survives a power cut of all hosts.\n\
+             # \"written\" is faster by that sync, but unclean reboots of a majority stop trading until an operator accepts a possible loss.\n\
+             durability = \"synced\""
+        )?;
+    }
+    text += cluster.sections;
+    for node in &nodes {
+        node.write(&mut text, clients_key, cluster.web_keys.unwrap_or_default(), &mut ports)?;
+    }
+    for host in 1..=shape.hosts() {
+        if host == 1 {
+            writeln!(
+                text,
+                "\n# Nodes that run in one process, here in one thread. With threads = [[..], [..]] each list has a thread of its own."
+            )?;
+        } else {
+            writeln!(text)?;
+        }
+        write_process(&mut text, host, &nodes)?;
+    }
+    Ok(text)
+}

@@ -1,0 +1,49 @@
+//! The commands that run and operate a cluster, whatever its [`Application`] is. `lockstep` and the programs of services share them.
+
+#![forbid(unsafe_code)]
+
+mod application;
+pub mod backup;
+pub mod disk;
+pub mod health;
+pub mod host;
+pub mod init;
+pub mod loggers;
+pub mod operator;
+pub mod quarantine;
+pub mod recover;
+pub mod replay;
+pub mod status;
+mod time;
+pub mod up;
+
+pub use application::Application;
+pub use node::args::program_name;
+pub use time::Time;
+
+use launcher::is_output_closed;
+use std::process::ExitCode;
+
+/// The exit status of a program that SIGPIPE has ended: the output was closed.
+const OUTPUT_CLOSED: u8 = 141;
+
+/// Lets a variable name the cluster's configuration for all commands.
+#[must_use]
+pub fn with_environment(command: clap::Command) -> clap::Command {
+    let is_configuration = |argument: &clap::Arg| argument.get_default_values().iter().eq(["cluster.toml"]);
+    command
+        .mut_args(
+            |argument| if is_configuration(&argument) { argument.env("LOCKSTEP_CONFIG") } else { argument },
+        )
+        .mut_subcommands(with_environment)
+}
+
+/// Reports a command's result. A service logs its error, and other commands print it.
+#[must_use]
+pub fn exit(result: anyhow::Result<()>, is_service: bool) -> ExitCode {
+    match result {
+        Err(error) if is_output_closed(&error) => ExitCode::from(OUTPUT_CLOSED),
+        result if is_service => node::exit(result),
+        result => node::args::exit_command(result),
+    }
+}

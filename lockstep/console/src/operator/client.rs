@@ -1,0 +1,227 @@
+//! Sends an instruction until the supervisors have decided about it.
+
+use anyhow::{Context, bail, ensure};
+use archive::HistoryClient;
+use cluster::InstructionRefusal;
+use cluster::Schema;
+use cluster::status::Detail;
+use cluster::{EngineMode, LeaderHeartbeat, Message, Role, SignedInstruction};
+use node::{Configuration, Shutdown};
+use std::io::Write;
+use std::time::Duration;
+use watch::monitor::ClusterMonitor;
+use wire::{Event, Frame, Nanos, OPERATORS, Outbound, Position, Rules, Seq, prelude};
+
+/// How often an instruction is repeated until it is answered.
+const REPEAT_INTERVAL: Nanos = Nanos::from_millis(100);
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// Sends instructions to a cluster, and waits for their results.
+pub struct InstructionClient {
+    /// What the cluster reports.
+    pub monitor: ClusterMonitor,
+    shutdown: Shutdown,
+    until: Nanos,
+    leading: Option<LeaderHeartbeat>,
+    send_at: Nanos,
+}
+
+/// A command in the log.
+pub struct ExecutedCommand {
+    /// Its frame.
+    pub frame: Vec<u8>,
+    /// Its events.
+    pub events: Vec<Vec<u8>>,
+}
+
+impl InstructionClient {
+    /// Connects to the cluster.
+    pub fn open(schema: &'static dyn Schema, target: &super::ClusterArgs) -> anyhow::Result<Self> {
+        let configuration = Configuration::load_for(schema, &target.config)?;
+        let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
+        let monitor = ClusterMonitor::open(configuration, target.interface)?;
+        let until = monitor.now().saturating_add(Nanos(target.patience.saturating_mul(Nanos::SECOND.0)));
+        Ok(Self { monitor, shutdown, until, leading: None, send_at: Nanos(0) })
+    }
+
+    /// The cluster's configuration.
+    pub fn configuration(&self) -> &Configuration {
+        &self.monitor.configuration
+    }
+
+    /// Receives messages for a moment. An error if the time is over.
+    pub fn receive(&mut self, waiting_for: &str, on_message: &mut dyn FnMut(&Message)) -> anyhow::Result<()> {
+        let Self { monitor, leading, .. } = self;
+        monitor.poll(&mut |_, message| {
+            if let Message::Leader(newer) = &message
+                && leading.is_none_or(|known| known.epoch <= newer.epoch)
+            {
+                *leading = Some(*newer);
+            }
+            on_message(&message);
+        })?;
+        ensure!(!self.shutdown.requested(), "stopped while waiting for {waiting_for}");
+        ensure!(self.monitor.now() < self.until, "waited in vain for {waiting_for}: see `lockstep status`");
+        Ok(())
+    }
+
+    /// Sends the instruction again if it is due, and receives messages for a moment. An error if it is refused.
+    pub fn repeat(
+        &mut self,
+        signed: &SignedInstruction,
+        waiting_for: &str,
+        on_message: &mut dyn FnMut(&Message),
+    ) -> anyhow::Result<()> {
+        let own = signed.instruction().context("the instruction cannot be read")?.id;
+        if self.monitor.now() >= self.send_at {
+            self.send_at = self.monitor.now().saturating_add(REPEAT_INTERVAL);
+            self.monitor.send(Message::Instruction(signed.clone()));
+        }
+        let mut refusal = None;
+        self.receive(waiting_for, &mut |message| {
+            if let Message::InstructionRefused { id, why } = message
+                && (*id == own || *id == 0)
+            {
+                refusal = Some(why.clone());
+            }
+            on_message(message);
+        })?;
+        match refusal {
+            // Commands of the administration API may fill the queue for a moment.
+            Some(InstructionRefusal::TooManyPending)
+                if self.monitor.now().saturating_add(Nanos::SECOND) < self.until =>
+            {
+                Ok(())
+            }
+            Some(why) => bail!("the supervisors reject it: {why}; nothing was changed"),
+            None => Ok(()),
+        }
+    }
+
+    /// Sends an instruction until the supervisors have decided. Returns the number of the command, if it is one.
+    pub fn send(&mut self, signed: &SignedInstruction) -> anyhow::Result<Option<u64>> {
+        let own = signed.instruction().context("the instruction cannot be read")?.id;
+        loop {
+            let mut accepted = None;
+            self.repeat(signed, "the supervisors' answer", &mut |message| {
+                if let Message::InstructionAccepted { id, number } = message
+                    && *id == own
+                {
+                    accepted = Some(*number);
+                }
+            })?;
+            if let Some(number) = accepted {
+                return Ok(number);
+            }
+        }
+    }
+
+    /// An error if a running node does not know these rules: it would stop at the command.
+    pub fn check_nodes(&self, rules: Rules, out: &mut impl Write) -> anyhow::Result<()> {
+        let (without, silent) = self.monitor.board.without_rules(rules, self.monitor.now());
+        ensure!(
+            without.is_empty(),
+            "some nodes do not know rules {rules}, and would stop at them: {}. Nothing was changed: upgrade these nodes first, then run `{} rules {rules}`",
+            without.join("; "),
+            crate::program_name()
+        );
+        if !silent.is_empty() {
+            writeln!(
+                out,
+                "No report from: {}. Start them with a release that knows rules {rules}.",
+                silent.join(", ")
+            )?;
+        }
+        Ok(())
+    }
+
+    /// Sends a command, and waits for its events.
+    pub fn execute(&mut self, signed: &SignedInstruction) -> anyhow::Result<ExecutedCommand> {
+        while self.leading.is_none_or(|leading| !leading.open) || self.hot().is_none() {
+            self.receive("a sequencer that leads and an engine that is hot", &mut |_| {})?;
+        }
+        let before = self.leading.context("a leader is known")?;
+        let (_, after) = self.hot().context("no engine is hot")?;
+        let number = self.send(signed)?.context("the supervisors took a command for something else")?;
+        while self.leading.is_none_or(|leading| leading.operator_commands < number) {
+            self.receive("the command to be committed", &mut |_| {})?;
+        }
+        let upto = self.leading.context("a leader is known")?.committed;
+        let Some(frame) = self.find(before.committed, upto, number) else {
+            bail!(
+                "it is committed, as number {number} of the operators' commands, but no logger answers over TCP, so it is not known \
+                 whether the exchange has accepted it: look at its effect before you repeat it"
+            );
+        };
+        let seq = Frame::read(&frame).context("a logger's frame cannot be read")?.position().seq;
+        // Reading and printing millions of events must not delay the nodes of this host, which have the same to do.
+        node::process::lower_priority(node::process::BACKGROUND_NICE);
+        let events = loop {
+            self.receive("its events", &mut |_| {})?;
+            // The engine has executed the command, so its events are not behind this one.
+            let upto = self.hot().filter(|(at, _)| *at >= seq).map(|(_, outbound)| outbound);
+            if let Some(events) = upto.and_then(|upto| self.events_of(seq, after, upto)) {
+                break events;
+            }
+        };
+        Ok(ExecutedCommand { frame, events })
+    }
+
+    /// The last command and the last event of the hot engine.
+    fn hot(&self) -> Option<(Seq, u64)> {
+        let engines = self.monitor.configuration.nodes_of(Role::Engine);
+        let hot =
+            engines.filter_map(|node| self.monitor.board.status(node.id)).filter_map(|status| match &status
+                .detail
+            {
+                Detail::Engine { mode: EngineMode::Hot, term, outbound, .. } => {
+                    Some((*term, status.position.seq, outbound.0))
+                }
+                _ => None,
+            });
+        hot.max().map(|(_, seq, outbound)| (seq, outbound))
+    }
+
+    /// Reads the frame of the operators' command with this number from a logger.
+    fn find(&self, after: Position, upto: Position, number: u64) -> Option<Vec<u8>> {
+        self.monitor.configuration.nodes_of(Role::Logger).find_map(|logger| {
+            let mut client =
+                HistoryClient::connect(self.monitor.configuration.peer(logger), CONNECT_TIMEOUT).ok()?;
+            let mut frames = client.fetch_log(after, upto).ok()?;
+            while let Some(bytes) = frames.next_frame().ok()? {
+                let header = Frame::read(bytes).ok()?.header();
+                if ({ header.source }, { header.source_seq }.0) == (OPERATORS, number) {
+                    return Some(bytes.to_vec());
+                }
+            }
+            None
+        })
+    }
+
+    /// The events that a command has caused, from a logger that has all behind `after` up to `upto`. Nodes of one host may send
+    /// them to each other through memory, where the console would not receive them.
+    fn events_of(&self, seq: Seq, after: u64, upto: u64) -> Option<Vec<Vec<u8>>> {
+        self.monitor.configuration.event_loggers().find_map(|logger| {
+            let client =
+                HistoryClient::connect(self.monitor.configuration.peer(logger), CONNECT_TIMEOUT).ok()?;
+            let mut stream = client.follow_events(Outbound(after + 1)).ok()?;
+            let (mut last, mut found) = (after, Vec::new());
+            while last < upto {
+                let mut rest = stream.next_piece().ok()?;
+                if rest.is_empty() {
+                    return None;
+                }
+                while let Ok(prelude) = prelude::peek(rest) {
+                    let length = usize::from(prelude.length);
+                    let event = Event::read(rest.get(..length)?).ok()?;
+                    last = event.header().outbound.0;
+                    if event.cause().seq == seq {
+                        found.push(rest[..length].to_vec());
+                    }
+                    rest = rest.get(length.next_multiple_of(8)..).unwrap_or_default();
+                }
+            }
+            Some(found)
+        })
+    }
+}

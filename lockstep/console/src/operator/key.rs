@@ -1,0 +1,128 @@
+//! `lockstep operator`: makes an operator's key. It is kept in a file that only its owner can read; the configuration has its public half.
+
+use anyhow::{Context, bail, ensure};
+use cluster::{OperatorSignature, SignedInstruction};
+use ring::rand::SystemRandom;
+use ring::signature::{Ed25519KeyPair, KeyPair};
+use std::fmt::Write as _;
+use std::fs::{self, File};
+use std::io::Write as _;
+use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
+use std::path::{Path, PathBuf};
+use wire::OperatorName;
+use zeroize::Zeroizing;
+
+/// The permissions of other users than the owner.
+const OTHER_USERS: u32 = 0o077;
+
+/// The options of the command.
+#[derive(Clone, Debug, clap::Args)]
+pub struct KeyArgs {
+    /// The operator's name: 16 characters of ASCII at most. It is recorded in the log.
+    #[arg(value_name = "NAME", value_parser = super::name)]
+    name: OperatorName,
+    /// The file for the key. It must not exist yet.
+    #[arg(long, value_name = "FILE")]
+    key: PathBuf,
+}
+
+/// Makes a key, and prints its entry for the cluster's configuration.
+pub fn make(args: &KeyArgs) -> anyhow::Result<()> {
+    let entry = write_new_key(args.name, &args.key)?;
+    let permissions = cluster::OperatorPermission::ALL.map(|permission| permission.to_string()).join(", ");
+    Ok(writeln!(launcher::stdout(), "{entry}may = [\"market\"]    # of {permissions}")?)
+}
+
+/// Writes a new key into a new file. Returns its entry for the configuration, without `may`.
+pub fn write_new_key(name: OperatorName, path: &Path) -> anyhow::Result<String> {
+    let random = SystemRandom::new();
+    let document =
+        Ed25519KeyPair::generate_pkcs8(&random).ok().context("the system gives no random numbers")?;
+    let pair =
+        Ed25519KeyPair::from_pkcs8(document.as_ref()).ok().context("a key that was just made is none")?;
+    let text = Zeroizing::new(format!(
+        "# The key of the operator \"{}\". This file is all that it takes to give orders to the exchange under that name.\n{}\n",
+        name,
+        *hexadecimal(document.as_ref())
+    ));
+    let mut file = File::options()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(path)
+        .with_context(|| format!("cannot write the new file {}", path.display()))?;
+    file.write_all(text.as_bytes()).and_then(|()| file.sync_all()).context("cannot write the key")?;
+    let (name, public) = (toml::Value::from(name.to_string()), hexadecimal(pair.public_key().as_ref()));
+    Ok(format!("[[operator]]\nname = {name}\nkey = \"{}\"\n", *public))
+}
+
+/// Adds this operator's signature.
+pub(super) fn sign(signed: &mut SignedInstruction, by: OperatorName, key: &Path) -> anyhow::Result<()> {
+    let pair = read(key)?;
+    let signature = pair.sign(&signed.signed_bytes()).as_ref().to_vec();
+    signed.signatures.push(OperatorSignature { by, signature });
+    Ok(())
+}
+
+fn read(path: &Path) -> anyhow::Result<Ed25519KeyPair> {
+    let shown = path.display();
+    let metadata = fs::metadata(path).with_context(|| format!("cannot read the key {shown}"))?;
+    ensure!(
+        metadata.permissions().mode() & OTHER_USERS == 0,
+        "others can read the key {shown}: `chmod 600 {shown}`, and make a new one if others may have read it"
+    );
+    let text =
+        Zeroizing::new(fs::read_to_string(path).with_context(|| format!("cannot read the key {shown}"))?);
+    let line = text.lines().find(|line| !line.starts_with('#')).unwrap_or_default();
+    let Some(document) = bytes(line) else { bail!("{shown} holds no key: `lockstep operator` makes one") };
+    Ed25519KeyPair::from_pkcs8(&document)
+        .ok()
+        .with_context(|| format!("{shown} holds no key: `lockstep operator` makes one"))
+}
+
+fn hexadecimal(bytes: &[u8]) -> Zeroizing<String> {
+    // The string never grows, which would leave a copy of the key behind.
+    let mut text = Zeroizing::new(String::with_capacity(2 * bytes.len()));
+    for byte in bytes {
+        // Writing to a string does not fail.
+        let _ = write!(text, "{byte:02x}");
+    }
+    text
+}
+
+fn bytes(text: &str) -> Option<Zeroizing<Vec<u8>>> {
+    let text = text.trim();
+    if text.is_empty() || !text.is_ascii() || !text.len().is_multiple_of(2) {
+        return None;
+    }
+    let mut bytes = Zeroizing::new(Vec::with_capacity(text.len() / 2));
+    for at in (0..text.len()).step_by(2) {
+        bytes.push(u8::from_str_radix(&text[at..at + 2], 16).ok()?);
+    }
+    Some(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_signature_is_verified_by_the_public_key_and_a_key_that_others_can_read_is_refused() {
+        let directory = tempfile::tempdir().unwrap();
+        let key = directory.path().join("anna.key");
+        let name = OperatorName::new(b"anna").unwrap();
+        make(&KeyArgs { name, key: key.clone() }).unwrap();
+        assert!(make(&KeyArgs { name, key: key.clone() }).is_err(), "an existing key is not overwritten");
+        let mut signed = SignedInstruction { bytes: vec![1, 2, 3], signatures: Vec::new() };
+        sign(&mut signed, name, &key).unwrap();
+        let public = read(&key).unwrap().public_key().as_ref().to_vec();
+        let verifies = |message: &[u8]| {
+            ring::signature::UnparsedPublicKey::new(&ring::signature::ED25519, &public)
+                .verify(message, &signed.signatures[0].signature)
+                .is_ok()
+        };
+        assert!(verifies(&signed.signed_bytes()) && !verifies(b"anything else"));
+        fs::set_permissions(&key, fs::Permissions::from_mode(0o640)).unwrap();
+        assert!(read(&key).err().unwrap().to_string().contains("chmod 600"));
+    }
+}

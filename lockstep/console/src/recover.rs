@@ -1,0 +1,466 @@
+//! `lockstep recover`: shows which logs are left without a majority of the loggers and what may be lost, and sends the operator's
+//! decision.
+
+use crate::operator::{self, ClusterArgs, Identity, InstructionClient};
+use anyhow::{Context, bail, ensure};
+use archive::HistoryClient;
+use cluster::Schema;
+use cluster::status::Detail;
+use cluster::{
+    Grant, LeaderHeartbeat, Message, OperatorRequest, QuorumLoss, RecoveryOrder, Role, SignedInstruction,
+    SurvivingLogger, Voter,
+};
+use node::configuration::Durability;
+use node::{Configuration, NodeEntry, Shutdown};
+use std::fmt::Write as _;
+use std::io::Write as _;
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
+use std::time::Duration;
+use watch::monitor::ClusterMonitor;
+use wire::command::AdoptedHistory;
+use wire::{Incarnation, Nanos, NodeId, OperatorName, Position, ReasonText};
+
+/// How long the same loggers must be reported before they are shown, since nodes that have just started report one after the other.
+const STABLE_TIME: Nanos = Nanos(1_500 * Nanos::MILLI.0);
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The options of the command.
+#[derive(Clone, Debug, clap::Args)]
+pub struct RecoverArgs {
+    /// Continue with the logs that are shown, and accept the loss of all that they lack. Without it nothing is changed.
+    #[arg(long, requires_all = ["by", "why"])]
+    accept_loss: bool,
+    /// The operator who accepts the loss: 16 characters of ASCII at most.
+    #[arg(long, value_name = "NAME", value_parser = operator::name, requires = "accept_loss")]
+    by: Option<OperatorName>,
+    /// The reason: 32 characters of ASCII at most.
+    #[arg(long, value_name = "TEXT", value_parser = operator::why, requires = "accept_loss")]
+    why: Option<ReasonText>,
+    /// The operator's key. Required if the configuration lists operators.
+    #[arg(long, value_name = "FILE", requires = "accept_loss")]
+    key: Option<PathBuf>,
+    /// Write the instruction into this file instead of sending it, for a second operator to `lockstep approve`.
+    #[arg(long, value_name = "FILE", requires = "accept_loss")]
+    hand_over: Option<PathBuf>,
+    #[command(flatten)]
+    target: ClusterArgs,
+}
+
+impl RecoverArgs {
+    /// The operator, if the loss is accepted.
+    fn identity(&self) -> Option<Identity> {
+        let (key, hand_over) = (self.key.clone(), self.hand_over.clone());
+        // `--accept-loss` is the confirmation.
+        let identity = Identity { by: self.by?, why: self.why?, key, hand_over, yes: true };
+        self.accept_loss.then_some(identity)
+    }
+}
+
+/// The state of the cluster, as far as it matters here.
+struct RecoveryMonitor {
+    monitor: ClusterMonitor,
+    /// The missing votes as the leading supervisor reports them, since when it names the same loggers, and when it did so last.
+    short: Option<(QuorumLoss, Nanos, Nanos)>,
+    grant: Option<Grant>,
+    leading: Option<LeaderHeartbeat>,
+    /// Whether the sequencer has committed frames, or had none to commit, since the start.
+    commits: bool,
+}
+
+impl RecoveryMonitor {
+    fn open(configuration: Configuration, interface: Option<Ipv4Addr>) -> anyhow::Result<Self> {
+        let monitor = ClusterMonitor::open(configuration, interface)?;
+        Ok(Self { monitor, short: None, grant: None, leading: None, commits: false })
+    }
+
+    fn poll(&mut self) -> anyhow::Result<()> {
+        let Self { monitor, short, grant, leading, commits } = self;
+        let now = monitor.now();
+        monitor.poll(&mut |_, message| match message {
+            Message::QuorumLost(shortage) => {
+                let same = short.take().filter(|(before, ..)| before.names_same_loggers(&shortage));
+                let since = same.map_or(now, |(_, since, _)| since);
+                *short = Some((shortage, since, now));
+            }
+            Message::Granted(newer) if grant.as_ref().is_none_or(|known| known.epoch <= newer.epoch) => {
+                *grant = Some(newer);
+            }
+            Message::Leader(newer) if leading.is_none_or(|known| known.epoch <= newer.epoch) => {
+                let has_committed = leading.is_some_and(|known| known.committed.seq < newer.committed.seq);
+                *commits |= newer.open && (has_committed || newer.committed == newer.last);
+                *leading = Some(newer);
+            }
+            _ => {}
+        })
+    }
+
+    /// The incarnation in which a logger runs, if it has reported one.
+    fn running_incarnation(&self, logger: NodeId) -> Option<Incarnation> {
+        match self.monitor.board.status(logger)?.detail {
+            Detail::Logger { incarnation, .. } => Some(incarnation),
+            _ => None,
+        }
+    }
+
+    /// The incarnation in which a logger runs, if it is an earlier one than the one that votes.
+    fn earlier_incarnation(&self, logger: NodeId, short: &QuorumLoss) -> Option<Incarnation> {
+        let votes = short.voters.incarnation_of(logger)?;
+        self.running_incarnation(logger).filter(|runs| *runs != Incarnation(0) && *runs < votes)
+    }
+
+    /// Why nothing can be committed, although no supervisor waits for an operator.
+    fn blocked_reason(&self, grant: &Grant) -> Option<String> {
+        let configuration = &self.monitor.configuration;
+        let status = |node: &NodeEntry| self.monitor.board.status(node.id).map(|status| &status.detail);
+        let leads = |node: &NodeEntry| matches!(status(node), Some(Detail::Supervisor { leads: true, .. }));
+        if !configuration.nodes_of(Role::Supervisor).any(leads) {
+            let silent = configuration.nodes_of(Role::Supervisor).filter(|node| status(node).is_none());
+            let silent: Vec<_> = silent.map(|node| &*node.name).collect();
+            let silent = if silent.is_empty() { "none".to_owned() } else { silent.join(", ") };
+            return Some(format!(
+                "no supervisor leads, so nothing can be decided: a majority of them must run and reach each other (no report from: {silent})"
+            ));
+        }
+        let missing: Vec<_> = grant
+            .loggers
+            .iter()
+            .filter(|voter| self.running_incarnation(voter.node) != Some(voter.incarnation))
+            .collect();
+        if grant.loggers.len() - missing.len() < grant.loggers.majority() {
+            let names: Vec<_> = missing.iter().map(|voter| self.monitor.name(voter.node)).collect();
+            return Some(format!(
+                "of the {} loggers that vote in epoch {}, {} do not run, or run in another incarnation than the one that votes: the supervisors \
+                 wait for an operator once the sequencer has made no progress for a while; look again then",
+                grant.loggers.len(),
+                grant.epoch,
+                names.join(", ")
+            ));
+        }
+        match &self.leading {
+            None => Some("no sequencer leads: see `lockstep status`".to_owned()),
+            Some(leading) if !self.commits => Some(format!(
+                "epoch {} commits nothing: frame {} is committed, and frame {} was stamped last; see `lockstep status`",
+                leading.epoch, leading.committed.seq, leading.last.seq
+            )),
+            Some(_) => None,
+        }
+    }
+
+    /// A table of the loggers.
+    fn table(&self, short: &QuorumLoss) -> String {
+        let mut table =
+            format!("{:<16} {:>11} {:>26} {:>12}  \n", "LOGGER", "INCARNATION", "ITS LOG ENDS AT", "SYNCED");
+        for SurvivingLogger { voter, last } in &short.present {
+            let synced = match self.monitor.board.status(voter.node).map(|status| &status.detail) {
+                Some(Detail::Logger { synced, .. }) => synced.to_string(),
+                _ => "?".to_owned(),
+            };
+            let voting = short.voters.iter().find(|voting| voting.node == voter.node);
+            let words = match voting {
+                Some(voting) if voting == *voter => "votes, and has all that it ever acknowledged".to_owned(),
+                Some(voting) => {
+                    format!(
+                        "voted in incarnation {}, and may have lost what it acknowledged then",
+                        voting.incarnation
+                    )
+                }
+                None => "did not vote".to_owned(),
+            };
+            let (name, incarnation) = (self.monitor.name(voter.node), voter.incarnation);
+            let ends = format!("{} (epoch {})", last.seq, last.epoch);
+            // Writing to a string does not fail.
+            let _ = writeln!(table, "{name:<16} {incarnation:>11} {ends:>26} {synced:>12}  {words}");
+        }
+        for missing in &short.missing {
+            let name = self.monitor.name(*missing);
+            let votes = short.voters.incarnation_of(*missing);
+            let _ = match (self.earlier_incarnation(*missing, short), votes) {
+                (Some(runs), Some(votes)) => {
+                    writeln!(
+                        table,
+                        "{name:<16} {runs:>11} runs without its vote, which belongs to incarnation {votes}"
+                    )
+                }
+                (_, Some(_)) => writeln!(table, "{name:<16} not here; voted"),
+                (_, None) => writeln!(table, "{name:<16} not here; did not vote"),
+            };
+        }
+        table
+    }
+
+    /// Explains what may be lost, and what the operator can do instead.
+    fn explanation(&self, short: &QuorumLoss) -> String {
+        let mut words = String::new();
+        let names =
+            |ids: &[NodeId]| ids.iter().map(|id| self.monitor.name(*id)).collect::<Vec<_>>().join(", ");
+        let (earlier, away): (Vec<_>, Vec<_>) =
+            short.missing.iter().copied().partition(|node| self.earlier_incarnation(*node, short).is_some());
+        if !earlier.is_empty() {
+            let _ = writeln!(
+                words,
+                "{}: runs with an earlier data directory than the one with which it votes, and does not hold what it has acknowledged \
+                 since. If the later directory still exists, stop the logger, put that one back and start it: nothing is lost then.",
+                names(&earlier)
+            );
+        }
+        if short.may_end_by_itself() && away.is_empty() {
+            words.push_str("No majority of the loggers that vote is here. Go on without them only if their later directories are gone for good.\n");
+        } else if short.may_end_by_itself() {
+            let away = names(&away);
+            let _ = writeln!(
+                words,
+                "No majority of the loggers that vote is here. Start {away}: nothing is lost then, and the cluster recovers by itself. \
+                 Go on without them only if they are gone for good, and make sure that they are: if they run somewhere, cut off from \
+                 here, together with a sequencer, then orders are still acknowledged there, and there are two histories."
+            );
+        } else {
+            let why = match self.monitor.configuration.log.durability {
+                Durability::Written => {
+                    "acknowledged orders that were in its memory only are gone (durability is \"written\")"
+                }
+                Durability::Synced => {
+                    "its log was taken away or is damaged (durability is \"synced\", so a power cut alone does not do that)"
+                }
+            };
+            let _ = writeln!(
+                words,
+                "A majority of the loggers that voted has begun a new incarnation: the host of each has restarted, and {why}."
+            );
+            if !away.is_empty() {
+                let away = names(&away);
+                let _ = writeln!(
+                    words,
+                    "{away}: not here, and may hold more than those that are. Start what can be started first."
+                );
+            }
+        }
+        match best_log_end(short) {
+            None => words.push_str("No logger is here: there is nothing to continue with.\n"),
+            Some(last) => {
+                let _ = writeln!(
+                    words,
+                    "Continuing adopts the best of the logs that are here, which ends with frame {} of epoch {}. All that was acknowledged after it is lost: clients may hold reports on orders, fills and cancels that the exchange does not know, and the \
+                     numbers of those orders and executions will be used again for others. The stream will say so: the next \
+                     EpochStart, and its event, are marked. What stands before it is whole.",
+                    last.seq, last.epoch
+                );
+            }
+        }
+        words
+    }
+}
+
+/// Asks the voters that the supervisors miss over TCP. An error if a majority runs then: only their datagrams are lost, they may be
+/// committing, and accepting a loss would cut committed frames.
+fn check_that_votes_are_gone(monitor: &ClusterMonitor, short: &QuorumLoss) -> anyhow::Result<()> {
+    let answers = |voter: &Voter| {
+        let has_other_incarnation = monitor.board.status(voter.node).is_some_and(
+            |status| matches!(status.detail, Detail::Logger { incarnation, .. } if incarnation != voter.incarnation),
+        );
+        let ask = |logger| {
+            HistoryClient::connect(monitor.configuration.peer(logger), CONNECT_TIMEOUT)?.list_snapshots()
+        };
+        !has_other_incarnation
+            && monitor.configuration.node_by_id(voter.node).is_some_and(|logger| ask(logger).is_ok())
+    };
+    let missing = short
+        .voters
+        .iter()
+        .filter(|voter| short.missing.contains(&voter.node) && !short.replaced.contains(voter));
+    let unheard: Vec<_> = missing.filter(answers).map(|voter| monitor.name(voter.node)).collect();
+    let present = short.present.iter().filter(|survivor| short.voters.contains(survivor.voter)).count();
+    ensure!(
+        unheard.is_empty() || present + unheard.len() < short.voters.majority(),
+        "a majority of the voting loggers runs, so no loss is offered: {} can be reached over TCP, and no supervisor receives a datagram \
+         from there. Wait if they are starting, or let UDP pass (`lockstep status --network`); nothing was changed",
+        unheard.join(", ")
+    );
+    Ok(())
+}
+
+/// The end of the best log, which would be adopted.
+fn best_log_end(short: &QuorumLoss) -> Option<Position> {
+    short.present.iter().map(|survivor| survivor.last).max_by_key(|last| (last.epoch, last.seq))
+}
+
+/// Shows the remaining logs. With `--accept-loss`, makes the cluster continue with them.
+pub fn recover(schema: &'static dyn Schema, args: &RecoverArgs) -> anyhow::Result<()> {
+    let ClusterArgs { config, interface, patience } = &args.target;
+    let configuration = Configuration::load_for(schema, config)?;
+    let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
+    let mut out = launcher::stdout();
+    let mut state = RecoveryMonitor::open(configuration, *interface)?;
+    let until = state.monitor.now().saturating_add(Nanos(patience.saturating_mul(Nanos::SECOND.0)));
+    let short = loop {
+        state.poll()?;
+        ensure!(!shutdown.requested(), "stopped; nothing was changed");
+        let now = state.monitor.now();
+        if let Some((short, since, at)) = &state.short
+            && at.since(*since) >= STABLE_TIME
+        {
+            break short.clone();
+        }
+        if now >= until {
+            return report_no_recovery(&state, *patience, &mut out);
+        }
+    };
+    check_that_votes_are_gone(&state.monitor, &short)?;
+    writeln!(out, "Epoch {} was granted last; {} loggers vote.\n", short.after, short.voters.len())?;
+    writeln!(out, "{}\n{}", state.table(&short), state.explanation(&short))?;
+    let Some(identity) = args.identity() else {
+        let config = config.display();
+        writeln!(
+            out,
+            "Nothing was changed. To continue and accept the loss: lockstep recover --config {config} --accept-loss --by NAME --why TEXT"
+        )?;
+        return Ok(());
+    };
+    ensure!(!short.present.is_empty(), "no logger is here: there is nothing to continue with");
+    let recovery = short.accept_loss();
+    let Some(signed) = identity.sign(&mut state.monitor, OperatorRequest::Recover(recovery.clone()))? else {
+        return Ok(());
+    };
+    submit(&mut InstructionClient::open(schema, &args.target)?, &recovery, &signed, &mut out)
+}
+
+fn report_no_recovery(
+    state: &RecoveryMonitor,
+    patience: u64,
+    out: &mut impl std::io::Write,
+) -> anyhow::Result<()> {
+    if state.short.is_some() {
+        bail!(
+            "the loggers that run change all the time: read the logs of those that come and go, then look again; nothing was changed"
+        );
+    }
+    let Some(grant) = &state.grant else {
+        bail!(
+            "listened for {patience} s, and no supervisor tells of a grant: is a majority of them running? nothing was changed"
+        );
+    };
+    if let Some(reason) = state.blocked_reason(grant) {
+        bail!(
+            "no supervisor waits for an operator, but the exchange does not continue: {reason}. Nothing was changed"
+        );
+    }
+    writeln!(
+        out,
+        "No supervisor waits for an operator; epoch {} was granted last. Nothing was changed.",
+        grant.epoch
+    )?;
+    Ok(())
+}
+
+/// Sends the decision until an epoch that is based on it has started.
+pub fn submit(
+    client: &mut InstructionClient,
+    recovery: &RecoveryOrder,
+    signed: &SignedInstruction,
+    out: &mut impl std::io::Write,
+) -> anyhow::Result<()> {
+    // A second operator may approve it a day later.
+    let (mut short, until) = (None, client.monitor.now().saturating_add(Nanos::SECOND));
+    while short.is_none() && client.monitor.now() < until {
+        client.receive("the supervisors", &mut |message| {
+            if let Message::QuorumLost(reported) = message {
+                short = Some(reported.clone());
+            }
+        })?;
+    }
+    short.iter().try_for_each(|short| check_that_votes_are_gone(&client.monitor, short))?;
+    let mut grant: Option<Grant> = None;
+    let mut leading: Option<LeaderHeartbeat> = None;
+    loop {
+        let mut changed = false;
+        let waiting_for = "an epoch that rests on it: see the supervisors' logs";
+        client.repeat(signed, waiting_for, &mut |message| match message {
+            Message::Granted(newer) if newer.epoch > recovery.after => grant = Some(newer.clone()),
+            Message::Leader(newer) => leading = Some(*newer),
+            Message::QuorumLost(short) => changed |= !short.is_covered_by(recovery),
+            _ => {}
+        })?;
+        match &grant {
+            Some(grant) if grant.started && grant.adopted == AdoptedHistory::MayLack => {
+                let parent =
+                    leading.filter(|leading| leading.epoch == grant.epoch).map(|leading| leading.parent);
+                let parent = parent.map_or_else(String::new, |parent| format!(" after frame {}", parent.seq));
+                let sequencer = client.monitor.name(grant.sequencer);
+                writeln!(
+                    out,
+                    "The loss is accepted: epoch {} of {sequencer} has started{parent}.",
+                    grant.epoch
+                )?;
+                return Ok(());
+            }
+            Some(grant) if grant.started => {
+                bail!("epoch {} has started without a loss: enough loggers are back", grant.epoch)
+            }
+            Some(_) => {}
+            None => ensure!(
+                !changed,
+                "other loggers are here than those that were shown: look again; nothing was changed"
+            ),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use cluster::Electorate;
+    use launcher::LocalPlan;
+    use std::path::Path;
+    use wire::{Epoch, Incarnation, Seq};
+
+    fn short(state: &RecoveryMonitor, incarnations: [Option<(u32, u64)>; 3]) -> QuorumLoss {
+        let loggers: Vec<_> =
+            state.monitor.configuration.nodes_of(cluster::Role::Logger).map(|node| node.id).collect();
+        let first = |node: &NodeId| Voter { node: *node, incarnation: Incarnation(1) };
+        let mut short = QuorumLoss {
+            after: Epoch(3),
+            voters: Electorate::new(loggers.iter().map(first)),
+            replaced: Vec::new(),
+            present: Vec::new(),
+            missing: Vec::new(),
+        };
+        for (node, incarnation) in loggers.into_iter().zip(incarnations) {
+            let Some((incarnation, seq)) = incarnation else {
+                short.missing.push(node);
+                continue;
+            };
+            let voter = Voter { node, incarnation: Incarnation(incarnation) };
+            let last = Position { epoch: Epoch(3), seq: Seq(seq), ..Position::GENESIS };
+            short.present.push(SurvivingLogger { voter, last });
+            if incarnation > 1 {
+                short.replaced.push(first(&node));
+            }
+        }
+        short
+    }
+
+    #[test]
+    fn the_explanation_names_the_missing_loggers_and_the_frame_at_which_the_best_log_ends() {
+        let text = LocalPlan::default().text().unwrap();
+        let configuration = Configuration::parse(Path::new("cluster.toml"), &text).unwrap();
+        let state = RecoveryMonitor::open(configuration, None).unwrap();
+        let cut = short(&state, [Some((2, 70)), Some((2, 90)), Some((2, 80))]);
+        let (table, words) = (state.table(&cut), state.explanation(&cut));
+        assert!(table.contains("logger-2") && table.contains("90 (epoch 3)"), "{table}");
+        assert!(
+            words.contains("ends with frame 90 of epoch 3") && words.contains("a new incarnation"),
+            "{words}"
+        );
+        let away = short(&state, [Some((1, 70)), None, None]);
+        let words = state.explanation(&away);
+        assert!(words.contains("Start logger-2, logger-3") && words.contains("two histories"), "{words}");
+        assert!(state.table(&away).contains("logger-3         not here; voted"), "{}", state.table(&away));
+        let half = short(&state, [Some((2, 70)), Some((2, 60)), None]);
+        assert!(
+            state.explanation(&half).contains("logger-3: not here, and may hold more"),
+            "{}",
+            state.explanation(&half)
+        );
+    }
+}

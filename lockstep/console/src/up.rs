@@ -1,0 +1,379 @@
+//! `lockstep up` starts all processes of a cluster on this machine and shows the status of its nodes.
+
+use crate::Application;
+use crate::init::{DATA_DIRECTORY, count};
+use crate::program_name;
+use anyhow::Context;
+use cluster::Role;
+use cluster::status::Detail;
+use launcher::{EndedNode, LocalCluster, stdout};
+use node::configuration::Durability;
+use node::{Configuration, EXIT_MISCONFIGURED, NodeEntry, Shutdown};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fs::{File, TryLockError};
+use std::io::{IsTerminal, Write};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use wire::Nanos;
+
+/// How often the table is drawn on a terminal.
+const TERMINAL_INTERVAL: Nanos = Nanos::from_millis(500);
+/// How often the table is printed without a terminal.
+const PRINT_INTERVAL: Nanos = Nanos(5 * Nanos::SECOND.0);
+/// How often the nodes are polled.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// The delay before an ended node is started again. It doubles each time that the node ends soon again, up to the longest delay.
+const FIRST_DELAY: Nanos = Nanos::SECOND;
+const MAX_DELAY: Nanos = Nanos(60 * Nanos::SECOND.0);
+/// Supervisors wait for loggers that are only starting too, so this long passes before a loss is reported.
+const LOSS_DELAY: Nanos = Nanos(3 * Nanos::SECOND.0);
+/// The number of messages below the table.
+const MAX_MESSAGES: usize = 5;
+
+/// The file that is read if none is named.
+const DEFAULT_FILE: &str = "cluster.toml";
+/// The directory of the nodes' files in a folder whose `data` is something else.
+const OTHER_DATA_DIRECTORY: &str = "lockstep-data";
+
+/// What to do when a node exits by itself.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
+pub enum OnExit {
+    /// Start it again after a delay, which grows if it keeps ending.
+    #[default]
+    Restart,
+    /// Leave it stopped.
+    Leave,
+    /// Stop all nodes.
+    Stop,
+}
+
+/// The options of `lockstep up`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct UpArgs {
+    /// The cluster's configuration. If there is no cluster.toml, one for development is written.
+    #[arg(long, value_name = "FILE", default_value = DEFAULT_FILE)]
+    config: PathBuf,
+    /// Seconds without progress of any node after which the start fails.
+    #[arg(long, value_name = "SECONDS", default_value_t = 20)]
+    patience: u64,
+    /// What to do when a node exits by itself. A node that refuses its configuration is not started again.
+    #[arg(long, value_enum, default_value_t)]
+    on_exit: OnExit,
+}
+
+impl UpArgs {
+    /// Runs the cluster until Ctrl-C.
+    ///
+    /// # Errors
+    /// The cluster did not come up, a node ended with `--on-exit stop`, or a node did not stop cleanly.
+    pub fn run(&self, application: &dyn Application) -> anyhow::Result<()> {
+        let configuration = self.configuration(application)?;
+        let _lock = lock(&configuration.data)?;
+        let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
+        writeln!(
+            stdout(),
+            "starting {} nodes of cluster \"{}\" in {}",
+            configuration.nodes.len(),
+            configuration.name,
+            count(configuration.process_names().len(), "process")
+        )?;
+        for warning in configuration.process_warnings() {
+            writeln!(stdout(), "warning: {warning}")?;
+        }
+        let welcome = application.welcome(&configuration, &self.config);
+        let cluster = LocalCluster::start(configuration, &application.binaries()?)?;
+        let mut run = LocalRun {
+            cluster,
+            welcome,
+            on_exit: self.on_exit,
+            restarts: Restarts::default(),
+            not_restarted: BTreeSet::new(),
+            messages: VecDeque::new(),
+        };
+        let result = run.wait_until_up(self.patience, &shutdown).and_then(|()| run.show(&shutdown));
+        // The cluster is stopped cleanly also if the output is closed.
+        let written = writeln!(stdout(), "stopping");
+        let stopped = run.cluster.stop();
+        let end = if stopped.is_ok() { "stopped; no process is left" } else { "stopped, not cleanly" };
+        let written = written.and_then(|()| writeln!(stdout(), "{end}"));
+        result.and(stopped).and(written.map_err(Into::into))
+    }
+}
+
+impl UpArgs {
+    /// Reads the configuration, and writes it before if this folder has none.
+    fn configuration(&self, application: &dyn Application) -> anyhow::Result<Configuration> {
+        if self.config != Path::new(DEFAULT_FILE) || self.config.exists() {
+            return Ok(Configuration::load_for(application.schema(), &self.config)?);
+        }
+        let data = new_data_directory(Path::new("."))?;
+        let configuration = application.write_development(&self.config, data)?;
+        writeln!(
+            stdout(),
+            "wrote {DEFAULT_FILE}: a cluster for development, with its files in {data}/ (`{} init --help` shows other kinds)",
+            program_name()
+        )?;
+        Ok(configuration)
+    }
+}
+
+/// Keeps a second `lockstep up` from the data directory, for as long as the result lives.
+fn lock(data: &Path) -> anyhow::Result<File> {
+    let shown = data.display();
+    let directory = std::fs::create_dir_all(data).and_then(|()| File::open(data));
+    let directory = directory.with_context(|| format!("cannot use {shown}, which is cluster.data"))?;
+    // A file system without locks leaves it to the nodes.
+    anyhow::ensure!(
+        !matches!(directory.try_lock(), Err(TryLockError::WouldBlock)),
+        "another `lockstep up` runs this cluster, with its files in {shown}: see `lockstep status`, or stop that one first"
+    );
+    Ok(directory)
+}
+
+/// What the operator must know and do if the supervisors wait for a loss to be accepted.
+fn loss_text(configuration: &Configuration) -> String {
+    let cause = match configuration.log.durability {
+        Durability::Written => {
+            "The machine has stopped without a shutdown, and log.durability is \"written\": orders and transfers that were acknowledged in \
+             its last moments may be lost."
+        }
+        Durability::Synced => {
+            "Too many loggers are missing, or have lost their logs: acknowledged orders and transfers may be lost."
+        }
+    };
+    let recover = format!("{} recover --config {}", program_name(), configuration.path.display());
+    format!(
+        "{cause}\nThe cluster waits until you accept that. Leave this running, and type in another terminal:\n\n  \
+         {recover}    # shows what is left\n  {recover} --accept-loss --by NAME --why TEXT\n"
+    )
+}
+
+/// A directory for a new cluster in this folder, one that does not exist yet.
+fn new_data_directory(folder: &Path) -> anyhow::Result<&'static str> {
+    let names = [DATA_DIRECTORY, OTHER_DATA_DIRECTORY];
+    for name in names {
+        let mut entries = std::fs::read_dir(folder.join(name)).into_iter().flatten().flatten();
+        anyhow::ensure!(
+            !entries.any(|node| node.path().join("promise").exists()),
+            "there is no {DEFAULT_FILE} here, but {name}/ holds the log of a cluster: name its configuration with --config, or move {name}/ away"
+        );
+    }
+    names.into_iter().find(|name| folder.join(name).symlink_metadata().is_err()).with_context(|| {
+        format!("{DATA_DIRECTORY} and {OTHER_DATA_DIRECTORY} exist here already: run `lockstep up` in another folder")
+    })
+}
+
+struct LocalRun {
+    cluster: LocalCluster,
+    welcome: Option<Welcome>,
+    on_exit: OnExit,
+    restarts: Restarts,
+    /// Nodes that have ended and are not started again.
+    not_restarted: BTreeSet<String>,
+    /// The last messages about ended nodes.
+    messages: VecDeque<String>,
+}
+
+impl LocalRun {
+    /// Waits until all nodes are up, as long as there is progress.
+    fn wait_until_up(&mut self, patience: u64, shutdown: &Shutdown) -> anyhow::Result<()> {
+        let patience = Nanos(patience.saturating_mul(Nanos::SECOND.0));
+        let mut progressed = self.cluster.clock().now();
+        let (mut waits_since, mut is_loss_reported) = (None, false);
+        loop {
+            self.handle_ended_nodes()?;
+            let mut missing = self.cluster.board().not_ready();
+            // The commands that are printed next must work at once.
+            if let Some(Welcome { web, .. }) = &self.welcome
+                && self.cluster.board().status(web.id).is_some_and(|status| status.unready().is_some())
+            {
+                missing.push(web.name.clone());
+            }
+            missing.retain(|name| !self.not_restarted.contains(name));
+            if missing.is_empty() && !self.cluster.is_empty() {
+                break;
+            }
+            let now = self.cluster.clock().now();
+            waits_since = self.supervisors_wait().then(|| waits_since.unwrap_or(now));
+            if self.cluster.has_progressed() || waits_since.is_some() {
+                progressed = now;
+            }
+            if !is_loss_reported && waits_since.is_some_and(|since| now.since(since) >= LOSS_DELAY) {
+                is_loss_reported = true;
+                writeln!(stdout(), "{}", loss_text(self.cluster.configuration()))?;
+            }
+            anyhow::ensure!(!shutdown.requested(), "stopped while the cluster came up");
+            anyhow::ensure!(
+                now.since(progressed) < patience && !self.cluster.is_empty(),
+                "the cluster does not come up: {} not up, and for {} s none came nearer to it{}",
+                if missing.is_empty() {
+                    "all nodes have exited, none is".to_owned()
+                } else {
+                    missing.join(", ")
+                },
+                now.since(progressed).0 / Nanos::SECOND.0,
+                self.messages.back().map_or_else(String::new, |message| format!("; {message}"))
+            );
+            std::thread::park_timeout(POLL_INTERVAL);
+        }
+        let clients =
+            if self.cluster.configuration().schema().name().is_some() { "clients" } else { "FIX clients" };
+        for node in &self.cluster.configuration().nodes {
+            if let Some(fix) = node.listeners.fix.filter(|_| !self.not_restarted.contains(&node.name)) {
+                writeln!(stdout(), "{} takes {clients} at {fix}", node.name)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether all loggers run, and the leading supervisor still lacks a majority of their votes.
+    fn supervisors_wait(&self) -> bool {
+        let (configuration, board) = (self.cluster.configuration(), self.cluster.board());
+        let detail = |node: &NodeEntry| board.status(node.id).map(|status| &status.detail);
+        configuration.nodes_of(Role::Logger).all(|logger| detail(logger).is_some())
+            && configuration
+                .nodes
+                .iter()
+                .any(|node| matches!(detail(node), Some(Detail::Supervisor { waits: true, .. })))
+    }
+
+    /// Shows the table until Ctrl-C.
+    fn show(&mut self, shutdown: &Shutdown) -> anyhow::Result<()> {
+        let terminal = std::io::stdout().is_terminal();
+        let welcome = self.welcome.take().map(|welcome| welcome.text).unwrap_or_default();
+        if !terminal && !welcome.is_empty() {
+            writeln!(stdout(), "{welcome}")?;
+        }
+        let mut draw_at = Nanos(0);
+        while !shutdown.requested() {
+            self.handle_ended_nodes()?;
+            let now = self.cluster.clock().now();
+            if now >= draw_at {
+                draw_at = now.saturating_add(if terminal { TERMINAL_INTERVAL } else { PRINT_INTERVAL });
+                let table = self.cluster.board().table(now);
+                if terminal {
+                    // Cursor to the top left, and clear the screen.
+                    let messages: String =
+                        self.messages.iter().map(|message| format!("{message}\n")).collect();
+                    writeln!(stdout(), "\x1b[H\x1b[2J{table}{messages}{welcome}Ctrl-C stops")?;
+                } else {
+                    writeln!(stdout(), "{table}")?;
+                }
+            }
+            std::thread::park_timeout(POLL_INTERVAL);
+        }
+        Ok(())
+    }
+
+    /// Reports ended nodes, and starts those again whose delay is over.
+    fn handle_ended_nodes(&mut self) -> anyhow::Result<()> {
+        let mut reported = BTreeSet::new();
+        for ended in self.cluster.take_ended()? {
+            let now = self.cluster.clock().now();
+            let delay = match self.on_exit {
+                OnExit::Stop => anyhow::bail!("{}", ended.words),
+                OnExit::Leave => None,
+                OnExit::Restart => self.restarts.handle(now, &ended),
+            };
+            let next = match delay {
+                Some(delay) => format!("it is started again in {} s", delay.0 / Nanos::SECOND.0),
+                None => {
+                    self.not_restarted.insert(ended.node.name.clone());
+                    "the others continue without it".to_owned()
+                }
+            };
+            // One message for all nodes of a process.
+            if ended.process.as_ref().is_some_and(|process| !reported.insert(process.clone())) {
+                continue;
+            }
+            let message = format!("{}\n    {next}", ended.words);
+            if !std::io::stdout().is_terminal() {
+                writeln!(stdout(), "{message}")?;
+            }
+            self.messages.push_back(message);
+            if self.messages.len() > MAX_MESSAGES {
+                self.messages.pop_front();
+            }
+        }
+        for node in self.restarts.due(self.cluster.clock().now()) {
+            self.cluster.start_node(&node)?;
+        }
+        Ok(())
+    }
+}
+
+/// The restarts of ended nodes.
+#[derive(Debug, Default)]
+struct Restarts {
+    /// The last delay of each node, and when it was over.
+    delays: BTreeMap<String, (Nanos, Nanos)>,
+    waiting: Vec<(Nanos, NodeEntry)>,
+}
+
+impl Restarts {
+    /// Handles an ended node. Returns the delay until its restart; `None` if a restart would not help.
+    fn handle(&mut self, now: Nanos, ended: &EndedNode) -> Option<Nanos> {
+        if ended.status.code() == Some(i32::from(EXIT_MISCONFIGURED)) {
+            return None;
+        }
+        let last = self.delays.get(&ended.node.name);
+        // After a long run, the delay begins anew.
+        let again = last.filter(|(_, over)| now.since(*over) < MAX_DELAY);
+        let delay = again.map_or(FIRST_DELAY, |(delay, _)| Nanos(delay.0 * 2).min(MAX_DELAY));
+        let over = now.saturating_add(delay);
+        self.delays.insert(ended.node.name.clone(), (delay, over));
+        self.waiting.push((over, ended.node.clone()));
+        Some(delay)
+    }
+
+    /// The nodes that are due.
+    fn due(&mut self, now: Nanos) -> Vec<NodeEntry> {
+        let (due, waiting) = std::mem::take(&mut self.waiting).into_iter().partition(|(at, _)| *at <= now);
+        self.waiting = waiting;
+        let due: Vec<(Nanos, NodeEntry)> = due;
+        due.into_iter().map(|(_, node)| node).collect()
+    }
+}
+
+/// A cluster with the API key that `lockstep init` makes. The tokens of other keys are never printed.
+pub struct Welcome {
+    /// The web node that the commands need.
+    pub web: NodeEntry,
+    /// What is printed.
+    pub text: String,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use launcher::LocalPlan;
+    use std::os::unix::process::ExitStatusExt as _;
+    use std::path::Path;
+    use std::process::ExitStatus;
+
+    #[test]
+    fn the_delay_before_a_restart_grows_and_a_node_that_refuses_its_configuration_is_not_restarted() {
+        let text = LocalPlan::default().text().unwrap();
+        let configuration = Configuration::parse(Path::new("cluster.toml"), &text).unwrap();
+        let node = configuration.node("logger-1").unwrap();
+        let ended = |code: u8| EndedNode {
+            node: node.clone(),
+            status: ExitStatus::from_raw(i32::from(code) << 8),
+            words: String::new(),
+            process: None,
+        };
+        let (mut restarts, mut now) = (Restarts::default(), Nanos(5 * Nanos::SECOND.0));
+        let mut delays = Vec::new();
+        for _ in 0..8 {
+            let delay = restarts.handle(now, &ended(1)).unwrap();
+            delays.push(delay.0 / Nanos::SECOND.0);
+            assert!(restarts.due(Nanos(now.0 + delay.0 - 1)).is_empty());
+            now = now.saturating_add(delay);
+            assert_eq!(restarts.due(now).len(), 1);
+        }
+        assert_eq!(delays, [1, 2, 4, 8, 16, 32, 60, 60]);
+        now = now.saturating_add(MAX_DELAY);
+        assert_eq!(restarts.handle(now, &ended(1)), Some(FIRST_DELAY));
+        assert_eq!(restarts.handle(now, &ended(EXIT_MISCONFIGURED)), None);
+    }
+}

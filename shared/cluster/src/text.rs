@@ -1,0 +1,148 @@
+//! Frames and events as text, one line each. The application's [`Schema`] writes what follows the header.
+
+mod utc;
+
+pub use utc::Utc;
+
+use crate::Schema;
+use std::fmt::{self, Display};
+use wire::command::{CommitStart, OperatorAction, Presence, SnapshotReason};
+use wire::{AnyCommand, Command, Event, ExtraCommand, Frame, OPERATORS, Position};
+
+/// Shows what a closure writes.
+pub struct FormatWith<F: Fn(&mut fmt::Formatter<'_>) -> fmt::Result>(pub F);
+
+impl<F: Fn(&mut fmt::Formatter<'_>) -> fmt::Result> Display for FormatWith<F> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        (self.0)(f)
+    }
+}
+
+/// A frame's line, without the line's end.
+#[must_use]
+pub fn frame_line(schema: &dyn Schema, bytes: &[u8]) -> String {
+    match Frame::read(bytes) {
+        Ok(frame) => {
+            FormatWith(|f| frame_header(f, &frame).and_then(|()| schema.describe_command(f, &frame)))
+                .to_string()
+        }
+        Err(error) => format!("unreadable: {error}"),
+    }
+}
+
+fn frame_header(f: &mut fmt::Formatter<'_>, frame: &Frame<'_>) -> fmt::Result {
+    let header = *frame.header();
+    let role = match header.kind {
+        _ if { header.source } == OPERATORS => "operators",
+        ..0x10 => "sequencer",
+        0x10..0x40 => "gateway",
+        _ => "node",
+    };
+    let (stamp, source, incarnation, number) =
+        ({ header.timestamp }, { header.source }, { header.incarnation }, { header.source_seq });
+    write!(f, "{} {} {role} ", frame.position(), Utc(stamp))?;
+    if source != OPERATORS {
+        write!(f, "{source} life {incarnation} ")?;
+    }
+    write!(f, "number {number}: ")
+}
+
+/// An event's line, without the line's end.
+#[must_use]
+pub fn event_line(schema: &dyn Schema, bytes: &[u8]) -> String {
+    match Event::read(bytes) {
+        Ok(event) => FormatWith(|f| event_header(f, &event).and_then(|()| schema.describe_event(f, &event)))
+            .to_string(),
+        Err(error) => format!("unreadable: {error}"),
+    }
+}
+
+fn event_header(f: &mut fmt::Formatter<'_>, event: &Event<'_>) -> fmt::Result {
+    let header = *event.header();
+    let (number, stamp) = ({ header.outbound }, { header.timestamp });
+    let (engine, term, epoch) = ({ header.speaker }, { header.term }, { header.spoken_in });
+    let (session, report) = ({ header.session }, { header.report });
+    write!(
+        f,
+        "{number} {} engine {engine} term {term} epoch {epoch} caused by {}",
+        Utc(stamp),
+        event.cause()
+    )?;
+    if session.0 != 0 {
+        write!(f, " for session {session} report {report}")?;
+    }
+    if let Some(agent) = header.agent() {
+        write!(f, " of its agent {agent}")?;
+    }
+    if let Some((original, of)) = header.copied() {
+        write!(f, ", copy of {original} for session {of}")?;
+    }
+    f.write_str(": ")
+}
+
+/// Who has given a command, and why, to follow its text.
+#[must_use]
+pub fn operator(act: OperatorAction) -> impl Display {
+    FormatWith(move |f| write!(f, ", by {:?}: {:?}", act.by, act.why))
+}
+
+/// Writes one of the cluster's own commands.
+pub fn cluster_command(f: &mut fmt::Formatter<'_>, command: &AnyCommand<'_>) -> fmt::Result {
+    const OTHER: &str = "a command of another application";
+    let command = match command {
+        AnyCommand::Base(command) => command,
+        AnyCommand::Extra(ExtraCommand::ResetTime(body)) => {
+            return write!(f, "reset time{}", operator(body.act));
+        }
+        AnyCommand::Extra(_) => return f.write_str(OTHER),
+    };
+    match *command {
+        Command::EpochStart(body) => {
+            let body = *body;
+            let (sequencer, nonce, cluster) = ({ body.sequencer }, { body.nonce }, { body.cluster });
+            let parent =
+                Position { epoch: body.parent_epoch, seq: body.parent_seq, chain: body.parent_chain };
+            write!(
+                f,
+                "epoch start: sequencer {sequencer} (nonce {nonce:016x}) of cluster {cluster:016x} on parent {parent}, \
+                 loggers"
+            )?;
+            let (count, loggers) = (usize::from(body.logger_count), { body.loggers });
+            for (nth, logger) in loggers.iter().take(count).enumerate() {
+                let comma = if nth > 0 { "," } else { "" };
+                write!(f, "{comma} {} life {}", { logger.node }, { logger.incarnation })?;
+            }
+            if body.adopted == wire::command::AdoptedHistory::MayLack {
+                f.write_str("; a loss was accepted: the history may lack committed frames after the parent")?;
+            }
+            match body.opening {
+                CommitStart::AtStart => Ok(()),
+                CommitStart::AtOpen => f.write_str("; nothing is committed before its epoch open"),
+            }
+        }
+        Command::Tick(_) => f.write_str("tick"),
+        Command::EpochOpen(_) => f.write_str("epoch open"),
+        Command::Snapshot(body) => f.write_str(match body.why {
+            SnapshotReason::Schedule => "snapshot: by the schedule",
+            SnapshotReason::Asked => "snapshot: asked for",
+        }),
+        Command::Quarantine(body) => {
+            let position = Position { epoch: body.epoch, seq: body.seq, chain: body.chain };
+            write!(f, "quarantine: what stands at {position} is not executed{}", operator(body.act))
+        }
+        Command::RulesVersion(body) => write!(f, "rules version: {} from here on", { body.rules }),
+        Command::GatewayPresence(body) => {
+            let presence = match body.presence {
+                Presence::Silent => "silent: its clients are cut off",
+                Presence::Heard => "heard again",
+            };
+            write!(f, "gateway presence: gateway {} life {} is {presence}", { body.gateway }, {
+                body.incarnation
+            })
+        }
+        Command::GatewayOpen(body) => {
+            write!(f, "gateway open: a new life begins, wire version {}", { body.version })
+        }
+        _ => f.write_str(OTHER),
+    }
+}

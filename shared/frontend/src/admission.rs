@@ -1,0 +1,350 @@
+//! Admission control: commands get their numbers here, and overload is refused before a command has one.
+//!
+//! A command that has a number is kept and sent again until it is committed, so the number of those commands
+//! is bounded.
+
+use crate::{CommandId, Out, SessionOutput};
+use cluster::GatewayInstance;
+use cluster::status::Overload;
+use std::fmt;
+use wire::command::GatewayOpen;
+use wire::frame::{self, Origin};
+use wire::{AttachmentBuffer, CommandBody, ExtraCommandBody, Incarnation, MAX_FRAME_LEN, Nanos, SourceSeq};
+
+/// What can be accepted at the moment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Pressure {
+    /// Everything is accepted.
+    Normal,
+    /// New orders are refused. Cancels and logouts are accepted: they reduce risk.
+    Shedding(Overload),
+    /// Nothing is accepted.
+    Full(Overload),
+}
+
+/// The log shows a later incarnation of this gateway, or another process in the same one. The sequencer
+/// accepts nothing more from this process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Superseded {
+    /// The incarnation of this process.
+    pub own: Incarnation,
+    /// The incarnation that the log shows.
+    pub later: Incarnation,
+}
+
+impl fmt::Display for Superseded {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { own, later } = self;
+        write!(
+            f,
+            "this is incarnation {own} of the gateway, but another process has begun incarnation {later}: if another process is \
+             this gateway now, leave it to that; if not, the supervisors have lost what they had decided, and issue incarnations \
+             again that were used before (see `lockstep log dump`)"
+        )
+    }
+}
+
+impl std::error::Error for Superseded {}
+
+/// Counts the commands that have a number and are not committed yet. A command that is only sequenced still
+/// counts: a change of sequencers can take it back.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Admission {
+    /// The last number that was given.
+    numbered: u64,
+    /// The last number that is committed.
+    committed: u64,
+    in_flight: WatermarkGauge,
+    /// Why the exchange accepts no new orders, if it does not.
+    exchange: Option<Overload>,
+}
+
+impl Admission {
+    /// At most `limit` commands are in flight.
+    #[must_use]
+    pub fn new(limit: u64) -> Self {
+        Self { numbered: 0, committed: 0, in_flight: WatermarkGauge::new(limit), exchange: None }
+    }
+
+    /// Sets why the exchange accepts no new orders, if it does not.
+    #[inline]
+    pub fn set_exchange_overload(&mut self, overload: Option<Overload>) {
+        self.exchange = overload;
+    }
+
+    /// Why new orders are refused, if they are. The exchange's reason goes before this gateway's own.
+    #[must_use]
+    #[inline]
+    pub fn overload(&self) -> Option<Overload> {
+        self.exchange.or_else(|| self.in_flight.is_high().then_some(Overload::Gateway))
+    }
+
+    /// What can be accepted now.
+    #[must_use]
+    #[inline]
+    pub fn pressure(&self) -> Pressure {
+        match self.overload() {
+            Some(why) if self.in_flight() >= self.limit() => Pressure::Full(why),
+            Some(why) => Pressure::Shedding(why),
+            None => Pressure::Normal,
+        }
+    }
+
+    /// Returns the next number.
+    #[inline]
+    pub fn next_number(&mut self) -> u64 {
+        assert!(self.in_flight() < self.limit(), "a command was numbered though nothing could be accepted");
+        self.numbered += 1;
+        self.in_flight.update(self.in_flight());
+        self.numbered
+    }
+
+    /// The command of this number is committed.
+    pub fn handle_committed(&mut self, number: u64) {
+        assert!(
+            number <= self.numbered,
+            "command {number} was committed, but {} was the last one given",
+            self.numbered
+        );
+        self.committed = self.committed.max(number);
+        self.in_flight.update(self.in_flight());
+    }
+
+    /// The last number that was given.
+    #[must_use]
+    pub fn numbered(&self) -> u64 {
+        self.numbered
+    }
+
+    /// Commands that have a number and are not committed.
+    #[must_use]
+    pub fn in_flight(&self) -> u64 {
+        self.numbered - self.committed
+    }
+
+    /// The last number that is committed. Commands up to it need not be sent again.
+    #[must_use]
+    pub fn committed(&self) -> u64 {
+        self.committed
+    }
+
+    /// How many commands may be in flight.
+    #[must_use]
+    pub fn limit(&self) -> u64 {
+        self.in_flight.capacity()
+    }
+}
+
+/// Numbers commands and hands them to the link.
+pub struct CommandSender {
+    /// Incarnation 0 until this process was given one.
+    pub instance: GatewayInstance,
+    /// The commands in flight.
+    pub admission: Admission,
+    /// The latest incarnation of this gateway in the committed log.
+    latest_incarnation: Incarnation,
+    /// What is attached to the next command.
+    pub attached: AttachmentBuffer,
+    /// Memory for a frame with attachments.
+    long_frame: Vec<u8>,
+}
+
+impl CommandSender {
+    /// For a process without an incarnation yet, with at most `limit` commands in flight.
+    #[must_use]
+    pub fn new(gateway: wire::NodeId, limit: u64) -> Self {
+        Self {
+            instance: GatewayInstance { gateway, incarnation: Incarnation(0) },
+            admission: Admission::new(limit),
+            latest_incarnation: Incarnation(0),
+            attached: AttachmentBuffer::default(),
+            long_frame: Vec::new(),
+        }
+    }
+
+    /// Begins the incarnation that was issued to this process: sends its first command.
+    ///
+    /// # Errors
+    /// The log shows a later incarnation, and the sequencer would accept nothing of this one.
+    pub fn begin(&mut self, now: Nanos, incarnation: Incarnation, out: Out<'_>) -> Result<(), Superseded> {
+        assert!(
+            self.instance.incarnation == Incarnation(0),
+            "a process has one incarnation, and this one's is {}",
+            self.instance.incarnation
+        );
+        if incarnation <= self.latest_incarnation {
+            return Err(Superseded { own: incarnation, later: self.latest_incarnation });
+        }
+        self.instance.incarnation = incarnation;
+        let version = u32::from(wire::prelude::VERSION);
+        self.send(now, &GatewayOpen { version, reserved: [0; 4] }, out);
+        Ok(())
+    }
+
+    /// Takes a committed command of this gateway, of any incarnation.
+    ///
+    /// # Errors
+    /// Another incarnation has begun, or another process has the same one. The sequencer accepts nothing more
+    /// of this process.
+    pub fn handle_committed(&mut self, command: CommandId) -> Result<(), Superseded> {
+        let own = self.instance.incarnation;
+        let CommandId { incarnation, number } = command;
+        self.latest_incarnation = self.latest_incarnation.max(incarnation);
+        if self.instance.incarnation == Incarnation(0) || incarnation < own {
+            return Ok(());
+        }
+        // A number that this process never gave comes from another process in the same incarnation.
+        if incarnation > own || number > self.admission.numbered() {
+            return Err(Superseded { own, later: incarnation });
+        }
+        self.admission.handle_committed(number);
+        Ok(())
+    }
+
+    /// Numbers a command and sends it. The caller has checked the pressure.
+    pub fn send<B: CommandBody>(&mut self, now: Nanos, body: &B, out: Out<'_>) {
+        self.send_with(now, |to, origin| frame::write(to, origin, body), out);
+    }
+
+    /// The same for a command of rules 6.
+    pub fn send_extra<B: ExtraCommandBody>(&mut self, now: Nanos, body: &B, out: Out<'_>) {
+        self.send_encoded(now, B::KIND as u8, body.as_bytes(), out);
+    }
+
+    /// The same for any kind.
+    #[inline]
+    pub fn send_encoded(&mut self, now: Nanos, kind: u8, body: &[u8], out: Out<'_>) {
+        self.send_with(now, |to, origin| frame::write_any(to, origin, kind, body), out);
+    }
+
+    #[inline]
+    fn send_with(
+        &mut self,
+        now: Nanos,
+        write: impl FnOnce(&mut [u8; MAX_FRAME_LEN], Origin) -> usize,
+        out: Out<'_>,
+    ) {
+        let GatewayInstance { gateway, incarnation } = self.instance;
+        let source_seq = SourceSeq(self.admission.next_number());
+        let mut buffer = [0; MAX_FRAME_LEN];
+        let length = write(&mut buffer, Origin { source: gateway, incarnation, source_seq, received: now });
+        if self.attached.get().is_empty() {
+            return out(SessionOutput::Command(&buffer[..length]));
+        }
+        self.long_frame.clear();
+        self.long_frame.extend_from_slice(&buffer[..length]);
+        frame::attach(&mut self.long_frame, self.attached.get());
+        self.attached.clear();
+        out(SessionOutput::Command(&self.long_frame));
+    }
+
+    /// Sends a command unless the pressure is [`Pressure::Full`]. Returns whether it was sent.
+    pub fn try_send<B: CommandBody>(&mut self, now: Nanos, body: &B, out: Out<'_>) -> bool {
+        let is_accepted = !matches!(self.admission.pressure(), Pressure::Full(_));
+        if is_accepted {
+            self.send(now, body, out);
+        }
+        is_accepted
+    }
+}
+
+/// A level is high from this share of its capacity on, in per cent.
+const HIGH_WATERMARK_PERCENT: u64 = 90;
+/// A high level stays high until it is below this share. The distance between both keeps a gateway from
+/// changing its mind with every order.
+const LOW_WATERMARK_PERCENT: u64 = 70;
+
+/// A level between two watermarks: high from ninety per cent of its capacity on, and until it is below
+/// seventy again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct WatermarkGauge {
+    capacity: u64,
+    is_high: bool,
+}
+
+impl WatermarkGauge {
+    /// A level of zero.
+    pub const fn new(capacity: u64) -> Self {
+        Self { capacity, is_high: false }
+    }
+
+    /// Takes a new level. Returns whether it is high.
+    #[inline]
+    pub fn update(&mut self, level: u64) -> bool {
+        let reaches = |percent: u64| level.saturating_mul(100) >= self.capacity.saturating_mul(percent);
+        self.is_high = reaches(HIGH_WATERMARK_PERCENT) || self.is_high && reaches(LOW_WATERMARK_PERCENT);
+        self.is_high
+    }
+
+    /// Whether it is high.
+    pub const fn is_high(&self) -> bool {
+        self.is_high
+    }
+
+    /// The level that is a hundred per cent.
+    pub const fn capacity(&self) -> u64 {
+        self.capacity
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    #[test]
+    fn new_orders_are_refused_at_ninety_and_accepted_again_below_seventy_per_cent() {
+        let mut admission = Admission::new(100);
+        let mut seen = Vec::new();
+        for _ in 0..100 {
+            seen.push(admission.pressure());
+            admission.next_number();
+        }
+        assert_eq!(seen.iter().position(|p| *p == Pressure::Shedding(Overload::Gateway)), Some(90));
+        assert_eq!(admission.pressure(), Pressure::Full(Overload::Gateway));
+        admission.handle_committed(30);
+        assert_eq!(
+            (admission.in_flight(), admission.pressure()),
+            (70, Pressure::Shedding(Overload::Gateway))
+        );
+        admission.handle_committed(31);
+        assert_eq!(admission.pressure(), Pressure::Normal);
+    }
+
+    #[test]
+    fn the_exchanges_overload_is_reported_before_the_gateways_own() {
+        let mut admission = Admission::new(2);
+        admission.set_exchange_overload(Some(Overload::Engine));
+        assert_eq!(admission.pressure(), Pressure::Shedding(Overload::Engine));
+        admission.next_number();
+        admission.next_number();
+        assert_eq!(admission.pressure(), Pressure::Full(Overload::Engine));
+        admission.set_exchange_overload(None);
+        assert_eq!(admission.pressure(), Pressure::Full(Overload::Gateway));
+        admission.handle_committed(2);
+        assert_eq!(admission.pressure(), Pressure::Normal);
+    }
+
+    #[test]
+    #[should_panic(expected = "was the last one given")]
+    fn a_command_that_was_never_numbered_cannot_be_committed() {
+        Admission::new(10).handle_committed(1);
+    }
+
+    proptest! {
+        #[test]
+        fn a_level_is_high_while_the_last_level_outside_seventy_to_ninety_per_cent_was_above(
+            capacity in 1u64..300, levels in prop::collection::vec(0u64..400, 1..60),
+        ) {
+            let mut gauge = WatermarkGauge::new(capacity);
+            for (nth, level) in levels.iter().enumerate() {
+                let outside = levels[..=nth].iter().rev().find_map(|level| match level * 100 {
+                    level if level >= capacity * 90 => Some(true),
+                    level if level < capacity * 70 => Some(false),
+                    _ => None,
+                });
+                prop_assert_eq!(gauge.update(*level), outside.unwrap_or(false));
+            }
+        }
+    }
+}

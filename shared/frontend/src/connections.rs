@@ -1,0 +1,693 @@
+//! The clients' TCP connections: accept, read, write, close. Nonblocking and edge triggered.
+
+use crate::channel::{Channel, certified_comp_ids};
+use crate::proxied::{Accepted, AwaitingHeader};
+use crate::{ClientEvent, ConnectionId, ConnectionRefusal, RefusalLog};
+use anyhow::Context;
+use bus::readiness;
+use hashbrown::HashMap;
+use mio::event::Event;
+use mio::net::TcpListener;
+use mio::{Events, Interest, Poll, Token};
+use node::listener::{Proxies, client_network};
+use rustc_hash::FxBuildHasher;
+use secrets::TlsIdentity;
+use std::collections::{BTreeMap, VecDeque};
+use std::io::{self, Read, Write};
+use std::net::{IpAddr, SocketAddr};
+use std::os::fd::{AsRawFd, RawFd};
+use std::sync::Arc;
+use std::time::Duration;
+use wire::Nanos;
+
+/// The first connection's number. Lower poll tokens are those of the listeners.
+const FIRST_CONNECTION: u64 = 8;
+/// Bytes of one read.
+const READ_BYTES: usize = 8 << 10;
+/// Reads of one connection before the others have their turn.
+const READS_PER_TURN: usize = 2;
+/// A turn that leaves bytes unread is followed by one twice as long, up to this. So an overload is read and rejected, instead of
+/// waiting in the socket, and a cycle still ends within milliseconds.
+const MAX_READS_PER_TURN: usize = 8;
+/// Time for a client to read what waits for it when its connection is to be closed.
+const CLOSE_TIMEOUT: Nanos = Nanos(5_000_000_000);
+/// Connections that are served in one cycle.
+const EVENTS_PER_CYCLE: usize = 1_024;
+/// Connections accepted in one cycle.
+const ACCEPTS_PER_CYCLE: usize = 16;
+/// TLS handshakes in one cycle. Each takes time in which all clients wait.
+const HANDSHAKES_PER_CYCLE: usize = 1;
+
+struct Connection {
+    stream: Channel,
+    address: IpAddr,
+    /// Counts the connections of an address as long as it lives.
+    _counter: Arc<()>,
+    unsent: VecDeque<u8>,
+    /// The client has closed its side. After a short read the end is still to be read, and no event will
+    /// announce it again.
+    is_peer_closed: bool,
+    /// To be closed when everything is written.
+    is_closing: bool,
+    /// Whether the overflow of `unsent` was reported.
+    is_limit_reported: bool,
+    /// The length of its next turn; `None` unless it is among the readable connections.
+    next_turn: Option<usize>,
+}
+
+/// A change of the bytes that wait for a client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum SendChange {
+    /// The socket accepts no more bytes until the client reads.
+    Blocked,
+    /// Everything that waited is written.
+    Unblocked,
+    /// More waits than [`ConnectionLimits::unsent_bytes`].
+    LimitExceeded,
+}
+
+/// Limits for the clients' connections.
+#[derive(Clone, Copy, Debug)]
+pub struct ConnectionLimits {
+    /// Connections at the same time.
+    pub connections: usize,
+    /// Connections from one address.
+    pub per_address: usize,
+    /// Bytes that may wait for a client that reads slowly.
+    pub unsent_bytes: usize,
+}
+
+/// An address where clients connect.
+struct ListenAddress {
+    listener: TcpListener,
+    /// The certificate for TLS; `None` without TLS.
+    tls: Option<TlsIdentity>,
+    /// There may be more connections to accept.
+    is_ready: bool,
+}
+
+/// All connections of the gateway's clients.
+pub struct ClientConnections {
+    poll: Poll,
+    events: Events,
+    listeners: Vec<ListenAddress>,
+    limits: ConnectionLimits,
+    proxies: Proxies,
+    awaiting_header: AwaitingHeader,
+    /// One counter for each address with connections; each connection holds a clone.
+    addresses: BTreeMap<IpAddr, Arc<()>>,
+    refusals: RefusalLog,
+    connections: HashMap<ConnectionId, Connection, FxBuildHasher>,
+    next: u64,
+    /// Connections that may have more to read, though no event will say so.
+    readable: VecDeque<ConnectionId>,
+    /// TLS handshakes that are left in this cycle.
+    handshakes: usize,
+    /// Whether the last attempt to accept a connection failed.
+    is_accept_failing: bool,
+    /// Changes that are reported with the next poll.
+    send_changes: Vec<(ConnectionId, SendChange)>,
+    /// Connections that were lost during a write. They are reported with the next poll.
+    lost: Vec<ConnectionId>,
+    /// Connections that are closed once everything is written, with the time of their closing.
+    closing: VecDeque<(Nanos, ConnectionId)>,
+    /// The time of the last poll.
+    now: Nanos,
+    buffer: Vec<u8>,
+}
+
+impl ClientConnections {
+    /// Begins without a listener.
+    pub fn open(limits: ConnectionLimits) -> anyhow::Result<Self> {
+        Ok(Self {
+            poll: Poll::new().context("cannot set up waiting for clients")?,
+            events: Events::with_capacity(EVENTS_PER_CYCLE),
+            listeners: Vec::new(),
+            limits,
+            proxies: Proxies::default(),
+            awaiting_header: AwaitingHeader::default(),
+            addresses: BTreeMap::new(),
+            refusals: RefusalLog::default(),
+            connections: HashMap::default(),
+            next: FIRST_CONNECTION,
+            readable: VecDeque::new(),
+            handshakes: 0,
+            is_accept_failing: false,
+            send_changes: Vec::new(),
+            lost: Vec::new(),
+            closing: VecDeque::new(),
+            now: Nanos(0),
+            buffer: vec![0; READ_BYTES],
+        })
+    }
+
+    /// Connections from these addresses must begin with a header of the PROXY protocol.
+    pub fn set_proxies(&mut self, proxies: Proxies) {
+        self.proxies = proxies;
+    }
+
+    /// Accepts clients at an address, plain or under TLS.
+    pub fn listen(&mut self, address: impl Into<SocketAddr>, tls: Option<TlsIdentity>) -> anyhow::Result<()> {
+        let address = address.into();
+        let listener = node::listen(address).map_err(|error| match error.kind() {
+            io::ErrorKind::AddrInUse => anyhow::anyhow!(
+                "port in use: FIX clients cannot be listened for at {address}; stop the other process or configure another port"
+            ),
+            _ => anyhow::anyhow!("FIX clients cannot be listened for at {address}: {error}"),
+        })?;
+        let mut listener = TcpListener::from_std(listener);
+        self.poll.registry().register(&mut listener, Token(self.listeners.len()), Interest::READABLE)?;
+        self.listeners.push(ListenAddress { listener, tls, is_ready: true });
+        Ok(())
+    }
+
+    /// The address of a listener, in the order of [`ClientConnections::listen`].
+    #[cfg(test)]
+    pub fn address(&self, listener: usize) -> std::net::SocketAddr {
+        self.listeners[listener].listener.local_addr().expect("it listens")
+    }
+
+    /// A descriptor that becomes readable when any connection needs work.
+    pub fn descriptor(&self) -> RawFd {
+        self.poll.as_raw_fd()
+    }
+
+    /// The open connections.
+    pub fn count(&self) -> usize {
+        self.connections.len()
+    }
+
+    /// Accepts, reads and writes as far as that is possible without waiting, and reports what clients did.
+    /// Returns 0 when nothing is left to do.
+    pub fn poll(
+        &mut self,
+        now: Nanos,
+        mut handle: impl FnMut(&mut Self, ConnectionId, ClientEvent<'_>),
+    ) -> anyhow::Result<usize> {
+        self.now = now;
+        let mut work = self.poll_sockets()?;
+        for listener in 0..self.listeners.len() {
+            work += self.accept(listener, &mut handle);
+        }
+        self.handshakes = HANDSHAKES_PER_CYCLE;
+        for _ in 0..self.readable.len() {
+            let Some(connection) = self.readable.pop_front() else { break };
+            work += 1;
+            if self.awaiting_header.contains(connection) {
+                self.read_header(connection, &mut handle);
+            } else {
+                self.read(connection, &mut handle);
+            }
+        }
+        self.awaiting_header.expire(now, &mut self.refusals);
+        for (connection, change) in std::mem::take(&mut self.send_changes) {
+            work += 1;
+            let event = match change {
+                SendChange::Blocked => ClientEvent::SendBlocked(true),
+                SendChange::Unblocked => ClientEvent::SendBlocked(false),
+                SendChange::LimitExceeded => ClientEvent::SendBufferExceeded,
+            };
+            if self.connections.get(&connection).is_some_and(|entry| !entry.is_closing) {
+                handle(self, connection, event);
+            }
+        }
+        while let Some(connection) = self.lost.pop() {
+            work += 1;
+            handle(self, connection, ClientEvent::Disconnected);
+        }
+        while let Some(&(since, connection)) = self.closing.front()
+            && now.since(since) >= CLOSE_TIMEOUT
+        {
+            self.closing.pop_front();
+            self.connections.remove(&connection);
+        }
+        Ok(work)
+    }
+
+    /// Collects the sockets that have something to do. Returns how many.
+    fn poll_sockets(&mut self) -> anyhow::Result<usize> {
+        let descriptor = self.descriptor();
+        if !readiness::may_be_readable(descriptor) {
+            return Ok(0);
+        }
+        let mut events = std::mem::replace(&mut self.events, Events::with_capacity(0));
+        match self.poll.poll(&mut events, Some(Duration::ZERO)) {
+            Ok(()) => {}
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            Err(error) => return Err(error).context("cannot wait for clients"),
+        }
+        let mut count = 0;
+        for event in &events {
+            count += 1;
+            self.handle_socket_event(event);
+        }
+        self.events = events;
+        if count < EVENTS_PER_CYCLE {
+            readiness::mark_drained(descriptor);
+        }
+        Ok(count)
+    }
+
+    fn handle_socket_event(&mut self, event: &Event) {
+        if let Some(listener) = self.listeners.get_mut(event.token().0) {
+            listener.is_ready = true;
+            return;
+        }
+        let connection = ConnectionId(event.token().0 as u64);
+        if event.is_readable() || event.is_read_closed() || event.is_error() {
+            let has_turn = self.connections.get_mut(&connection).is_some_and(|entry| {
+                entry.is_peer_closed |= event.is_read_closed() || event.is_error();
+                let has_turn = entry.next_turn.is_some();
+                entry.next_turn.get_or_insert(READS_PER_TURN);
+                has_turn
+            });
+            if !has_turn {
+                self.readable.push_back(connection);
+            }
+        }
+        if event.is_writable() {
+            self.flush(connection);
+        }
+    }
+
+    fn accept(
+        &mut self,
+        listener: usize,
+        handle: &mut impl FnMut(&mut Self, ConnectionId, ClientEvent<'_>),
+    ) -> usize {
+        let mut accepted = 0;
+        while self.listeners[listener].is_ready && accepted < ACCEPTS_PER_CYCLE {
+            match self.listeners[listener].listener.accept() {
+                Ok((stream, peer)) => {
+                    accepted += 1;
+                    self.is_accept_failing = false;
+                    let new = Accepted { stream, listener, address: peer.ip() };
+                    let added = if self.proxies.contains(peer.ip()) {
+                        self.await_header(new)
+                    } else {
+                        self.add(new, handle)
+                    };
+                    if let Err(error) = added {
+                        tracing::warn!(%peer, %error, "a connection could not be set up");
+                    }
+                }
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                    self.listeners[listener].is_ready = false;
+                }
+                Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {}
+                Err(error) => {
+                    // The process is most likely out of descriptors. Clients that are connected go on. No
+                    // event announces that there is room again, so each cycle tries.
+                    if !std::mem::replace(&mut self.is_accept_failing, true) {
+                        tracing::error!(%error, "cannot accept clients; trying again until it works");
+                    }
+                    break;
+                }
+            }
+        }
+        accepted
+    }
+
+    /// Watches a socket under the next number.
+    fn register(&mut self, stream: &mut mio::net::TcpStream) -> io::Result<ConnectionId> {
+        let connection = ConnectionId(self.next);
+        self.next += 1;
+        let token = Token(usize::try_from(connection.0).unwrap_or(usize::MAX));
+        self.poll.registry().register(stream, token, Interest::READABLE | Interest::WRITABLE)?;
+        Ok(connection)
+    }
+
+    fn await_header(&mut self, mut accepted: Accepted) -> io::Result<()> {
+        let connection = self.register(&mut accepted.stream)?;
+        self.awaiting_header.add(self.now, connection, accepted);
+        Ok(())
+    }
+
+    /// A connection whose header is complete begins again under a new number, since the numbers of clients must rise.
+    fn read_header(
+        &mut self,
+        connection: ConnectionId,
+        handle: &mut impl FnMut(&mut Self, ConnectionId, ClientEvent<'_>),
+    ) {
+        let Some(mut accepted) = self.awaiting_header.read(self.now, connection, &mut self.refusals) else {
+            return;
+        };
+        let peer = accepted.address;
+        let added =
+            self.poll.registry().deregister(&mut accepted.stream).and_then(|()| self.add(accepted, handle));
+        if let Err(error) = added {
+            tracing::warn!(%peer, %error, "a connection could not be set up");
+        }
+    }
+
+    fn add(
+        &mut self,
+        Accepted { stream, listener, address }: Accepted,
+        handle: &mut impl FnMut(&mut Self, ConnectionId, ClientEvent<'_>),
+    ) -> io::Result<()> {
+        let address = client_network(address);
+        if self.addresses.len() > 2 * self.connections.len() {
+            self.addresses.retain(|_, counter| Arc::strong_count(counter) > 1);
+        }
+        let counter = Arc::clone(self.addresses.entry(address).or_default());
+        // The map and `counter` hold a clone each; neither is a connection.
+        if Arc::strong_count(&counter) - 2 >= self.limits.per_address {
+            self.refusals.log_refusal(self.now, ConnectionRefusal::TooManyFromAddress, address, &[]);
+            return Ok(());
+        }
+        stream.set_nodelay(true)?;
+        let mut stream = match &self.listeners[listener].tls {
+            None => Channel::Plain(stream),
+            Some(papers) => Channel::tls(stream, papers.current()).map_err(io::Error::other)?,
+        };
+        let connection = self.register(stream.socket())?;
+        self.connections.insert(
+            connection,
+            Connection {
+                stream,
+                address,
+                _counter: counter,
+                unsent: VecDeque::new(),
+                is_peer_closed: false,
+                is_closing: false,
+                is_limit_reported: false,
+                next_turn: None,
+            },
+        );
+        handle(self, connection, ClientEvent::Connected(address));
+        if self.connections.len() > self.limits.connections {
+            handle(self, connection, ClientEvent::ConnectionLimitExceeded);
+        }
+        Ok(())
+    }
+
+    fn read(
+        &mut self,
+        connection: ConnectionId,
+        handle: &mut impl FnMut(&mut Self, ConnectionId, ClientEvent<'_>),
+    ) {
+        let mut buffer = std::mem::take(&mut self.buffer);
+        let mut is_readable = true;
+        let turn = self.connections.get_mut(&connection).and_then(|entry| entry.next_turn.take());
+        let turn = turn.unwrap_or(READS_PER_TURN);
+        for _ in 0..turn {
+            let Some(entry) = self.connections.get_mut(&connection).filter(|entry| !entry.is_closing) else {
+                is_readable = false;
+                break;
+            };
+            if entry.stream.is_handshaking() {
+                if self.handshakes == 0 {
+                    break;
+                }
+                self.handshakes -= 1;
+            }
+            let read = entry.stream.read(&mut buffer);
+            let (address, has_more) = (entry.address, entry.is_peer_closed || entry.stream.has_more());
+            if let Some(certificate) = entry.stream.take_certificate() {
+                handle(self, connection, ClientEvent::Certified(certified_comp_ids(&certificate)));
+            }
+            match read {
+                Ok(0) => {
+                    self.drop_lost(connection);
+                    is_readable = false;
+                    break;
+                }
+                Ok(count) => {
+                    handle(self, connection, ClientEvent::Received(&buffer[..count]));
+                    // The bytes may have held a password.
+                    buffer[..count].fill(0);
+                    if count < buffer.len() && !has_more {
+                        // The socket is empty: its next event comes with the next bytes.
+                        is_readable = false;
+                        break;
+                    }
+                }
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                    is_readable = false;
+                    break;
+                }
+                Err(error) => {
+                    if error.kind() == io::ErrorKind::InvalidData {
+                        self.refusals.log_tls_error(self.now, address, &error);
+                    }
+                    self.drop_lost(connection);
+                    is_readable = false;
+                    break;
+                }
+            }
+        }
+        self.buffer = buffer;
+        if is_readable && let Some(entry) = self.connections.get_mut(&connection) {
+            entry.next_turn = Some((2 * turn).min(MAX_READS_PER_TURN));
+            self.readable.push_back(connection);
+        }
+    }
+
+    /// Sends bytes to a client, at once or as soon as it reads.
+    pub fn transmit(&mut self, connection: ConnectionId, bytes: &[u8]) {
+        let Some(entry) = self.connections.get_mut(&connection) else { return };
+        let mut rest = bytes;
+        while entry.unsent.is_empty() && !rest.is_empty() {
+            match entry.stream.write(rest) {
+                Ok(count) => rest = &rest[count..],
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
+                Err(_) => return self.drop_lost(connection),
+            }
+        }
+        if rest.is_empty() {
+            return;
+        }
+        if entry.unsent.is_empty() {
+            self.send_changes.push((connection, SendChange::Blocked));
+        }
+        entry.unsent.extend(rest);
+        if entry.unsent.len() > self.limits.unsent_bytes
+            && !std::mem::replace(&mut entry.is_limit_reported, true)
+        {
+            self.send_changes.push((connection, SendChange::LimitExceeded));
+        }
+    }
+
+    /// Writes what waits for the client.
+    fn flush(&mut self, connection: ConnectionId) {
+        let Some(entry) = self.connections.get_mut(&connection) else { return };
+        let was_blocked = !entry.unsent.is_empty();
+        while !entry.unsent.is_empty() {
+            let (front, _) = entry.unsent.as_slices();
+            match entry.stream.write(front) {
+                Ok(count) => {
+                    entry.unsent.drain(..count);
+                }
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => return,
+                Err(_) => return self.drop_lost(connection),
+            }
+        }
+        if was_blocked {
+            // Gives the memory of a burst back.
+            entry.unsent = VecDeque::new();
+            self.send_changes.push((connection, SendChange::Unblocked));
+        }
+        match entry.stream.flush() {
+            Ok(()) if entry.is_closing => {
+                entry.stream.send_close_notify();
+                self.connections.remove(&connection);
+            }
+            Err(error) if error.kind() != io::ErrorKind::WouldBlock => self.drop_lost(connection),
+            _ => {}
+        }
+    }
+
+    /// Closes a connection as soon as everything is written. No more events of it are reported.
+    pub fn close(&mut self, connection: ConnectionId) {
+        if let Some(entry) = self.connections.get_mut(&connection) {
+            entry.is_closing = true;
+            self.flush(connection);
+            if self.connections.contains_key(&connection) {
+                self.closing.push_back((self.now, connection));
+            }
+        }
+    }
+
+    fn drop_lost(&mut self, connection: ConnectionId) {
+        if let Some(entry) = self.connections.remove(&connection)
+            && !entry.is_closing
+        {
+            self.lost.push(connection);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
+    use super::*;
+    use std::net::{Ipv4Addr, SocketAddrV4};
+
+    const ANY_PORT: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0);
+    const LIMITS: ConnectionLimits =
+        ConnectionLimits { connections: 1, per_address: 1, unsent_bytes: 64 << 20 };
+
+    /// Connections with a listener at a free port of this host, and its address.
+    fn listening(limits: ConnectionLimits) -> (ClientConnections, SocketAddr) {
+        let mut connections = ClientConnections::open(limits).unwrap();
+        connections.listen(ANY_PORT, None).unwrap();
+        let address = connections.address(0);
+        (connections, address)
+    }
+
+    #[test]
+    fn a_slow_reader_is_reported_when_it_blocks_when_too_much_waits_and_when_it_has_read() {
+        const SENT: usize = 40 << 20;
+        for (limit, is_exceeded) in [(64 << 20, false), (1 << 20, true)] {
+            let (mut connections, address) = listening(ConnectionLimits { unsent_bytes: limit, ..LIMITS });
+            let mut client = std::net::TcpStream::connect(address).unwrap();
+            let mut connection = None;
+            while connection.is_none() {
+                connections.poll(Nanos(0), |_, id, _| connection = Some(id)).unwrap();
+            }
+            let mut events = Vec::new();
+            let mut poll = |connections: &mut ClientConnections| {
+                connections
+                    .poll(Nanos(0), |_, _, event| match event {
+                        ClientEvent::SendBlocked(blocked) => {
+                            events.push(if blocked { "blocked" } else { "unblocked" });
+                        }
+                        ClientEvent::SendBufferExceeded => events.push("exceeded"),
+                        _ => {}
+                    })
+                    .unwrap();
+            };
+            for _ in 0..2 {
+                connections.transmit(connection.unwrap(), &vec![b'x'; SENT / 2]);
+                poll(&mut connections);
+            }
+            let reader = std::thread::spawn(move || client.read_exact(&mut vec![0; SENT]).map(|()| client));
+            while !reader.is_finished() {
+                poll(&mut connections);
+            }
+            poll(&mut connections);
+            assert!(reader.join().unwrap().is_ok(), "everything arrives in the end");
+            let expected: &[_] =
+                if is_exceeded { &["blocked", "exceeded", "unblocked"] } else { &["blocked", "unblocked"] };
+            assert_eq!(events, expected);
+        }
+    }
+
+    #[test]
+    fn a_client_that_sends_faster_than_it_is_read_has_one_turn_in_a_cycle() {
+        let (mut connections, address) = listening(LIMITS);
+        let mut client = std::net::TcpStream::connect(address).unwrap();
+        client.set_nonblocking(true).unwrap();
+        for _ in 0..100 {
+            while client.write(&[b'x'; 64 << 10]).is_ok() {}
+            let mut read = 0;
+            let count = |_: &mut _, _, event: ClientEvent<'_>| {
+                if let ClientEvent::Received(bytes) = event {
+                    read += bytes.len();
+                }
+            };
+            connections.poll(Nanos(0), count).unwrap();
+            assert!(
+                read <= MAX_READS_PER_TURN * READ_BYTES && connections.readable.len() <= 1,
+                "{read} bytes"
+            );
+        }
+    }
+
+    #[test]
+    fn a_closing_connection_waits_for_its_reader_only_for_a_limited_time() {
+        let (mut connections, address) = listening(LIMITS);
+        let client = std::net::TcpStream::connect(address).unwrap();
+        let mut connection = None;
+        while connection.is_none() {
+            connections.poll(Nanos(0), |_, id, _| connection = Some(id)).unwrap();
+        }
+        connections.transmit(connection.unwrap(), &vec![b'x'; 40 << 20]);
+        connections.close(connection.unwrap());
+        connections.poll(Nanos(CLOSE_TIMEOUT.0 - 1), |_, _, _| {}).unwrap();
+        assert_eq!(connections.count(), 1, "it may still read");
+        connections.poll(Nanos(CLOSE_TIMEOUT.0), |_, _, _| {}).unwrap();
+        assert_eq!(connections.count(), 0);
+        drop(client);
+    }
+
+    /// Polls until the condition holds. Returns how often the limit of connections was exceeded.
+    fn poll_until(
+        connections: &mut ClientConnections,
+        mut condition: impl FnMut(&ClientConnections) -> bool,
+    ) -> usize {
+        let mut full = 0;
+        while !condition(connections) {
+            connections
+                .poll(Nanos(0), |_, _, event| {
+                    full += usize::from(matches!(event, ClientEvent::ConnectionLimitExceeded));
+                })
+                .unwrap();
+        }
+        full
+    }
+
+    #[test]
+    fn a_load_balancer_names_its_clients_in_either_version_of_the_proxy_protocol() {
+        // As HAProxy's specification lays them out in its sections 2.1 and 2.2. The last one is the command LOCAL.
+        let signature = b"\r\n\r\n\0\r\nQUIT\n";
+        let binary =
+            [&signature[..], &[0x21, 0x11, 0, 12, 203, 0, 113, 9, 10, 0, 0, 1, 0xDC, 4, 1, 0xBB]].concat();
+        let headers = [
+            (b"PROXY TCP4 192.168.0.1 192.168.0.11 56324 443\r\n".to_vec(), "192.168.0.1"),
+            (binary, "203.0.113.9"),
+            ([&signature[..], &[0x20, 0, 0, 0]].concat(), "127.0.0.1"),
+        ];
+        let (mut connections, address) = listening(ConnectionLimits { connections: 9, ..LIMITS });
+        connections.set_proxies(Proxies::parse(&["127.0.0.0/8"]).unwrap());
+        let mut clients = Vec::new();
+        for (header, expected) in headers {
+            let mut client = std::net::TcpStream::connect(address).unwrap();
+            client.write_all(&header[..9]).unwrap();
+            while connections.poll(Nanos(0), |_, _, _| panic!("half a header")).unwrap() > 0 {}
+            client.write_all(&[&header[9..], b"8=FIX"].concat()).unwrap();
+            let (mut from, mut received) = (None, Vec::new());
+            while received.is_empty() {
+                let polled = connections.poll(Nanos(0), |_, _, event| match event {
+                    ClientEvent::Connected(address) => from = Some(address.to_string()),
+                    ClientEvent::Received(bytes) => received.extend_from_slice(bytes),
+                    _ => {}
+                });
+                polled.unwrap();
+            }
+            assert_eq!((from.as_deref(), &received[..]), (Some(expected), &b"8=FIX"[..]));
+            clients.push(client);
+        }
+        for sent in ["8=FIX.4.4", "PROXY TCP4"] {
+            let (mut refused, mut now) = (std::net::TcpStream::connect(address).unwrap(), Nanos(0));
+            refused.write_all(sent.as_bytes()).unwrap();
+            refused.set_nonblocking(true).unwrap();
+            while refused.read(&mut [0]).is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock) {
+                now = now.saturating_add(Nanos::SECOND);
+                connections.poll(now, |_, _, _| panic!("{sent}")).unwrap();
+            }
+        }
+    }
+
+    #[test]
+    fn connections_of_one_address_are_limited_and_closed_ones_make_room() {
+        let limits = ConnectionLimits { connections: 2, per_address: 3, ..LIMITS };
+        let (mut connections, address) = listening(limits);
+        for _ in 0..2 {
+            let mut clients: Vec<_> =
+                (0..5).map(|_| std::net::TcpStream::connect(address).unwrap()).collect();
+            let full = poll_until(&mut connections, |connections| connections.count() == 3);
+            assert_eq!(full, 1, "the third is one more than there may be");
+            for refused in &mut clients[3..] {
+                refused.set_nonblocking(true).unwrap();
+                poll_until(&mut connections, |_| matches!(refused.read(&mut [0]), Ok(0)));
+            }
+            assert_eq!(connections.count(), 3);
+            drop(clients);
+            poll_until(&mut connections, |connections| connections.count() == 0);
+        }
+    }
+}

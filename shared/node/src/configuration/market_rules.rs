@@ -1,0 +1,73 @@
+//! The part of the configuration that only an exchange has.
+
+use super::calendar::calendar;
+use super::instruments::instruments;
+use super::source::SourceFile;
+use super::{
+    AccountEntry, Configuration, ConfigurationError, CurrencyEntry, ParticipantEntry, SessionEntry,
+    SessionLimits, parties, raw,
+};
+use ::calendar::{SessionSchedule, TradingCalendar};
+use std::collections::BTreeMap;
+use wire::auction::PriceControls;
+use wire::market::MarketTerms;
+use wire::terms::{InstrumentTerms, SelfTrade};
+use wire::{InstrumentId, ParticipantId};
+
+/// Frames at the beginning of the first epoch in addition to the founding commands: its start, the rules, its
+/// opening.
+const EPOCH_START_FRAMES: usize = 3;
+
+pub(super) struct Market {
+    pub(super) calendar: Option<TradingCalendar>,
+    pub(super) currencies: Vec<CurrencyEntry>,
+    pub(super) participants: Vec<ParticipantEntry>,
+    pub(super) accounts: Vec<AccountEntry>,
+    pub(super) sessions: Vec<SessionEntry>,
+    pub(super) instruments: Vec<InstrumentTerms>,
+    pub(super) price_controls: BTreeMap<InstrumentId, PriceControls>,
+    pub(super) markets: BTreeMap<InstrumentId, MarketTerms>,
+    pub(super) created_sessions: (SessionLimits, SessionSchedule),
+    pub(super) self_trade: BTreeMap<ParticipantId, SelfTrade>,
+}
+
+pub(super) fn market(source: &SourceFile<'_>, file: &raw::File) -> Result<Market, ConfigurationError> {
+    let currencies = parties::currencies(source, file)?;
+    let participants = parties::participants(source, file)?;
+    let sessions = parties::sessions(source, file, &participants)?;
+    let instruments = instruments(source, file, &currencies, &participants)?;
+    let accounts = parties::accounts(source, file, &currencies, &participants, &instruments)?;
+    let markets = super::instruments::markets(source, file, &currencies, &instruments)?;
+    let created_sessions = parties::created_sessions(file);
+    let price_controls = super::price_controls::price_controls(source, file)?;
+    let participant_entries = file.participant.iter().map(|entry| entry.get_ref());
+    let self_trade = participant_entries.map(|raw| (ParticipantId(raw.id), raw.self_trade.into()));
+    Ok(Market {
+        calendar: calendar(source, file, &price_controls)?,
+        currencies,
+        participants,
+        accounts,
+        sessions,
+        instruments,
+        price_controls,
+        markets,
+        created_sessions,
+        self_trade: self_trade.collect(),
+    })
+}
+
+pub(super) fn check_founding(
+    source: &SourceFile<'_>,
+    configuration: &Configuration,
+) -> Result<(), ConfigurationError> {
+    let founding = configuration.founding().len();
+    // The sequencer stamps all founding commands at once, after the first frames of the first epoch.
+    if founding + EPOCH_START_FRAMES > configuration.rings.uncommitted {
+        let reason = format!(
+            "founding this exchange takes {founding} commands at once: uncommitted must be at least {}",
+            founding + EPOCH_START_FRAMES
+        );
+        return Err(source.error_in("rings", "uncommitted", reason));
+    }
+    Ok(())
+}

@@ -1,0 +1,122 @@
+//! The clients that programs use.
+
+use super::socket::Connected;
+use super::{Error, Follower, Publication, Requester, Ticket};
+use std::time::Duration;
+use wire::Nanos;
+
+/// Longer than a failover with the default timeouts.
+const PATIENCE: Nanos = Nanos::from_millis(600);
+const DEFAULT_TIMEOUT: Nanos = Nanos(30 * Nanos::SECOND.0);
+
+fn nanos(time: Duration) -> Nanos {
+    Nanos(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX))
+}
+
+/// Has each request executed once. It repeats a request, at other gateways too, until the reply comes.
+#[derive(Debug)]
+pub struct Client {
+    link: Connected<Requester>,
+    timeout: Nanos,
+}
+
+impl Client {
+    /// A client of these gateways, each as `host:port`. It connects when it has to, and tries them in this order.
+    pub fn new(gateways: impl IntoIterator<Item = impl ToString>) -> Self {
+        let gateways = gateways.into_iter().map(|gateway| gateway.to_string()).collect();
+        Self {
+            link: Connected::new(Requester::new(rand::random(), PATIENCE), gateways),
+            timeout: DEFAULT_TIMEOUT,
+        }
+    }
+
+    /// Sets how long later requests are repeated: 30 seconds by default.
+    pub fn set_timeout(&mut self, timeout: Duration) {
+        self.timeout = nanos(timeout);
+    }
+
+    /// Sends a request, and waits for its reply.
+    pub fn request(&mut self, body: impl AsRef<[u8]>) -> Result<Vec<u8>, Error> {
+        let ticket = self.submit(body);
+        loop {
+            if let Some(outcome) = self.link.core.take(ticket) {
+                return outcome;
+            }
+            self.link.poll();
+        }
+    }
+
+    /// Queues a request, which [`Client::receive`] sends. Up to 1,024 are in flight together, and may be executed in any order.
+    pub fn submit(&mut self, body: impl AsRef<[u8]>) -> Ticket {
+        let now = self.link.clock.now();
+        self.link.disconnect_if_idle(now);
+        self.link.core.submit(now, body.as_ref(), now.saturating_add(self.timeout))
+    }
+
+    /// Waits for the outcome of any submitted request; `None` if all have had theirs.
+    pub fn receive(&mut self) -> Option<(Ticket, Result<Vec<u8>, Error>)> {
+        loop {
+            let outcome = self.link.core.poll();
+            if outcome.is_some() || !self.link.core.is_waiting() {
+                return outcome;
+            }
+            self.link.poll();
+        }
+    }
+
+    /// Follows what the service publishes, from this number on. The first publication has the number 1.
+    #[must_use]
+    pub fn follow_from(&self, number: u64) -> Subscription {
+        Subscription(Connected::new(Follower::new(number.max(1)), self.link.gateways.clone()))
+    }
+
+    /// Follows from now on: it misses nothing that a later request publishes.
+    pub fn follow(&self) -> Result<Subscription, Error> {
+        let mut link = Connected::new(Follower::new(0), self.link.gateways.clone());
+        let deadline = link.clock.now().saturating_add(self.timeout);
+        while !link.core.has_begun() {
+            link.core.poll().transpose()?;
+            if link.clock.now() >= deadline {
+                return Err(Error::Unavailable);
+            }
+            link.poll();
+        }
+        Ok(Subscription(link))
+    }
+}
+
+impl Drop for Client {
+    fn drop(&mut self) {
+        self.link.core.close_sessions();
+        // Sessions that stay open are evicted in the end.
+        let _ = self.link.flush();
+    }
+}
+
+/// What a service publishes: each message once and in order, whichever gateways fail. As an iterator it waits, and never ends.
+#[derive(Debug)]
+pub struct Subscription(Connected<Follower>);
+
+impl Subscription {
+    /// The next publication; `None` if none comes in this time.
+    pub fn next_within(&mut self, time: Duration) -> Option<Result<Publication, Error>> {
+        let deadline = self.0.clock.now().saturating_add(nanos(time));
+        let mut next = self.0.core.poll();
+        while next.is_none() {
+            self.0.poll();
+            next = self.0.core.poll();
+            if self.0.clock.now() >= deadline {
+                break;
+            }
+        }
+        next
+    }
+}
+
+impl Iterator for Subscription {
+    type Item = Result<Publication, Error>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        self.next_within(Duration::MAX)
+    }
+}

@@ -1,0 +1,217 @@
+//! Sends each request until it has a reply. Requests that are in flight together have a session each.
+
+use super::{ClientCore, Error};
+use crate::MAX_BODY_BYTES;
+use crate::gateway::MAX_IN_FLIGHT;
+use crate::protocol::{Head, Kind, MessageReader};
+use std::collections::VecDeque;
+use wire::Nanos;
+
+/// The time between two repetitions of what a gateway was too busy for, and between two searches for timeouts.
+const RETRY_INTERVAL: Nanos = Nanos::from_millis(5);
+
+/// Names a request of one client. The first one has the number 0.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Ticket(pub u64);
+
+#[derive(Debug)]
+struct Pending {
+    ticket: Ticket,
+    body: Vec<u8>,
+    deadline: Nanos,
+    /// The copies that were sent and not rejected. Each may be executed.
+    copies: u32,
+    needs_retry: bool,
+}
+
+#[derive(Debug, Default)]
+struct Slot {
+    /// 0 until it is open.
+    session: u64,
+    number: u64,
+    pending: Option<Pending>,
+}
+
+/// The requests of one client.
+#[derive(Debug, Default)]
+pub struct Requester {
+    /// That of the first slot; the others have the next ones.
+    token: u64,
+    patience: Nanos,
+    slots: Vec<Slot>,
+    free: Vec<usize>,
+    /// Requests without a slot.
+    waiting: VecDeque<Pending>,
+    finished: VecDeque<(Ticket, Result<Vec<u8>, Error>)>,
+    tickets: u64,
+    /// `None` without a usable connection.
+    reader: Option<MessageReader>,
+    unsent: Vec<u8>,
+    /// Since when it expects an answer from the log that has not come. A request that times out does not end this.
+    waits_since: Option<Nanos>,
+    retry_at: Nanos,
+}
+
+impl Requester {
+    /// `token` must be random. It leaves a gateway that answers nothing for `patience`.
+    #[must_use]
+    pub fn new(token: u64, patience: Nanos) -> Self {
+        Self { token, patience, ..Self::default() }
+    }
+
+    /// Takes a request, which is given up at `deadline`.
+    pub fn submit(&mut self, now: Nanos, body: &[u8], deadline: Nanos) -> Ticket {
+        let ticket = Ticket(self.tickets);
+        self.tickets += 1;
+        if body.len() > MAX_BODY_BYTES {
+            self.finished.push_back((ticket, Err(Error::TooLarge(body.len()))));
+            return ticket;
+        }
+        self.waits_since.get_or_insert(now);
+        self.waiting.push_back(Pending {
+            ticket,
+            body: body.to_vec(),
+            deadline,
+            copies: 0,
+            needs_retry: false,
+        });
+        if self.free.is_empty() && self.slots.len() < MAX_IN_FLIGHT {
+            self.free.push(self.slots.len());
+            self.slots.push(Slot::default());
+        }
+        if let Some(index) = self.free.pop() {
+            self.start_next(index);
+        }
+        ticket
+    }
+
+    /// The next outcome.
+    pub fn poll(&mut self) -> Option<(Ticket, Result<Vec<u8>, Error>)> {
+        self.finished.pop_front()
+    }
+
+    /// The outcome of this request, if it has one.
+    pub fn take(&mut self, ticket: Ticket) -> Option<Result<Vec<u8>, Error>> {
+        let at = self.finished.iter().rposition(|(other, _)| *other == ticket)?;
+        self.finished.remove(at).map(|(_, outcome)| outcome)
+    }
+
+    /// Whether a request has no outcome yet.
+    #[must_use]
+    pub fn is_waiting(&self) -> bool {
+        self.free.len() < self.slots.len()
+    }
+
+    /// Gives up its unused sessions, so that they evict none of other clients.
+    pub fn close_sessions(&mut self) {
+        for &index in &self.free {
+            let session = std::mem::take(&mut self.slots[index].session);
+            if session != 0 {
+                Head::new(Kind::Close, 0)
+                    .in_session(session, self.token.wrapping_add(index as u64))
+                    .write(&[], &mut self.unsent);
+            }
+        }
+    }
+
+    fn start_next(&mut self, index: usize) {
+        let Some(pending) = self.waiting.pop_front() else { return self.free.push(index) };
+        let slot = &mut self.slots[index];
+        (slot.number, slot.pending) = (slot.number + 1, Some(pending));
+        self.send(index);
+    }
+
+    fn send(&mut self, index: usize) {
+        let slot = &mut self.slots[index];
+        let Some(pending) = slot.pending.as_mut().filter(|_| self.reader.is_some()) else { return };
+        let (kind, body) =
+            if slot.session == 0 { (Kind::Open, &[][..]) } else { (Kind::Request, &pending.body[..]) };
+        Head::new(kind, slot.number)
+            .in_session(slot.session, self.token.wrapping_add(index as u64))
+            .write(body, &mut self.unsent);
+        pending.copies += u32::from(kind == Kind::Request);
+        pending.needs_retry = false;
+    }
+
+    fn finish(&mut self, index: usize, outcome: Result<Vec<u8>, Error>) {
+        if let Some(pending) = self.slots[index].pending.take() {
+            self.finished.push_back((pending.ticket, outcome));
+            self.start_next(index);
+        }
+    }
+
+    fn handle_message(&mut self, head: Head, payload: Vec<u8>) {
+        let index = usize::try_from(head.token.wrapping_sub(self.token)).unwrap_or(usize::MAX);
+        let Some(slot) = self.slots.get_mut(index) else { return };
+        if head.kind == Kind::Opened && slot.session == 0 {
+            slot.session = head.session;
+            return self.send(index);
+        }
+        let is_current = (head.session, head.number) == (slot.session, slot.number);
+        let Some(pending) = slot.pending.as_mut().filter(|_| is_current) else { return };
+        match head.kind {
+            Kind::Reply => self.finish(index, Ok(payload)),
+            Kind::Failed => self.finish(index, Err(Error::Panicked)),
+            Kind::Busy => (pending.copies, pending.needs_retry) = (pending.copies.saturating_sub(1), true),
+            Kind::Expired => {
+                (slot.session, pending.copies) = (0, pending.copies.saturating_sub(1));
+                // An earlier copy may have been executed before the session was evicted.
+                if pending.copies > 0 { self.finish(index, Err(Error::Unknown)) } else { self.send(index) }
+            }
+            _ => {}
+        }
+    }
+
+    fn retry(&mut self, now: Nanos) {
+        self.waiting.retain(|pending| {
+            if now >= pending.deadline {
+                self.finished.push_back((pending.ticket, Err(Error::Unavailable)));
+            }
+            now < pending.deadline
+        });
+        for index in 0..self.slots.len() {
+            let Some(pending) = &self.slots[index].pending else { continue };
+            if now >= pending.deadline {
+                self.finish(index, Err(if pending.copies > 0 { Error::Unknown } else { Error::Unavailable }));
+            } else if pending.needs_retry {
+                self.send(index);
+            }
+        }
+    }
+}
+
+impl ClientCore for Requester {
+    fn handle_connected(&mut self, now: Nanos) {
+        (self.reader, self.waits_since) = (Some(MessageReader::default()), self.is_waiting().then_some(now));
+        self.unsent.clear();
+        (0..self.slots.len()).for_each(|index| self.send(index));
+    }
+
+    fn handle_disconnected(&mut self) {
+        self.reader = None;
+    }
+
+    fn handle_bytes(&mut self, now: Nanos, bytes: &[u8]) {
+        self.reader.iter_mut().for_each(|reader| reader.extend(bytes));
+        while let Some(message) = self.reader.as_mut().and_then(|reader| reader.poll().transpose()) {
+            let Ok((head, payload)) = message else { return self.handle_disconnected() };
+            let payload = payload.to_vec();
+            self.handle_message(head, payload);
+            if head.kind != Kind::Busy {
+                self.waits_since = self.is_waiting().then_some(now);
+            }
+        }
+    }
+
+    fn handle_time(&mut self, now: Nanos) -> bool {
+        if now >= self.retry_at {
+            self.retry_at = now.saturating_add(RETRY_INTERVAL);
+            self.retry(now);
+        }
+        self.reader.is_none() || self.waits_since.is_some_and(|since| now.since(since) >= self.patience)
+    }
+
+    fn unsent(&mut self) -> &mut Vec<u8> {
+        &mut self.unsent
+    }
+}

@@ -1,0 +1,244 @@
+//! The messages of a service (`docs/reference/services.md`). The same [`Head`] begins a message over TCP, and is the body of a command
+//! or an event, whose payload is an attachment.
+
+use wire::event::{CopyOf, EVENT_HEADER_LEN, EventHeader, EventMetadata};
+use wire::{
+    AttachmentKind, Attachments, Epoch, Event, Frame, FrameError, Incarnation, MAX_FRAME_LEN, NodeId,
+    ReportSeq, SessionId, Term,
+};
+use zerocopy::{FromBytes, Immutable, IntoBytes, TryFromBytes};
+
+/// The most bytes of a request, reply or publication.
+pub const MAX_BODY_BYTES: usize = 8_000;
+/// The kind of every command.
+pub const COMMAND_KIND: u8 = 0x3F;
+/// The kind of every event.
+const EVENT_KIND: u8 = 0xF0;
+/// Begins every head, and has the version of the protocol.
+const MAGIC: [u8; 3] = *b"LS1";
+/// The number of a report has 32 bits, so after this many publications the next session continues.
+pub(crate) const PUBLICATIONS_PER_SESSION: u64 = 1 << 31;
+
+const _: () =
+    assert!(EVENT_HEADER_LEN + size_of::<EventBody>() + MAX_BODY_BYTES + 8 <= wire::MAX_MESSAGE_LEN);
+
+/// What a message is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, TryFromBytes, IntoBytes, Immutable)]
+#[repr(u8)]
+pub enum Kind {
+    /// A client asks for a session.
+    Open = 1,
+    /// A request to the service.
+    Request = 2,
+    /// A client gives up a session.
+    Close = 3,
+    /// A client asks for the publications from `number` on; with 0, for new ones.
+    Follow = 4,
+    /// The session is open.
+    Opened = 16,
+    /// The request was executed, now or before.
+    Reply = 17,
+    /// The request made the service panic, and had no effect.
+    Failed = 18,
+    /// There is no such session, so this copy of the request was not executed.
+    Expired = 19,
+    /// There is nothing to tell: the session is closed, or has executed a later request.
+    Done = 20,
+    /// The gateway has not passed this copy on. Send it again.
+    Busy = 21,
+    /// The message cannot be served. The payload says why, and the connection is closed.
+    Error = 22,
+    /// The publication with this number.
+    Publication = 23,
+    /// The next publication has this number.
+    Following = 24,
+}
+
+/// The fixed part of a message. An answer repeats session, token and number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, TryFromBytes, IntoBytes, Immutable)]
+#[repr(C)]
+pub struct Head {
+    magic: [u8; 3],
+    /// What it is.
+    pub kind: Kind,
+    /// The bytes of the payload, over TCP.
+    length: u32,
+    /// The session; 0 for none.
+    pub session: u64,
+    /// A random number of the client, which tells its session from one with the same id in a restored log.
+    pub token: u64,
+    /// The number of a request in its session, or that of a publication. Both begin at 1.
+    pub number: u64,
+}
+
+impl Head {
+    /// A head without a session.
+    #[must_use]
+    pub const fn new(kind: Kind, number: u64) -> Self {
+        Self { magic: MAGIC, kind, length: 0, session: 0, token: 0, number }
+    }
+
+    /// The same in this session.
+    #[must_use]
+    pub const fn in_session(self, session: u64, token: u64) -> Self {
+        Self { session, token, ..self }
+    }
+
+    /// The head of an answer to it.
+    #[must_use]
+    pub const fn answer(self, kind: Kind) -> Self {
+        Self { kind, length: 0, ..self }
+    }
+
+    /// Appends a message for TCP.
+    pub fn write(self, payload: &[u8], to: &mut Vec<u8>) {
+        to.extend_from_slice(
+            Self { length: u32::try_from(payload.len()).unwrap_or(u32::MAX), ..self }.as_bytes(),
+        );
+        to.extend_from_slice(payload);
+    }
+
+    /// Whether a client's message of this kind goes into the log.
+    pub(crate) fn is_command(self) -> bool {
+        matches!(self.kind, Kind::Open | Kind::Request | Kind::Close)
+    }
+}
+
+/// Why bytes from a connection are no message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Malformed {
+    /// They have no valid head.
+    #[error("the message is not in the protocol of a Lockstep service: check the address")]
+    OtherProtocol,
+    /// The payload has so many bytes.
+    #[error("a message of {0} bytes is too large: the limit is {MAX_BODY_BYTES}")]
+    TooLarge(usize),
+}
+
+/// Divides the bytes of a connection into messages.
+#[derive(Debug, Default)]
+pub struct MessageReader {
+    bytes: Vec<u8>,
+    read: usize,
+}
+
+impl MessageReader {
+    /// Takes received bytes.
+    pub fn extend(&mut self, bytes: &[u8]) {
+        self.bytes.drain(..std::mem::take(&mut self.read));
+        self.bytes.extend_from_slice(bytes);
+    }
+
+    /// The next message, if it is complete.
+    pub fn poll(&mut self) -> Result<Option<(Head, &[u8])>, Malformed> {
+        let bytes = &self.bytes[self.read..];
+        if bytes.iter().zip(MAGIC).any(|(byte, magic)| *byte != magic) {
+            return Err(Malformed::OtherProtocol);
+        }
+        let Some((head, rest)) = bytes.split_at_checked(size_of::<Head>()) else { return Ok(None) };
+        let head = Head::try_read_from_bytes(head).map_err(|_| Malformed::OtherProtocol)?;
+        let length = head.length as usize;
+        if length > MAX_BODY_BYTES {
+            return Err(Malformed::TooLarge(length));
+        }
+        let Some(payload) = rest.get(..length) else { return Ok(None) };
+        self.read += size_of::<Head>() + length;
+        Ok(Some((head, payload)))
+    }
+}
+
+/// The command of a gateway that an event answers; zero in a publication.
+#[derive(Clone, Copy, Debug, Default, FromBytes, IntoBytes, Immutable)]
+#[repr(C)]
+pub(crate) struct Route {
+    pub(crate) gateway: NodeId,
+    reserved: u16,
+    pub(crate) incarnation: Incarnation,
+    pub(crate) command: u64,
+}
+
+impl Route {
+    pub(crate) fn of(frame: &Frame<'_>) -> Self {
+        let header = *frame.header();
+        Self {
+            gateway: header.source,
+            reserved: 0,
+            incarnation: header.incarnation,
+            command: { header.source_seq }.0,
+        }
+    }
+}
+
+/// The body of every event.
+#[derive(Clone, Copy, Debug, TryFromBytes, IntoBytes, Immutable)]
+#[repr(C)]
+pub struct EventBody {
+    pub(crate) route: Route,
+    /// What clients get.
+    pub head: Head,
+}
+
+impl EventBody {
+    /// Writes an event without its payload, and returns its length.
+    pub(crate) fn write(&self, to: &mut [u8; MAX_FRAME_LEN], metadata: EventMetadata) -> usize {
+        const LENGTH: usize = EVENT_HEADER_LEN + size_of::<EventBody>();
+        let EventMetadata { outbound, cause, timestamp, session, report } = metadata;
+        let header = EventHeader {
+            crc: 0,
+            length: LENGTH as u16,
+            kind: EVENT_KIND,
+            version: wire::prelude::VERSION,
+            outbound,
+            spoken_in: Epoch(0),
+            term: Term(0),
+            speaker: NodeId(0),
+            reserved: [0; 6],
+            cause_seq: cause.seq,
+            cause_chain: cause.chain,
+            cause_epoch: cause.epoch,
+            session,
+            timestamp,
+            report,
+            copy: CopyOf::default(),
+        };
+        to[..EVENT_HEADER_LEN].copy_from_slice(header.as_bytes());
+        to[EVENT_HEADER_LEN..LENGTH].copy_from_slice(self.as_bytes());
+        LENGTH
+    }
+}
+
+/// The message in a command.
+pub fn read_command<'a>(frame: &Frame<'a>) -> Result<(Head, &'a [u8]), FrameError> {
+    let (head, payload) = read::<Head>(COMMAND_KIND, frame.header().kind, frame.parts())?;
+    if head.is_command() {
+        Ok((head, payload))
+    } else {
+        Err(FrameError::Body { kind: COMMAND_KIND, have: size_of::<Head>() })
+    }
+}
+
+/// The message in an event.
+pub fn read_event<'a>(event: &Event<'a>) -> Result<(EventBody, &'a [u8]), FrameError> {
+    read(EVENT_KIND, event.header().kind, event.parts())
+}
+
+fn read<'a, B: TryFromBytes>(
+    expected: u8,
+    kind: u8,
+    (body, attachments): (&[u8], Attachments<'a>),
+) -> Result<(B, &'a [u8]), FrameError> {
+    if kind != expected {
+        return Err(FrameError::UnknownKind { kind });
+    }
+    let body = B::try_read_from_bytes(body).map_err(|_| FrameError::Body { kind, have: body.len() })?;
+    Ok((body, attachments.get(AttachmentKind::Payload).unwrap_or_default()))
+}
+
+/// The session and the report under which loggers find a publication.
+pub(crate) fn address_of(publication: u64) -> (SessionId, ReportSeq) {
+    let before = publication - 1;
+    (
+        SessionId((before / PUBLICATIONS_PER_SESSION + 1) as u32),
+        ReportSeq((before % PUBLICATIONS_PER_SESSION + 1) as u32),
+    )
+}

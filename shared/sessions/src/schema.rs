@@ -1,0 +1,68 @@
+//! The messages of a service, for sequencers, supervisors and `log dump`.
+
+use crate::Service;
+use crate::protocol::{self, COMMAND_KIND, Head};
+use cluster::Schema;
+use std::fmt;
+use wire::{CommandKind, Event, Frame, FrameError, Rules};
+
+/// The schema of a service.
+#[must_use]
+pub fn schema_of<S: Service>() -> &'static dyn Schema {
+    const {
+        assert!(S::VERSION > 0, "versions begin at 1");
+        &ServiceSchema { name: S::NAME, version: S::VERSION }
+    }
+}
+
+#[derive(Debug)]
+struct ServiceSchema {
+    name: &'static str,
+    version: u8,
+}
+
+impl Schema for ServiceSchema {
+    fn name(&self) -> Option<&'static str> {
+        Some(self.name)
+    }
+
+    fn newest_rules(&self) -> Rules {
+        Rules(self.version.into())
+    }
+
+    fn check_request(&self, frame: &Frame<'_>) -> Result<bool, FrameError> {
+        match frame.header().kind {
+            COMMAND_KIND => protocol::read_command(frame).map(|_| true),
+            kind => Ok(kind == CommandKind::GatewayOpen as u8),
+        }
+    }
+
+    fn describe_command(&self, to: &mut fmt::Formatter<'_>, frame: &Frame<'_>) -> fmt::Result {
+        match frame.any_command() {
+            Ok(command) => cluster::text::cluster_command(to, &command),
+            Err(_) => describe(to, protocol::read_command(frame)),
+        }
+    }
+
+    fn describe_event(&self, to: &mut fmt::Formatter<'_>, event: &Event<'_>) -> fmt::Result {
+        describe(to, protocol::read_event(event).map(|(body, payload)| (body.head, payload)))
+    }
+}
+
+fn describe(to: &mut fmt::Formatter<'_>, message: Result<(Head, &[u8]), FrameError>) -> fmt::Result {
+    let (head, payload) = match message {
+        Ok(message) => message,
+        Err(error) => return write!(to, "unreadable: {error}"),
+    };
+    write!(to, "{}", format!("{:?}", head.kind).to_lowercase())?;
+    if head.number > 0 {
+        write!(to, " {}", head.number)?;
+    }
+    if head.session > 0 {
+        write!(to, ", session {}", head.session)?;
+    }
+    if !payload.is_empty() {
+        write!(to, ": \"{}\"", payload.escape_ascii())?;
+    }
+    Ok(())
+}

@@ -1,0 +1,74 @@
+//! The exchange as a workload.
+
+pub mod clients;
+mod ledger;
+mod plans;
+mod reports;
+
+pub use reports::ClientReport;
+
+use crate::history::Verdict;
+use crate::plan::Plan;
+use crate::run::{Outcome, run_workload};
+use clients::Clients;
+use cluster::{AdminCommand, OperatorRequest};
+use wire::terms::OperatorAction;
+use wire::{Nanos, ReasonText};
+
+/// A simulated exchange.
+pub type Simulation = crate::simulation::Simulation<Clients>;
+type HistoryChecker = crate::history::HistoryChecker<Clients>;
+
+/// Runs a seed. `traced` prints everything that happens.
+#[must_use]
+pub fn run(seed: u64, traced: bool) -> Outcome {
+    run_plan(Plan::of(seed), traced)
+}
+
+/// [`run_workload`] with the exchange.
+#[must_use]
+pub fn run_plan(plan: Plan, traced: bool) -> Outcome {
+    run_workload(plan, traced, Clients::new)
+}
+
+impl Simulation {
+    /// A cluster in which nothing has started yet.
+    #[must_use]
+    pub fn new(plan: Plan) -> Self {
+        Self::with(plan, Clients::new)
+    }
+
+    /// [`Self::advance_to`], which tests need not compile again.
+    #[inline(never)]
+    pub fn run_until(&mut self, end: Nanos) -> Verdict {
+        self.advance_to(end)
+    }
+
+    /// Creates the API key of the binary client's participant, and trusts its session. Runs the first part of the faults meanwhile.
+    pub(crate) fn create_api_key(&mut self) -> Verdict {
+        use crate::clients::binary::{NUMBER, TOKEN};
+        use wire::extra::{CreateKey, TrustSession};
+        use wire::keys::{Scopes, TokenHash};
+        const ATTEMPTS: u64 = 16;
+        let act = OperatorAction {
+            by: crate::operator::operator(),
+            why: ReasonText::new(b"API key").expect("short"),
+        };
+        let (participant, token) = (wire::ParticipantId(NUMBER), TokenHash::of_token(b"key"));
+        let key =
+            CreateKey { participant, scopes: Scopes::ALL, reserved: [0; 3], expires: Nanos(0), token, act };
+        let trust = TrustSession {
+            session: wire::SessionId(NUMBER),
+            reserved: [0; 4],
+            token: TokenHash::of_token(TOKEN),
+            act,
+        };
+        for attempt in 1..=ATTEMPTS {
+            self.run_until(Nanos(self.plan.fault_period.0 / 2 / ATTEMPTS * attempt))?;
+            let at = attempt as usize % self.hosts.len();
+            self.send_instruction(at, u64::MAX, OperatorRequest::Command(AdminCommand::of_extra(&key)));
+            self.send_instruction(at, u64::MAX - 1, OperatorRequest::Command(AdminCommand::of_extra(&trust)));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,224 @@
+//! The plans of the exchange, and its market.
+
+use super::clients::{binary, makers};
+use crate::faults::{InjectedFault, PlannedFault};
+use crate::plan::{Plan, Subject, configuration_text};
+use crate::random::Random;
+use cluster::Role;
+use node::Configuration;
+use node::configuration::Durability;
+use std::fmt::Write;
+use std::path::Path;
+use wire::Nanos;
+
+/// Seeds the cluster and the faults of a plan with market makers.
+const MAKER_SEED: u64 = 0x6D61_6B65_7273_0000;
+
+const EXCHANGE: Subject = Subject { schema: &exchange_schema::ExchangeSchema, sections: market_text };
+
+impl Plan {
+    /// The plan of a seed with wrong clocks and bit rot, in the middle of a trading day.
+    ///
+    /// # Panics
+    /// As [`Plan::of`].
+    #[must_use]
+    pub fn with_host_faults(seed: u64) -> Self {
+        const CALENDAR: &str = r#"
+[calendar]
+zone = "UTC"
+weekdays = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"]
+open = "07:59:00"
+close = "08:01:00"
+"#;
+        let text =
+            configuration_text(EXCHANGE, 1, 1, 1, 1, Durability::Synced, &mut Random::new(0)) + CALENDAR;
+        let mut plan = Self { has_host_faults: true, ..Self::of(seed) };
+        plan.configuration.calendar = Configuration::parse(Path::new("simulated.toml"), &text)
+            .unwrap_or_else(|error| panic!("the simulator's calendar is refused: {error}"))
+            .calendar;
+        plan
+    }
+
+    /// The plan of a seed.
+    ///
+    /// # Panics
+    /// If the cluster's configuration is refused, which is a bug of the simulator.
+    #[must_use]
+    pub fn of(seed: u64) -> Self {
+        Self::with_text(EXCHANGE, seed, |text| text)
+    }
+
+    /// The plan of a seed with a client of the binary protocol beside those of FIX.
+    ///
+    /// # Panics
+    /// As [`Plan::of`].
+    #[must_use]
+    pub fn with_binary_client(seed: u64) -> Self {
+        let session = member_text(binary::NUMBER, binary::COMP_ID);
+        // The configuration's commands must fit into the frames that can be uncommitted.
+        Self::with_text(EXCHANGE, seed, |text| {
+            text.replace("uncommitted = 48", "uncommitted = 56") + &session
+        })
+    }
+
+    /// A short plan with market makers in both protocols, who exceed their rates and change between two or three gateways. Logs are
+    /// synced, so no fault excuses a missing answer.
+    ///
+    /// # Panics
+    /// As [`Plan::of`].
+    #[must_use]
+    pub fn with_makers(seed: u64) -> Self {
+        let mut random = Random::new(seed ^ MAKER_SEED);
+        let gateways = *random.pick(&[2, 2, 3]);
+        let mut text = configuration_text(EXCHANGE, 3, 1, gateways, 1, Durability::Synced, &mut random);
+        let members = makers::NUMBERS.map(|number| (number, makers::comp_id(number)));
+        for (number, comp_id) in members.into_iter().chain([(binary::NUMBER, binary::COMP_ID.to_owned())]) {
+            text +=
+                &format!("{}max_rate = {}\n", member_text(number, &comp_id), random.pick(&[40, 150, 600]));
+        }
+        let plan = Self::with_text(EXCHANGE, seed, |_| text.replace("uncommitted = 48", "uncommitted = 64"));
+        let fault_period = random.time(Nanos::from_millis(400), Nanos::from_millis(700));
+        let nodes = &plan.configuration.nodes;
+        let gateways: Vec<_> = (0..nodes.len()).filter(|at| nodes[*at].role == Role::Gateway).collect();
+        let extra_faults = (0..random.between(1, 3)).map(|_| {
+            let fault = random.pick(&[
+                InjectedFault::Crash,
+                InjectedFault::Crash,
+                InjectedFault::Freeze,
+                InjectedFault::DropOutgoing,
+            ]);
+            let at = random.time(Nanos::from_millis(150), fault_period);
+            PlannedFault {
+                at,
+                lasts: random.tailed(Nanos::from_millis(30)),
+                fault: fault(*random.pick(&gateways)),
+            }
+        });
+        Self {
+            extra_faults: extra_faults.collect(),
+            clients: 1,
+            requests: 60,
+            think_time: Nanos(fault_period.0 / 60),
+            fault_period,
+            fault_count: seed as usize % 3,
+            has_makers: true,
+            ..plan
+        }
+    }
+
+    /// [`Plan::shared_processes`] for the exchange.
+    #[must_use]
+    pub fn with_shared_processes(seed: u64) -> Self {
+        Self::shared_processes(EXCHANGE, seed)
+    }
+
+    /// [`Plan::network_faults`] for the exchange.
+    #[must_use]
+    pub fn with_network_faults(seed: u64) -> Self {
+        Self::network_faults(EXCHANGE, seed)
+    }
+
+    /// [`Plan::removals`] for the exchange.
+    #[must_use]
+    pub fn with_removals(seed: u64) -> Self {
+        Self::removals(EXCHANGE, seed)
+    }
+}
+
+/// A participant with an account and a session, which all have this number. Keys that follow are the session's.
+fn member_text(number: u32, comp_id: &str) -> String {
+    format!(
+        r#"
+[[participant]]
+id = {number}
+name = "{comp_id}"
+
+[[account]]
+id = {number}
+participant = {number}
+money = [{{ currency = "USD", amount = "100000" }}]
+shares = [{{ symbol = "ABC", qty = 300 }}]
+
+[[session]]
+id = {number}
+comp_id = "{comp_id}"
+participant = {number}
+"#
+    )
+}
+
+fn market_text(clients: usize, random: &mut Random) -> String {
+    let mut text = String::from(
+        r#"
+[engine]
+instruments = 16
+sessions = 16
+resting_orders = 4096
+levels = 256
+names = 8192
+participants = 16
+accounts = 16
+currencies = 4
+holdings = 64
+trades = 256
+
+[fix]
+comp_id = "EXCHANGE"
+resend_messages = 4096
+resend_bytes = "1MiB"
+"#,
+    );
+    text.push_str("[[currency]]\nid = 1\ncode = \"USD\"\ndecimals = 4\n");
+    for client in 1..=clients {
+        // So little that some orders are refused.
+        let (money, shares) = (random.between(20_000, 200_000), random.between(50, 500));
+        let _ = writeln!(
+            text,
+            r#"
+[[participant]]
+id = {client}
+name = "Client {client}"
+
+[[account]]
+id = {client}
+participant = {client}
+money = [{{ currency = "USD", amount = "{money}" }}]
+shares = [{{ symbol = "ABC", qty = {shares} }}]
+
+[[session]]
+id = {client}
+comp_id = "CLIENT{client}"
+participant = {client}"#
+        );
+        if client == 1 {
+            // Some clients reconnect within this time, and some do not.
+            text.push_str("\ncancel_when = \"gone\"\ncancel_after = \"20ms\"\n");
+        }
+    }
+    text.push_str(
+        r#"
+[[instrument]]
+id = 1
+symbol = "ABC"
+price_decimals = 2
+tick = 5
+lot = 1
+currency = "USD"
+checks = "funds"
+maker_fee_ppm = 200
+taker_fee_ppm = 500
+dynamic_corridor = "1.2%"
+interruption = "5ms"
+random_end = "5ms"
+
+[[instrument]]
+id = 2
+symbol = "LOT"
+price_decimals = 0
+tick = 1
+lot = 10
+algorithm = "pro-rata"
+"#,
+    );
+    text
+}

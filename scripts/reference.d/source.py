@@ -53,7 +53,7 @@ def unescape(literal):
 def metrics():
     """A metric is declared by its name, followed by its help or by `help`."""
     found = {}
-    folders = ["gateway", "logger", "engine", "sequencer", "supervisor", "services", "shared/node", "shared/backup", "shared/secrets"]
+    folders = ["gateway", "exchange/frontend", "shared/frontend", "logger", "engine", "sequencer", "supervisor", "services", "shared/node", "shared/backup", "shared/secrets"]
     for path in sorted(path for folder in folders for path in (ROOT / folder).glob("**/src/**/*.rs")):
         text = re.split(r"#\[cfg\(test\)\]\nmod tests \{", path.read_text(encoding="utf-8"))[0]
         for constant, value in re.findall(r'const (\w+): &str = ("lockstep_\w+");', text):

@@ -1,4 +1,4 @@
-//! The messages of a service (`docs/reference/services.md`). The same [`Head`] begins a message over TCP, and is the body of a command
+//! The messages of a service (`docs/internals/wire.md`). The same [`Head`] begins a message over TCP, and is the body of a command
 //! or an event, whose payload is an attachment.
 
 use wire::event::{CopyOf, EVENT_HEADER_LEN, EventHeader, EventMetadata};

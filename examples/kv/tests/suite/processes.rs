@@ -36,11 +36,11 @@ fn a_history_under_kills_of_the_leader_is_linearizable_and_each_change_is_publis
     let mut calls = Vec::new();
     for host in [0, 1, 2, 0] {
         cluster.run(&format!("promote sequencer-{} {OPERATOR}", host + 1));
+        cluster.run("snapshot --patience 60");
         cluster.kill(host);
         calls.extend(recorded.try_iter());
         // These are answered without that host.
         calls.extend(recorded.iter().take(200).inspect(|call| assert!(call.reply.is_ok(), "{call:?}")));
-        cluster.run("snapshot --patience 60");
         cluster.start_missing();
     }
     drop((running, record));

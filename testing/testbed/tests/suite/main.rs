@@ -16,6 +16,7 @@ mod chaos;
 mod chaos_series;
 mod checkpoints;
 mod client_order_ids;
+mod client_packages;
 mod clients;
 #[path = "../../../../services/publisher/tests/suite/consumer/mod.rs"]
 mod consumer;

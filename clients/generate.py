@@ -1,0 +1,189 @@
+#!/usr/bin/env python3
+"""Writes the types and calls of both clients from the OpenAPI document, and the synchronous ccxt adapter from the asynchronous one.
+
+    curl "$API/v1/openapi.json" | clients/generate.py -
+"""
+
+import argparse
+import json
+import keyword
+import re
+import sys
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+NOTICE = "Written by clients/generate.py. Do not edit."
+# The document has decimals as plain strings. These fields hold one, or lists of them.
+DECIMALS = set(
+    """amount ask asks available averagePrice balance bid bids change changePercent close credits debits displayQuantity fee filledQuantity
+    from high highestPrice imbalanceQuantity last lastPrice lot low lowestPrice makerFee matchedQuantity max_balance min_balance minimumValue
+    open price quantity remainingQuantity required stopPrice takerFee tick value volume withheld""".split()
+)
+# Only coordinators use these.
+INTERNAL = ("/v1/wallet/links/", "/v1/wallet/sent")
+
+PYTHON = {"string": "str", "integer": "int", "number": "float", "boolean": "bool", "null": "None", "object": "dict[str, Any]"}
+PYTHON |= {"array": "list[{}]", "enum": "Literal[{}]", "between": ", "}
+TYPESCRIPT = {"string": "string", "integer": "number", "number": "number", "boolean": "boolean", "null": "null"}
+TYPESCRIPT |= {"object": "Record<string, unknown>", "array": "Array<{}>", "enum": "{}", "between": " | "}
+
+
+def type_of(schema, words):
+    if "$ref" in schema:
+        return schema["$ref"].rsplit("/", 1)[1]
+    if "enum" in schema:
+        return words["enum"].format(words["between"].join(map(json.dumps, schema["enum"])))
+    kind = schema.get("type", "object")
+    options = [schema | {"type": one} for one in kind] if isinstance(kind, list) else schema.get("oneOf") or schema.get("anyOf")
+    if options:
+        return " | ".join(dict.fromkeys(type_of(option, words) for option in options))
+    if kind == "array":
+        return words[kind].format(type_of(schema.get("items") or schema["prefixItems"][0], words))
+    return words[kind]
+
+
+class Document:
+    def __init__(self, document):
+        self.schemas = document["components"]["schemas"]
+        paths = [(path, methods) for path, methods in document["paths"].items() if not path.startswith(INTERNAL)]
+        self.calls = [Call(path, method, operation) for path, methods in paths for method, operation in methods.items()]
+        self.inputs = self.reached([call.body for call in self.calls])
+        self.names = sorted(self.reached(paths))
+
+    def reached(self, start):
+        """The names of the schemas that this refers to, however indirectly."""
+        found, waiting = set(), [start]
+        while waiting:
+            new = set(re.findall(r"#/components/schemas/(\w+)", json.dumps(waiting.pop()))) - found
+            found |= new
+            waiting += [self.schemas[name] for name in new]
+        return found
+
+    def fields(self, schema):
+        """Name, schema, and whether it is required."""
+        if "$ref" in schema:
+            return self.fields(self.schemas[type_of(schema, {})])
+        own = [(name, about, name in schema.get("required", [])) for name, about in schema.get("properties", {}).items()]
+        return own + [field for part in schema.get("allOf", []) for field in self.fields(part)]
+
+
+class Call:
+    def __init__(self, path, method, operation):
+        self.path, self.method, self.name, self.summary = path, method.upper(), operation["operationId"], operation["summary"]
+        # A table is no JSON.
+        parameters = [it for it in operation.get("parameters", []) if it["name"] != "format"]
+        self.in_path, self.query, self.has_key = ([it for it in parameters if it["in"] == place] for place in ("path", "query", "header"))
+        body = operation.get("requestBody")
+        self.body = body and body["content"]["application/json"]["schema"]
+        self.needs_body = body and body.get("required")
+        self.result = (operation["responses"].get("201") or operation["responses"]["200"])["content"]["application/json"]["schema"]
+
+
+def about(schema):
+    return " ".join(schema.get("description", "").split())
+
+
+def snake(name):
+    return re.sub(r"(?<=[a-z0-9])([A-Z])", r"_\1", name).lower()
+
+
+def python_types(document):
+    yield f'"""The types of the HTTP API. {NOTICE}"""\n\nfrom __future__ import annotations\n\nfrom decimal import Decimal'
+    yield "from typing import Any, Literal, NotRequired, TypeAlias, TypedDict\n"
+    yield f"DECIMAL_FIELDS = frozenset({json.dumps(sorted(DECIMALS))})"
+    for name in document.names:
+        schema = document.schemas[name]
+        decimal = PYTHON | {"string": "Decimal | str" if name in document.inputs else "Decimal"}
+        fields = {}
+        for field, its, is_required in document.fields(schema):
+            kind = type_of(its, decimal if field in DECIMALS else PYTHON)
+            fields[field] = (kind if is_required else f"NotRequired[{kind}]", about(its))
+        if not fields:
+            yield f"\n\n{name}: TypeAlias = {type_of(schema, PYTHON)!r}"
+        elif any(map(keyword.iskeyword, fields)):
+            yield f'\n\n{name} = TypedDict("{name}", {json.dumps({field: kind for field, (kind, _) in fields.items()})})'
+        else:
+            yield f'\n\nclass {name}(TypedDict):\n    """{about(schema)}"""\n'
+            yield from (f"    {field}: {kind}" + (f"  #: {text}" if text else "") for field, (kind, text) in fields.items())
+
+
+def python_calls(document):
+    yield f'"""The calls of the HTTP API. {NOTICE}"""\n\nfrom __future__ import annotations\n\nfrom typing import Literal, cast\nfrom urllib.parse import quote\n'
+    yield "from .transport import Transport\nfrom .types import *\n\n\nclass Calls(Transport):\n    \"\"\"One method for each endpoint.\"\"\""
+    for call in document.calls:
+        typed = lambda it: f"{snake(it['name'])}: {type_of(it['schema'], PYTHON).removesuffix(' | None')}"
+        arguments = [typed(it) for it in call.in_path + call.query if it.get("required")]
+        arguments += [f"body: {type_of(call.body, PYTHON)}" + ("" if call.needs_body else " = None")] if call.body else []
+        optional = [typed(it) for it in call.query if not it.get("required")] + ["idempotency_key: str"] * len(call.has_key)
+        arguments += ["*", *(f"{it} | None = None" for it in optional)] if optional else []
+        path = re.sub(r"\{(\w+)\}", lambda found: f"{{quote({snake(found[1])}, safe='')}}", call.path)
+        given = [f'"{call.name}"', f'"{call.method}"', f'f"{path}"' if call.in_path else f'"{path}"']
+        given += ["{" + ", ".join(f'"{it["name"]}": {snake(it["name"])}' for it in call.query) + "}"] if call.query else []
+        given += ["body=body"] * bool(call.body) + ["takes_key=True, key=idempotency_key"] * len(call.has_key)
+        result = type_of(call.result, PYTHON)
+        yield f'\n    def {snake(call.name)}({", ".join(["self", *arguments])}) -> {result}:\n        """{call.summary}"""'
+        yield f'        return cast("{result}", self._call({", ".join(given)}))'
+
+
+def typescript_types(document):
+    yield f'// The types of the HTTP API. {NOTICE}\n\n/** An exact decimal, as in "223.50". A `number` would round it. */\nexport type Decimal = string;'
+    for name in document.names:
+        schema = document.schemas[name]
+        yield f"\n/** {about(schema)} */" if about(schema) else ""
+        if not (fields := document.fields(schema)):
+            yield f"export type {name} = {type_of(schema, TYPESCRIPT)};"
+            continue
+        yield f"export interface {name} {{"
+        for field, its, is_required in fields:
+            yield from [f"  /** {about(its)} */"] * bool(about(its))
+            yield f"  {field}{'' if is_required else '?'}: {type_of(its, TYPESCRIPT | {'string': 'Decimal'} if field in DECIMALS else TYPESCRIPT)};"
+        yield "}"
+
+
+def typescript_calls(document):
+    yield f"// The calls of the HTTP API. {NOTICE}\n\nimport {{ Transport }} from './transport.js';\nimport type * as api from './types.js';\n"
+    yield "/** One method for each endpoint. */\nexport class Calls extends Transport {"
+    named = lambda schema: re.sub(rf'(?<!")\b({"|".join(document.names)})\b', r"api.\1", type_of(schema, TYPESCRIPT))
+    for call in document.calls:
+        arguments = [f"{it['name']}: {named(it['schema'])}" for it in call.in_path + call.query if it.get("required")]
+        arguments += [f"body{'' if call.needs_body else '?'}: {named(call.body)}"] if call.body else []
+        optional = [f"{it['name']}?: {named(it['schema'])}" for it in call.query if not it.get("required")]
+        optional += ["idempotencyKey?: string"] * len(call.has_key)
+        arguments += [f"options: {{ {'; '.join(optional)} }} = {{}}"] if optional else []
+        path = re.sub(r"\{(\w+)\}", r"${encodeURIComponent(\1)}", call.path)
+        query = [it["name"] if it.get("required") else f"{it['name']}: options.{it['name']}" for it in call.query]
+        given = [f"name: '{call.name}', method: '{call.method}', path: `{path}`"] + [f"query: {{ {', '.join(query)} }}"] * bool(query)
+        given += ["body"] * bool(call.body) + ["takesKey: true, key: options.idempotencyKey"] * len(call.has_key)
+        yield f"  /** {call.summary} */\n  {call.name}({', '.join(arguments)}): Promise<{named(call.result)}> {{"
+        yield f"    return this.call({{ {', '.join(given)} }});\n  }}"
+    yield "}"
+
+
+def synchronous_ccxt():
+    source = (HERE / "python/lockstep_client/ccxt/async_support.py").read_text(encoding="utf-8")
+    return [f"# {NOTICE}", re.sub(r"\b(async|await) |\.async_support", "", source).rstrip()]
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("document", help="openapi.json, or - for standard input")
+    parser.add_argument("--check", action="store_true", help="change nothing, and fail if a file is outdated")
+    options = parser.parse_args()
+    document = Document(json.loads(sys.stdin.buffer.read() if options.document == "-" else Path(options.document).read_bytes()))
+    files = {
+        "python/lockstep_client/types.py": python_types(document),
+        "python/lockstep_client/calls.py": python_calls(document),
+        "python/lockstep_client/ccxt/synchronous.py": synchronous_ccxt(),
+        "typescript/src/types.ts": typescript_types(document),
+        "typescript/src/calls.ts": typescript_calls(document),
+    }
+    for name, lines in files.items():
+        path, text = HERE / name, "\n".join(lines) + "\n"
+        if not options.check:
+            path.write_text(text, encoding="utf-8")
+        elif path.read_text(encoding="utf-8") != text:
+            sys.exit(f"{path} is outdated: run clients/generate.py")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,164 @@
+//! The packages in `clients`, built and installed outside the checkout. Each test is skipped where its tools are absent.
+
+use crate::manual::repository;
+use crate::support::Cluster;
+use crate::support::web::HttpClient;
+use launcher::LocalPlan;
+use node::Shutdown;
+use serde_json::{Value, json};
+use std::io::{BufRead, BufReader, Write};
+use std::process::{Command, Stdio};
+use tempfile::TempDir;
+use testing::skip::{has, has_python};
+use testing::wait;
+
+/// A folder with an installed client.
+struct Installation(TempDir);
+
+impl Installation {
+    fn python() -> Option<Self> {
+        let check =
+            "import sys, flit_core, urllib3, websockets.sync.client; assert sys.version_info >= (3, 11)";
+        has("Python 3.11 with packages (pip install flit_core urllib3 websockets)", "python3", &["-c", check]).then(|| {
+            Self::by(r#""$ROOT/scripts/package" python; python3 -m pip install --quiet --no-index --no-deps --target . ./*.whl"#)
+        })
+    }
+
+    fn typescript() -> Option<Self> {
+        let compiler = repository().join("clients/typescript/node_modules/.bin/tsc");
+        has("TypeScript (npm ci --prefix clients/typescript)", compiler.to_str().unwrap(), &["--version"]).then(|| {
+            Self::by(
+                r#""$ROOT/scripts/package" typescript; tools=$ROOT/clients/typescript/node_modules; echo '{}' > package.json
+                npm install --offline --no-audit --no-fund --install-links "$tools/ws" ./*.tgz
+                cp "$ROOT"/clients/typescript/tests/*.mts .
+                "$tools/.bin/tsc" --strict --module nodenext --target es2022 --typeRoots "$tools/@types" --types node ./*.mts"#,
+            )
+        })
+    }
+
+    fn by(script: &str) -> Self {
+        let installation = Self(TempDir::new().unwrap());
+        succeed(&mut installation.shell(script));
+        installation
+    }
+
+    fn shell(&self, script: &str) -> Command {
+        let (mut command, folder) = (Command::new("bash"), self.0.path());
+        command.args(["-ec", script]).current_dir(folder).env("ROOT", repository());
+        command.envs([("LOCKSTEP_PACKAGES", folder), ("PYTHONPATH", folder)]);
+        command
+    }
+}
+
+fn succeed(command: &mut Command) {
+    assert!(command.status().unwrap().success(), "{command:?}");
+}
+
+/// Two web nodes, an instrument and two customers, and the variables that name them.
+fn start_market() -> (Cluster, [(&'static str, String); 3]) {
+    let cluster = Cluster::start(&LocalPlan { webs: 2, admin: true, ..LocalPlan::default() });
+    let configuration = cluster.cluster.configuration();
+    let webs = ["web-1", "web-2"].map(|name| configuration.node(name).unwrap());
+    let instruct = |web: usize, path: &str, mut body: Value| {
+        let address = configuration.extensions.admin[&webs[web].id].to_string().parse().unwrap();
+        let operator = HttpClient { address, token: Some("test".to_owned()) };
+        wait::until("the web node listens", || std::net::TcpStream::connect(address).is_ok());
+        body["reason"] = json!("test");
+        let response = operator.request_when_current("POST", &format!("/admin/v1/{path}"), &body.to_string());
+        assert!(response.status < 300, "{path}: {}", response.body);
+        response.body
+    };
+    instruct(1, "trust", json!({}));
+    instruct(0, "trust", json!({}));
+    instruct(0, "assets", json!({ "code": "BTC", "decimals": 8 }));
+    let ticks = json!([{ "from": "0", "tick": "0.01" }, { "from": "1000", "tick": "0.5" }]);
+    let tiers =
+        json!([{ "makerFee": "0.003", "takerFee": "0.004" }, { "makerFee": "0.001", "takerFee": "0.002" }]);
+    instruct(
+        0,
+        "instruments",
+        json!({ "symbol": "XBT", "base": "BTC", "quote": "USD", "tick": "0.01", "lot": "0.01", "feeTiers": tiers }),
+    );
+    instruct(0, "instruments/change", json!({ "symbol": "XBT", "ticks": ticks }));
+    let [token, other] = ["me", "other"].map(|account| {
+        let scopes = ["read", "trade", "transfer"];
+        let created = instruct(0, "participants", json!({ "account": account, "verification": "verified", "scopes": scopes }));
+        instruct(0, "participants/feeTier", json!({ "participant": created["participant"], "tier": 1 }));
+        for asset in ["USD", "BTC"] {
+            let id = format!("{account} {asset}");
+            instruct(0, "movements", json!({ "type": "deposit", "account": account, "asset": asset, "amount": "1000000", "id": id }));
+        }
+        created["secret"].as_str().unwrap().to_owned()
+    });
+    let api = webs.map(|web| format!("http://{}", web.api.unwrap())).join(" ");
+    (cluster, [("API", api), ("TOKEN", token), ("OTHER_TOKEN", other)])
+}
+
+/// Kills a process in each round of the client, which checks its own results.
+fn run_under_kills(mut client: Command) {
+    let (mut market, variables) = start_market();
+    let cluster = &mut market.cluster;
+    let mut client = client.envs(variables).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(client.stdout.take().unwrap()).lines().map(Result::unwrap);
+    for web in [Some("web-1"), None, Some("web-2"), None, Some("web-1")] {
+        let leader = wait::found("a sequencer leads", || {
+            cluster.poll().unwrap();
+            cluster.board().leader().map(|status| cluster.board().name(status.node))
+        });
+        let victim = cluster.configuration().node(web.unwrap_or(&leader)).unwrap().clone();
+        writeln!(client.stdin.as_ref().unwrap()).unwrap();
+        assert_eq!(lines.next().as_deref(), Some("kill"));
+        cluster.kill(&victim.name).unwrap();
+        assert_eq!(lines.next().as_deref(), Some("done"));
+        cluster.start_node(&victim).unwrap();
+        cluster.wait_until_ready(&Shutdown::default()).unwrap();
+    }
+    assert!(client.wait().unwrap().success());
+}
+
+#[test]
+fn their_types_and_calls_are_those_of_the_openapi_document() {
+    if has_python() {
+        let document = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&document, serde_json::to_vec(&web::openapi()).unwrap()).unwrap();
+        succeed(Command::new(repository().join("clients/generate.py")).arg("--check").arg(document.path()));
+    }
+}
+
+#[test]
+fn the_python_client_has_each_request_executed_once_and_misses_nothing() {
+    let Some(python) = Installation::python() else { return };
+    succeed(
+        &mut python
+            .shell(r#"python3 "$ROOT/clients/python/tests/outcomes.py" "$ROOT/clients/outcomes.json""#),
+    );
+    run_under_kills(python.shell(r#"exec python3 "$ROOT/clients/python/tests/failover.py""#));
+}
+
+#[test]
+fn the_typescript_client_has_each_request_executed_once_and_misses_nothing() {
+    let Some(typescript) = Installation::typescript() else { return };
+    succeed(&mut typescript.shell(r#"node outcomes.mjs "$ROOT/clients/outcomes.json""#));
+    run_under_kills(typescript.shell("exec node failover.mjs"));
+}
+
+#[test]
+fn ccxt_has_the_base_asset_the_ticks_and_the_fees_of_the_exchange() {
+    if has("ccxt (pip install ccxt)", "python3", &["-c", "import ccxt"])
+        && let Some(python) = Installation::python()
+    {
+        let (_market, variables) = start_market();
+        succeed(python.shell(r#"python3 "$ROOT/clients/python/tests/adapter.py""#).envs(variables));
+    }
+}
+
+#[test]
+fn freqtrade_buys_and_sells() {
+    if has("Freqtrade (pipx install freqtrade)", "freqtrade", &["--version"])
+        && let Some(python) = Installation::python()
+    {
+        let (_market, variables) = start_market();
+        let script = r#"python3 "$ROOT/clients/python/tests/round_trip.py" "$(dirname "$(realpath "$(command -v freqtrade)")")/python3""#;
+        succeed(python.shell(script).envs(variables));
+    }
+}

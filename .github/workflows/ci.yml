@@ -1,0 +1,34 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    # .ci/run installs Debian's packages, and its tests make network namespaces and mount file systems.
+    container:
+      image: rust:1.95-bookworm
+      options: --privileged --init --shm-size 2g --volume /dev:/dev
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20
+      - uses: mamba-org/setup-micromamba@v2
+      - name: Install Python and the linters
+        run: |
+          apt-get update && apt-get install -y python3-dev python3-venv
+          python3 -m venv /opt/python && echo /opt/python/bin >> "$GITHUB_PATH"
+          rustup component add clippy rustfmt
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: .ci/run

@@ -20,6 +20,7 @@ async def trade():
 
 exchange, trades = lockstep(SETTINGS), asyncio.run(trade())
 assert len(trades) == 2 and exchange.fetch_my_trades(PAIR) == trades, trades
+assert exchange.market("BTC-USD")["base"] != exchange.market("XBT")["base"] == "BTC"
 assert exchange.price_to_precision(PAIR, 200.374) == "200.37"
 fees = exchange.fetch_trading_fee(PAIR)
 assert all(abs(trade["fee"]["cost"] - trade["cost"] * fees[trade["takerOrMaker"]]) < 0.001 for trade in trades), (fees, trades)

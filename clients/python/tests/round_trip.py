@@ -47,7 +47,7 @@ def closed_trade():
 with subprocess.Popen([sys.argv[1], "-m", "lockstep_client.ccxt", "freqtrade", "trade", "--config", "config.json"]) as bot:
     try:
         # It acts on complete candles, so the market trades until a minute is over.
-        for _ in range(600):
+        for _ in range(300):
             maker.place_order({"symbol": "XBT", "side": "buy", "price": "100", "quantity": "0.01"})
             if closed_trade() or bot.poll() is not None:
                 break

@@ -47,7 +47,7 @@ impl Machine for Lengths {
     type StateError = Infallible;
 
     const NEWEST_RULES: Rules = Rules(1);
-    const SNAPSHOT_VERSIONS: RangeInclusive<u32> = 1..=1;
+    const SNAPSHOT_VERSIONS: RangeInclusive<u32> = 1000..=1000;
 
     fn new((): &()) -> Result<Self, Infallible> {
         Ok(Self(0))
@@ -88,7 +88,7 @@ fn it_executes_publishes_and_continues_from_a_snapshot() {
             .unwrap();
     let open = || SnapshotReader::open(&file.get_ref()[..]).unwrap();
     let of_exchange = snapshots::read::<engine::Exchange>(open(), &engine::Limits::default(), CLUSTER);
-    assert!(matches!(of_exchange, Err(Unusable::OtherMachine { found: 1 })));
+    assert!(matches!(of_exchange, Err(Unusable::OtherMachine { found: 1000 })));
     let mut restored: Replica<Lengths> = snapshots::read(open(), &(), CLUSTER).unwrap();
     let later = trades(&mut log, "l", 5);
     later.iter().for_each(|frame| restored.apply(&Frame::read(frame).unwrap()).unwrap());

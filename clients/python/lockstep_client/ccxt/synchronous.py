@@ -153,9 +153,12 @@ class lockstep(Exchange):
     def fetch_markets(self, params={}):
         listings = (self.call("GET", "marketdata/instruments", params))["instruments"]
         tier = self.fee_tier() if any(len(listing.get("feeTiers", [])) > 1 for listing in listings) else 0
-        markets = {}
+        markets, assets = {}, {listing.get("base") for listing in listings}
         for listing in sorted(listings, key=lambda listing: listing.get("delisted", False)):
             market = self.parse_market(listing, tier)
+            # Shares are not the asset that their symbol begins with.
+            if not listing.get("base") and market["base"] in assets:
+                market = self.parse_market(listing | {"base": listing["symbol"]}, tier)
             # Several instruments can trade the same pair.
             if market["symbol"] in markets:
                 market["symbol"] = f"{market['id']}/{market['quote']}"

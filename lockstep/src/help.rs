@@ -1,7 +1,8 @@
-//! `lockstep --help` and `--version`. Clap lists commands in one group only, so the list is written here.
+//! `lockstep --help`, `--version` and `completions`. Clap lists commands in one group only, so the list is written here.
 
 use clap::Command;
 use std::fmt::Write as _;
+use std::io::Write as _;
 use std::sync::LazyLock;
 
 const INTRODUCTION: &str = "\
@@ -12,7 +13,7 @@ Start with `lockstep up` in an empty folder: it runs an exchange on this machine
 
 /// The commands in the order of the help. Those that a build leaves out are not shown.
 const GROUPS: [(&str, &[&str]); 6] = [
-    ("Get started", &["up", "init", "demo", "order", "transfer"]),
+    ("Get started", &["up", "init", "demo", "order", "transfer", "balance", "completions"]),
     (
         "Run",
         &[
@@ -98,6 +99,13 @@ pub(crate) fn describe(program: Command) -> Command {
         }
     }
     program.version(VERSION.as_str()).help_template(template + "\nOptions:\n{options}")
+}
+
+pub(crate) fn completions(shell: clap_complete::Shell, mut program: Command) -> anyhow::Result<()> {
+    // The generator panics if its output is closed.
+    let mut script = Vec::new();
+    clap_complete::generate(shell, &mut program, "lockstep", &mut script);
+    Ok(launcher::stdout().write_all(&script)?)
 }
 
 #[cfg(test)]

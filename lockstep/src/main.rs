@@ -34,6 +34,13 @@ enum Command {
     Replay(replay::ReplayArgs),
     /// Shows books, money and positions as they were at any time.
     At(lockstep::at::AtArgs),
+    /// Shows the money and shares of an account. It loads the whole state from the loggers, so programs should use the API.
+    Balance(lockstep::at::balance::BalanceArgs),
+    /// Prints completions for a shell. For bash, add `source <(lockstep completions bash)` to ~/.bashrc.
+    Completions {
+        /// The shell.
+        shell: clap_complete::Shell,
+    },
     /// Shows every change of an account's balance with its place in the log, for an auditor.
     Statement(lockstep::statement::StatementArgs),
     /// Measures a cluster in pairs of runs, each beside a baseline of this machine.
@@ -171,6 +178,8 @@ fn run(command: Command) -> ExitCode {
         Command::Chaos(args) => args.run(),
         Command::Replay(args) => application::replay(&args),
         Command::At(args) => args.run(&mut stdout()),
+        Command::Balance(args) => args.run(&mut stdout()),
+        Command::Completions { shell } => help::completions(shell, Arguments::command()),
         Command::Statement(args) => args.run(&mut stdout()),
         Command::Demo(args) => run_demo(&args),
         Command::Init(args) => init::init(&args),

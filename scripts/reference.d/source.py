@@ -9,10 +9,15 @@ ATTRIBUTES = r"(?:^ *#\[.*\n)*"
 STRING = r'"((?:[^"\\]|\\.|\\\n)*)"'
 # The order in which a reader meets the tables. Others follow.
 FIRST_TABLES = ["cluster", "streams", "node", "process", "network", "network.aeron", "log"]
+COMMON_KEYS = """
+    cluster.name cluster.data log.durability network.transport network.key node.role node.address node.fix node.api node.metrics
+    fix.comp_id fix.credentials backup.to archive.directory operators.two currency.decimals session.comp_id instrument.symbol
+    instrument.tick instrument.lot
+""".split()
 
 
 def configuration_keys():
-    raw, tables = read("shared/node/src/configuration/raw.rs"), {}
+    raw, tables, described = read("shared/node/src/configuration/raw.rs"), {}, {}
     start = rf"(^ */// `\[+([a-z.]+)\]+`.*\n{DOCS}){ATTRIBUTES}( *)(pub\(super\) struct )?\w+ \{{\n"
     for head, name, _, is_struct, body in re.findall(rf"{start}((?s:.*?))^\3\}}", raw, re.M):
         rows = []
@@ -24,9 +29,11 @@ def configuration_keys():
             is_required = is_struct and not kind.startswith("Option") and "default" not in attributes
             default = default.replace("_", "") if default[:1].isdigit() else default
             rows.append([f"`{key}`", f"`{default}`" if default else "required" if is_required else "", comment(docs)])
+            described[f"{name}.{key}"] = rows[-1][1:]
         title, _, about = comment(head).partition(": ")
         tables[name] = f"## {title}\n\n{about[:1].upper()}{about[1:]}\n\n".replace("\n\n\n\n", "\n\n") + table(["key", "default", "meaning"], rows)
-    ordered = [tables.pop(name) for name in FIRST_TABLES] + list(tables.values())
+    common = table(["key", "default", "meaning"], [[f"`{key}`", *described[key]] for key in COMMON_KEYS])
+    ordered = [f"## The keys that most users need\n\n{common}"] + [tables.pop(name) for name in FIRST_TABLES] + list(tables.values())
     return "# Configuration keys\n\nThe keys of `cluster.toml`. [Configuration](../configuration.md) says how to write and change them.\n\n" + "".join(ordered)
 
 

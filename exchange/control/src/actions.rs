@@ -7,7 +7,7 @@ use wire::batch::NamedAccount;
 use wire::customers::{CustomerTerms, SessionLogin};
 use wire::keys::{ApiKey, TokenHash, Trusted};
 use wire::market::{BaseAsset, Delisted, FeeTier, Fees, HouseFees, Lot, MinimumValue, TickBand};
-use wire::operators::{Balance, Debt, UnlessDebt};
+use wire::operators::{Balance, Debt, KeepHalts, UnlessDebt};
 use wire::terms::{
     AccountStatus, InstrumentTerms, MassScope, OperatorAction, Permission, Phase, RiskLimits, SelfTrade,
     Trading, Transfer, Verification,
@@ -328,7 +328,8 @@ impl Phrases<'_> {
     }
 
     fn phase(&self, id: InstrumentId, phase: Phase) -> String {
-        format!("set the phase of {} to {}", self.symbol(id), word(phase))
+        let except = self.attached.value().map_or("", |KeepHalts(_)| ", unless halted");
+        format!("set the phase of {} to {}{except}", self.symbol(id), word(phase))
     }
 
     fn reference(&self, id: InstrumentId, price: Price) -> String {

@@ -85,7 +85,8 @@ mod tests {
     const MARKET: &str = "\n[[account]]\nid = 3\nparticipant = 1\nmoney = [{ currency = \"USD\", amount = \"5\" }]\nshares = [{ symbol = \"AMZN\", qty = 7 }]\n";
 
     fn described(more: &str) -> Configuration {
-        let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../cluster.toml");
+        let path =
+            std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/examples/one-machine.toml");
         let text = std::fs::read_to_string(&path).expect("the default cluster");
         Configuration::parse(&path, &(text + more)).expect("a good cluster")
     }

@@ -6,6 +6,7 @@ use crate::orders::LadderKind;
 use book::Slot;
 use wire::command::{OperatorAction, Phase, SetPhase, TimeInForce};
 use wire::event::{PhaseChanged, RejectReason};
+use wire::operators::KeepHalts;
 use wire::{CommandKind, ExtraCommandKind, InstrumentId};
 
 /// The rulebook's table of phase changes.
@@ -55,7 +56,8 @@ impl Exchange {
         let is_scheduled = context.is_from_calendar() && self.rules.halts_outlast_the_calendar();
         // A call that would lead to continuous trading becomes the closing auction if that is due first.
         let merges = is_ending && from != Phase::ClosingAuction && phase == Phase::ClosingAuction;
-        if is_scheduled && from == Phase::Halted {
+        let keeps_halts = self.rules.can_keep_halts() && context.attachments.value::<KeepHalts>().is_some();
+        if (is_scheduled || keeps_halts) && from == Phase::Halted {
             if phase == Phase::Closed {
                 self.cancel_after_close(id, context);
             }

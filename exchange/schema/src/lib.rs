@@ -80,7 +80,7 @@ impl Schema for ExchangeSchema {
 pub fn rules_of(encoded: &AdminCommand) -> Result<Rules, FrameError> {
     let since = match encoded.any_command()? {
         AnyCommand::Base(Command::DefineCurrency(body)) if body.decimals > 12 => Rules(6),
-        _ if [AttachmentKind::MinimumValue, AttachmentKind::UnlessDebt]
+        _ if [AttachmentKind::MinimumValue, AttachmentKind::UnlessDebt, AttachmentKind::KeepHalts]
             .iter()
             .any(|kind| encoded.parts().1.get(*kind).is_some()) =>
         {

@@ -9,15 +9,13 @@ use cluster::status::Detail;
 use launcher::{EndedNode, LocalCluster, stdout};
 use node::configuration::Durability;
 use node::{Configuration, EXIT_MISCONFIGURED, NodeEntry, Shutdown};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, TryLockError};
 use std::io::{IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use wire::Nanos;
 
-/// How often the table is drawn on a terminal.
-const TERMINAL_INTERVAL: Nanos = Nanos::from_millis(500);
 /// How often the table is printed without a terminal.
 const PRINT_INTERVAL: Nanos = Nanos(5 * Nanos::SECOND.0);
 /// How often the nodes are polled.
@@ -27,8 +25,6 @@ const FIRST_DELAY: Nanos = Nanos::SECOND;
 const MAX_DELAY: Nanos = Nanos(60 * Nanos::SECOND.0);
 /// Supervisors wait for loggers that are only starting too, so this long passes before a loss is reported.
 const LOSS_DELAY: Nanos = Nanos(3 * Nanos::SECOND.0);
-/// The number of messages below the table.
-const MAX_MESSAGES: usize = 5;
 
 /// The file that is read if none is named.
 const DEFAULT_FILE: &str = "cluster.toml";
@@ -88,7 +84,7 @@ impl UpArgs {
             on_exit: self.on_exit,
             restarts: Restarts::default(),
             not_restarted: BTreeSet::new(),
-            messages: VecDeque::new(),
+            last_exit: None,
         };
         let result = run.wait_until_up(self.patience, &shutdown).and_then(|()| run.show(&shutdown));
         // The cluster is stopped cleanly also if the output is closed.
@@ -170,8 +166,8 @@ struct LocalRun {
     restarts: Restarts,
     /// Nodes that have ended and are not started again.
     not_restarted: BTreeSet<String>,
-    /// The last messages about ended nodes.
-    messages: VecDeque<String>,
+    /// The last message about a node that exited.
+    last_exit: Option<String>,
 }
 
 impl LocalRun {
@@ -212,7 +208,7 @@ impl LocalRun {
                     missing.join(", ")
                 },
                 now.since(progressed).0 / Nanos::SECOND.0,
-                self.messages.back().map_or_else(String::new, |message| format!("; {message}"))
+                self.last_exit.as_ref().map_or_else(String::new, |message| format!("; {message}"))
             );
             std::thread::park_timeout(POLL_INTERVAL);
         }
@@ -237,28 +233,22 @@ impl LocalRun {
                 .any(|node| matches!(detail(node), Some(Detail::Supervisor { waits: true, .. })))
     }
 
-    /// Shows the table until Ctrl-C.
+    /// Runs until Ctrl-C. A terminal gets no table, which would push away the lines that the user copies.
     fn show(&mut self, shutdown: &Shutdown) -> anyhow::Result<()> {
-        let terminal = std::io::stdout().is_terminal();
-        let welcome = self.welcome.take().map(|welcome| welcome.text).unwrap_or_default();
-        if !terminal && !welcome.is_empty() {
-            writeln!(stdout(), "{welcome}")?;
+        let is_terminal = std::io::stdout().is_terminal();
+        if let Some(welcome) = self.welcome.take() {
+            writeln!(stdout(), "{}", welcome.text)?;
         }
-        let mut draw_at = Nanos(0);
+        if is_terminal {
+            writeln!(stdout(), "Ctrl-C stops the cluster. `{} status` shows its nodes.", program_name())?;
+        }
+        let mut print_at = Nanos(0);
         while !shutdown.requested() {
             self.handle_ended_nodes()?;
             let now = self.cluster.clock().now();
-            if now >= draw_at {
-                draw_at = now.saturating_add(if terminal { TERMINAL_INTERVAL } else { PRINT_INTERVAL });
-                let table = self.cluster.board().table(now);
-                if terminal {
-                    // Cursor to the top left, and clear the screen.
-                    let messages: String =
-                        self.messages.iter().map(|message| format!("{message}\n")).collect();
-                    writeln!(stdout(), "\x1b[H\x1b[2J{table}{messages}{welcome}Ctrl-C stops")?;
-                } else {
-                    writeln!(stdout(), "{table}")?;
-                }
+            if !is_terminal && now >= print_at {
+                print_at = now.saturating_add(PRINT_INTERVAL);
+                writeln!(stdout(), "{}", self.cluster.board().table(now))?;
             }
             std::thread::park_timeout(POLL_INTERVAL);
         }
@@ -287,13 +277,8 @@ impl LocalRun {
                 continue;
             }
             let message = format!("{}\n    {next}", ended.words);
-            if !std::io::stdout().is_terminal() {
-                writeln!(stdout(), "{message}")?;
-            }
-            self.messages.push_back(message);
-            if self.messages.len() > MAX_MESSAGES {
-                self.messages.pop_front();
-            }
+            writeln!(stdout(), "{message}")?;
+            self.last_exit = Some(message);
         }
         for node in self.restarts.due(self.cluster.clock().now()) {
             self.cluster.start_node(&node)?;

@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 use std::fmt::Write as _;
 use wire::calendar::Date;
 use wire::terms::{InstrumentTerms, Side};
-use wire::{Nanos, Price, Qty};
+use wire::{AccountId, Nanos, Price, Qty};
 
 /// Builds the document: position, books with this number of price levels, and the balances of each account.
 #[must_use]
@@ -29,8 +29,20 @@ pub fn build(replica: &Replica<Exchange>, levels: usize) -> Value {
         })
     });
     let books: Vec<Value> = books.collect();
+    json!({
+        "epoch": at.epoch.0,
+        "sequence": at.seq.0,
+        "chain": format!("{:016x}", at.chain.0),
+        "stamped": moment(replica.stream_state().timestamp()),
+        "books": books,
+        "accounts": accounts(exchange, |_| true),
+    })
+}
+
+/// The money and shares of these accounts. Those that never had any are left out.
+pub(super) fn accounts(exchange: &Exchange, is_wanted: impl Fn(AccountId) -> bool) -> Vec<Value> {
     let mut accounts = std::collections::BTreeMap::<u32, [Map<String, Value>; 2]>::new();
-    for (account, currency, cash) in exchange.cash_balances() {
+    for (account, currency, cash) in exchange.cash_balances().filter(|row| is_wanted(row.0)) {
         let Some((code, decimals)) = exchange.currency(currency) else { continue };
         let money = json!({
             "available": decimal(cash.available.0, decimals),
@@ -38,7 +50,7 @@ pub fn build(replica: &Replica<Exchange>, levels: usize) -> Value {
         });
         accounts.entry(account.0).or_default()[0].insert(code.to_string(), money);
     }
-    for (account, instrument, holding) in exchange.holdings() {
+    for (account, instrument, holding) in exchange.holdings().filter(|row| is_wanted(row.0)) {
         let Some(known) = exchange.instrument(instrument) else { continue };
         let shares = json!({
             "position": decimal(holding.position, known.terms.quantity_decimals()),
@@ -50,14 +62,7 @@ pub fn build(replica: &Replica<Exchange>, levels: usize) -> Value {
     let accounts = accounts.into_iter().map(
         |(account, [money, positions])| json!({ "account": account, "money": money, "positions": positions }),
     );
-    json!({
-        "epoch": at.epoch.0,
-        "sequence": at.seq.0,
-        "chain": format!("{:016x}", at.chain.0),
-        "stamped": moment(replica.stream_state().timestamp()),
-        "books": books,
-        "accounts": accounts.collect::<Vec<_>>(),
-    })
+    accounts.collect()
 }
 
 fn level(level: &LevelView, terms: &InstrumentTerms) -> Value {
@@ -102,7 +107,6 @@ fn words(name: &str) -> String {
 /// Formats the document as text.
 #[must_use]
 pub fn to_text(document: &Value) -> String {
-    let plain = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
     let mut text = format!(
         "after frame {} of epoch {} (chain {}), stamped {}\n",
@@ -142,18 +146,29 @@ pub fn to_text(document: &Value) -> String {
     }
     for account in list(&document["accounts"]) {
         let _ = writeln!(text, "\naccount {}", account["account"]);
-        for (code, money) in account["money"].as_object().into_iter().flatten() {
-            let (available, withheld) = (plain(&money["available"]), plain(&money["withheld"]));
-            let _ = writeln!(text, "  {code:<16} {available} available, {withheld} reserved");
-        }
-        for (symbol, shares) in account["positions"].as_object().into_iter().flatten() {
-            let (buys, sells) = (plain(&shares["open_buys"]), plain(&shares["open_sells"]));
-            let _ = writeln!(
-                text,
-                "  {symbol:<16} {}, open to buy {buys}, to sell {sells}",
-                plain(&shares["position"])
-            );
-        }
+        text += &balances_text(&account);
+    }
+    text
+}
+
+fn plain(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+/// A line for each currency and instrument of an account.
+pub(super) fn balances_text(account: &Value) -> String {
+    let mut text = String::new();
+    for (code, money) in account["money"].as_object().into_iter().flatten() {
+        let (available, withheld) = (plain(&money["available"]), plain(&money["withheld"]));
+        let _ = writeln!(text, "  {code:<16} {available} available, {withheld} reserved");
+    }
+    for (symbol, shares) in account["positions"].as_object().into_iter().flatten() {
+        let (buys, sells) = (plain(&shares["open_buys"]), plain(&shares["open_sells"]));
+        let _ = writeln!(
+            text,
+            "  {symbol:<16} {}, open to buy {buys}, to sell {sells}",
+            plain(&shares["position"])
+        );
     }
     text
 }

@@ -14,6 +14,7 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use wire::{Frame, Nanos, Seq};
 
+pub mod balance;
 pub mod document;
 
 /// Default number of price levels in the text.
@@ -54,7 +55,9 @@ impl AtArgs {
                 };
                 state_in_log(log, self.time.0, limits)?
             }
-            None => self.ask()?,
+            None => {
+                state_at_loggers(self.config.as_deref().unwrap_or(Path::new("cluster.toml")), self.time.0)?
+            }
         };
         let levels = self.levels.unwrap_or(if self.json { usize::MAX } else { LEVELS });
         let document = document::build(&replica, levels);
@@ -65,19 +68,18 @@ impl AtArgs {
         }
         Ok(())
     }
+}
 
-    /// Restores the state from the cluster's loggers.
-    fn ask(&self) -> anyhow::Result<Replica<Exchange>> {
-        let config = self.config.clone().unwrap_or_else(|| PathBuf::from("cluster.toml"));
-        let configuration = Configuration::load(&config)?;
-        let aside = tempfile::tempdir().context("cannot keep a snapshot while it is read")?;
-        let loggers = configuration.loggers();
-        let (cluster, limits) = (configuration.cluster_id(), limits_of(&configuration));
-        let mut past = PointInTimeReplay::new(loggers, cluster, limits, SnapshotStore::open(aside.path())?);
-        let last = past.last()?;
-        past.state_at(self.time.0, last)?;
-        past.take().map(Into::into).context("what was looked at is there")
-    }
+/// Restores the state from the cluster's loggers.
+fn state_at_loggers(config: &Path, at: Nanos) -> anyhow::Result<Replica<Exchange>> {
+    let configuration = Configuration::load(config)?;
+    let aside = tempfile::tempdir().context("cannot keep a snapshot while it is read")?;
+    let loggers = configuration.loggers();
+    let (cluster, limits) = (configuration.cluster_id(), limits_of(&configuration));
+    let mut past = PointInTimeReplay::new(loggers, cluster, limits, SnapshotStore::open(aside.path())?);
+    let last = past.last()?;
+    past.state_at(at, last)?;
+    past.take().map(Into::into).context("what was looked at is there")
 }
 
 /// Restores the state after the last frame with this time stamp or an earlier one.

@@ -14,7 +14,7 @@ pub(crate) fn of(configuration: &Configuration, config: &Path) -> Option<Welcome
     let (web, api, ApiKey { comp_id, token }) = configuration.nodes.iter().find_map(with_key)?;
     let scheme = if configuration.web.tls.is_some() { "https" } else { "http" };
     let instrument = configuration.instruments.first();
-    let mut text = "\nLockstep is up.\n".to_owned();
+    let mut text = "Lockstep is up.\n".to_owned();
     let _ = writeln!(text, "  page  {scheme}://{api}/#token={token}");
     let _ = writeln!(text, "  HTTP  {scheme}://{api}/v1, described at /v1/openapi.json");
     let mut variables = format!("export API={scheme}://{api} TOKEN={token}");
@@ -29,7 +29,7 @@ pub(crate) fn of(configuration: &Configuration, config: &Path) -> Option<Welcome
         let _ = writeln!(text, "  FIX   {fix}, SenderCompID {sender}, TargetCompID {target}");
         let _ = write!(variables, " FIX_PORT={}", fix.port());
     }
-    let _ = writeln!(text, "\nTry this next, in a second terminal in this folder:\n  {variables}");
+    let _ = writeln!(text, "Try this next, in a second terminal in this folder:\n  {variables}");
     let post = |path: &str, body: &str| {
         let body = body.replace('\'', "'\\''");
         format!("  curl $API/v1/{path} -H \"Authorization: Bearer $TOKEN\" -d '{body}'\n")

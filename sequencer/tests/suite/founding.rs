@@ -8,7 +8,7 @@ use wire::command::{CommitStart, EpochOpen, EpochStart, LoggerMember, MAX_LOGGER
 use wire::*;
 
 fn founding() -> Vec<FoundingCommand> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cluster.toml");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/examples/one-machine.toml");
     Configuration::load(&path).unwrap().founding()
 }
 

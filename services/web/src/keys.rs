@@ -152,7 +152,7 @@ mod tests {
     }
 
     fn parse(text: &str) -> Result<ApiKeys, String> {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../cluster.toml");
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/examples/one-machine.toml");
         let configuration = Configuration::load(&path).expect("the default cluster is a valid one");
         ApiKeys::parse(text, &configuration).map_err(|error| error.to_string())
     }

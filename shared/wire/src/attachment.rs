@@ -179,6 +179,8 @@ pub enum AttachmentKind {
     ShareHoldings = 0xC1,
     /// The bytes of a request, reply or publication of a service. The exchange has none.
     Payload = 0xC2,
+    /// [`KeepHalts`](crate::operators::KeepHalts).
+    KeepHalts = 0xC3,
 }
 
 /// An attachment with a fixed layout.

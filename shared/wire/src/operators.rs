@@ -11,6 +11,8 @@ attachments! {
     FirstFree(u8);
     /// A bust or correction is rejected if it would leave a [`Debt`]. Always 1.
     UnlessDebt(u8);
+    /// A change of phase leaves halted instruments halted, as a step of the calendar does. Always 1.
+    KeepHalts(u8);
 }
 
 /// The second operator of a command. Supervisors attach it once they have verified both signatures, and it comes back in the last event.

@@ -157,6 +157,8 @@ behaviours! {
     keeps_fix_numbers since 7;
     /// A client can ask for the balances and positions of an account.
     reports_holdings since 7;
+    /// An operator can change all phases without lifting halts.
+    can_keep_halts since 7;
     /// ITCH shows the quantity of each trade of an auction.
     sizes_auction_trades since 7;
 }

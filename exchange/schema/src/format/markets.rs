@@ -11,7 +11,7 @@ use wire::keys::TokenHash;
 use wire::market::{
     Balances, BaseAsset, Delisted, FeeTier, Fees, HouseFees, Lot, MinimumValue, PriceGrid, TickBand,
 };
-use wire::operators::{Approval, Balance, Debt, FirstFree, UnlessDebt};
+use wire::operators::{Approval, Balance, Debt, FirstFree, KeepHalts, UnlessDebt};
 use wire::{AttachmentKind, Attachments, CurrencyId, ExtraCommand};
 
 pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &ExtraCommand<'_>) -> fmt::Result {
@@ -113,6 +113,7 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     attached.value().map_or(Ok(()), |MinimumValue(value)| write!(f, "; minimum order value {value}"))?;
     attached.value().map_or(Ok(()), |FirstFree(_)| f.write_str("; or the next free number"))?;
     attached.value().map_or(Ok(()), |UnlessDebt(_)| f.write_str("; unless it leaves a debt"))?;
+    attached.value().map_or(Ok(()), |KeepHalts(_)| f.write_str("; halts are kept"))?;
     for &Debt { of: Balance { account, currency, instrument }, amount } in Debt::all_of(attached) {
         match currency {
             CurrencyId(0) => write!(f, "; account {account} owes {amount} of instrument {instrument}")?,

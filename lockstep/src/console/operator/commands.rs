@@ -271,6 +271,9 @@ pub(crate) struct PhaseArgs {
     /// The phase.
     #[arg(value_enum)]
     phase: PhaseName,
+    /// Leave halted instruments halted (rules 7). Without it, their halts are lifted.
+    #[arg(long)]
+    keep_halts: bool,
     #[command(flatten)]
     instruments: Instruments,
 }
@@ -282,7 +285,8 @@ impl ToCommands for PhaseArgs {
         act: OperatorAction,
     ) -> anyhow::Result<Vec<AdminCommand>> {
         let (instrument, phase) = (self.instruments.id(configuration)?, self.phase.into());
-        Ok(vec![AdminCommand::of(&SetPhase { instrument, phase, reserved: [0; 3], act })])
+        let command = AdminCommand::of(&SetPhase { instrument, phase, reserved: [0; 3], act });
+        Ok(vec![if self.keep_halts { command.with_value(&wire::operators::KeepHalts(1)) } else { command }])
     }
 }
 

@@ -93,8 +93,10 @@ mod tests {
 
     #[test]
     fn an_invalid_webhook_is_rejected_by_name_and_without_its_secrets() {
-        let configuration =
-            Configuration::load(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../cluster.toml")).unwrap();
+        let configuration = Configuration::load(
+            &Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/examples/one-machine.toml"),
+        )
+        .unwrap();
         assert_eq!(parse(VALID, &configuration).unwrap()[0].participant, ParticipantId(1));
         for (valid, invalid, expected) in [
             ("[books]", "[\"../books\"]", "a name has 1 to 64"),

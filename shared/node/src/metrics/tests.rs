@@ -13,7 +13,7 @@ use wire::{Epoch, Incarnation, Nanos, NodeId, Outbound, Position, Seq};
 
 /// Serves the metrics of a gateway.
 fn serve_metrics() -> (&'static Health, SocketAddr, Clock) {
-    let text = include_str!("../../../../cluster.toml");
+    let text = include_str!("../../../../deploy/examples/one-machine.toml");
     let configuration = Configuration::parse(Path::new("cluster.toml"), text).unwrap();
     let (health, clock) = (&*Box::leak(Box::new(Health::new())), Clock::start());
     let metrics = Metrics::of(&configuration, configuration.node("gateway-1").unwrap(), health, clock);

@@ -99,10 +99,13 @@ fn an_operator_is_warned_of_a_process_whose_end_stops_the_exchange() {
 #[test]
 fn two_loggers_on_different_hosts_must_keep_a_journal_of_events() {
     let without = |nodes: &[&str], more: &str| {
-        let text = nodes.iter().fold(include_str!("../../../../cluster.toml").to_owned(), |text, node| {
-            let name = format!("name = \"{node}\"");
-            text.replace(&name, &format!("events = false\n{name}"))
-        });
+        let text = nodes.iter().fold(
+            include_str!("../../../../deploy/examples/one-machine.toml").to_owned(),
+            |text, node| {
+                let name = format!("name = \"{node}\"");
+                text.replace(&name, &format!("events = false\n{name}"))
+            },
+        );
         node::Configuration::parse(std::path::Path::new("cluster.toml"), &(text + more))
             .map_err(|error| error.to_string())
     };

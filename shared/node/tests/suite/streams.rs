@@ -16,8 +16,10 @@ const PAUSE: Duration = Duration::from_millis(2);
 
 /// The default cluster with more text, on groups and ports of its own.
 fn cluster(more: &str) -> Configuration {
-    let text =
-        std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../cluster.toml")).unwrap();
+    let text = std::fs::read_to_string(
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/examples/one-machine.toml"),
+    )
+    .unwrap();
     let mut cluster = Configuration::parse(Path::new("cluster.toml"), &format!("{text}\n{more}")).unwrap();
     for node in &mut cluster.nodes {
         node.address.set_port(free_port());

@@ -104,7 +104,7 @@ mod tests {
 
     impl Cluster {
         fn new() -> Self {
-            let text = include_str!("../../../../cluster.toml");
+            let text = include_str!("../../../../deploy/examples/one-machine.toml");
             let configuration = Configuration::parse(Path::new("cluster.toml"), text).unwrap();
             Self(StatusBoard::open(&configuration, None).unwrap())
         }

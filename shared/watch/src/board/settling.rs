@@ -168,7 +168,7 @@ mod tests {
 
     impl Cluster {
         fn new() -> Self {
-            let text = include_str!("../../../../cluster.toml");
+            let text = include_str!("../../../../deploy/examples/one-machine.toml");
             let configuration = Configuration::parse(Path::new("cluster.toml"), text).unwrap();
             let board = StatusBoard::open(&configuration, None).unwrap();
             Self { board, settling: Settling::default(), now: Nanos::SECOND }

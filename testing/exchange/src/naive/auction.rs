@@ -50,9 +50,10 @@ impl Model {
     fn move_instrument(&mut self, id: InstrumentId, c: &SetPhase) -> bool {
         use Phase::{Closed, ClosingAuction, Continuous, Halted, OpeningAuction, PreOpen};
         let (scheduled, is_timed) = (self.is_scheduled(), self.instrument_mut(id).prices.call.is_some());
+        let is_kept = self.rules >= 7 && self.attached.get().value::<wire::operators::KeepHalts>().is_some();
         match (self.phase(id), c.phase) {
             _ if self.markets[&id.0].is_delisted => return false,
-            (Halted, to) if scheduled && self.fault != Some(Fault::CalendarLiftsHalts) => {
+            (Halted, to) if (scheduled || is_kept) && self.fault != Some(Fault::CalendarLiftsHalts) => {
                 if to == Closed {
                     self.close(id);
                 }

@@ -6,7 +6,7 @@ use wire::command::{RiskLimits, SelfTrade};
 use wire::customers::{CustomerTerms, FIRST_CREATED};
 use wire::extra::{Propose, SetCustomerLimits, SetCustomerTerms, SetMarket, WithdrawProposal};
 use wire::market::MinimumValue;
-use wire::operators::{Approval, FirstFree, UnlessDebt};
+use wire::operators::{Approval, FirstFree, KeepHalts, UnlessDebt};
 use wire::{InstrumentId, Money, Nanos, ParticipantId, Qty};
 
 /// So few that proposals, approvals and withdrawals meet.
@@ -59,6 +59,7 @@ pub(super) fn with_conditions(command: OwnedCommand, d: &mut Draw) -> OwnedComma
         0 => command.with(&Approval { id: d.below(PROPOSALS), by: act().by }),
         1 | 2 => command.with(&UnlessDebt(1)),
         3 => command.with(&FirstFree(1)),
+        4 => command.with(&KeepHalts(1)),
         _ => command,
     }
 }

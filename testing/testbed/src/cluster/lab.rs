@@ -161,7 +161,7 @@ mod tests {
     use std::collections::BTreeSet;
     use std::path::Path;
 
-    const EXAMPLE: &str = include_str!("../../../../cluster.toml");
+    const EXAMPLE: &str = include_str!("../../../../deploy/examples/one-machine.toml");
 
     #[test]
     fn every_node_gets_an_address_of_its_own_and_keeps_its_ports() {

@@ -43,6 +43,12 @@ fn orders_and_transfers_from_a_shell_are_done_once_and_need_only_one_gateway() {
     assert_has(&run(cluster, "order list --session UNKNOWN --patience 1").unwrap_err(), "check the CompID");
     let transfer = "transfer 1 alice 12.50 USD --open --session CLIENT1 --id pay";
     assert_has(&run(cluster, transfer).unwrap(), "id=pay status=done amount=12.5");
+    testing::wait::until("the loggers have the transfer", || {
+        run(cluster, "balance alice")
+            .is_ok_and(|text| text.contains(" 12.500000 available, 0.000000 reserved"))
+    });
+    assert_has(&run(cluster, "balance 1 --json").unwrap(), "\"open_buys\": 6");
+    assert_has(&run(cluster, "balance bob").unwrap_err(), "no account \"bob\"");
 
     running.cluster.kill("gateway-1").unwrap();
     let cluster = &running.cluster;
@@ -53,6 +59,22 @@ fn orders_and_transfers_from_a_shell_are_done_once_and_need_only_one_gateway() {
     assert_eq!([&listed["id"], &listed["open"]], ["first", "6"]);
     assert_has(&run(cluster, "order cancel first --session CLIENT1").unwrap(), "status=cancelled");
     assert_eq!(run(cluster, "order list --session CLIENT1").unwrap(), "");
+    running.stop();
+}
+
+#[test]
+fn a_day_by_hand_can_keep_a_halt() {
+    let running = Cluster::start(&LocalPlan::of(launcher::Shape::Development));
+    let instruct = |line: &str| run(&running.cluster, &format!("{line} --by anna --why test --yes")).unwrap();
+    let buy = |symbol: &str| run(&running.cluster, &format!("order buy {symbol} 1 100 --session CLIENT1"));
+    for line in
+        ["halt AMZN", "phase closed --all --keep-halts", "end-day", "phase continuous --all --keep-halts"]
+    {
+        instruct(line);
+    }
+    assert!(buy("AMZN").is_err() && buy("BTC-USD").is_ok());
+    instruct("phase continuous --all");
+    buy("AMZN").unwrap();
     running.stop();
 }
 

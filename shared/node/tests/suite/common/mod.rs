@@ -6,7 +6,10 @@ use node::Configuration;
 use std::path::Path;
 
 pub fn default_text() -> String {
-    std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../cluster.toml")).unwrap()
+    std::fs::read_to_string(
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/examples/one-machine.toml"),
+    )
+    .unwrap()
 }
 
 pub fn parse(text: &str) -> Result<Configuration, String> {

@@ -47,7 +47,7 @@ impl CommitGate {
             // epoch's events has executed its first frame, and so everything that leads up to it.
             if stream.holds(cause) == Some(false) && !planted(Fault::JudgeEventByNumber) {
                 self.void_events += 1;
-                tracing::debug!(%cause, event = %{ event.header().outbound }, "an event is void: the history does not hold its cause");
+                tracing::debug!(%cause, event = %{ event.header().outbound }, "an event is discarded: its command is not in the history");
                 return Release::Void;
             }
         }

@@ -28,14 +28,14 @@ impl TradingHalt {
         match (open, self.policy) {
             (Some(_), Divergence::Halt) => tracing::warn!(
                 dispute = number,
-                "engines differ: no new order and no replace is taken until it is decided which one is right; cancels pass"
+                "engines differ: new orders and replaces are rejected until it is decided which one is right; cancels pass"
             ),
             (Some(_), Divergence::Follow) => tracing::warn!(
                 dispute = number,
-                "engines differ: going on with what the hot one says, which may be wrong (engine.divergence = \"follow\")"
+                "engines differ: continuing with the hot engine's events, which may be wrong (engine.divergence = \"follow\")"
             ),
             (None, _) if was_open => {
-                tracing::info!(dispute = number, "the dispute is decided: trading goes on");
+                tracing::info!(dispute = number, "the dispute is decided: trading continues");
             }
             (None, _) => {}
         }

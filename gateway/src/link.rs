@@ -222,7 +222,7 @@ impl<T: Transport> GatewayLink<T> {
         let Some(leader) = self.settings.sequencers.get(&from) else {
             if epoch > self.unconfigured_epoch {
                 self.unconfigured_epoch = epoch;
-                tracing::error!(%epoch, node = %from, "a node that is no sequencer in this gateway's configuration claims to lead; it is not followed. Give all nodes the same configuration");
+                tracing::error!(%epoch, node = %from, "a node that is not a sequencer in this gateway's configuration claims to lead; it is not followed. Give all nodes the same configuration");
             }
             return;
         };
@@ -316,7 +316,7 @@ impl<T: Transport> GatewayLink<T> {
         let (info, stream) = (snapshot.info(), cluster::StreamState::read(snapshot.ledger())?);
         let is_restart = self.following.last() != Position::GENESIS;
         if is_restart {
-            tracing::warn!(last = %self.following.last(), snapshot = %info.position, "this gateway was away for too long: its clients are logged out, and it begins again with a snapshot");
+            tracing::warn!(last = %self.following.last(), snapshot = %info.position, "this gateway was disconnected for too long: its clients are logged out, and it restarts from a snapshot");
             self.restart();
         }
         self.following =

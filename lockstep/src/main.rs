@@ -61,7 +61,7 @@ enum Command {
     Init(init::InitArgs),
     /// Adds hosts to a configuration: one becomes three, or three become five.
     AddHosts(init::add_hosts::AddHostsArgs),
-    /// Takes the votes of hosts, one at a time, and then removes them from the configuration: five become three.
+    /// Removes hosts from the voters, one at a time, and then from the configuration: five become three.
     RemoveHost(operator::RemoveHostArgs),
     /// Runs a cluster on this machine until Ctrl-C. Without a configuration, it writes one for development.
     Up(up::UpArgs),
@@ -100,17 +100,17 @@ enum Command {
     NodeWork(operator::NodeCommand),
     /// Approves the instruction of another operator, if two are required.
     Approve(operator::ApproveArgs),
-    /// Makes an operator's key, and prints its entry for the configuration.
+    /// Creates an operator's key, and prints its entry for the configuration.
     Operator(operator::KeyArgs),
     /// Takes a snapshot now, and waits until the loggers have it.
     Snapshot(loggers::SnapshotArgs),
     /// Shows the logs and snapshots of all loggers, or frames of the log, over the network.
     Wal(loggers::WalArgs),
-    /// Shows what the files of all nodes take, how fast they grow, and when each disk is full.
+    /// Shows the disk usage of all nodes, how fast it grows, and when each disk is full.
     Disk(disk::DiskArgs),
     /// Copies a gateway's index of used ids for another gateway, also while the first one runs.
     CopyIds(copy_ids::CopyIdsArgs),
-    /// Carries money between clusters, or compares their books.
+    /// Coordinates transfers between clusters, or compares their books.
     #[cfg(feature = "coordinator")]
     Coordinate(coordinator::command::CoordinateArgs),
     /// Runs and operates the payment service: money in and out through providers, and reconciliation.
@@ -125,7 +125,7 @@ enum Command {
     Log(logger::JournalTool),
     /// Compares what clients received with the loggers' files, after a run.
     Checker(checker::command::CheckerArgs),
-    /// Makes a client's line for the file of passwords that `fix.credentials` names.
+    /// Prints a client's entry for the password file that `fix.credentials` names.
     Credential(credential::CredentialArgs),
     /// Prints the configuration and the hosts of a lab (called by `scripts/lab`).
     #[command(hide = true)]

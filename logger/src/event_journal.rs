@@ -172,7 +172,7 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
         match failed {
             Some(AppendError::Failed(error)) => return Err(error.into()),
             Some(AppendError::NoRoom(error)) if self.log_rate_limit.is_due(now) => {
-                tracing::error!(%error, "no event can be written; trying again");
+                tracing::error!(%error, "cannot write events; trying again");
             }
             Some(AppendError::Void(what)) => {
                 self.void_count += 1;
@@ -230,7 +230,7 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
                 Err(AppendError::Pending) => return Ok(work),
                 Err(AppendError::NoRoom(error)) => {
                     if log_rate_limit.is_due(now) {
-                        tracing::error!(%error, "no event can be written; trying again");
+                        tracing::error!(%error, "cannot write events; trying again");
                     }
                     return Ok(work);
                 }
@@ -281,7 +281,7 @@ fn append<L: Log>(
     event: Result<Event<'_>, FrameError>,
     status_of: &dyn Fn(Position) -> CauseStatus,
 ) -> Result<(), AppendError> {
-    let event = event.map_err(|error| AppendError::Void(format!("a message is no event: {error}")))?;
+    let event = event.map_err(|error| AppendError::Void(format!("a message is not an event: {error}")))?;
     match status_of(event.cause()) {
         CauseStatus::Committed => {}
         CauseStatus::Pending => return Err(AppendError::Pending),

@@ -201,7 +201,7 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
                 }
             }
             AppendError::NoRoom(error) if self.log_rate_limit.is_due(now) => {
-                tracing::error!(%error, "nothing can be written; trying again");
+                tracing::error!(%error, "cannot write the log; trying again");
             }
             AppendError::NoRoom(_) => {}
         }
@@ -212,7 +212,7 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
         if self.log_rate_limit.is_due(now) {
             let epoch = self.session().unwrap_or_default();
             let last = self.log.last_position();
-            tracing::error!(%epoch, %last, "{what}; this logger takes nothing more in this epoch");
+            tracing::error!(%epoch, %last, "{what}; this logger accepts no more frames in this epoch");
         }
     }
 
@@ -375,7 +375,7 @@ fn append_frame<L: Log>(
     committed: &Position,
     before_first: &mut dyn FnMut() -> io::Result<()>,
 ) -> Result<(), AppendError> {
-    let frame = frame.map_err(|error| AppendError::Refused(format!("a message is no frame: {error}")))?;
+    let frame = frame.map_err(|error| AppendError::Refused(format!("a message is not a frame: {error}")))?;
     let at = frame.position();
     match acceptor.handle_frame(&frame, &AsHistory(&*log)) {
         FrameAction::Append => {}
@@ -424,7 +424,7 @@ fn truncate<L: Log>(
         log.set_aside(last_common.0, if is_accepted { Overruled::Knowingly } else { Overruled::Unnoticed })?;
         "the history has lost these frames, which are set aside"
     } else {
-        "these frames were stamped in an epoch that was given up before a majority held them"
+        "these frames were stamped in an epoch that was abandoned before a majority held them"
     };
     log.truncate_after(last_common.0)
         .with_context(|| format!("cannot cut the log after frame {last_common}"))?;

@@ -34,7 +34,7 @@ fn run(arguments: Arguments) -> anyhow::Result<()> {
             )
         }
         (None, None) => anyhow::bail!(
-            "say `--config FILE --node NAME` to run a logger, or `verify` or `dump` and a directory"
+            "pass `--config FILE --node NAME` to run a logger, or `verify` or `dump` and a directory"
         ),
     }
 }

@@ -375,7 +375,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
                 self.repair.reset();
                 self.acknowledged = Position::GENESIS;
                 let last = self.frames.last();
-                tracing::info!(%epoch, sequencer = %from, %last, "promised: nothing of an earlier epoch is taken any more");
+                tracing::info!(%epoch, sequencer = %from, %last, "promised: frames of earlier epochs are rejected from now on");
                 last
             }
             PrepareOutcome::AlreadyPromised => self.frames.last(),

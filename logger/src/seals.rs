@@ -136,8 +136,8 @@ impl FromStr for ExpectedSeal {
 pub enum SealMismatch {
     /// There is another seal at that number.
     #[error(
-        "numbers up to {upto} have the chain {found}, and {expected} was written down: every record is whole, and this is not \
-         the history that stood here then. It was rewritten, or the chain is another logger's: each has its own"
+        "numbers up to {upto} have the chain {found}, and {expected} was written down: every record is intact, but the history has \
+         changed since. It was rewritten, or the chain is another logger's: each has its own"
     )]
     Chain {
         /// The last number that the chain covers.

@@ -94,7 +94,7 @@ impl fmt::Display for VerifiedJournal {
         if self.unseen > 0 {
             write!(
                 f,
-                " ({} archived segments are not at hand: their seals are taken at their word)",
+                " ({} archived segments are not available: their seals were not verified)",
                 self.unseen
             )?;
         }

@@ -250,7 +250,7 @@ impl<T: Transport> SequencerNode<T> {
             // The candidacy stands on the committed position, which does not move from here on.
             self.apply_committed();
             if grant.adopted == AdoptedHistory::MayLack && self.following.last() != Position::GENESIS {
-                tracing::warn!(epoch = %grant.epoch, "what this process knows may be lost: it begins with the loggers' logs alone");
+                tracing::warn!(epoch = %grant.epoch, "this process may hold discarded frames: it starts from the loggers' logs");
                 self.forget();
             }
             let committed = self.committed();
@@ -591,11 +591,11 @@ impl<T: Transport> SequencerNode<T> {
                 self.handle_time_reset(now);
             }
             match stamped.map(|(position, _)| position) {
-                Some(position) => tracing::info!(%position, number, "an operator's order is stamped"),
+                Some(position) => tracing::info!(%position, number, "an operator's command is sequenced"),
                 None => {
                     tracing::error!(
                         number,
-                        "an operator has ordered what this build does not know: it is left out. Run the release that all supervisors run"
+                        "an operator has sent a command that this build does not know: it is skipped. Run the release that all supervisors run"
                     );
                 }
             }
@@ -619,7 +619,7 @@ impl<T: Transport> SequencerNode<T> {
             Presence::Silent => {
                 tracing::warn!(%gateway, %incarnation, "a gateway is silent: its clients count as disconnected");
             }
-            Presence::Heard => tracing::info!(%gateway, %incarnation, "a gateway is heard"),
+            Presence::Heard => tracing::info!(%gateway, %incarnation, "a gateway is reachable"),
         }
         Ok(1)
     }
@@ -700,7 +700,7 @@ impl<T: Transport> SequencerNode<T> {
         if now >= self.next_heartbeat_at || ready != self.was_ready {
             if self.was_ready && self.leads() && self.ports.control.stands_still() {
                 tracing::warn!(
-                    "this process has stood still for most of the last seconds: it asks to be replaced"
+                    "this process was stalled for most of the last seconds: it asks to be replaced"
                 );
             }
             self.was_ready = ready;

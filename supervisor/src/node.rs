@@ -230,7 +230,7 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
                     tracing::warn!(%position, "an operator asked to leave this command out, and it is not done: {why}");
                 }
                 Message::InstructionRefused { id, why } => {
-                    tracing::warn!(id, "an operator's instruction is not followed: {why}");
+                    tracing::warn!(id, "an operator's instruction is rejected: {why}");
                 }
                 _ => {}
             }
@@ -290,7 +290,7 @@ impl<T: Transport, L: ControlLog> Duty for SupervisorNode<T, L> {
                     message => core.handle_message(now, from, &message),
                 }
             })
-            .context("cannot receive the control group")?;
+            .context("cannot receive from the control group")?;
         // Every supervisor receives the instruction, but only the leader answers.
         for refusal in refused.into_iter().filter(|_| ports.log.may_propose()) {
             ports.control.send(refusal);
@@ -338,9 +338,9 @@ fn warn_of_quorum_loss(short: &QuorumLoss) {
     let over = list(&mut short.replaced.iter().map(ToString::to_string));
     let voting = &short.voters;
     if short.may_end_by_itself() {
-        tracing::warn!(%voting, %over, %here, %missing, "no majority of the loggers that vote is here: waiting for them; if they are gone for good, type: lockstep recover --config cluster.toml");
+        tracing::warn!(%voting, %over, %here, %missing, "no majority of the loggers that vote is here: waiting for them; if they are gone permanently, run: lockstep recover --config cluster.toml");
     } else {
-        tracing::warn!(%voting, %over, %here, %missing, "a majority of the loggers that voted has lost what was not synced: acknowledged orders may be gone, so nothing goes on without an operator; type: lockstep recover --config cluster.toml");
+        tracing::warn!(%voting, %over, %here, %missing, "a majority of the loggers that voted has lost what was not synced: acknowledged orders may be gone, so the cluster waits for an operator; run: lockstep recover --config cluster.toml");
     }
 }
 
@@ -373,7 +373,7 @@ fn in_hex(digest: Digest) -> String {
 
 fn log_settlement(number: u64, wrong: &[FencedEngine]) {
     for FencedEngine { engine, differs, .. } in wrong {
-        tracing::error!(dispute = number, %engine, "this engine has computed something else than the log says, {differs}: this process of it never speaks again, and begins anew. Find out why: another build, other [engine] limits, memory?");
+        tracing::error!(dispute = number, %engine, "this engine differs from a replay of the log, {differs}: it stops publishing, and rebuilds its state. Find out why: another build, other [engine] limits, memory?");
     }
     if wrong.is_empty() {
         tracing::info!(
@@ -388,7 +388,7 @@ fn log_instruction(instruction: &AcceptedInstruction, core: &Supervisor) {
     match effect {
         InstructionEffect::Command { command, .. } => {
             let kind = command.command.any_command().map_or("unknown".to_owned(), |command| command.name());
-            tracing::warn!(%by, %why, kind, number = command.number, "an operator has ordered this: it goes into the stream");
+            tracing::warn!(%by, %why, kind, number = command.number, "an operator's command is passed to the sequencer");
         }
         InstructionEffect::Node(operation) => {
             let drained = core.control().operators().drained().into_iter().flatten();
@@ -399,13 +399,13 @@ fn log_instruction(instruction: &AcceptedInstruction, core: &Supervisor) {
                     tracing::warn!(%by, %why, %node, drained, "an operator promotes this node: it gets the work of its role as soon as it can");
                 }
                 NodeOperation::Drain(_) => {
-                    tracing::warn!(%by, %why, %node, drained, "an operator drains this node: it does nothing more that another one can do");
+                    tracing::warn!(%by, %why, %node, drained, "an operator drains this node: it hands its work to other nodes");
                 }
                 NodeOperation::Remove(_) => {
                     tracing::warn!(%by, %why, %node, "an operator removes this node: it loses its vote as soon as the others can do without it");
                 }
                 NodeOperation::Return(_) => {
-                    tracing::warn!(%by, %why, %node, drained, "an operator has this node work again");
+                    tracing::warn!(%by, %why, %node, drained, "an operator returns this node to service");
                 }
             }
         }
@@ -436,7 +436,7 @@ fn log_decision(record: &ControlRecord, core: &Supervisor) {
         ControlRecord::Recover { after, loggers } => {
             let loggers = loggers.iter().map(|logger| format!("{}@{}", logger.voter, logger.last.seq));
             let loggers = loggers.collect::<Vec<_>>().join(" ");
-            tracing::warn!(%after, %loggers, "an operator accepts the loss: the next epoch goes on with these logs");
+            tracing::warn!(%after, %loggers, "an operator accepts the loss: the next epoch continues with these logs");
         }
         ControlRecord::Quarantine(Quarantine { position, by, why }) => {
             tracing::warn!(%position, %by, %why, "quarantined: no engine executes this command");
@@ -445,7 +445,7 @@ fn log_decision(record: &ControlRecord, core: &Supervisor) {
         ControlRecord::Dispute { number, dispute: Dispute { at, between: [one, other] } } => {
             tracing::warn!(
                 dispute = number, %at, one = %one.engine, other = %other.engine,
-                "two engines differ: both execute the log anew to find out which one is wrong; until then gateways take no new orders (engine.divergence = \"halt\") or go on (\"follow\")"
+                "two engines differ: both replay the log to find out which one is wrong; until then gateways take no new orders (engine.divergence = \"halt\") or continue (\"follow\")"
             );
         }
         ControlRecord::Settle { number, wrong } => log_settlement(*number, wrong),
@@ -456,7 +456,7 @@ fn log_decision(record: &ControlRecord, core: &Supervisor) {
             let name =
                 |node: &Option<NodeId>| node.map_or_else(|| "nobody".to_owned(), |node| node.to_string());
             let (successor, scribe) = (name(successor), name(snapshot_writer));
-            tracing::info!(%term, successor, scribe, "who stands behind the hot engine");
+            tracing::info!(%term, successor, scribe, "the successor of the hot engine is chosen");
         }
     }
 }

@@ -167,7 +167,7 @@ impl Duty for SupervisorService {
         }
         self.has_news.swap(false, Ordering::Acquire);
         if let Some(error) = self.node.log().failure() {
-            return Err(error).context("this supervisor takes no part any more; start it again");
+            return Err(error).context("this supervisor has stopped participating; restart it");
         }
         self.node.set_operators(self.operators.current());
         self.exits.take().for_each(|sequencer| self.node.handle_exit(sequencer));

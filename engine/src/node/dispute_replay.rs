@@ -52,7 +52,7 @@ pub enum DisputeReplayError {
     #[error(transparent)]
     Divergence(#[from] Divergence),
     /// A command made the replay panic, and is not quarantined.
-    #[error("the command at {at} made the new execution panic: {words}")]
+    #[error("the command at {at} made the replay panic: {words}")]
     Panicked {
         /// Its position.
         at: Position,
@@ -177,7 +177,7 @@ impl<M: Machine> DisputeReplay<M> {
                     if own.is_some_and(|own| own != replica.digest()) {
                         tracing::warn!(
                             snapshot = %replica.position(),
-                            "this snapshot does not hold what this engine did: executing the log from its first frame on"
+                            "this snapshot is of another history: replaying the log from its first frame"
                         );
                         self.without_snapshot = true;
                         end = self.request_frames(history);

@@ -107,14 +107,14 @@ impl<M: Machine, P: HistorySource<Replica<M>>, F: FnMut() -> std::io::Result<P>>
                     tracing::warn!(
                         executed = %replay.position(),
                         upto = %replay.request().at,
-                        "the log cannot be had up to where two engines differ: trying again"
+                        "the log cannot be fetched up to where two engines differ: trying again"
                     );
                     if let Some(next) = self.wait() {
                         return next;
                     }
                 }
                 Err(error) => {
-                    tracing::error!(%error, "the log cannot be executed anew: trying again");
+                    tracing::error!(%error, "the log cannot be replayed: trying again");
                     if let Some(next) = self.wait() {
                         return next;
                     }
@@ -158,7 +158,7 @@ impl ProgressLog {
             of = upto.seq.0,
             frames_a_second = rate,
             seconds_left = seconds,
-            "executing the log anew"
+            "replaying the log"
         );
         (self.logged_at, self.before) = (now, here);
     }
@@ -203,12 +203,12 @@ impl<M: Machine> DisputeReplayer for InlineDisputeReplay<M> {
             Ok(ReplayStep::Ended) => {
                 tracing::warn!(
                     executed = %replay.position(),
-                    "the log cannot be had up to where two engines differ: trying again"
+                    "the log cannot be fetched up to where two engines differ: trying again"
                 );
                 self.retry_at = now.saturating_add(Self::RETRY_DELAY);
             }
             Err(error) => {
-                tracing::error!(%error, "the log cannot be executed anew: trying again");
+                tracing::error!(%error, "the log cannot be replayed: trying again");
                 self.retry_at = now.saturating_add(Self::RETRY_DELAY);
             }
         }

@@ -15,8 +15,8 @@ const POLL_INTERVAL: Nanos = Nanos::from_micros(500);
 /// Why an engine stops: it was fenced, has rebuilt its state, and was fenced again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "this engine was found wrong twice since it was started, in the disputes {first} and {second}: it computes something else than the log gives, \
-     and does so again when it restarts. Take this machine out of service, or run the build that the other engines run"
+    "this engine was found wrong twice since it was started, in the disputes {first} and {second}: its results differ from a replay \
+     of the log, also after a restart. Take this machine out of service, or run the build that the other engines run"
 )]
 pub struct FencedTwice {
     /// The dispute of the first time.
@@ -77,7 +77,7 @@ impl DivergenceMonitor {
             digest,
             truth,
             differs = %fence.differs,
-            "found wrong: this engine has computed something else than the log gives"
+            "found wrong: this engine's state differs from a replay of the log"
         );
     }
 
@@ -97,7 +97,7 @@ impl DivergenceMonitor {
                 digest = format!("{:016x}", one.digest.0),
                 other = %other.engine,
                 other_digest = format!("{:016x}", other.digest.0),
-                "two engines differ: they have executed the same commands, and do not hold the same"
+                "two engines differ: they have executed the same commands, but have different states"
             );
         }
         difference.is_some()
@@ -129,7 +129,7 @@ impl DivergenceMonitor {
                     truth = format!("{:016x}", truth.0),
                     %from,
                     %differs,
-                    "the log is executed anew: this is what it gives, and from where on this engine differs from it"
+                    "replayed the log: this is the result, and the first position at which this engine differs"
                 ),
             }
             return self.finding.is_some();
@@ -147,7 +147,7 @@ impl DivergenceMonitor {
         // Only the two engines of a dispute replay the log.
         let Some(own_digest) = self.comparison.own_digest(&dispute) else { return };
         let (at, digests) = (dispute.at, remembered(dispute.at.seq));
-        tracing::warn!(dispute = number, %at, remembered = digests.len(), "in a dispute: executing the log anew beside this engine's state");
+        tracing::warn!(dispute = number, %at, remembered = digests.len(), "in a dispute: replaying the log to check this engine's state");
         self.replayer.begin(ReplayRequest {
             number,
             testimony: own_digest,

@@ -53,9 +53,9 @@ impl PoisonStore for PoisonInMemory {
 /// Why an engine stops: a command made it panic.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "the command at {at} ({kind}) made this engine panic: {words}. It is noted in {place}: started again, this engine stops before it. \
-     Then type: lockstep quarantine {seq} --config cluster.toml --by NAME --why TEXT; or run a build that can execute it, and \
-     remove {place}",
+    "the command at {at} ({kind}) made this engine panic: {words}. It is recorded in {place}: after a restart, this engine stops \
+     before it. Then run: lockstep quarantine {seq} --config cluster.toml --by NAME --why TEXT; or run a build that can execute it, \
+     and remove {place}",
     seq = at.seq
 )]
 pub struct Poisoned {
@@ -83,7 +83,7 @@ pub(super) fn record_panic(store: &mut dyn PoisonStore, frame: &Frame<'_>, words
     match store.note(&command) {
         Ok(()) => error,
         Err(failed) => error.context(format!(
-            "what made this engine panic cannot be noted ({failed}): it will panic again when it is started again"
+            "cannot record the command that made this engine panic ({failed}): it will panic again after a restart"
         )),
     }
 }
@@ -106,8 +106,8 @@ pub enum PoisonFileError {
     },
     /// The file is damaged.
     #[error(
-        "{} is damaged: it should name the command that made this engine panic. Remove it: if that command is still there, this engine \
-         will panic and note it once more",
+        "{} is damaged: it should name the command that made this engine panic. Remove it: if that command is still there, this \
+         engine will panic and record it again",
         path.display()
     )]
     Damaged {

@@ -69,7 +69,7 @@ impl QuarantineFilter {
         let first = self.passed.map_or(at.seq, |(first, _)| first);
         self.passed = Some((first, at.seq));
         if disposition == Disposition::Skip {
-            tracing::warn!(%at, "left out: this command is quarantined");
+            tracing::warn!(%at, "skipped: this command is quarantined");
             self.skipped.push(at);
         }
         if self.poison.as_ref().is_some_and(|poison| poison.at.seq <= at.seq && poison.at != at) {
@@ -146,7 +146,7 @@ impl QuarantineFilter {
             }
         } else if let Some(PoisonCommand { at, words, .. }) = self.poison.as_ref().filter(|_| self.stopped) {
             let (seq, place) = (at.seq, &self.place);
-            tracing::error!(%at, words, "stopped before frame {seq}: it made this engine panic; type: lockstep quarantine {seq} --config cluster.toml --by NAME --why TEXT; or run a build that can execute it, and remove {place}");
+            tracing::error!(%at, words, "stopped before frame {seq}: it made this engine panic; run: lockstep quarantine {seq} --config cluster.toml --by NAME --why TEXT; or run a build that can execute it, and remove {place}");
         } else {
             return;
         }

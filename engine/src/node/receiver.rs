@@ -242,7 +242,7 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
                 term = hot.term.0,
                 applied = %self.applied(),
                 uncommitted = self.gate.uncommitted(),
-                "the hot engine has fallen silent: taking over"
+                "the hot engine sends no heartbeats: taking over"
             );
             self.control.send(Message::HotEngine(hot));
             work += 1;
@@ -297,7 +297,7 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
                 term = hot.term.0,
                 hot = hot.engine.0,
                 uncommitted = self.gate.uncommitted(),
-                "demoted: another engine speaks, this one is warm"
+                "demoted: another engine publishes, this one is warm"
             ),
             (false, false) => {
                 tracing::info!(term = hot.term.0, hot = hot.engine.0, "another engine is the hot one");

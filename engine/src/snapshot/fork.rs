@@ -218,12 +218,12 @@ fn run_child(
 fn isolate(parent: Pid, kept: [RawFd; 2]) -> Result<(), ChildError> {
     let trouble = |doing: &'static str| move |source: io::Error| ChildError::Process { doing, source };
     process::set_parent_process_death_signal(Some(Signal::KILL))
-        .map_err(|error| trouble("ask to die with its engine")(error.into()))?;
+        .map_err(|error| trouble("arrange to exit with its engine")(error.into()))?;
     // The parent may have died before that.
     if process::getppid() != Some(parent) {
         return Err(ChildError::Orphan);
     }
-    close_all_except(kept).map_err(trouble("close what it does not need"))?;
+    close_all_except(kept).map_err(trouble("close inherited files"))?;
     drop_realtime_priority().map_err(trouble("give up its engine's priority"))?;
     process::nice(NICENESS).map_err(|error| trouble("lower its priority")(error.into()))?;
     avoid_parent_cores();

@@ -81,7 +81,7 @@ fn upload(store: &SnapshotStore, seq: Seq, logger: Peer) {
     let uploaded = HistoryClient::connect(logger, CONNECT_TIMEOUT)
         .and_then(|mut client| client.upload_snapshot(store, seq));
     if let Err(error) = uploaded {
-        tracing::warn!(%logger, snapshot = %seq, %error, "a logger has not taken this snapshot; the next one is offered to it again");
+        tracing::warn!(%logger, snapshot = %seq, %error, "a logger did not accept this snapshot; the next one is offered to it again");
     }
 }
 

@@ -11,7 +11,7 @@ pub fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, String> {
     catch_unwind(AssertUnwindSafe(work)).map_err(|panic| {
         let message = panic.downcast_ref::<String>().map(String::as_str);
         let message =
-            message.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("a panic without words");
+            message.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("a panic without a message");
         let end =
             (0..=message.len().min(MAX_PANIC_MESSAGE_BYTES)).rev().find(|end| message.is_char_boundary(*end));
         message[..end.unwrap_or_default()].to_owned()

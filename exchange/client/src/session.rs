@@ -276,7 +276,7 @@ impl<T> Session<T> {
                 Ok(Some(Err(error))) => {
                     self.close(format!("a message of the gateway cannot be read: {error}"));
                 }
-                Err(error) => self.close(format!("this is no gateway of the binary protocol: {error}")),
+                Err(error) => self.close(format!("this is not a gateway of the binary protocol: {error}")),
             }
         }
     }
@@ -286,7 +286,7 @@ impl<T> Session<T> {
             GatewayMessage::LogonAccepted(_) => self.progress_at = now,
             GatewayMessage::Synchronized(synchronized) if self.state == State::LoggingOn => {
                 self.advance(now, synchronized.last_report);
-                (self.state, self.problem) = (State::Ready, "too many requests were before it".into());
+                (self.state, self.problem) = (State::Ready, "too many requests were queued before it".into());
                 if self.config.follows_phases {
                     self.connection.send(now, &PhaseSubscription { subscribe: true });
                 }

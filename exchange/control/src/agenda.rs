@@ -162,7 +162,7 @@ impl ExchangeAgenda {
             return;
         }
         for contradiction in found.contradictions.iter().take(MOST_NAMED) {
-            tracing::warn!("the configuration contradicts the log, which counts: {contradiction}");
+            tracing::warn!("the configuration contradicts the log, which takes precedence: {contradiction}");
         }
         for difference in found.differences.iter().take(MOST_NAMED) {
             tracing::warn!("the configuration differs from the log: {difference}");

@@ -21,15 +21,15 @@ pub const fn reject_text(reason: RejectReason) -> &'static str {
             "Symbol(55), Side(54), OrdType(40) or TimeInForce(59) differ from the order's"
         }
         RejectReason::QuantityBelowFilled => "OrderQty(38) is not above what is already filled",
-        RejectReason::BookFull => "the exchange has no room for another order",
+        RejectReason::BookFull => "the exchange has no capacity for another order",
         RejectReason::NotLoggedOn => "the session is not logged on through this gateway",
         RejectReason::InstrumentRefused => "the instrument was refused",
         RejectReason::UnsupportedOrder => {
             "OrdType(40), TimeInForce(59), ExecInst(18), MinQty(110) or MaxFloor(111) do not go together"
         }
-        RejectReason::NotInThisPhase => "the instrument's phase of trading does not take it",
-        RejectReason::OutsideBands => "Price(44) lies outside of the instrument's price bands",
-        RejectReason::OutsideCollar => "Price(44) lies too far from the reference price",
+        RejectReason::NotInThisPhase => "the instrument's trading phase does not allow it",
+        RejectReason::OutsideBands => "Price(44) is outside of the instrument's price bands",
+        RejectReason::OutsideCollar => "Price(44) is too far from the reference price",
         RejectReason::WouldTake => "post only: it would match on entry",
         RejectReason::StopPriceRefused => {
             "StopPx(99) must be above zero, a multiple of the tick size and within the limit"
@@ -51,8 +51,8 @@ pub const fn reject_text(reason: RejectReason) -> &'static str {
         RejectReason::PositionLimit => "the position could go above the account's limit",
         RejectReason::DayVolumeLimit => "the day's volume could go above the account's limit",
         RejectReason::OpenOrdersLimit => "the account has as many open orders as it may have",
-        RejectReason::InsufficientFunds => "the account has not enough money",
-        RejectReason::InsufficientShares => "the account has not enough shares",
+        RejectReason::InsufficientFunds => "the account has insufficient funds",
+        RejectReason::InsufficientShares => "the account has insufficient shares",
         RejectReason::UnknownTrade => "unknown trade",
         RejectReason::UnknownParticipant => "unknown participant",
         RejectReason::UnknownCurrency => "unknown currency",
@@ -74,7 +74,7 @@ pub const fn reject_text(reason: RejectReason) -> &'static str {
         RejectReason::UnknownHold => "there is no open hold with this id",
         RejectReason::AccountInUse => "the account still has money, holds or open orders",
         RejectReason::Unbalanced => "the legs do not add up to zero, or name an account twice",
-        RejectReason::Quarantined => "the exchange could not execute this request and has left it out",
+        RejectReason::Quarantined => "the exchange could not execute this request and has skipped it",
     }
 }
 

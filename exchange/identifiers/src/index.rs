@@ -122,7 +122,7 @@ impl<S: IdStorage> IdIndex<S> {
                 Ok(loaded) => Some(loaded),
                 Err(error) if error.kind() == io::ErrorKind::Other => return Err(error),
                 Err(error) => {
-                    tracing::warn!(%error, "the index of used ids cannot be used: it is set up again from the events");
+                    tracing::warn!(%error, "the index of used ids cannot be used: it is rebuilt from the events");
                     None
                 }
             }

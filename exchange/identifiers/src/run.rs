@@ -136,7 +136,7 @@ impl<F: IdFile> Run<F> {
         let places_at = end.blocks * BLOCK_LEN as u64;
         let filter_at = places_at + end.blocks * size_of::<u64>() as u64;
         if filter_at + end.filter_blocks * 64 != end_at {
-            return Err(damaged("it has another length than its end says"));
+            return Err(damaged("its length does not match its trailer"));
         }
         let count = |number| usize::try_from(number).map_err(io::Error::other);
         let blocks = count(end.blocks)?;

@@ -146,7 +146,7 @@ impl SavedState {
             rest.chunks(size_of::<u64>()).map(|word| u64::read_from_bytes(word).ok()).collect();
         let mut words = words.ok_or_else(|| damaged("it is cut off"))?.into_iter();
         if words.len() as u64 != header.runs + header.day_orders + header.open_orders + header.participants {
-            return Err(damaged("it has another length than its header says"));
+            return Err(damaged("its length does not match its header"));
         }
         let mut take = |count: u64| -> Vec<u64> {
             words.by_ref().take(usize::try_from(count).unwrap_or(usize::MAX)).collect()

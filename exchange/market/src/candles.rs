@@ -87,7 +87,7 @@ impl FromStr for Resolution {
     fn from_str(text: &str) -> Result<Self, String> {
         Self::ALL.into_iter().find(|resolution| resolution.name() == text).ok_or_else(|| {
             let names = Self::ALL.map(Self::name).join(", ");
-            format!("\"{text}\" is no resolution: one of {names}")
+            format!("\"{text}\" is not a resolution: one of {names}")
         })
     }
 }

@@ -65,7 +65,7 @@ impl DerivedFile {
         }
         tracing::warn!(
             file = %self.path.display(), from = self.verified, length = self.length,
-            "what was written from other events, or by another release, is written anew from here on"
+            "this file was written from other events or by another release: rewriting it from here on"
         );
         self.file.set_len(self.verified)?;
         self.length = self.verified;

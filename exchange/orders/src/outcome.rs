@@ -175,10 +175,10 @@ pub enum Fault {
         part: Part,
     },
     /// The filled order is not in the book, or not at this price or in this quantity.
-    #[error("order {0} does not stand in the book for this fill")]
+    #[error("order {0} is not in the book for this fill")]
     NotInBook(OrderId),
     /// The triggered order is no waiting stop order.
-    #[error("order {0} is no waiting stop")]
+    #[error("order {0} is not a waiting stop")]
     NoStop(OrderId),
     /// The instrument was not defined.
     #[error("instrument {0} is not defined")]

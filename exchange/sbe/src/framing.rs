@@ -39,7 +39,7 @@ pub struct Frame<'a> {
 #[non_exhaustive]
 pub enum FramingError {
     /// The stream can be read on after this message.
-    #[error("the message has {} bytes, and {MAX_MESSAGE_LEN} are the limit: divide it", .0.len)]
+    #[error("the message has {} bytes, and {MAX_MESSAGE_LEN} is the limit: split it", .0.len)]
     TooLong(Header),
     /// The length is less than that of the headers.
     #[error(

@@ -84,7 +84,7 @@ fn a_refusal_names_the_reason_or_the_field() {
         (
             6,
             transfer("alice", "bob", "1") + "|5007=9",
-            "35=j|58=HoldTimeout(5007) goes with TransferMode(5006)=2 only",
+            "35=j|58=HoldTimeout(5007) is allowed with TransferMode(5006)=2 only",
         ),
         (
             7,
@@ -205,15 +205,15 @@ fn money_for_another_cluster_is_withheld_until_its_coordinator_posts_or_voids_it
     for (line, answer) in [
         (
             send("r1").replace("paris", "rome"),
-            "35=UX|5015=8|5022=2|5024=25|58=no money can be sent to ToCluster(5027) from here: see its spelling, or ask the exchange",
+            "35=UX|5015=8|5022=2|5024=25|58=no money can be sent to ToCluster(5027) from here: check its spelling, or ask the exchange",
         ),
-        (send("r2") + "|5006=2", "35=j|58=TransferMode(5006) does not go with ToCluster(5027)"),
+        (send("r2") + "|5006=2", "35=j|58=TransferMode(5006) is not allowed with ToCluster(5027)"),
     ] {
         expect(&mut harness, 0, "UT", &line, &[answer]);
     }
     let line = "5001=r3|5011=s2|5012=1|5028=1|5005=1|15=USD";
     let text =
-        "35=j|58=TransferAmount(5005) does not go with SentBy(5028): all of the money is posted, or none";
+        "35=j|58=TransferAmount(5005) is not allowed with SentBy(5028): all of the money is posted, or none";
     expect(&mut harness, 2, "UR", line, &[text]);
 }
 

@@ -276,7 +276,7 @@ fn trading_phases_are_reported_once_or_at_each_change_until_the_client_unsubscri
         request(&mut harness, "g", "335=x|336=NIX|263=0");
         harness.expect_message(
             0,
-            "35=j|372=g|379=x|380=1|58=TradingSessionID(336)=NIX is no symbol that is traded here",
+            "35=j|372=g|379=x|380=1|58=TradingSessionID(336)=NIX is not a symbol that is traded here",
         );
     }
 }

@@ -178,11 +178,11 @@ fn an_invalid_number_of_an_order_is_refused_by_the_fields_name() {
         ("40=2|44=1|59=6|126=tomorrow", "35=3|371=126|373=6"),
         ("40=2|44=1|59=6|432=20240230", "35=3|371=432|373=6"),
         ("40=2|44=1|2964=5", "35=3|371=2964|373=5"),
-        ("40=2|44=1|1=mine", "150=8|103=15|58=Account(1)=mine is no account: accounts go by their numbers"),
-        ("40=2|44=1|1=0", "150=8|103=15|58=Account(1)=0 is no account: accounts go by their numbers"),
+        ("40=2|44=1|1=mine", "150=8|103=15|58=Account(1)=mine is not an account: send the account's number"),
+        ("40=2|44=1|1=0", "150=8|103=15|58=Account(1)=0 is not an account: send the account's number"),
         ("40=2|44=1|1=21", "150=8|103=15|58=Account(1) is not of the session's participant"),
         ("40=1|18=6", "150=8|103=11"),
-        ("40=2|44=1|59=2", "150=8|103=2|58=the instrument's phase of trading does not take it"),
+        ("40=2|44=1|59=2", "150=8|103=2|58=the instrument's trading phase does not allow it"),
     ] {
         expect_refusal("D", &order(terms), answer);
     }
@@ -196,10 +196,10 @@ fn a_mass_cancel_that_would_cancel_more_than_was_asked_for_is_refused() {
             "530=2|532=0|58=MassCancelRequestType(530) must be 1 (one security) or 7 (all orders)",
         ),
         ("530=7|54=1", "530=7|532=0|58=Side(54) is not supported: both sides are meant"),
-        ("530=7|55=ABC", "530=7|532=0|58=Symbol(55) goes with MassCancelRequestType(530)=1 only"),
-        ("530=1|55=ABC|1=11", "530=1|532=0|58=Account(1) goes with MassCancelRequestType(530)=7 only"),
+        ("530=7|55=ABC", "530=7|532=0|58=Symbol(55) is allowed with MassCancelRequestType(530)=1 only"),
+        ("530=1|55=ABC|1=11", "530=1|532=0|58=Account(1) is allowed with MassCancelRequestType(530)=7 only"),
         ("530=1|55=NIX", "530=1|532=1|58=Symbol(55)=NIX is not traded here"),
-        ("530=7|1=mine", "530=7|532=0|58=Account(1)=mine is no account: accounts go by their numbers"),
+        ("530=7|1=mine", "530=7|532=0|58=Account(1)=mine is not an account: send the account's number"),
     ] {
         expect_refusal("q", &format!("11=x|{request}"), &format!("35=r|11=x|37=NONE|531=0|{answer}"));
     }
@@ -213,7 +213,7 @@ fn a_status_request_with_an_unsupported_selection_is_refused() {
     for (request, answer) in [
         ("585=3|460=5", "380=0|58=MassStatusReqType(585) must be 1 (one security) or 7 (all orders)"),
         ("585=7|54=1", "380=0|58=Side(54) is not supported: both sides are meant"),
-        ("585=7|55=ABC", "380=0|58=Symbol(55) goes with MassStatusReqType(585)=1 only"),
+        ("585=7|55=ABC", "380=0|58=Symbol(55) is allowed with MassStatusReqType(585)=1 only"),
         ("585=1|55=NIX", "380=2|58=Symbol(55)=NIX is not traded here"),
     ] {
         expect_refusal("AF", &format!("584=x|{request}"), &format!("35=j|372=AF|379=x|{answer}"));

@@ -219,7 +219,7 @@ fn orders_that_expire_are_reported_as_expired() {
     harness.expect_message(0, "35=8|150=C|39=C|11=day|41=|14=0|151=0|58=expired");
     harness.expect_nothing(0);
     order(&mut harness, "late", "54=1|38=1|40=2|44=1");
-    harness.expect_message(0, "150=8|103=2|58=the instrument's phase of trading does not take it");
+    harness.expect_message(0, "150=8|103=2|58=the instrument's trading phase does not allow it");
     harness.send(0, "F", "11=c|41=gtc|55=ABC|54=1");
     harness.settle();
     harness.expect_message(0, "150=4|11=c|41=gtc");
@@ -341,9 +341,9 @@ fn an_order_is_rejected_without_funds_shares_or_permission() {
         harness.settle();
     };
     send(&mut harness, "a", "54=1|38=1000|44=10.00");
-    harness.expect_message(0, "150=8|103=3|58=the account has not enough money");
+    harness.expect_message(0, "150=8|103=3|58=the account has insufficient funds");
     send(&mut harness, "b", "54=2|38=1001|44=10.00");
-    harness.expect_message(0, "150=8|103=3|58=the account has not enough shares");
+    harness.expect_message(0, "150=8|103=3|58=the account has insufficient shares");
     let limits = RiskLimits {
         order_qty: Qty(50),
         order_value: Money(2_000_000),
@@ -384,9 +384,9 @@ fn bands_collars_and_post_only_reject_with_a_text() {
     harness.core.submit(harness.now, &SetBands { instrument: ABC, reserved: [0; 4], bands, act: act() });
     harness.settle();
     order(&mut harness, "a", "54=1|38=1|40=2|44=20.05");
-    harness.expect_message(0, "150=8|103=99|58=Price(44) lies outside of the instrument's price bands");
+    harness.expect_message(0, "150=8|103=99|58=Price(44) is outside of the instrument's price bands");
     order(&mut harness, "b", "54=1|38=1|40=2|44=11.05");
-    harness.expect_message(0, "150=8|103=99|58=Price(44) lies too far from the reference price");
+    harness.expect_message(0, "150=8|103=99|58=Price(44) is too far from the reference price");
     order(&mut harness, "c", "54=2|38=1|40=2|44=10.00");
     harness.expect_message(0, "150=0");
     order(&mut harness, "d", "54=1|38=1|40=2|44=10.00|18=6");
@@ -440,5 +440,5 @@ fn a_replace_or_mass_cancel_that_the_engine_rejects_is_reported_with_the_reason(
     set_phase(&mut harness, Phase::Halted);
     harness.send(0, "G", "11=c|41=a|55=ABC|54=1|38=2|40=2|44=1|59=1");
     harness.settle();
-    harness.expect_message(0, "35=9|434=2|102=2|58=the instrument's phase of trading does not take it");
+    harness.expect_message(0, "35=9|434=2|102=2|58=the instrument's trading phase does not allow it");
 }

@@ -461,7 +461,7 @@ fn a_drained_gateway_answers_its_clients_before_it_logs_them_out() {
         harness.run_steps(50);
         harness.core.report_drained(1, &[NodeId(10)]);
         harness.run_steps(20);
-        harness.expect_message(1, "35=5|58=this gateway is being taken out of service: log on at another one, which knows all that is missing here");
+        harness.expect_message(1, "35=5|58=this gateway is being taken out of service: log on at another one, which resends what you have missed");
         harness.order(0, "behind", 1, 1, "1.00");
         harness.run_steps(20);
         harness.expect_nothing(0);

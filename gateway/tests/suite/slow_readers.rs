@@ -70,7 +70,9 @@ fn a_client_that_reads_too_slowly_is_logged_out_and_gets_everything_when_it_come
     harness.settle();
     let last = harness.take_messages(0).pop().unwrap();
     assert!(
-        last.has("35=5|58=too much waits to be read: read faster, log on again, and ask for what is missing"),
+        last.has(
+            "35=5|58=too many messages are unread: read faster, log on again, and ask for what is missing"
+        ),
         "{last}"
     );
     assert!(!harness.is_connected(0));

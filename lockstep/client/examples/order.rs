@@ -1,5 +1,7 @@
 //! Bids 223 for 10 AMZN on the cluster of `lockstep up`. The argument is the address of a gateway.
 
+#![expect(clippy::print_stdout, reason = "an example prints its result")]
+
 use lockstep_client::{Answer, Client, Config, Gateways, NewOrder, OrderTerms, Price, Qty, Side};
 use std::error::Error;
 

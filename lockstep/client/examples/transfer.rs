@@ -1,5 +1,7 @@
 //! Opens an account on the cluster of `lockstep up`, and pays 25 USD into it. The ids are fixed, so a second run moves nothing.
 
+#![expect(clippy::print_stdout, reason = "an example prints its result")]
+
 use lockstep_client::{Client, Config, Gateways, Money, Operation};
 use std::error::Error;
 

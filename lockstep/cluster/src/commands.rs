@@ -42,7 +42,7 @@ enum Command {
         #[command(flatten)]
         args: OperatorArgs,
     },
-    /// Takes the time of the log back to the present, after wrong clocks have taken it ahead. Correct the clocks first.
+    /// Resets the time of the log to the present, after wrong clocks have moved it ahead. Correct the clocks first.
     ResetTime(OperatorArgs),
     /// Has the engines take a snapshot now.
     Snapshot(loggers::SnapshotArgs),
@@ -61,7 +61,7 @@ enum Command {
     Log(logger::JournalTool),
     /// Shows the logs of the running loggers.
     Wal(loggers::WalArgs),
-    /// Shows what the files of each node take.
+    /// Shows the disk usage of each node.
     Disk(disk::DiskArgs),
     /// Creates the key of an operator.
     Operator(KeyArgs),

@@ -133,7 +133,7 @@ impl RestoreArgs {
     fn local_loggers<'a>(&self, configuration: &'a Configuration) -> anyhow::Result<Vec<&'a NodeEntry>> {
         if let Some(name) = &self.logger {
             let node = configuration.node(name)?;
-            ensure!(node.role == Role::Logger, "--logger {name}: that node is no logger");
+            ensure!(node.role == Role::Logger, "--logger {name}: that node is not a logger");
             return Ok(vec![node]);
         }
         let is_here =

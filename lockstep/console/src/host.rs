@@ -69,7 +69,7 @@ impl HostArgs {
     fn probe<'a>(&self, nodes: impl IntoIterator<Item = &'a NodeEntry>) -> anyhow::Result<ProcessProbe> {
         let probe = ProcessProbe::new(nodes);
         if let Some(address) = self.health {
-            probe.serve(address).with_context(|| format!("cannot answer at {address} (--health)"))?;
+            probe.serve(address).with_context(|| format!("cannot listen at {address} (--health)"))?;
         }
         Ok(probe)
     }
@@ -388,7 +388,7 @@ impl HostProcess {
             return None;
         }
         if stopping || code == node::EXIT_MISCONFIGURED {
-            tracing::error!("{name} has ended, and the others go on without it: {error:#}");
+            tracing::error!("{name} has exited, and the others continue without it: {error:#}");
             self.failed_to_stop |= stopping;
             node.state = State::Ended;
             return Some(error);
@@ -401,7 +401,9 @@ impl HostProcess {
         };
         node.state = State::Waiting(now.saturating_add(node.delay));
         let seconds = node.delay.0 / Nanos::SECOND.0;
-        tracing::error!("{name} has ended and is started again in {seconds} s; the others go on: {error:#}");
+        tracing::error!(
+            "{name} has ended and is started again in {seconds} s; the others continue: {error:#}"
+        );
         None
     }
 
@@ -445,7 +447,7 @@ impl HostProcess {
             while names.iter().any(|name| self.running(name).is_some()) {
                 anyhow::ensure!(
                     self.clock.now() < until,
-                    "{} do not end: the process ends without them",
+                    "{} do not stop: the process exits without them",
                     names.join(", ")
                 );
                 if let Ok(event) = self.events.recv_timeout(POLL_INTERVAL) {
@@ -453,7 +455,7 @@ impl HostProcess {
                 }
             }
         }
-        anyhow::ensure!(!self.failed_to_stop, "not all nodes have exited well");
+        anyhow::ensure!(!self.failed_to_stop, "not all nodes have exited cleanly");
         Ok(())
     }
 }

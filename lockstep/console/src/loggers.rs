@@ -73,7 +73,7 @@ pub fn snapshot(schema: &'static dyn Schema, arguments: &SnapshotArgs) -> anyhow
     let names: Vec<_> = waiting.into_iter().map(|(name, _)| name).collect();
     ensure!(
         names.len() < loggers.len(),
-        "no logger has a new snapshot after {} s: does a sequencer lead and an engine stand ready (`lockstep status`)?",
+        "no logger has a new snapshot after {} s: is there a leading sequencer and a ready engine (`lockstep status`)?",
         arguments.patience
     );
     if !names.is_empty() {

@@ -32,10 +32,10 @@ pub struct RecoverArgs {
     /// Continue with the logs that are shown, and accept the loss of all that they lack. Without it nothing is changed.
     #[arg(long, requires_all = ["by", "why"])]
     accept_loss: bool,
-    /// The operator who accepts the loss: 16 characters of ASCII at most.
+    /// The operator who accepts the loss: 16 ASCII characters at most.
     #[arg(long, value_name = "NAME", value_parser = operator::name, requires = "accept_loss")]
     by: Option<OperatorName>,
-    /// The reason: 32 characters of ASCII at most.
+    /// The reason: 32 ASCII characters at most.
     #[arg(long, value_name = "TEXT", value_parser = operator::why, requires = "accept_loss")]
     why: Option<ReasonText>,
     /// The operator's key. Required if the configuration lists operators.
@@ -184,7 +184,7 @@ impl RecoveryMonitor {
                     )
                 }
                 (_, Some(_)) => writeln!(table, "{name:<16} not here; voted"),
-                (_, None) => writeln!(table, "{name:<16} not here; did not vote"),
+                (_, None) => writeln!(table, "{name:<16} unreachable; did not vote"),
             };
         }
         table
@@ -206,14 +206,15 @@ impl RecoveryMonitor {
             );
         }
         if short.may_end_by_itself() && away.is_empty() {
-            words.push_str("No majority of the loggers that vote is here. Go on without them only if their later directories are gone for good.\n");
+            words.push_str("No majority of the loggers that vote is here. Continue without them only if their later directories are gone permanently.\n");
         } else if short.may_end_by_itself() {
             let away = names(&away);
             let _ = writeln!(
                 words,
-                "No majority of the loggers that vote is here. Start {away}: nothing is lost then, and the cluster recovers by itself. \
-                 Go on without them only if they are gone for good, and make sure that they are: if they run somewhere, cut off from \
-                 here, together with a sequencer, then orders are still acknowledged there, and there are two histories."
+                "No majority of the loggers that vote is here. Start {away}: nothing is lost then, and the cluster recovers by \
+                 itself. Continue without them only if they are gone permanently, and make sure that they are: if they run \
+                 somewhere, cut off from here, together with a sequencer, then orders are still acknowledged there, and there are \
+                 two histories."
             );
         } else {
             let why = match self.monitor.configuration.log.durability {
@@ -241,9 +242,10 @@ impl RecoveryMonitor {
             Some(last) => {
                 let _ = writeln!(
                     words,
-                    "Continuing adopts the best of the logs that are here, which ends with frame {} of epoch {}. All that was acknowledged after it is lost: clients may hold reports on orders, fills and cancels that the exchange does not know, and the \
-                     numbers of those orders and executions will be used again for others. The stream will say so: the next \
-                     EpochStart, and its event, are marked. What stands before it is whole.",
+                    "Continuing adopts the best of the logs that are here, which ends with frame {} of epoch {}. All that was \
+                     acknowledged after it is lost: clients may hold reports on orders, fills and cancels that the exchange does not \
+                     know, and the numbers of those orders and executions will be used again for others. The stream will say so: the \
+                     next EpochStart, and its event, are marked. Everything before it is intact.",
                     last.seq, last.epoch
                 );
             }
@@ -331,13 +333,11 @@ fn report_no_recovery(
     out: &mut impl std::io::Write,
 ) -> anyhow::Result<()> {
     if state.short.is_some() {
-        bail!(
-            "the loggers that run change all the time: read the logs of those that come and go, then look again; nothing was changed"
-        );
+        bail!("loggers keep starting and stopping: read their logs, then try again; nothing was changed");
     }
     let Some(grant) = &state.grant else {
         bail!(
-            "listened for {patience} s, and no supervisor tells of a grant: is a majority of them running? nothing was changed"
+            "listened for {patience} s, and no supervisor reports an epoch: is a majority of them running? nothing was changed"
         );
     };
     if let Some(reason) = state.blocked_reason(grant) {
@@ -374,7 +374,7 @@ pub fn submit(
     let mut leading: Option<LeaderHeartbeat> = None;
     loop {
         let mut changed = false;
-        let waiting_for = "an epoch that rests on it: see the supervisors' logs";
+        let waiting_for = "the new epoch to start: see the supervisors' logs";
         client.repeat(signed, waiting_for, &mut |message| match message {
             Message::Granted(newer) if newer.epoch > recovery.after => grant = Some(newer.clone()),
             Message::Leader(newer) => leading = Some(*newer),
@@ -400,7 +400,7 @@ pub fn submit(
             Some(_) => {}
             None => ensure!(
                 !changed,
-                "other loggers are here than those that were shown: look again; nothing was changed"
+                "the set of running loggers has changed: run the command again; nothing was changed"
             ),
         }
     }

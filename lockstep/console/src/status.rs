@@ -213,7 +213,7 @@ pub struct EventsArgs {
     /// Print each event as a JSON object.
     #[arg(long)]
     json: bool,
-    /// End after so many seconds; by default, run until Ctrl-C.
+    /// Exit after this many seconds; by default, run until Ctrl-C.
     #[arg(long, value_name = "SECONDS")]
     seconds: Option<u64>,
 }

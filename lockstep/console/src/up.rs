@@ -34,7 +34,7 @@ const OTHER_DATA_DIRECTORY: &str = "lockstep-data";
 /// What to do when a node exits by itself.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum OnExit {
-    /// Start it again after a delay, which grows if it keeps ending.
+    /// Start it again after a delay, which grows if it keeps exiting.
     #[default]
     Restart,
     /// Leave it stopped.
@@ -201,7 +201,7 @@ impl LocalRun {
             anyhow::ensure!(!shutdown.requested(), "stopped while the cluster came up");
             anyhow::ensure!(
                 now.since(progressed) < patience && !self.cluster.is_empty(),
-                "the cluster does not come up: {} not up, and for {} s none came nearer to it{}",
+                "the cluster does not come up: {} not up, and no node has made progress for {} s{}",
                 if missing.is_empty() {
                     "all nodes have exited, none is".to_owned()
                 } else {

@@ -73,13 +73,14 @@ impl AtArgs {
 /// Restores the state from the cluster's loggers.
 fn state_at_loggers(config: &Path, at: Nanos) -> anyhow::Result<Replica<Exchange>> {
     let configuration = Configuration::load(config)?;
-    let aside = tempfile::tempdir().context("cannot keep a snapshot while it is read")?;
+    let aside =
+        tempfile::tempdir().context("cannot create a temporary directory for the snapshot: check TMPDIR")?;
     let loggers = configuration.loggers();
     let (cluster, limits) = (configuration.cluster_id(), limits_of(&configuration));
     let mut past = PointInTimeReplay::new(loggers, cluster, limits, SnapshotStore::open(aside.path())?);
     let last = past.last()?;
     past.state_at(at, last)?;
-    past.take().map(Into::into).context("what was looked at is there")
+    past.take().map(Into::into).context("the replay has produced no state")
 }
 
 /// Restores the state after the last frame with this time stamp or an earlier one.
@@ -120,7 +121,7 @@ pub(crate) fn restore_snapshot(
     let mut on_skip = |seq: Seq, error: &anyhow::Error| tracing::info!(snapshot = %seq, "not begun with this snapshot: {error:#}");
     Ok(store.newest(&mut on_skip, |seq| {
         let about = store.head(seq)?.info;
-        anyhow::ensure!(about.timestamp <= at, "it is younger than the moment");
+        anyhow::ensure!(about.timestamp <= at, "it was taken after the requested time");
         // The snapshot names its cluster itself. The log that is executed after it must continue it.
         Ok(snapshots::read::<Exchange>(store.read(seq)?, &limits, about.cluster)?)
     })?)

@@ -76,7 +76,7 @@ pub(crate) fn check(args: &CheckArgs) -> anyhow::Result<()> {
     }
     ensure!(
         contradictions.is_empty(),
-        "{file} contradicts the log ({} times): sessions among these entries cannot log on, of all else the log's word counts",
+        "{file} contradicts the log ({} times): sessions among these entries cannot log on. Other differences are ignored: the log overrides the file",
         contradictions.len()
     );
     Ok(())

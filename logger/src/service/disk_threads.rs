@@ -166,7 +166,7 @@ fn unless_full<T>(
     match result {
         Err(error @ JournalError::NoSpace { .. }) => {
             if log_rate_limit.is_due(now) {
-                tracing::warn!(%error, "no room for the next log segment yet");
+                tracing::warn!(%error, "no disk space for the next log segment yet");
             }
             Ok(None)
         }

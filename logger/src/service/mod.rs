@@ -247,7 +247,7 @@ impl Service for LoggerService {
             return Ok(true);
         }
         if now >= until && missing > 0 {
-            tracing::warn!(missing, "stopping without what is known to be missing");
+            tracing::warn!(missing, "stopping before the missing frames have arrived");
         }
         Ok(now >= until)
     }

@@ -78,7 +78,7 @@ pub(super) fn open(
         if frames.next() == 1
             && let Some(position) = crate::fetch_log_base(&loggers, &store)
         {
-            tracing::warn!(behind = %position, "no logger has the first frames any more: this log begins behind a snapshot");
+            tracing::warn!(behind = %position, "no logger has the first frames any more: this log begins after a snapshot");
             let dir = frames.dir().to_owned();
             drop(frames);
             journal::begin_behind(&dir, &options(Stream::Frames), position)?;

@@ -290,7 +290,7 @@ fn after_a_failed_sync_nothing_is_promised_or_acknowledged() {
     history.ticks(1);
     process.publish(&history);
     let error = process.try_advance(wire::Nanos::SECOND).unwrap_err();
-    assert!(format!("{error:#}").contains("takes nothing more"), "{error:#}");
+    assert!(format!("{error:#}").contains("accepts no more"), "{error:#}");
     let error =
         process.try_receive(wire::NodeId(1), cluster::Message::Prepare { epoch: wire::Epoch(2), nonce: 7 });
     assert!(error.is_err());

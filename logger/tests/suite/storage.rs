@@ -237,7 +237,7 @@ fn a_failed_sync_ends_the_incarnation_and_the_log_is_written_again() {
     let ends = sequencer.publish_while(&mut other_nodes, 1_500, || running.exit_status().unwrap().is_none());
     assert!(ends, "it goes on after its sync has failed");
     let said = running.log_text();
-    assert!(said.contains("takes nothing more"), "{said}");
+    assert!(said.contains("accepts no more"), "{said}");
 
     // The disk accepts writes again, and the kernel still returns the pages that were never written.
     drop(file);

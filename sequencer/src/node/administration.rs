@@ -62,7 +62,7 @@ impl<T: Transport> SequencerNode<T> {
             tracing::error!(
                 number = order.number,
                 kind = order.command.any_command().ok().map(|command| command.name()),
-                "an operator has ordered what needs rules version {since}: it is left out. Activate them first: lockstep rules {since}"
+                "an operator has sent a command that needs rules version {since}: it is skipped. Activate them first: lockstep rules {since}"
             );
             return false;
         }

@@ -79,7 +79,7 @@ impl Configuration {
         })?;
         ensure!(
             file.cluster.len() >= 2,
-            "money is carried between two [[cluster]] or more: {} found",
+            "at least two [[cluster]] entries are required: {} found",
             file.cluster.len()
         );
         ensure!(file.cluster.len() <= MAX_PARTNERS, "there can be {MAX_PARTNERS} [[cluster]] at most");
@@ -94,7 +94,7 @@ impl Configuration {
             }
             let token = entry.token.trim().to_owned();
             let is_token = !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic());
-            ensure!(is_token, "the {nth}. [[cluster]]: `token` is that of an API key, without blanks");
+            ensure!(is_token, "the {nth}. [[cluster]]: `token` is that of an API key, without spaces");
             Ok(ClusterEntry { urls, token })
         });
         let clusters = clusters.collect::<anyhow::Result<Vec<_>>>()?;
@@ -124,7 +124,7 @@ mod tests {
             ClusterEntry { urls: vec!["http://a:1".into()], token: "hunter2".into() }
         );
         for (text, expected) in [
-            (cluster("http://a", "hunter2"), "two [[cluster]] or more: 1 found"),
+            (cluster("http://a", "hunter2"), "two [[cluster]] entries are required: 1 found"),
             (cluster("http://a", "hunter2") + &cluster("b:1", "hunter2"), "must begin with http://"),
             (
                 cluster("http://a", "hunter2") + &cluster("http://a/", "hunter2"),

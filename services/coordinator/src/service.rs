@@ -46,7 +46,7 @@ async fn carry(clusters: &[Arc<WebNodes>], shutdown: &Shutdown) {
     let mut coordinator = Coordinator::new(clusters.len(), random());
     let mut logged = vec![Nanos(0); clusters.len()];
     let mut looked = clock.now();
-    tracing::info!(clusters = clusters.len(), "money is carried between the clusters");
+    tracing::info!(clusters = clusters.len(), "coordinating transfers between the clusters");
     while !shutdown.requested() {
         let now = clock.now();
         for requests in web_node::batches(std::iter::from_fn(|| coordinator.poll_request(now))) {
@@ -91,7 +91,10 @@ async fn carry(clusters: &[Arc<WebNodes>], shutdown: &Shutdown) {
             next = answers.try_recv().ok();
         }
     }
-    tracing::info!(open = coordinator.open(), "stops; another coordinator, or the next one here, carries on");
+    tracing::info!(
+        open = coordinator.open(),
+        "stopping; another coordinator, or the next start, continues the open transfers"
+    );
 }
 
 fn log(event: &Event) {
@@ -110,7 +113,7 @@ fn log(event: &Event) {
         Event::SameName { name } => {
             tracing::error!(
                 name,
-                "two clusters have this name, so none of them gets money: one must be founded with another [cluster] name"
+                "two clusters have this name, so none of them gets money: one must be created with another [cluster] name"
             );
         }
         Event::Stopped { clusters, stop } => tracing::error!("{}", stop.describe(clusters)),
@@ -121,7 +124,7 @@ fn log(event: &Event) {
             tracing::error!(
                 %id,
                 reason,
-                "a transfer cannot go on, and its money stays withheld: `lockstep coordinate --compare` shows both sides, and `--repair` settles them"
+                "a transfer cannot continue, and its money stays reserved: `lockstep coordinate --compare` shows both sides, and `--repair` settles them"
             );
         }
     }

@@ -27,9 +27,7 @@ pub struct Rules {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// The header's value is no key.
-    #[error(
-        "an Idempotency-Key has 1 to {longest} characters of ASCII and no blanks; it may stand in quotes"
-    )]
+    #[error("an Idempotency-Key has 1 to {longest} ASCII characters and no spaces; it may be quoted")]
     Malformed {
         /// The longest key.
         longest: usize,

@@ -288,7 +288,7 @@ impl Secrets {
             let is_long = token.len() >= SHORTEST_TOKEN && token.bytes().all(|b| b.is_ascii_graphic());
             anyhow::ensure!(
                 is_long,
-                "{}: the token of {name} needs {SHORTEST_TOKEN} characters of ASCII or more, without blanks",
+                "{}: the token of {name} needs {SHORTEST_TOKEN} ASCII characters or more, without spaces",
                 path.display()
             );
         }

@@ -149,7 +149,7 @@ pub async fn run(app: Arc<App>, shutdown: Shutdown) {
                     let app = Arc::clone(&app);
                     tokio::spawn(async move {
                         if let Err(error) = pay_ins::work(&app, &id).await {
-                            tracing::warn!(checkout = id, "it goes on when its lease ends: {error}");
+                            tracing::warn!(checkout = id, "it is retried when its lease expires: {error}");
                         }
                         drop(place);
                         app.wake.notify_one();
@@ -184,7 +184,7 @@ async fn end_outages(app: &App) {
     let now = app.now();
     match app.database.run::<_, DatabaseError>(move |connection| recovery::go_on(connection, now)).await {
         Ok(0) => {}
-        Ok(count) => tracing::info!(count, "an outage is over: what waited for another attempt goes on"),
-        Err(error) => tracing::warn!("payments go on at their next attempts: {error}"),
+        Ok(count) => tracing::info!(count, "an outage is over: retrying pending payments"),
+        Err(error) => tracing::warn!("payments continue at their next attempts: {error}"),
     }
 }

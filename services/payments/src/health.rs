@@ -83,7 +83,7 @@ async fn metrics(State(app): State<Arc<App>>) -> String {
         };
         gauge(
             "webhooks_stopped",
-            "Webhooks that a shop has not taken, and that are not sent again.",
+            "Webhooks that a shop has not accepted, and that are not sent again.",
             webhooks_stopped,
         );
         gauge(
@@ -91,7 +91,7 @@ async fn metrics(State(app): State<Arc<App>>) -> String {
             "How long the oldest webhook to a shop is due.",
             seconds(webhooks_due),
         );
-        gauge("mismatches", "Differences that people must look at.", mismatches);
+        gauge("mismatches", "Mismatches that need manual review.", mismatches);
         if compared.is_some() {
             gauge(
                 "comparison_age_seconds",

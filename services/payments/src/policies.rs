@@ -172,7 +172,7 @@ impl Policies {
         let commission = commission.map(|entry| {
             let share = Share::parse(&entry.share).context("commission.share")?;
             let is_account = (1..=45).contains(&entry.account.trim().len()) && entry.account.is_ascii();
-            anyhow::ensure!(is_account, "commission.account has 1 to 45 characters of ASCII");
+            anyhow::ensure!(is_account, "commission.account has 1 to 45 ASCII characters");
             anyhow::ensure!(
                 !crate::executor::is_own_account(&entry.account),
                 "commission.account is an account of the service itself: open another one for the marketplace"

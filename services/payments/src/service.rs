@@ -160,7 +160,7 @@ fn open_database(address: &str, shutdown: &Shutdown) -> Result<Database, Databas
     for _ in 0..DATABASE_PATIENCE {
         match Database::open(address) {
             Err(error) if error.is_passing() && !shutdown.requested() => {
-                tracing::warn!("the database is not there yet: {error}");
+                tracing::warn!("the database is not reachable yet: {error}");
                 std::thread::park_timeout(DATABASE_PAUSE);
             }
             opened => return opened,

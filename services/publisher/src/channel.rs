@@ -202,7 +202,7 @@ impl FeedChannel {
 /// The thread that answers retransmission requests and sends heartbeats.
 impl Duty for FeedChannel {
     fn do_work(&mut self, now: Nanos) -> anyhow::Result<usize> {
-        lock(&self.publication).do_work(now).context("cannot answer for the feed")
+        lock(&self.publication).do_work(now).context("cannot serve retransmissions of the feed")
     }
 
     fn next_deadline(&self) -> Option<Nanos> {

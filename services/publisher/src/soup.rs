@@ -40,7 +40,10 @@ impl Login {
         from.read_exact(&mut bytes)?;
         let (head, body) = bytes.split_at(3);
         if head != [0, LOGIN_LEN as u8 + 1, b'L'] {
-            return Err(io::Error::new(io::ErrorKind::InvalidData, "the first packet is no login request"));
+            return Err(io::Error::new(
+                io::ErrorKind::InvalidData,
+                "the first packet is not a login request",
+            ));
         }
         let session = body[16..].first_chunk().expect("a login is longer than that");
         Ok(Self { session: *session })

@@ -29,7 +29,7 @@ fn run(arguments: Arguments) -> anyhow::Result<()> {
         (Some(command), _) => command.run(),
         (None, Some(run)) => relay::run(&node::start(&run, Role::Relay)?),
         (None, None) => {
-            anyhow::bail!("say `--config FILE --node NAME` to ship a log, or `keep`, or `takeover`")
+            anyhow::bail!("pass `--config FILE --node NAME` to ship a log, or `keep`, or `takeover`")
         }
     }
 }

@@ -97,7 +97,7 @@ pub(crate) async fn send_message<T: Serialize>(
     message: &T,
 ) -> anyhow::Result<()> {
     let body = encode_within::<MAX_LEN, T>(message)?;
-    to.write_u32_le(u32::try_from(body.len()).context("a message of 4 KiB at the most")?).await?;
+    to.write_u32_le(u32::try_from(body.len()).context("a message of 4 KiB at most")?).await?;
     to.write_all(&body).await?;
     Ok(to.flush().await?)
 }

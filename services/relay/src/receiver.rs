@@ -181,7 +181,7 @@ async fn serve_connection(
         let (mut from, to) = tokio::io::split(tls);
         anyhow::Ok((receive_message::<Hello>(&mut from).await?, from, to))
     };
-    let (hello, from, mut to) = timeout(PEER_TIMEOUT, greet).await.context("it says nothing")??;
+    let (hello, from, mut to) = timeout(PEER_TIMEOUT, greet).await.context("it sends nothing")??;
     let refusal = match hello {
         Hello { version, .. } if version != VERSION => Some(format!(
             "this relay uses version {VERSION}, and that one {version}: install the same release at both sites"
@@ -231,11 +231,11 @@ async fn read(
 ) -> anyhow::Result<()> {
     loop {
         let mut head = [0; size_of::<BatchHeader>()];
-        timeout(PEER_TIMEOUT, from.read_exact(&mut head)).await.context("it has fallen silent")??;
+        timeout(PEER_TIMEOUT, from.read_exact(&mut head)).await.context("it has stopped sending")??;
         let head = BatchHeader::read_from_bytes(&head).expect("as many bytes as it has");
         anyhow::ensure!(head.length as usize <= MAX_BATCH_LEN, "a batch of {} bytes came", { head.length });
         let mut bytes = vec![0; head.length as usize];
-        timeout(PEER_TIMEOUT, from.read_exact(&mut bytes)).await.context("it has fallen silent")??;
+        timeout(PEER_TIMEOUT, from.read_exact(&mut bytes)).await.context("it has stopped sending")??;
         if batches.send((head, bytes)).await.is_err() {
             return Ok(());
         }

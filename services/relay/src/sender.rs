@@ -220,7 +220,7 @@ async fn send(
             to.write_all(&bytes).await?;
             to.flush().await
         };
-        timeout(PEER_TIMEOUT, write).await.context("it takes nothing more")??;
+        timeout(PEER_TIMEOUT, write).await.context("it accepts no more data")??;
     }
     Ok(())
 }
@@ -232,7 +232,7 @@ async fn receive_acknowledgements(
     clock: Clock,
 ) -> anyhow::Result<()> {
     loop {
-        let held = timeout(PEER_TIMEOUT, from.read_u64_le()).await.context("it has fallen silent")??;
+        let held = timeout(PEER_TIMEOUT, from.read_u64_le()).await.context("it has stopped sending")??;
         monitor.held(clock.now(), held);
     }
 }

@@ -46,7 +46,7 @@ impl CopyExtent {
             let scanned = scan(&dir, expected, 0, &mut visit)?;
             if let Some(stop) = &scanned.stop {
                 tracing::warn!(
-                    file = %stop.file.display(), number = stop.number, "the copy ends here: what stands behind was not synced ({})", stop.fault
+                    file = %stop.file.display(), number = stop.number, "the copy ends here: the rest was not synced ({})", stop.fault
                 );
             }
             anyhow::Ok(scanned.last)
@@ -55,7 +55,7 @@ impl CopyExtent {
         anyhow::ensure!(last != Position::GENESIS, "{} holds no frame", data.display());
         // Only the report of what is missing depends on it.
         let sender = SenderState::read(data).unwrap_or_else(|error| {
-            tracing::warn!("{error:#}: how far home was is not known");
+            tracing::warn!("{error:#}: the position of the first site is unknown");
             None
         });
         Ok(Self { last, stamp, events: events.seq.0, sender })
@@ -73,7 +73,11 @@ impl fmt::Display for CopyExtent {
         let Self { last, stamp, events, sender } = self;
         writeln!(f, "held here: frames up to {last}, stamped {}; events up to {events}", UtcTime(*stamp))?;
         let Some(sender) = sender else {
-            return write!(f, "how far home was is not known: everything behind frame {} is lost", last.seq);
+            return write!(
+                f,
+                "the position of the first site is unknown: everything after frame {} is lost",
+                last.seq
+            );
         };
         let (last_contact, first) = (UtcTime(sender.at), last.seq.next());
         match self.missing() {

@@ -80,7 +80,7 @@ impl Bucket {
                 polls += 1;
                 if polls % REPORT_AFTER_POLLS == 0 {
                     let detail = format!(
-                        "no answer of the store of the reports for {} s: {what} is to be {done}",
+                        "no answer of the report store for {} s: {what} is to be {done}",
                         polls / POLLS_PER_SECOND
                     );
                     tracing::warn!(store = %self, "{detail}");

@@ -119,9 +119,9 @@ impl StoreProgress {
 /// The store was written from another history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "the reports tell of {written}, and the exchange has another event of that number (of frame {found}): committed frames were given up \
-     after a power cut (`lockstep recover`). Remove every file whose name is {from:020} from the reports, or move it aside, and start the \
-     reporter again: it writes them again, and says so if those before them are to go too",
+    "the reports include {written}, and the exchange has another event of that number (of frame {found}): committed frames were \
+     given up after a power cut (`lockstep recover`). Remove every file whose name is {from:020} from the reports, or move it aside, \
+     and start the reporter again: it writes them again, and says so if earlier ones must be removed too",
     from = from.0
 )]
 pub struct OtherHistory {

@@ -77,7 +77,7 @@ impl Scrubber {
         let Some(checksum) = Checksum::read(&file) else {
             // It is of a release without checksums, or was copied without its attributes.
             read?;
-            let stored = Checksum::of(&bytes.into()).context("it is no report")?.write(&file);
+            let stored = Checksum::of(&bytes.into()).context("it is not a report")?.write(&file);
             if let Some(error) = stored.err().filter(|_| !std::mem::replace(&mut self.has_warned, true)) {
                 tracing::warn!(%error, "damage in the reports will not be found: keep them on a file system with extended attributes");
             }
@@ -153,7 +153,7 @@ impl Scrubber {
         file.write_all_at(&bytes, 0)?;
         file.set_len(bytes.len() as u64)?;
         // A later release may write other bytes for the same rows.
-        Checksum::of(&bytes).context("it is no report")?.write(file)?;
+        Checksum::of(&bytes).context("it is not a report")?.write(file)?;
         Ok(file.sync_all()?)
     }
 }

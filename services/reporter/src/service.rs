@@ -56,9 +56,9 @@ struct StoreMetrics {
 impl StoreMetrics {
     fn register(registry: &Metrics) -> Self {
         let metrics = Self::default();
-        let help = "Files that were written to the store of the reports";
+        let help = "Files that were written to the report store";
         registry.add("lockstep_reporter_files_written", help, metrics.files.clone());
-        let help = "How often the store of the reports rejected something or did not answer in time";
+        let help = "How often the report store rejected something or did not answer in time";
         registry.add("lockstep_reporter_store_failures", help, metrics.failures.clone());
         metrics
     }
@@ -298,7 +298,7 @@ fn read_progress(
             );
         }
         if retry.fail() {
-            tracing::warn!(%store, "the store of the reports cannot be read at the moment; retrying: {error}");
+            tracing::warn!(%store, "the report store cannot be read at the moment; retrying: {error}");
             report_problem(store, &error);
         }
         retry.pause(shutdown);

@@ -31,7 +31,7 @@ pub enum StoreError {
         source: Box<dyn Error + Send + Sync>,
     },
     /// The store refuses an operation.
-    #[error("{what} cannot be {done} in the store of the reports: {source}")]
+    #[error("{what} cannot be {done} in the report store: {source}")]
     Refused {
         /// The file or folder.
         what: String,
@@ -42,7 +42,7 @@ pub enum StoreError {
     },
     /// A file has the name of a report but is none.
     #[error(
-        "{path} in the store of the reports has the name of a report, and is none: {source}. Move it elsewhere"
+        "{path} in the report store has the name of a report, but is not one: {source}. Move it elsewhere"
     )]
     NotAReport {
         /// Its path.
@@ -52,8 +52,8 @@ pub enum StoreError {
     },
     /// The reports belong to another cluster.
     #[error(
-        "the store of the reports has those of another cluster ({path} is of cluster {found:016x}, this one is {expected:016x}): give \
-         each cluster a store of its own (`store` in the section [reports])"
+        "the report store has those of another cluster ({path} is of cluster {found:016x}, this one is {expected:016x}): give each \
+         cluster a store of its own (`store` in the section [reports])"
     )]
     OtherCluster {
         /// The path of such a file.

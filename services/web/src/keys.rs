@@ -78,7 +78,7 @@ impl ApiKeys {
         // The parser's own message would show the text.
         let entries: BTreeMap<String, Entry> = toml::from_str(text).map_err(|error| {
             let line = text[..error.span().map_or(0, |span| span.start).min(text.len())].matches('\n').count() + 1;
-            anyhow::anyhow!("line {line}: a key is a table [NAME] with comp_id, token and, if need be, password, all of them strings, and optionally manage_accounts or trusted, true or false")
+            anyhow::anyhow!("line {line}: a key is a table [NAME] with comp_id, token and, if required, password, all of them strings, and optionally manage_accounts or trusted, true or false")
         })?;
         let mut keys = Self::default();
         for (name, entry) in entries {
@@ -92,7 +92,7 @@ impl ApiKeys {
                 "key \"{name}\": its session uses FIX 4.2; describe one with FIX 4.4"
             );
             let fits = TOKENS.contains(&token.len()) && token.bytes().all(|b| b.is_ascii_graphic());
-            anyhow::ensure!(fits, "key \"{name}\": a token has 32 to 256 characters of ASCII and no blanks");
+            anyhow::ensure!(fits, "key \"{name}\": a token has 32 to 256 ASCII characters and no spaces");
             let taken = keys.all().find(|key| key.session.id == session.id).map(|key| key.name.clone());
             if let Some(other) = taken {
                 anyhow::bail!("keys \"{other}\" and \"{name}\" have the same session: each needs its own");

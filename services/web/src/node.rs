@@ -136,7 +136,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
             node::listen(if is_unprotected { address } else { configuration.listen_address(node, address) })
                 .and_then(tokio::net::TcpListener::from_std);
         let listener =
-            listener.with_context(|| format!("cannot answer at {address} (the node's field `{what}`)"))?;
+            listener.with_context(|| format!("cannot listen at {address} (the node's field `{what}`)"))?;
         let handles = runtimes.iter().map(|runtime| runtime.handle().clone()).collect();
         tokio::spawn(serve_on(handles, listener, router, server_limits(configuration), tls_identity.clone()));
         let scheme = if tls_identity.is_some() { "https" } else { "http" };
@@ -150,7 +150,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     if let Some(&address) = configuration.extensions.admin.get(&node.id) {
         let own = keys.trusted.as_ref().map(|own| (own.session.id, own.hash()));
         let own = own.context(
-            "admin needs an entry with `trusted = true` in this node's file of keys: see docs/guides/administration.md",
+            "admin needs an entry with `trusted = true` in this node's key file: see docs/guides/administration.md",
         )?;
         let (operators, (control, thread)) = (runtime()?, Control::start(started)?);
         let router = admin::router(&app(ApiKeys::default(), None), control, Arc::clone(&results), own)?;
@@ -226,14 +226,14 @@ fn initial_state(started: &Started, keys: &ApiKeys, hashed_keys: Arc<HashedKeys>
     match std::fs::create_dir_all(&directory) {
         Ok(()) => {
             if let Err(error) = remove_old_history(started, &directory) {
-                tracing::warn!(%error, "no thread can be started that removes the old history");
+                tracing::warn!(%error, "cannot start the thread that removes old history");
             }
             let mut state = state.with_history(directory);
             state.history.trims_postings = started.description.extensions.kept_postings.is_some();
             state
         }
         Err(error) => {
-            tracing::warn!(directory = %directory.display(), %error, "cannot keep the past here: only the last trades, executions and movements can be asked for");
+            tracing::warn!(directory = %directory.display(), %error, "cannot store history: only the last trades, executions and movements can be queried");
             state
         }
     }
@@ -322,7 +322,7 @@ fn session_configs(configuration: &Configuration, keys: &ApiKeys) -> anyhow::Res
 /// How gateways with TLS are authenticated.
 fn trust(GatewayTls { authority, name }: &GatewayTls) -> anyhow::Result<TlsTrust> {
     let name = name.clone().map(ServerName::try_from).transpose();
-    let name = name.context("gateway_name in the section [web] is no name that a certificate can have")?;
+    let name = name.context("gateway_name in the section [web] is not a name that a certificate can have")?;
     Ok(TlsTrust { connector: secrets::client_config(authority, None)?.into(), name })
 }
 
@@ -376,7 +376,7 @@ impl EventHandler {
         if let Err(error) =
             follower::start_scrubber(started, move |pace| crate::scrubber::check_all(&checked, pace))
         {
-            tracing::warn!(%error, "no thread can be started that checks the history");
+            tracing::warn!(%error, "cannot start the thread that checks the history");
         }
         position
     }

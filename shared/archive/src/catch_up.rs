@@ -191,7 +191,7 @@ impl<S> CatchUp<S> {
                 tracing::warn!(
                     next = %at.next,
                     upto = %at.target,
-                    "the stream does not bring this committed frame: looking for it in {owners} logs"
+                    "the stream lacks this committed frame: looking for it in {owners} logs"
                 );
                 self.search(now, at);
                 self.state = State::Probing(at.next);
@@ -315,10 +315,10 @@ fn report_missing(at: &Progress<'_>) {
     let Progress { next, held, target: upto, .. } = at;
     match held {
         Held::UpTo(_) => {
-            tracing::error!(%next, %upto, "no logger has this committed frame any more, archives included, nor a snapshot behind it that can be used: move the missing segments back into `log/archive` of one of them, or have a snapshot taken (`lockstep snapshot`)");
+            tracing::error!(%next, %upto, "no logger has this committed frame any more, archives included, nor a snapshot after it that can be used: move the missing segments back into `log/archive` of one of them, or have a snapshot taken (`lockstep snapshot`)");
         }
         Held::Log(_) => {
-            tracing::error!(%next, %upto, "no logger has the frames behind this log any more, archives included: move the missing segments back into `log/archive` of one of them; or set this logger's whole directory aside and start it with an empty one");
+            tracing::error!(%next, %upto, "no logger has the frames after the end of this log any more, archives included: move the missing segments back into `log/archive` of one of them; or set this logger's whole directory aside and start it with an empty one");
         }
     }
 }

@@ -32,7 +32,7 @@ pub enum SnapshotError {
     },
     /// A damaged file.
     #[error(
-        "{}: {fault}. It does not count and the snapshot before it is taken; it may be deleted, or copied again from another node",
+        "{}: {fault}. It is ignored and the previous snapshot is used; it may be deleted, or copied again from another node",
         file.display()
     )]
     Bad {
@@ -43,7 +43,7 @@ pub enum SnapshotError {
     },
     /// An undamaged file in a format that this build does not read.
     #[error(
-        "{}: {fault}. It is left alone and the snapshot before it is taken; run the build that wrote it to use it",
+        "{}: {fault}. It is left alone and the previous snapshot is used; run the build that wrote it to use it",
         file.display()
     )]
     OtherVersion {
@@ -70,7 +70,7 @@ pub enum SnapshotFault {
         found: u32,
     },
     /// The head's hash does not match.
-    #[error("the head is damaged: its hash is wrong")]
+    #[error("the header is damaged: its hash is wrong")]
     Head,
     /// A file of the first version, which has no definitions.
     #[error(
@@ -81,16 +81,16 @@ pub enum SnapshotFault {
     #[error("it is damaged after its header, in ledger or definitions: their hash is wrong")]
     Metadata,
     /// An impossible length, or reserved bytes that are not zero.
-    #[error("the head holds an impossible length, or bytes where there should be zeros")]
+    #[error("the header has an impossible length, or bytes where there should be zeros")]
     Field,
     /// The file's name and its head disagree.
-    #[error("the head says that it was taken at {found}, the file is named otherwise")]
+    #[error("the header says that it was taken at {found}, which does not match the file name")]
     Name {
         /// The number in the head.
         found: Seq,
     },
     /// The file's length differs from its head.
-    #[error("it has {have} bytes where its head says {need}: it was cut, or copied in part")]
+    #[error("it has {have} bytes where its header says {need}: it was cut, or copied in part")]
     Length {
         /// The found length in bytes.
         have: u64,
@@ -106,7 +106,7 @@ pub enum SnapshotFault {
         reason: String,
     },
     /// A section's length differs from the head.
-    #[error("the {section} unpacks to {have} bytes where the head says {need}")]
+    #[error("the {section} unpacks to {have} bytes where the header says {need}")]
     Unpacked {
         /// The section.
         section: &'static str,
@@ -119,7 +119,7 @@ pub enum SnapshotFault {
     #[error("it is damaged after its header: the hash is wrong")]
     Body,
     /// The digest of the state is wrong, although the file's hash is right.
-    #[error("the digest of its state is {have}, the head says {need}")]
+    #[error("the digest of its state is {have}, the header says {need}")]
     StateDigest {
         /// The computed digest.
         have: Digest,

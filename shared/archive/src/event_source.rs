@@ -109,7 +109,7 @@ impl EventSource for EventFetcher {
         let work = move || fetch(&loggers, computer.as_deref(), from, &sender);
         let started = std::thread::Builder::new().name("fetch events".to_owned()).spawn(work);
         if let Err(error) = &started {
-            tracing::warn!(%error, "no thread can be started to fetch events");
+            tracing::warn!(%error, "cannot start the thread that fetches events");
         }
         // The thread of an earlier request ends, since its receiver is dropped.
         self.pieces = started.is_ok().then_some(pieces);

@@ -67,7 +67,7 @@ pub enum ClientError {
         reason: String,
     },
     /// The received metadata is damaged, or that of another snapshot.
-    #[error("what {} sent of snapshot {seq} does not count: {fault}", display(*.peer))]
+    #[error("what {} sent of snapshot {seq} is invalid: {fault}", display(*.peer))]
     Metadata {
         /// The logger.
         peer: SocketAddr,

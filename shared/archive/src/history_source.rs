@@ -389,7 +389,7 @@ impl<F: SnapshotLoader> FetchThread<F> {
                     tracing::warn!(%logger, %error, last = ?after.first(), "this logger's log cannot be read");
                 }
                 Err(FetchError::NotHeld) => {
-                    tracing::warn!(%logger, after = ?after.first(), %upto, "this logger's log, archive included, does not hold the frames behind this position");
+                    tracing::warn!(%logger, after = ?after.first(), %upto, "this logger's log, archive included, does not hold the frames after this position");
                     is_not_held = true;
                 }
             }

@@ -108,7 +108,7 @@ pub(crate) enum MessageError {
     Io(#[from] io::Error),
     #[error(transparent)]
     Control(#[from] ControlError),
-    #[error("a message of {0} bytes is longer than any")]
+    #[error("a message of {0} bytes exceeds the limit")]
     Long(u32),
 }
 

@@ -115,7 +115,7 @@ impl ReportThread {
                         tracing::error!(
                             sessions,
                             error,
-                            "what clients have missed is not had from any logger; they wait for it, and it is tried on"
+                            "no logger sends the reports that clients have missed; retrying while they wait"
                         );
                     }
                     self.waiting.extend(batch);

@@ -65,10 +65,7 @@ impl Bucket {
                 }
             };
             let Some(pause) = pauses.next().filter(|_| is_temporary) else { return Err(error) };
-            tracing::warn!(
-                "{} does not answer as it should, and is asked again in {pause} s: {error}",
-                self.url
-            );
+            tracing::warn!("{} has failed, and is retried in {pause} s: {error}", self.url);
             std::thread::park_timeout(Duration::from_secs(pause));
         }
     }

@@ -258,7 +258,7 @@ impl<S: Socket> Publication for MulticastPublication<S> {
             tracing::error!(
                 frames = overrun - self.overrun_logged,
                 destination = %self.destination,
-                "the network took nothing for so long that frames were forgotten before they were sent; raise the ring"
+                "the network was blocked for so long that frames were overwritten before they were sent; raise the ring"
             );
             self.overrun_logged = overrun;
         }
@@ -409,8 +409,8 @@ impl<S: Socket> MulticastSubscription<S> {
                     missing = expected,
                     behind = self.receiver.lag(),
                     sources = ?self.repair_sources,
-                    "a message is missing and no source has answered with it; nothing goes on here until one does. Is a \
-                     logger that has it down? Compare `lockstep log verify` of all loggers"
+                    "a message is missing and no source has answered with it; this node waits until one does. Is a logger that has \
+                     it down? Compare `lockstep log verify` of all loggers"
                 );
             }
             if let Some(to) = self.repair_source(attempt)

@@ -16,7 +16,7 @@ pub struct Zone(TimeZone);
 /// No time zone has this name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "\"{name}\" is no time zone: write an IANA name, as in \"Europe/Zurich\"{}",
+    "\"{name}\" is not a time zone: write an IANA name, as in \"Europe/Zurich\"{}",
     nearest.as_ref().map(|nearest| format!("; did you mean \"{nearest}\"?")).unwrap_or_default()
 )]
 pub struct UnknownZone {
@@ -99,7 +99,7 @@ impl fmt::Display for Zone {
 /// # Errors
 /// The text is no time of day.
 pub fn parse_time(text: &str) -> Result<Time, String> {
-    let refused = || format!("\"{text}\" is no time of day: write hours and minutes, as in \"17:30\"");
+    let refused = || format!("\"{text}\" is not a time of day: write hours and minutes, as in \"17:30\"");
     let numbers = text.trim().split(':').map(|part| {
         let digits = (1..=2).contains(&part.len()) && part.bytes().all(|b| b.is_ascii_digit());
         digits.then(|| part.parse::<i8>().ok()).flatten()
@@ -126,7 +126,7 @@ pub fn parse_date(text: &str) -> Result<Date, String> {
         }
         _ => None,
     };
-    date.ok_or_else(|| format!("\"{text}\" is no day: write year, month and day, as in \"2026-12-24\""))
+    date.ok_or_else(|| format!("\"{text}\" is not a day: write year, month and day, as in \"2026-12-24\""))
 }
 
 const WEEKDAY_NAMES: [(Weekday, &str); 7] = [
@@ -179,7 +179,9 @@ fn bit(day: Weekday) -> u8 {
 pub fn parse_weekday(text: &str) -> Result<Weekday, String> {
     let name = text.trim().to_ascii_lowercase();
     let named = WEEKDAY_NAMES.iter().find(|(_, full)| *full == name || full[..3] == name);
-    named.map(|(day, _)| *day).ok_or_else(|| format!("\"{text}\" is no weekday: write \"monday\" or \"mon\""))
+    named
+        .map(|(day, _)| *day)
+        .ok_or_else(|| format!("\"{text}\" is not a weekday: write \"monday\" or \"mon\""))
 }
 
 #[cfg(test)]
@@ -202,7 +204,7 @@ mod tests {
             assert_eq!(Zone::named(wrong).expect_err(wrong).nearest.as_deref(), Some(nearest), "{wrong}");
         }
         let unlike = Zone::named("%").expect_err("no name").to_string();
-        assert_eq!(unlike, "\"%\" is no time zone: write an IANA name, as in \"Europe/Zurich\"");
+        assert_eq!(unlike, "\"%\" is not a time zone: write an IANA name, as in \"Europe/Zurich\"");
     }
 
     #[test]

@@ -29,7 +29,7 @@ pub enum ControlError {
     )]
     Version(u16),
     /// It exceeds the size limit, or has another type.
-    #[error("a control message is not of the expected shape")]
+    #[error("a control message is malformed")]
     Shape,
 }
 

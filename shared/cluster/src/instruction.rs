@@ -260,7 +260,7 @@ pub enum InstructionRefusal {
     Expired,
     /// The operator who gives it has not signed it.
     #[error(
-        "it is not signed, and this cluster describes operators: name yours with --by, and your key with --key"
+        "it is not signed, and this cluster has operators: name yours with --by, and your key with --key"
     )]
     Unsigned,
     /// The configuration has no operator of this name.
@@ -290,7 +290,7 @@ pub enum InstructionRefusal {
     OperatorMismatch,
     /// No node with this id can be promoted or drained.
     #[error(
-        "node {0} is no sequencer, engine or gateway: other nodes can be stopped without draining, as long as a majority of them keeps running"
+        "node {0} is not a sequencer, engine or gateway: other nodes can be stopped without draining, as long as a majority of them keeps running"
     )]
     NoSuchNode(NodeId),
     /// A gateway cannot be promoted.

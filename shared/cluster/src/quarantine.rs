@@ -37,8 +37,8 @@ pub struct StoppedEngine {
 pub enum QuarantineRefusal {
     /// An engine has executed it, so clients may know its result.
     #[error(
-        "engine {engine} is here and has executed it (it stands at frame {}): clients may know what came of it, and engines that leave \
-         it out would differ. Find out why the other engine cannot execute it: another build, another machine?",
+        "engine {engine} has executed it (it is at frame {}): clients may know its result, and engines that leave it out would \
+         differ. Find out why the other engine cannot execute it: another build, another machine?",
         at.seq
     )]
     Executed {
@@ -49,7 +49,7 @@ pub enum QuarantineRefusal {
     },
     /// No present engine has stopped before it.
     #[error(
-        "no engine is here that stops before it: start the engine that panicked, and name the frame that it says"
+        "no running engine stops before it: start the engine that panicked, and name the frame that it reports"
     )]
     NoEngineStopped,
     /// An engine has stopped before another command.

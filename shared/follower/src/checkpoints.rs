@@ -92,11 +92,11 @@ impl Checkpoints {
                 .and_then(|file| self.begin_with(&file, restore))
             {
                 Ok(position) => {
-                    tracing::info!(at = %position, "begun with this node's own checkpoint");
+                    tracing::info!(at = %position, "restored from this node's own checkpoint");
                     return position;
                 }
                 Err(error) => {
-                    tracing::warn!(%event, file = %path.display(), "a checkpoint is passed over: {error:#}");
+                    tracing::warn!(%event, file = %path.display(), "a checkpoint is skipped: {error:#}");
                 }
             }
             if self.shutdown.requested() {
@@ -106,11 +106,11 @@ impl Checkpoints {
         for file in self.kept_by_loggers() {
             match self.begin_with(&file, restore) {
                 Ok(position) => {
-                    tracing::info!(at = %position, "begun with the checkpoint of another {}: what only that one has written is not here", self.role);
+                    tracing::info!(at = %position, "restored from the checkpoint of another {}: what only that one has written is not here", self.role);
                     return position;
                 }
                 Err(error) => {
-                    tracing::info!("the loggers' checkpoint of a {} is passed over: {error:#}", self.role);
+                    tracing::info!("the loggers' checkpoint of a {} is skipped: {error:#}", self.role);
                 }
             }
         }
@@ -242,7 +242,7 @@ impl Checkpoints {
         });
         match std::thread::Builder::new().name("checkpoint".to_owned()).spawn(work) {
             Ok(thread) => self.writing = Some(Writing { thread, is_stored }),
-            Err(error) => tracing::warn!(%error, "no thread can be started that writes a checkpoint"),
+            Err(error) => tracing::warn!(%error, "cannot start the thread that writes a checkpoint"),
         }
     }
 

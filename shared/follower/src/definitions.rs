@@ -50,8 +50,8 @@ fn read_events(
 ) -> anyhow::Result<Option<Outbound>> {
     let mut last = None;
     while !bytes.is_empty() {
-        let length = usize::from(prelude::peek(bytes).context("what a logger sent is no event")?.length);
-        let event = Event::read(bytes.get(..length).context("what a logger sent breaks off in an event")?)?;
+        let length = usize::from(prelude::peek(bytes).context("a logger sent an invalid event")?.length);
+        let event = Event::read(bytes.get(..length).context("a logger sent a truncated event")?)?;
         // An event of a later release may be unknown.
         if let Ok(data) = event.data() {
             handle(&data, event.attachments());

@@ -151,9 +151,9 @@ impl ClientConnections {
         let address = address.into();
         let listener = node::listen(address).map_err(|error| match error.kind() {
             io::ErrorKind::AddrInUse => anyhow::anyhow!(
-                "port in use: FIX clients cannot be listened for at {address}; stop the other process or configure another port"
+                "port in use: cannot listen for clients at {address}; stop the other process or configure another port"
             ),
-            _ => anyhow::anyhow!("FIX clients cannot be listened for at {address}: {error}"),
+            _ => anyhow::anyhow!("cannot listen for clients at {address}: {error}"),
         })?;
         let mut listener = TcpListener::from_std(listener);
         self.poll.registry().register(&mut listener, Token(self.listeners.len()), Interest::READABLE)?;

@@ -51,14 +51,14 @@ pub enum ConnectionRefusal {
 impl fmt::Display for ConnectionRefusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::NotLogon => "what came first is no Logon",
+            Self::NotLogon => "its first message is not a Logon",
             Self::LogonTooLong => "its first message is longer than a Logon may be (fix.max_logon)",
             Self::NoProxyHeader => "it comes from fix.proxies, and does not begin with a header of the PROXY protocol: turn that on at the load balancer",
             Self::TlsFailed => "its TLS has failed",
             Self::CertificateMismatch => "its certificate does not name this SenderCompID(49)",
             Self::LogonTimeout => "no Logon came in time",
             Self::PasswordCheckTimeout => "its password could not be checked in time, too many log on at once",
-            Self::TooMuchData => "too much came before its Logon was answered",
+            Self::TooMuchData => "it sent too much before its Logon was answered",
             Self::WrongPassword => "wrong Username(553) or Password(554)",
             Self::NoPassword => "no credential for this SenderCompID(49)",
             Self::Throttled => "too many of its Logons have failed (fix.failed_logons)",
@@ -98,14 +98,14 @@ impl RefusalLog {
     pub fn log_refusal(&mut self, now: Nanos, refusal: ConnectionRefusal, from: IpAddr, client: &[u8]) {
         if let Some(unlogged) = self.due(now, refusal) {
             let client = Printable(client);
-            tracing::warn!(%from, %client, unsaid = unlogged, "turned a connection away: {refusal}");
+            tracing::warn!(%from, %client, unsaid = unlogged, "rejected a connection: {refusal}");
         }
     }
 
     /// Logs a connection whose TLS failed.
     pub fn log_tls_error(&mut self, now: Nanos, from: IpAddr, error: &dyn fmt::Display) {
         if let Some(unlogged) = self.due(now, ConnectionRefusal::TlsFailed) {
-            tracing::warn!(%from, unsaid = unlogged, "turned a connection away: {}: {error}", ConnectionRefusal::TlsFailed);
+            tracing::warn!(%from, unsaid = unlogged, "rejected a connection: {}: {error}", ConnectionRefusal::TlsFailed);
         }
     }
 }

@@ -75,7 +75,7 @@ impl ShedReporter {
             tracing::warn!(
                 refused = shed.total() - self.logged.total(),
                 why,
-                "new orders are refused at the edge"
+                "the gateway rejects new orders"
             );
             (self.logged, self.logged_at) = (*shed, now);
         }

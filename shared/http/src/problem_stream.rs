@@ -30,13 +30,13 @@ fn describe(response: &[u8], limits: &ServerLimits) -> Option<Vec<u8>> {
     let rest = response.strip_prefix(b"HTTP/1.1 4").filter(|rest| rest.ends_with(b"\r\n\r\n"))?;
     let is_bare = rest.windows(19).any(|part| part.eq_ignore_ascii_case(b"content-length: 0\r\n"));
     let (status, code, detail) = match rest.first_chunk::<2>().filter(|_| is_bare)? {
-        b"00" => (StatusCode::BAD_REQUEST, "malformedRequest", "this is no HTTP request".to_owned()),
-        b"14" => (StatusCode::URI_TOO_LONG, "headTooLarge", "the address is too long".to_owned()),
+        b"00" => (StatusCode::BAD_REQUEST, "malformedRequest", "this is not an HTTP request".to_owned()),
+        b"14" => (StatusCode::URI_TOO_LONG, "headTooLarge", "the URL is too long".to_owned()),
         b"31" => (
             StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
             "headTooLarge",
             format!(
-                "address and headers must have {} bytes and {} lines at the most",
+                "URL and headers must have {} bytes and {} lines at most",
                 limits.max_head_bytes, limits.max_headers
             ),
         ),

@@ -69,7 +69,7 @@ impl Signer {
 /// # Errors
 /// Why webhooks cannot be sent there.
 pub fn check_url(url: &str, allows_loopback: bool) -> Result<(), String> {
-    let uri: Uri = url.parse().map_err(|_| "is no address such as https://shop.example.com/hook")?;
+    let uri: Uri = url.parse().map_err(|_| "is not an address such as https://shop.example.com/hook")?;
     let authority = uri.authority().ok_or("needs a host, as in https://shop.example.com/hook")?;
     if authority.as_str().contains('@') {
         return Err(
@@ -100,7 +100,7 @@ pub fn check_url(url: &str, allows_loopback: bool) -> Result<(), String> {
         Ok(IpAddr::V6(ip)) => ip.is_unicast_link_local() || ip.is_unspecified() || ip.is_multicast(),
         Err(_) => false,
     };
-    if is_local { Err("is no address of a receiver".to_owned()) } else { Ok(()) }
+    if is_local { Err("is not an address of a receiver".to_owned()) } else { Ok(()) }
 }
 
 #[cfg(test)]

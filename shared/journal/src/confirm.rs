@@ -59,7 +59,7 @@ fn confirm_file(path: &Path, differs: &dyn Fn()) -> io::Result<()> {
     if !compare_with_disk(path)?.differs {
         return Ok(());
     }
-    Err(io::Error::other("the disk confirms what is written, and holds something else"))
+    Err(io::Error::other("the disk confirmed a write, but returns other data"))
 }
 
 /// How the cached contents of a file relate to the disk.

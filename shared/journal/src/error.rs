@@ -155,8 +155,8 @@ pub enum JournalError {
     },
     /// A segment does not end where its seal says.
     #[error(
-        "{} was sealed with the numbers {first} to {last}, and these do not stand in one segment any more: it was changed or \
-         taken away. Set this directory aside and restore it from another logger",
+        "{} was sealed with the numbers {first} to {last}, and these are not in one segment any more: it was changed or removed. Set \
+         this directory aside and restore it from another logger",
         file.display()
     )]
     Unsealed {
@@ -169,8 +169,8 @@ pub enum JournalError {
     },
     /// A segment whose records are valid but differ from the sealed ones.
     #[error(
-        "{}: numbers {first} to {last} are whole, and not what was sealed: the hash of them is {found} and was {sealed}. \
-         This segment was rewritten: compare this directory with another logger's",
+        "{}: numbers {first} to {last} are intact, but not what was sealed: the hash of them is {found} and was {sealed}. This \
+         segment was rewritten: compare this directory with another logger's",
         file.display()
     )]
     Rewritten {
@@ -195,8 +195,8 @@ pub enum JournalError {
     },
     /// A sync or a truncation failed. The contents of the disk are unknown, so nothing is written any more.
     #[error(
-        "writing {} failed ({reason}) and the journal takes nothing more: check the disk, restart this node, and let it \
-         verify what is there",
+        "writing {} failed ({reason}) and the journal accepts no more writes: check the disk, restart this node, and let it verify \
+         what is there",
         dir.display()
     )]
     Failed {
@@ -239,7 +239,7 @@ pub enum HeaderFault {
     #[error("the header names an unknown stream, an impossible length or an impossible first number")]
     Field,
     /// File name and header disagree.
-    #[error("the header says that it begins with number {found}, the file is named otherwise")]
+    #[error("the header says that it begins with number {found}, which does not match the file name")]
     Name {
         /// The first number in the header.
         found: u64,
@@ -256,7 +256,7 @@ pub enum RecordFault {
     #[error("{0}")]
     Message(#[from] FrameError),
     /// The number is not the next one.
-    #[error("number {expected} should come, {found} came")]
+    #[error("expected number {expected}, found {found}")]
     Number {
         /// The next number.
         expected: u64,

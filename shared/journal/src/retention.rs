@@ -146,7 +146,7 @@ pub fn link_archive(
     match std::fs::read_link(link) {
         Ok(store) if !store.starts_with(root) => {
             let text = format!(
-                "{} leads there, and {} is configured: move the files to it and let the link lead to them",
+                "{} points there, and {} is configured: move the files to it and let the link point to them",
                 link.display(),
                 root.display()
             );

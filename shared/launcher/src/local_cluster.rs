@@ -253,7 +253,7 @@ impl LocalCluster {
             anyhow::ensure!(!shutdown.requested(), "stopped while waiting for the cluster to be up");
             anyhow::ensure!(
                 self.clock.now().since(progressed) < START_TIMEOUT,
-                "the cluster does not come up: {} not up, and for {} s none came nearer to it",
+                "the cluster does not come up: {} not up, and no node has made progress for {} s",
                 missing.join(", "),
                 START_TIMEOUT.0 / Nanos::SECOND.0
             );
@@ -296,10 +296,10 @@ impl LocalCluster {
             if missing.is_empty() {
                 return Ok(());
             }
-            anyhow::ensure!(!shutdown.requested(), "stopped while waiting for everyone to have everything");
+            anyhow::ensure!(!shutdown.requested(), "stopped while waiting for all nodes to catch up");
             anyhow::ensure!(
                 self.clock.now() < until,
-                "waited {} s for everyone to have everything; still missing: {}",
+                "waited {} s for all nodes to catch up; still missing: {}",
                 timeout.0 / Nanos::SECOND.0,
                 missing.join("; ")
             );
@@ -554,6 +554,6 @@ fn existing(binary: PathBuf) -> anyhow::Result<PathBuf> {
 
 /// The directory of this program, which is that of the nodes' binaries.
 pub fn binaries_beside_this_one() -> anyhow::Result<PathBuf> {
-    let this = std::env::current_exe().context("cannot find out where this program lies")?;
-    Ok(this.parent().context("this program lies nowhere")?.to_owned())
+    let this = std::env::current_exe().context("cannot find the path of this program")?;
+    Ok(this.parent().context("the path of this program has no directory")?.to_owned())
 }

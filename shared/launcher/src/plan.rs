@@ -72,7 +72,7 @@ pub struct LocalPlan {
     pub cancel_when_gone: bool,
     /// How far from the reference price an order may be priced, in percent of the start price; `None` is no limit.
     pub collar_percent: Option<u8>,
-    /// What carries the groups.
+    /// The transport between nodes.
     pub transport: Transport,
     /// The directory of the media driver, if Aeron carries the streams.
     pub aeron: Option<PathBuf>,

@@ -3,7 +3,7 @@
 /// The shape of a cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum Shape {
-    /// One process with one node of each role: for development. Its end stops the exchange.
+    /// One process with one node of each role: for development. The cluster stops when it exits.
     Development,
     /// Three processes, each with a sequencer, an engine, a logger, a supervisor and a gateway. Any one may die.
     ThreeHosts,
@@ -42,7 +42,7 @@ impl Shape {
 pub const DEVELOPMENT_SECTIONS: [(&str, &str); 2] = [
     (
         "[timing]",
-        "election = \"50ms\"    # a single supervisor waits for no other\nstatus = \"50ms\"      # how often a node says how it is\n",
+        "election = \"50ms\"    # a single supervisor waits for no other\nstatus = \"50ms\"      # how often a node reports its status\n",
     ),
     (
         "[log]",

@@ -170,10 +170,7 @@ pub fn prepare(
     let metrics = Metrics::of(&configuration, &node, health::current(), clock);
     if let Some(address) = node.listeners.metrics {
         metrics.serve(configuration.listen_address(&node, address)).with_context(|| {
-            format!(
-                "cannot answer for the metrics of node \"{}\" at {address} (its field `metrics`)",
-                node.name
-            )
+            format!("cannot serve the metrics of node \"{}\" at {address} (its field `metrics`)", node.name)
         })?;
     }
     disk::watch(&configuration, &node, &metrics, clock, &shutdown)

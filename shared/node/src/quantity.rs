@@ -41,7 +41,7 @@ pub fn parse_duration(text: &str) -> Result<Nanos, String> {
     ];
     scaled(text, &units).map(Nanos).ok_or_else(|| {
         format!(
-            "\"{text}\" is no duration: write a whole number and ns, us, ms, s, min, h or d, as in \"10ms\""
+            "\"{text}\" is not a duration: write a whole number and ns, us, ms, s, min, h or d, as in \"10ms\""
         )
     })
 }
@@ -49,7 +49,7 @@ pub fn parse_duration(text: &str) -> Result<Nanos, String> {
 /// Parses a size in bytes.
 pub fn parse_size(text: &str) -> Result<u64, String> {
     scaled(text, &[("B", 1), ("KiB", 1 << 10), ("MiB", 1 << 20), ("GiB", 1 << 30)]).ok_or_else(|| {
-        format!("\"{text}\" is no size: write a whole number and B, KiB, MiB or GiB, as in \"64MiB\"")
+        format!("\"{text}\" is not a size: write a whole number and B, KiB, MiB or GiB, as in \"64MiB\"")
     })
 }
 
@@ -57,7 +57,7 @@ pub fn parse_size(text: &str) -> Result<u64, String> {
 pub fn parse_share(text: &str) -> Result<u32, String> {
     let refused = || {
         format!(
-            "\"{text}\" is no share: write 0% to 100%, at most one digit after the decimal point, as in \"5%\""
+            "\"{text}\" is not a share: write 0% to 100%, at most one digit after the decimal point, as in \"5%\""
         )
     };
     let (number, unit) = split(text);
@@ -70,7 +70,7 @@ pub fn parse_share(text: &str) -> Result<u32, String> {
 
 /// Parses a decimal number into units of ten to the minus `decimals`: "12.5" with two decimals is 1250.
 pub fn parse_scaled(text: &str, decimals: u8) -> Result<i128, String> {
-    let refused = || format!("\"{text}\" is no number with at most {decimals} decimals, as in \"1250\"");
+    let refused = || format!("\"{text}\" is not a number with at most {decimals} decimals, as in \"1250\"");
     let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
     let digits = |text: &str| text.bytes().all(|b| b.is_ascii_digit());
     let fits = fraction.len() <= usize::from(decimals) && !text.ends_with('.');

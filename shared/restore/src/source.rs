@@ -55,7 +55,7 @@ impl Source {
     pub fn open(root: &Path, cluster: u64, until: Option<Until>) -> anyhow::Result<Self> {
         ensure!(
             root.is_dir(),
-            "{} is no directory: name a backup, an archive or a logger's directory",
+            "{} is not a directory: name a backup, an archive or a logger's directory",
             root.display()
         );
         let (mut logs, mut errors) = (Vec::new(), Vec::new());

@@ -134,7 +134,7 @@ impl DatagramSealer {
 pub enum DatagramError {
     /// It has no seal, or one of another key.
     #[error(
-        "it has no seal of this cluster's key: the sender has another network.key, or is no node of this cluster"
+        "it has no seal of this cluster's key: the sender has another network.key, or is not a node of this cluster"
     )]
     NotAuthentic,
     /// It was sent to another port.

@@ -35,7 +35,7 @@ pub enum SecretsError {
         path: PathBuf,
     },
     /// It is not UTF-8 text.
-    #[error("{}: this is no text in UTF-8; save it as UTF-8", path.display())]
+    #[error("{}: this is not text in UTF-8; save it as UTF-8", path.display())]
     Encoding {
         /// The file.
         path: PathBuf,

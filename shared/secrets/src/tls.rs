@@ -56,7 +56,7 @@ impl TlsIdentity {
         match server_config(files) {
             Ok(config) => {
                 *self.0.write().unwrap_or_else(PoisonError::into_inner) = config;
-                tracing::info!(file = %files.certificate.display(), "the certificates were read again: they count for new connections");
+                tracing::info!(file = %files.certificate.display(), "the certificates were read again: they apply to new connections");
             }
             Err(error) => tracing::error!("{error:#}; the certificates that were read before stay in force"),
         }
@@ -88,7 +88,7 @@ pub fn server_config(files: &Tls) -> anyhow::Result<Arc<ServerConfig>> {
     };
     let (chain, key) = (certificates(&files.certificate)?, key(&files.key)?);
     let mut config = builder.with_single_cert(chain, key).with_context(|| {
-        format!("{} and {} do not go together", files.certificate.display(), files.key.display())
+        format!("{} and {} do not match", files.certificate.display(), files.key.display())
     })?;
     // No session resumption: it would accept a client certificate that has expired since.
     config.session_storage = Arc::new(NoServerSessionStorage {});
@@ -108,11 +108,9 @@ pub fn client_config(authority: &Path, own: Option<(&Path, &Path)>) -> anyhow::R
         .with_root_certificates(roots(authority)?);
     let config = match own {
         None => config.with_no_client_auth(),
-        Some((certificate, secret)) => {
-            config.with_client_auth_cert(certificates(certificate)?, key(secret)?).with_context(|| {
-                format!("{} and {} do not go together", certificate.display(), secret.display())
-            })?
-        }
+        Some((certificate, secret)) => config
+            .with_client_auth_cert(certificates(certificate)?, key(secret)?)
+            .with_context(|| format!("{} and {} do not match", certificate.display(), secret.display()))?,
     };
     Ok(Arc::new(config))
 }
@@ -169,7 +167,7 @@ mod tests {
         crate::write(&files.key, "nothing").unwrap();
         assert!(refusal().contains("gateway.key holds no private key"), "{}", refusal());
         crate::write(&files.key, &other.signing_key.serialize_pem()).unwrap();
-        assert!(refusal().contains("do not go together"), "{}", refusal());
+        assert!(refusal().contains("do not match"), "{}", refusal());
         std::fs::set_permissions(&files.key, std::fs::Permissions::from_mode(0o644)).unwrap();
         assert!(refusal().contains("every user of this host"), "{}", refusal());
         crate::write(&files.key, &one.signing_key.serialize_pem()).unwrap();

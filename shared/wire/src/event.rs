@@ -136,7 +136,7 @@ impl CopyOf {
     #[must_use]
     pub fn new(back: u8, session: SessionId) -> Self {
         let [a, b, c, none] = session.0.to_le_bytes();
-        assert!(none == 0, "session numbers have three bytes at the most");
+        assert!(none == 0, "session numbers have three bytes at most");
         Self { back, session: [a, b, c] }
     }
 }

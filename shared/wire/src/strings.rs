@@ -26,7 +26,7 @@ pub enum IdError {
     #[error("is empty")]
     Empty,
     /// It is longer than [`MAX_ID_LEN`].
-    #[error("has {0} bytes, and {MAX_ID_LEN} are the limit")]
+    #[error("has {0} bytes, and {MAX_ID_LEN} is the limit")]
     TooLong(usize),
     /// It is not UTF-8, or has a control character.
     #[error("is not UTF-8, or has a control character")]

@@ -173,7 +173,7 @@ impl Client {
             }
             Err(error) if peer.reachable.swap(false, Ordering::Relaxed) => {
                 tracing::warn!(
-                    "supervisor {} at {} cannot be asked: {error}",
+                    "supervisor {} at {} cannot be reached: {error}",
                     self.target,
                     seal::names::display(peer.address)
                 );

@@ -55,7 +55,7 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
             .into());
         }
         if self.gate.uncommitted() > 0 && self.catch_up.is_stalled(now, &self.progress()) {
-            tracing::warn!(behind = %self.gate.last_committed(), executed = %self.gate.last_taken(), upto = %self.gate.committed(), "the stream does not bring the next committed frame, and what this engine has executed since may be void: rebuilding from the log");
+            tracing::warn!(behind = %self.gate.last_committed(), executed = %self.gate.last_taken(), upto = %self.gate.committed(), "the stream lacks the next committed frame, and what this engine has executed since may be void: rebuilding from the log");
             self.rebuild(now);
         }
         let mut work = 0;
@@ -172,7 +172,7 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
             epoch = self.gate.epoch().0,
             committed = %self.gate.last_committed(),
             executed = %self.gate.last_taken(),
-            "astray: the new epoch's history leaves what this engine has executed, at the void place; rebuilding from the log"
+            "this engine has executed frames that the new epoch has discarded; rebuilding from the log"
         );
         self.rebuild(now);
     }

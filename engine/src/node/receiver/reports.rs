@@ -99,8 +99,8 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
             within_seconds = summary.within.0 / Nanos::SECOND.0,
             successor_waits_ms = millis(self.failover.takeover_after(now)),
             described_ms = millis(self.settings.failover_timeouts.takeover),
-            "engines took over although the one before was alive: it got no processor for longer than `timing.takeover`. The successor \
-             waits longer while that goes on. Give the engines cores or a priority of their own, or raise `timing.takeover`"
+            "engines took over although the hot one was alive: it got no CPU time for longer than `timing.takeover`. The successor \
+             waits longer while that lasts. Give the engines cores or a priority of their own, or raise `timing.takeover`"
         );
     }
 

@@ -53,7 +53,7 @@ pub enum SnapshotError {
     #[error("the snapshot cannot be read: {0}")]
     Io(#[from] io::Error),
     /// The bytes are something else.
-    #[error("these bytes are no snapshot of an exchange")]
+    #[error("these bytes are not a snapshot of an exchange")]
     Foreign,
     /// Another release has written them.
     #[error(
@@ -71,8 +71,8 @@ pub enum SnapshotError {
     },
     /// It was taken with other limits before rules 4: this engine would reject orders that the cluster accepted, or the other way round.
     #[error(
-        "the snapshot was taken with the limit `{name}` at {taken}, this engine has {granted}: every engine of a history runs with \
-         the same, so put it back in the configuration"
+        "the snapshot was taken with the limit `{name}` at {taken}, this engine has {granted}: every engine of a history needs the \
+         same limit, so restore it in the configuration"
     )]
     OtherLimits {
         /// The field of [`Limits`].

@@ -414,7 +414,7 @@ impl<O: Outbox> Core<O> {
         let length = Excerpt::new(message.get(tags::BODY_LENGTH).unwrap_or_default());
         let Ok(seq) = message.seq() else {
             let text = format_args!(
-                "Message too long: BodyLength(9)={length}, a message has at most {most} bytes; its MsgSeqNum(34) does not stand in its header"
+                "Message too long: BodyLength(9)={length}, a message has at most {most} bytes; its MsgSeqNum(34) is not in its header"
             );
             return self.logout_and_close(DisconnectReason::NoSeqNum, text);
         };

@@ -109,7 +109,7 @@ pub enum DisconnectReason {
     #[error("the peer refused our Logon")]
     PeerRefused,
     /// More bytes wait unread than the configuration allows.
-    #[error("the peer sends more than may wait unread")]
+    #[error("the peer has overflowed the receive buffer")]
     InboxOverflow,
 }
 

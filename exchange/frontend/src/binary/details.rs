@@ -35,7 +35,7 @@ pub(super) fn attach(
         for (name, code, tag, value) in codes.into_iter().filter(|(_, code, ..)| *code != 0) {
             if !Version::Fix44.dictionary().has_format(tag, &value) {
                 return Err(format!(
-                    "party {number}: {name} is {code}, which is no value of tag {tag} in FIX 4.4"
+                    "party {number}: {name} is {code}, which is not a value of tag {tag} in FIX 4.4"
                 )
                 .into());
             }
@@ -44,7 +44,7 @@ pub(super) fn attach(
     }
     if bytes.len() > MAX_REPEATED_BYTES {
         return Err(format!(
-            "parties take {} bytes in FIX, and {MAX_REPEATED_BYTES} are the limit",
+            "parties take {} bytes in FIX, and {MAX_REPEATED_BYTES} is the limit",
             bytes.len()
         )
         .into());

@@ -205,7 +205,7 @@ impl RequestReader<'_> {
                 self.batch(batch.token, &encode_operations(&batch.operations)?)?
             }
             ClientMessage::EncodedLedgerBatch(batch) => self.batch(batch.token, &batch.operations)?,
-            _ => return Err("this message is no request".into()),
+            _ => return Err("this message is not a request".into()),
         })
     }
 
@@ -284,7 +284,7 @@ impl RequestReader<'_> {
     fn mass_quote(&mut self, message: &sbe::quotes::MassQuote) -> Result<Request, Invalid> {
         if message.quotes.len() > MAX_QUOTES {
             let text = format!(
-                "the message has {} entries, and {MAX_QUOTES} are the limit: divide it",
+                "the message has {} entries, and {MAX_QUOTES} is the limit: split it",
                 message.quotes.len()
             );
             return Err(Invalid { code: RejectCode::TooLong, text });
@@ -363,7 +363,7 @@ impl RequestReader<'_> {
         let operations = Operations::read(operations).map_err(|error| match error {
             BatchError::Size if !operations.is_empty() => Invalid {
                 code: RejectCode::TooLong,
-                text: format!("{error}, a transfer 117 and its metadata: divide it"),
+                text: format!("{error}, a transfer 117 and its metadata: split it"),
             },
             _ => error.to_string().into(),
         })?;
@@ -460,7 +460,7 @@ fn encode_operation(
 ) -> Result<(), Invalid> {
     let Operation { kind, currency, code, amount, reference, .. } = *operation;
     if let Some(field) = unused_field(operation) {
-        return Err(format!("{field} does not go with the kind {kind:?}").into());
+        return Err(format!("{field} is not allowed with the kind {kind:?}").into());
     }
     attach_details(operation, details)?;
     let mut write = |action: Action<'_>| {
@@ -531,7 +531,7 @@ fn attach_details(operation: &Operation, details: &mut AttachmentBuffer) -> Resu
     match operation.metadata.len() {
         0 => {}
         1..=MAX_METADATA_LEN => details.add_bytes(AttachmentKind::Metadata, &operation.metadata),
-        len => return Err(format!("metadata has {len} bytes, and {MAX_METADATA_LEN} are the limit").into()),
+        len => return Err(format!("metadata has {len} bytes, and {MAX_METADATA_LEN} is the limit").into()),
     }
     if operation.value_date != Nanos(0) {
         details.add(&ValueDate { at: operation.value_date });

@@ -182,7 +182,7 @@ impl IdIndexMetrics {
             ("ids", "Client order ids of the trading day in the gateway's index", &all.ids),
             (
                 "ids_unwritten",
-                "Ids of the index that are in memory only. If they rise, the disk takes nothing",
+                "Ids of the index that are in memory only. If they rise, the disk cannot be written",
                 &all.unwritten,
             ),
             ("id_files", "Files of the index", &all.files),
@@ -197,7 +197,7 @@ impl IdIndexMetrics {
         }
         metrics.add(
             "lockstep_gateway_ledger_ids",
-            "Ids of requests to the ledger in the gateway's index, which stay for good",
+            "Ids of requests to the ledger in the gateway's index, which stay permanently",
             all.ledger_ids.clone(),
         );
         all
@@ -286,7 +286,7 @@ impl IdIndexThread {
         let seeds = [OsRng.next_u64(), OsRng.next_u64()];
         let ids = OrderIds::open(directory, cluster, seeds, self.limits, self.published.clone())?;
         let (size, behind) = (ids.size(), ids.applied().last);
-        tracing::info!(ids = size.ids, files = size.files, %behind, "the index of used client order ids continues behind this event");
+        tracing::info!(ids = size.ids, files = size.files, %behind, "the index of used client order ids continues after this event");
         Ok(Some(ids))
     }
 
@@ -330,7 +330,7 @@ impl IdIndexThread {
                         received_at = clock.now();
                     }
                     Err(error @ FollowError::Lost { .. }) => {
-                        tracing::warn!("the index of used client order ids is set up again: {error}");
+                        tracing::warn!("the index of used client order ids is rebuilt: {error}");
                         ids.clear();
                         follower = None;
                     }
@@ -351,11 +351,11 @@ impl IdIndexThread {
                     Err(IdIndexError::Unwritable(error)) => {
                         write_at = now.saturating_add(WRITE_RETRY);
                         let unwritten = ids.size().unwritten;
-                        tracing::error!(%error, unwritten, "the index of used client order ids cannot be written: make room on the disk, or replace it. Ids stay in memory meanwhile, up to 12 million; {EFFECT}");
+                        tracing::error!(%error, unwritten, "the index of used client order ids cannot be written: free space on the disk, or replace it. Ids stay in memory meanwhile, up to 12 million; {EFFECT}");
                     }
                     Err(error @ IdIndexError::Damaged(_)) => {
                         tracing::error!(
-                            "{error}; the index of used client order ids is set up again from the events"
+                            "{error}; the index of used client order ids is rebuilt from the events"
                         );
                         ids.clear();
                         follower = None;

@@ -143,7 +143,7 @@ impl CredentialStore {
 
 /// Reads a hash, and refuses one whose check would take too long.
 fn hash_of(value: &Secret) -> Result<PasswordHashString, &'static str> {
-    const NO_HASH: &str = "this is no argon2id hash of a password";
+    const NO_HASH: &str = "this is not an argon2id hash of a password";
     let text = std::str::from_utf8(value.expose()).map_err(|_| NO_HASH)?.trim();
     let hash = PasswordHash::new(text).map_err(|_| NO_HASH)?;
     let params = Params::try_from(&hash).map_err(|_| NO_HASH)?;
@@ -151,7 +151,7 @@ fn hash_of(value: &Secret) -> Result<PasswordHashString, &'static str> {
         return Err(NO_HASH);
     }
     if params.m_cost() > MAX_MEMORY_KIB || params.t_cost() > MAX_PASSES {
-        return Err("to check this hash would hold up the others (m is at most 262144, t at most 16)");
+        return Err("this hash is too expensive to check (m is at most 262144, t at most 16)");
     }
     Ok(hash.serialize())
 }
@@ -194,7 +194,7 @@ pub enum PasswordError {
     #[error("a password has 8 to 128 bytes")]
     Length,
     /// A Logon cannot carry control characters.
-    #[error("a password holds no control characters")]
+    #[error("a password must have no control characters")]
     Control,
     /// It cannot be hashed.
     #[error("the password cannot be hashed: {0}")]
@@ -295,14 +295,14 @@ mod tests {
         let other = good.replace("argon2id", "argon2i");
         let twice = format!("{good}{good}");
         let cases = [
-            ("CLIENT2 = \"hunter2hunter2\"\n", "line 2: this is no argon2id hash"),
+            ("CLIENT2 = \"hunter2hunter2\"\n", "line 2: this is not an argon2id hash"),
             ("CLIENT2 = 87654321\n", "line 2: this is no line of the form"),
             ("CLIENT2 = hunter2\n", "line 2: this is no line of the form"),
             ("CLIENT2 hunter2\n", "line 2: this is no line of the form"),
             ("[CLIENT2]\npassword = \"hunter2\"\n", "line 2: this is no line of the form"),
             (&good.replace("CLIENT1", "CLIENT9"), "line 2: no [[session]] has the CompID \"CLIENT9\""),
-            (&slow, "line 2: to check this hash would hold up the others"),
-            (&other, "line 2: this is no argon2id hash"),
+            (&slow, "line 2: this hash is too expensive to check"),
+            (&other, "line 2: this is not an argon2id hash"),
             (&twice, "line 3: this is no line of the form"),
             ("", "it holds no credential"),
         ];

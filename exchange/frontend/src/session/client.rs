@@ -104,7 +104,10 @@ impl ClientSession {
             None => self.fix.session.accept_logon(now).is_ok(),
         };
         if !is_accepted {
-            tracing::debug!(client = self.core.comp_id, "the client was gone before its logon was sequenced");
+            tracing::debug!(
+                client = self.core.comp_id,
+                "the client disconnected before its logon was sequenced"
+            );
         }
         if self.is_logged_on() {
             self.core.begin(now);

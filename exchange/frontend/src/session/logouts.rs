@@ -8,11 +8,12 @@ use wire::Nanos;
 use wire::command::{LogoutReason, SessionLogout};
 
 /// Text (58) for a client that does not read.
-const SLOW_READER: &str = "too much waits to be read: read faster, log on again, and ask for what is missing";
+const SLOW_READER: &str =
+    "too many messages are unread: read faster, log on again, and ask for what is missing";
 
 /// Text (58) for the clients of a gateway that an operator drains.
 const DRAINED: &str =
-    "this gateway is being taken out of service: log on at another one, which knows all that is missing here";
+    "this gateway is being taken out of service: log on at another one, which resends what you have missed";
 
 /// Text (58) for the clients of a gateway that stops.
 const SHUTDOWN: &str = "the gateway is shutting down";
@@ -168,10 +169,7 @@ impl ClientSessions {
         };
         self.release_held(now, index, RequestIds::Unchecked, out);
         let client = &mut self.clients[index];
-        tracing::warn!(
-            client = client.core.comp_id,
-            "a client does not read what it is told: logging it out"
-        );
+        tracing::warn!(client = client.core.comp_id, "a client does not read its messages: logging it out");
         client.logout(now, format_args!("{SLOW_READER}"));
         self.process_outputs(now, index, out);
         self.close_now(now, index, out);

@@ -19,15 +19,16 @@ use wire::extension::Extended;
 use wire::{Attachments, Nanos};
 
 /// Text (58) for a new order or a replace while engines differ.
-pub const HALTED_TEXT: &str = "trading is halted: the engines disagree, and it is being decided which one is right; cancels still pass, \
-                          try again later";
+pub const HALTED_TEXT: &str = "trading is halted: the engines disagree, and it is being decided which one is right; cancels are still \
+                          accepted, try again later";
 
 /// The same for a command, which has room for a short text only.
 const HALTED_COMMAND_TEXT: &str =
-    "trading is halted while the engines disagree; cancels still pass, try again later";
+    "trading is halted while the engines disagree; cancels are still accepted, try again later";
 
 /// Text (58) for a request to the ledger while engines differ.
-const LEDGER_HALTED: &str = "no money is moved while it is decided which of two engines is right: nothing was done, send it again later";
+const LEDGER_HALTED: &str =
+    "transfers are paused while two engines disagree: nothing was done, send it again later";
 
 /// Text (58) for a request to the ledger while the exchange is overloaded.
 const LEDGER_BUSY: &str = "the exchange is too busy for transfers: nothing was done, send it again later";
@@ -237,7 +238,7 @@ impl ClientSessions {
             Request::Definitions(request) => self.answer_definitions(now, index, request),
             _ if is_full => {
                 let text = if request.is_query() {
-                    "the exchange core cannot be reached; this is no answer to the question, ask again later"
+                    "the exchange core cannot be reached; the status is unknown, try again later"
                 } else {
                     "the exchange core cannot be reached; nothing was changed, try again later"
                 };

@@ -175,7 +175,7 @@ fn a_batch_is_accepted_exactly_if_the_lengths_that_clients_compute_fit() {
     operations[0].metadata = vec![b'x'; 500 + room + 1][..].into();
     let answers = peer.ask(&mut harness, &LedgerBatch { token: 7, operations: operations.clone() });
     assert!(
-        reject(&answers).code == RejectCode::TooLong && reject(&answers).text.ends_with(b"divide it"),
+        reject(&answers).code == RejectCode::TooLong && reject(&answers).text.ends_with(b"split it"),
         "{answers:?}"
     );
     operations[0].metadata = vec![b'x'; 500 + room][..].into();
@@ -194,6 +194,6 @@ fn a_field_that_its_kind_does_not_use_refuses_the_batch() {
     let answers = peer.ask(&mut harness, &LedgerBatch { token: 7, operations });
     assert_eq!(
         reject(&answers).text.to_string(),
-        "operation 2: timeoutSeconds does not go with the kind Transfer"
+        "operation 2: timeoutSeconds is not allowed with the kind Transfer"
     );
 }

@@ -68,7 +68,7 @@ fn the_largest_mass_quote_has_room_for_the_rejection_of_every_entry() {
     let reasons = answer.rejected.iter().map(|entry| (entry.bid_reason, entry.offer_reason));
     assert!(reasons.eq([(Some(RejectReason::PriceNotPositive), None); MAX_QUOTES]), "{answer:?}");
     request.quotes.push(quote("e", 95, 105));
-    assert!(reject(&peer.ask(&mut harness, &request)).text.ends_with(b"80 are the limit: divide it"));
+    assert!(reject(&peer.ask(&mut harness, &request)).text.ends_with(b"80 is the limit: split it"));
 }
 
 #[test]

@@ -220,7 +220,7 @@ fn a_message_above_the_limit_is_rejected_and_the_session_continues() {
         (refusal.message_number, refusal.rejected_template, refusal.code),
         (2, 10, RejectCode::TooLong)
     );
-    assert!(refusal.text.to_string().contains("65536 are the limit"), "{refusal:?}");
+    assert!(refusal.text.to_string().contains("65536 is the limit"), "{refusal:?}");
     assert_eq!(executions(peer.ask(&mut harness, &order("a", Side::Buy, 1, 100))).len(), 1);
 }
 

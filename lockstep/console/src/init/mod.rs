@@ -33,7 +33,7 @@ pub struct LayoutArgs {
     /// The names or addresses of the hosts, as in host-1,host-2,host-3: one for each process. By default all run on this machine.
     #[arg(long, value_name = "HOSTS", value_delimiter = ',', value_parser = parse_host)]
     pub hosts: Vec<String>,
-    /// What carries the groups. Most clouds and container networks need unicast: `lockstep check --network` finds out.
+    /// The transport between nodes. Most clouds and container networks need unicast: `lockstep check --network` finds out.
     #[arg(long, value_enum, default_value_t)]
     pub transport: Transport,
 }

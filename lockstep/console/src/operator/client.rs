@@ -61,7 +61,10 @@ impl InstructionClient {
             on_message(&message);
         })?;
         ensure!(!self.shutdown.requested(), "stopped while waiting for {waiting_for}");
-        ensure!(self.monitor.now() < self.until, "waited in vain for {waiting_for}: see `lockstep status`");
+        ensure!(
+            self.monitor.now() < self.until,
+            "timed out waiting for {waiting_for}: see `lockstep status`"
+        );
         Ok(())
     }
 
@@ -142,7 +145,8 @@ impl InstructionClient {
         }
         let before = self.leading.context("a leader is known")?;
         let (_, after) = self.hot().context("no engine is hot")?;
-        let number = self.send(signed)?.context("the supervisors took a command for something else")?;
+        let number =
+            self.send(signed)?.context("the supervisors sent an unexpected response to the command")?;
         while self.leading.is_none_or(|leading| leading.operator_commands < number) {
             self.receive("the command to be committed", &mut |_| {})?;
         }

@@ -18,7 +18,7 @@ const OTHER_USERS: u32 = 0o077;
 /// The options of the command.
 #[derive(Clone, Debug, clap::Args)]
 pub struct KeyArgs {
-    /// The operator's name: 16 characters of ASCII at most. It is recorded in the log.
+    /// The operator's name: 16 ASCII characters at most. It is recorded in the log.
     #[arg(value_name = "NAME", value_parser = super::name)]
     name: OperatorName,
     /// The file for the key. It must not exist yet.
@@ -37,11 +37,10 @@ pub fn make(args: &KeyArgs) -> anyhow::Result<()> {
 pub fn write_new_key(name: OperatorName, path: &Path) -> anyhow::Result<String> {
     let random = SystemRandom::new();
     let document =
-        Ed25519KeyPair::generate_pkcs8(&random).ok().context("the system gives no random numbers")?;
-    let pair =
-        Ed25519KeyPair::from_pkcs8(document.as_ref()).ok().context("a key that was just made is none")?;
+        Ed25519KeyPair::generate_pkcs8(&random).ok().context("cannot get random numbers from the system")?;
+    let pair = Ed25519KeyPair::from_pkcs8(document.as_ref()).ok().context("the generated key is invalid")?;
     let text = Zeroizing::new(format!(
-        "# The key of the operator \"{}\". This file is all that it takes to give orders to the exchange under that name.\n{}\n",
+        "# The key of the operator \"{}\". Anyone with this file can operate the exchange under that name.\n{}\n",
         name,
         *hexadecimal(document.as_ref())
     ));

@@ -59,10 +59,10 @@ pub struct ClusterArgs {
 /// The operator who gives the instruction.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Identity {
-    /// The operator's name: 16 characters of ASCII at most. It is recorded in the log.
+    /// The operator's name: 16 ASCII characters at most. It is recorded in the log.
     #[arg(long, value_name = "NAME", value_parser = name)]
     pub by: OperatorName,
-    /// The reason: 32 characters of ASCII at most. It is recorded in the log.
+    /// The reason: 32 ASCII characters at most. It is recorded in the log.
     #[arg(long, value_name = "TEXT", value_parser = why)]
     pub why: ReasonText,
     /// The operator's key, made by `lockstep operator`. Required if the configuration lists operators.

@@ -84,7 +84,7 @@ pub fn submit(
             while client.monitor.board.status(node).is_none() || !is_working(&client.monitor, node) {
                 client.receive(
                     &format!(
-                        "{name} to take over: the promotion stands for a minute; is the node up, and ready?"
+                        "{name} to take over: the promotion stays in effect for a minute; is the node up, and ready?"
                     ),
                     &mut |_| {},
                 )?;

@@ -29,7 +29,7 @@ impl fmt::Display for Checkpoint {
 
 /// A line is no checkpoint.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("\"{0}\" is no position with a digest: is it a build of `lockstep` that knows `replay`?")]
+#[error("\"{0}\" is not a position with a digest: is it a build of `lockstep` that knows `replay`?")]
 pub struct InvalidCheckpoint(String);
 
 impl FromStr for Checkpoint {
@@ -224,7 +224,7 @@ pub fn compare_builds(
     let around = Comparison { until, ..comparison.clone() };
     let Outcome::Differ { same, old: of_old, new: of_new } = pass(from, 1, &around)? else {
         anyhow::bail!(
-            "they differed between {from} and {until}, and not when looked at frame by frame: a build does not do the same twice"
+            "they differed between {from} and {until}, but not when compared frame by frame: a build is not deterministic"
         );
     };
     let position = of_old.or(of_new).context("one of two that differ is there")?.at;

@@ -24,9 +24,9 @@ pub(crate) struct OrderArgs {
 
 #[derive(clap::Subcommand)]
 enum Action {
-    /// Enters an order to buy, and shows how it stands.
+    /// Enters an order to buy, and shows its status.
     Buy(Entry),
-    /// Enters an order to sell, and shows how it stands.
+    /// Enters an order to sell, and shows its status.
     Sell(Entry),
     /// Cancels an order.
     Cancel {
@@ -50,7 +50,7 @@ struct Entry {
     quantity: String,
     /// The limit. Without one it is a market order.
     price: Option<String>,
-    /// How long it stays.
+    /// The time in force.
     #[arg(long, value_enum, default_value = "day")]
     time_in_force: Lifetime,
     /// Reject it if it would trade at once.

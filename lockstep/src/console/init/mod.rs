@@ -120,7 +120,7 @@ pub(crate) fn init(args: &InitArgs) -> anyhow::Result<()> {
 pub(crate) fn write(path: &Path, cluster: NewCluster<'_>) -> anyhow::Result<Configuration> {
     let keys = path.with_extension("api-keys");
     let keys_name = keys.file_name().and_then(|name| name.to_str());
-    let keys_name = keys_name.with_context(|| format!("{} is no name of a file in UTF-8", path.display()))?;
+    let keys_name = keys_name.with_context(|| format!("the file name {} is not UTF-8", path.display()))?;
     let ports = PortChooser::of(cluster.hosts);
     let text = text(cluster, keys_name, ports)?;
     let configuration = Configuration::parse(path, &text)?;

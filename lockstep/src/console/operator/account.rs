@@ -53,7 +53,7 @@ enum StatusName {
     ReceiveOnly,
     /// It neither sends nor receives.
     Frozen,
-    /// The same for good. It must have no money, holds and orders.
+    /// It is closed permanently. It must have no money, holds and orders.
     Closed,
 }
 

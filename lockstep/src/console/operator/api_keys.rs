@@ -111,7 +111,7 @@ impl ToCommands for TrustArgs {
         let token = if self.end { Some(TokenHash::NONE) } else { self.token_hash.or_else(in_file) };
         let token = token.with_context(|| {
             format!(
-                "no file of keys that can be read here has {} with `trusted = true`: give --token-hash, which the web node logs at its start",
+                "no key file that can be read here has {} with `trusted = true`: give --token-hash, which the web node logs at its start",
                 self.comp_id
             )
         })?;

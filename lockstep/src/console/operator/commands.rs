@@ -66,7 +66,7 @@ pub(crate) enum ExchangeCommand {
     LedgerRights(WithIdentity<LedgerRightsArgs>),
     /// Creates an API key and shows its token. It works at once at every web node with a trusted session.
     CreateKey(WithIdentity<CreateKeyArgs>),
-    /// Revokes such a key for good. Its open orders stay.
+    /// Revokes an API key permanently. Its open orders stay.
     RevokeKey(WithIdentity<RevokeKeyArgs>),
     /// Lets a web node's session act for all API keys.
     Trust(WithIdentity<TrustArgs>),
@@ -92,7 +92,7 @@ pub(crate) enum ExchangeCommand {
     EndDay(WithIdentity<NoArgs>),
     /// Switches the exchange to later rules. This is rejected unless all running nodes know them, and cannot be undone.
     Rules(WithIdentity<RulesArgs>),
-    /// Takes the time of the log back to the present, after wrong clocks have taken it ahead. Correct the clocks first.
+    /// Resets the time of the log to the present, after wrong clocks have moved it ahead. Correct the clocks first.
     ResetTime(WithIdentity<NoArgs>),
 }
 
@@ -337,8 +337,8 @@ impl ToCommands for CorrectArgs {
         let terms = instrument(configuration, &self.symbol)?;
         let price = parse_scaled(&self.price, terms.price_decimals).map_err(|why| anyhow!("price: {why}"))?;
         let qty = parse_scaled(&self.qty, terms.quantity_decimals()).map_err(|why| anyhow!("qty: {why}"))?;
-        let qty = Qty(u64::try_from(qty).context("qty: there is no such quantity")?);
-        let price = Price(i64::try_from(price).context("price: there is no such price")?);
+        let qty = Qty(u64::try_from(qty).context("qty: the quantity is out of range")?);
+        let price = Price(i64::try_from(price).context("price: the price is out of range")?);
         let body = CorrectTrade { trade: TradeId(self.trade), price, qty, act };
         Ok(unless_debt(AdminCommand::of(&body), self.unless_debt))
     }

@@ -77,7 +77,7 @@ impl TransferArgs {
         };
         ensure!(self.id.is_none(), "--id is for money only: leave it out for shares");
         let units = parse(terms.quantity_decimals())?;
-        let qty = Qty(u64::try_from(units).context("amount: there are not so many shares")?);
+        let qty = Qty(u64::try_from(units).context("amount: the number of shares is too large")?);
         let instrument = terms.instrument;
         let body = MoveShares { account, instrument, direction, reserved: [0; 7], qty, act };
         Ok(vec![AdminCommand::of(&body)])

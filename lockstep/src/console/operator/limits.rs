@@ -31,10 +31,10 @@ pub(crate) struct LimitsArgs {
     /// Print one JSON document.
     #[arg(long, conflicts_with = "account")]
     json: bool,
-    /// The operator's name: 16 characters of ASCII at most. It is recorded in the log.
+    /// The operator's name: 16 ASCII characters at most. It is recorded in the log.
     #[arg(long, value_name = "NAME", value_parser = name, requires = "account")]
     by: Option<OperatorName>,
-    /// The reason: 32 characters of ASCII at most. It is recorded in the log.
+    /// The reason: 32 ASCII characters at most. It is recorded in the log.
     #[arg(long, value_name = "TEXT", value_parser = why, requires = "account")]
     why: Option<ReasonText>,
     /// The operator's key, made by `lockstep operator`. Required if the configuration lists operators.
@@ -204,7 +204,7 @@ impl RaiseLimitArgs {
         let silent: Vec<_> = silent.map(|node| &*node.name).collect();
         ensure!(
             silent.is_empty(),
-            "the free memory of {} is not known: start it first. If it is gone for good, use a --config without it",
+            "the free memory of {} is not known: start it first. If it is gone permanently, use a --config without it",
             silent.join(", ")
         );
         let hot = hot_engine(board, configuration)

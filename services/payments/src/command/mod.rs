@@ -37,15 +37,15 @@ enum Command {
         /// Only those that wait for an operator.
         #[arg(long)]
         stopped: bool,
-        /// How many at the most.
+        /// The maximum number of results.
         #[arg(long, default_value_t = 100)]
         limit: u32,
     },
-    /// Tells the whole story of a payment: by the id of the checkout or order, or by an id of the provider.
+    /// Shows the history of a payment: by the id of the checkout or order, or by an id of the provider.
     Show(PaymentArgs),
     /// Resumes stopped payments. The provider is asked before anything is sent again.
     Resend(DecisionArgs),
-    /// Gives payments up: what the buyers have paid goes back, except for sellers who have it.
+    /// Abandons payments, and refunds what no seller has received.
     GiveUp(DecisionArgs),
     /// Lists disputes that are not decided, the newest first.
     Disputes {
@@ -54,17 +54,17 @@ enum Command {
         /// Decided ones too.
         #[arg(long)]
         all: bool,
-        /// How many at the most.
+        /// The maximum number of results.
         #[arg(long, default_value_t = 100)]
         limit: u32,
     },
     /// Lists accounts that owe money after disputes and refunds, the oldest debts first.
     Debtors(ConfigArgs),
-    /// Sets how far an account's owner is known, and so what the account may do.
+    /// Sets the verification level of an account's owner, and so what the account may do.
     Verify(VerifyArgs),
     #[command(flatten)]
     Finance(finance::Command),
-    /// Makes the line of the file of secrets that lets a member of staff log in to the pages.
+    /// Prints the entry of the secrets file that lets a member of staff log in to the pages.
     Credential(CredentialArgs),
     /// Simulates the payment provider and the wallet, so that you can test without real money.
     Sandbox(sandbox::SandboxArgs),
@@ -83,10 +83,10 @@ struct PaymentArgs {
     config: ConfigArgs,
     /// The id of the payment.
     id: String,
-    /// Who does it, for the payment's story.
+    /// Who does it, for the payment's history.
     #[arg(long, default_value = "an operator")]
     by: String,
-    /// Why, for the payment's story.
+    /// Why, for the payment's history.
     #[arg(long, default_value = "")]
     why: String,
 }
@@ -98,10 +98,10 @@ struct DecisionArgs {
     /// The ids of payments, pay-outs and disputes.
     #[arg(required = true, value_name = "ID")]
     ids: Vec<String>,
-    /// Who does it, for the payments' stories.
+    /// Who does it, for the payments' histories.
     #[arg(long, default_value = "an operator")]
     by: String,
-    /// Why, for the payments' stories.
+    /// Why, for the payments' histories.
     #[arg(long, default_value = "")]
     why: String,
 }
@@ -124,7 +124,7 @@ struct VerifyArgs {
     config: ConfigArgs,
     /// The account.
     account: String,
-    /// How far its owner is known.
+    /// The verification level.
     #[arg(long, value_enum)]
     level: LevelArg,
     /// Who has decided it. The exchange's log keeps 16 characters.

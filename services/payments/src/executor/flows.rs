@@ -94,7 +94,7 @@ async fn claim<F: Flow>(app: &Arc<App>, places: &Arc<Semaphore>) -> Result<(), D
         let app = Arc::clone(app);
         tokio::spawn(async move {
             if let Err(error) = work::<F>(&app, &id).await {
-                tracing::warn!(kind = F::KIND, id, "it goes on when its lease ends: {error}");
+                tracing::warn!(kind = F::KIND, id, "it is retried when its lease expires: {error}");
             }
             drop(place);
             app.wake.notify_one();

@@ -165,7 +165,7 @@ impl Checkout {
         }
         let is_late = self.due.is_some_and(|due| now.since(due) > SLOW);
         if is_late {
-            return Some("it should have gone on, and did not: is the executor running?".to_owned());
+            return Some("its next step is overdue: is the executor running?".to_owned());
         }
         (self.failures > 0 && self.accepted.is_some() && !self.is_decided())
             .then(|| "the buyer has paid, and the seller waits".to_owned())

@@ -160,7 +160,7 @@ pub(crate) fn verify(config: &Path, wanted: &Verification<'_>) -> anyhow::Result
         let is_plain = text.bytes().all(|b| (b' '..=b'~').contains(&b));
         ensure!(
             is_short && is_plain,
-            "{name} has 1 to {longest} characters of ASCII, as the exchange's log keeps it"
+            "{name} has 1 to {longest} ASCII characters, as the exchange's log keeps it"
         );
     }
     let (settings, secrets) = Configuration::load(config)?;

@@ -213,7 +213,7 @@ pub enum WebhookError {
     #[error("the signature is older than 5 minutes: do the clocks agree?")]
     Age,
     /// The body is no event.
-    #[error("the body is no event")]
+    #[error("the body is not an event")]
     Malformed,
     /// It is a test event and the key is a live one, or the reverse.
     #[error("its livemode is not that of provider_key")]

@@ -105,7 +105,7 @@ async fn send(app: &App, url: String, signer: &Signer, delivery: DueDelivery) ->
     let now = app.now();
     let (outcome, text) = outcome_of(&answer, &event, attempts + 1, now);
     if outcome == Outcome::Stopped {
-        tracing::error!(url, event, "a shop does not take a webhook: {text}");
+        tracing::error!(url, event, "a shop does not accept a webhook: {text}");
     }
     app.database.run(move |connection| events::finish(connection, &event, &url, &text, &outcome, now)).await
 }

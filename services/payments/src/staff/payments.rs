@@ -57,11 +57,13 @@ pub(super) fn search_of(query: &Form, member: &Member, now: Time) -> Result<Sear
     let field = |name: &str| query.get(name).map(String::as_str).unwrap_or_default();
     let date = |name: &str| match field(name) {
         "" => Ok(None),
-        typed => day(typed).map(Some).ok_or_else(|| format!("{typed:?} is no day such as 2026-12-24.")),
+        typed => day(typed).map(Some).ok_or_else(|| format!("{typed:?} is not a day such as 2026-12-24.")),
     };
     let amount = match field("amount") {
         "" => None,
-        typed => Some(typed_amount(typed).ok_or_else(|| format!("{typed:?} is no amount such as 12.50."))?),
+        typed => {
+            Some(typed_amount(typed).ok_or_else(|| format!("{typed:?} is not an amount such as 12.50."))?)
+        }
     };
     let is_filtered = amount.is_some() || !field("q").is_empty();
     let recent = now.before(RECENT);

@@ -29,7 +29,7 @@ pub(super) fn note(Note { fact, text, .. }: &Note) -> Words {
         Fact::Done => (format!("Done: {text}."), Tone::Good),
         Fact::Rejected => (format!("Rejected for good: {text}."), Tone::Bad),
         Fact::Unanswered => (
-            format!("There was {text}. It may have been done all the same, so we ask before we repeat it."),
+            format!("There was {text}. It may have been executed anyway, so we ask before we repeat it."),
             Tone::Bad,
         ),
         Fact::Replied => reply(text),
@@ -149,7 +149,7 @@ mod tests {
             ),
             (Fact::Replied, "200 {\"object\": \"checkout.session\", \"status\"", "has answered", Tone::Plain),
             (Fact::Replied, "404 {\"error\": {\"message\": \"No such page\"}}", "No such page", Tone::Bad),
-            (Fact::Unanswered, "no answer of the provider: timeout", "may have been done", Tone::Bad),
+            (Fact::Unanswered, "no answer of the provider: timeout", "may have been executed", Tone::Bad),
             (
                 Fact::Webhook,
                 "{\"data\": {\"object\": {\"object\": \"checkout.session\", \"status\": \"complete\", \"payment_status\": \"paid\"}}}",

@@ -307,9 +307,11 @@ fn staff_see_the_story_of_a_payment_and_decide_by_their_roles() {
         let found = world.page(&support, &format!("/?{query}")).body;
         assert!(found.contains("/payments/c-1\"") && !found.contains("/payments/c-2\""), "{query}: {found}");
     }
-    for (query, note) in
-        [("q=100%25", "No payment was found"), ("amount=much", "is no amount"), ("from=24.12.", "is no day")]
-    {
+    for (query, note) in [
+        ("q=100%25", "No payment was found"),
+        ("amount=much", "is not an amount"),
+        ("from=24.12.", "is not a day"),
+    ] {
         assert!(world.page(&support, &format!("/?{query}")).body.contains(note), "{query}");
     }
     for page in ["/slow", "/webhooks", "/acceptance"] {

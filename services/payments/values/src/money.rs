@@ -65,7 +65,7 @@ pub struct Amount(i128);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AmountError {
     /// It has other characters than an amount.
-    #[error("it is no decimal number such as 12.50")]
+    #[error("it is not a decimal number such as 12.50")]
     Malformed,
     /// It has more digits behind the point than allowed.
     #[error("it has too many digits after the decimal point")]

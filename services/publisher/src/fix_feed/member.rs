@@ -93,7 +93,7 @@ impl Member {
             );
         }
         if self.is_slow() {
-            let text = "too much waits to be sent (fix.max_unsent): read faster or subscribe to less, and log on again";
+            let text = "too many messages are unread (fix.max_unsent): read faster or subscribe to less, and log on again";
             return self.log_out(now, books, text);
         }
         for (instrument, changed) in &changes.books {
@@ -231,7 +231,8 @@ impl Member {
     fn admit(&mut self, now: Nanos, symbols: usize) -> Result<(), String> {
         let rate = self.limits.rate;
         if self.is_slow() {
-            Err("too much waits to be sent (fix.max_unsent): read it, then resend the request".to_owned())
+            Err("too many messages are unread (fix.max_unsent): read them, then resend the request"
+                .to_owned())
         } else if self.quota.take(now, (symbols as u64).min(rate.into())) {
             Ok(())
         } else {

@@ -28,9 +28,9 @@ fn a_damaged_record_of_the_first_site_is_reported_and_stops_no_takeover() {
     // Older releases, which did not sync the file, could leave an empty one after a power cut.
     for (note, missing, says) in [
         (Some(r#"{"committed":9,"at":1000}"#), 2, "LOST: frames 8 to 9 (2)"),
-        (Some(""), 0, "how far home was is not known: everything behind frame 7 is lost"),
-        (Some("{"), 0, "how far home was is not known: everything behind frame 7 is lost"),
-        (None, 0, "how far home was is not known: everything behind frame 7 is lost"),
+        (Some(""), 0, "the position of the first site is unknown: everything after frame 7 is lost"),
+        (Some("{"), 0, "the position of the first site is unknown: everything after frame 7 is lost"),
+        (None, 0, "the position of the first site is unknown: everything after frame 7 is lost"),
     ] {
         let path = dir.path().join("home.json");
         match note {

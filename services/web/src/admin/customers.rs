@@ -373,7 +373,7 @@ impl Action for ChangeSession {
             .iter()
             .any(|entry| entry.comp_id.as_bytes() == comp_id.as_bytes());
         if is_configured || comp_id.as_bytes().contains(&b' ') {
-            return Err(invalid("compId", "compId must have no blanks, and be that of no [[session]]"));
+            return Err(invalid("compId", "compId must have no spaces, and be that of no [[session]]"));
         }
         let known = context
             .state

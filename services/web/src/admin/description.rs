@@ -18,7 +18,7 @@ pub(super) struct Endpoint {
     schemas: Map<String, Value>,
 }
 
-const LIMIT: (&str, &str) = ("limit", "how many at the most, up to 1000");
+const LIMIT: (&str, &str) = ("limit", "the maximum number of results, up to 1000");
 const BEFORE: (&str, &str) = ("before", "the `next` of the page before");
 
 pub(super) fn endpoints() -> Vec<Endpoint> {

@@ -91,7 +91,7 @@ pub(crate) fn router(
         .route("/", get(index))
         .route("/assets/{name}", get(page::asset))
         .fallback(|| async {
-            Problem::not_found(Code::NotFound, "nothing has this address; see /admin/v1/openapi.json")
+            Problem::not_found(Code::NotFound, "no such endpoint; see /admin/v1/openapi.json")
         })
         .layer(from_fn_with_state(Arc::clone(app), bodies::read))
         .layer(from_fn_with_state(Arc::clone(&admin), pass))

@@ -24,7 +24,7 @@ fn in_words(kind: u8, reason: RejectReason) -> Option<&'static str> {
         (R::NotPermitted, _, Some(CreateCustomer | OpenAccountFor)) => {
             "the name is reserved for another participant, or for the account of another cluster"
         }
-        (R::AccountStatus, Some(SetAccountStatus), _) => "the account is closed for good",
+        (R::AccountStatus, Some(SetAccountStatus), _) => "the account is closed permanently",
         (R::OutOfRange, Some(DefineCurrency), _) => "there is no capacity for it: raise the limit currencies",
         (R::OutOfRange, Some(CorrectTrade), _) => {
             "price and quantity must be above zero and multiples of the tick and the lot, and the quantity cannot rise"
@@ -41,8 +41,8 @@ fn in_words(kind: u8, reason: RejectReason) -> Option<&'static str> {
         (R::InstrumentRefused, ..) => {
             "another instrument was listed meanwhile, or the limit instruments is reached"
         }
-        (R::InsufficientFunds, ..) => "there is not so much money available",
-        (R::InsufficientShares, ..) => "there are not so many shares available",
+        (R::InsufficientFunds, ..) => "the available balance is too low",
+        (R::InsufficientShares, ..) => "too few shares are available",
         (R::IdReused, ..) => "another deposit or withdrawal has this id",
         (R::UnknownTrade, ..) => "the trade is busted already, or too old",
         (R::PhaseNotReachable, ..) => "no instrument can go from its phase into this one",

@@ -90,7 +90,7 @@ pub(crate) struct Movements {
         ("orderId" = Option<String>, Query, description = "only those of this order", pattern = "^[0-9]{1,19}$"),
         ("startTime" = Option<Time>, Query, description = "none before this time"),
         ("endTime" = Option<Time>, Query, description = "none at this time or later"),
-        ("limit" = Option<u64>, Query, description = "how many at the most", minimum = 1, maximum = 1000),
+        ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
         ("before" = Option<String>, Query, description = "the `next` of the page before", pattern = "^[0-9]{1,19}$"),
         ("after" = Option<String>, Query, description = "lists the oldest first: 0, the last `id` that you have, or the `next` of the page before", pattern = "^[0-9]{1,19}$"),
         ("format" = Option<Format>, Query, description = "`json` if it is left out"),
@@ -100,8 +100,8 @@ pub(crate) struct Movements {
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 404, description = "no such symbol", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "no plausible times", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "the times are invalid", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
@@ -180,7 +180,7 @@ pub(super) fn executions_of(
         ("include" = Option<String>, Query, description = "`all` adds the opened accounts of an owner that has numbered ones. Ids and cursors are other ones then", pattern = "^all$"),
         ("startTime" = Option<Time>, Query, description = "none before this time"),
         ("endTime" = Option<Time>, Query, description = "none at this time or later"),
-        ("limit" = Option<u64>, Query, description = "how many at the most", minimum = 1, maximum = 1000),
+        ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
         ("before" = Option<String>, Query, description = "the `next` of the page before", pattern = "^[0-9]{1,19}$"),
         ("after" = Option<String>, Query, description = "lists the oldest first: 0, the last `id` that you have, or the `next` of the page before", pattern = "^[0-9]{1,19}$"),
         ("format" = Option<Format>, Query, description = "`json` if it is left out"),
@@ -189,8 +189,8 @@ pub(super) fn executions_of(
         (status = 200, description = "the newest first; with `after` the oldest", content((Movements = "application/json"), (String = "text/csv"))),
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "no plausible times", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "the times are invalid", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
@@ -283,7 +283,7 @@ fn numbered_movements(
     responses(
         (status = 200, description = "all accounts of this key's owner", body = Holdings),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))

@@ -46,7 +46,7 @@ pub(crate) async fn read(State(app): State<Arc<App>>, request: Request, next: Ne
         }
         // If the client is gone, it does not matter what the answer is.
         Ok(Err(_)) => {
-            let detail = format!("the body must have {limit} bytes at the most");
+            let detail = format!("the body must have {limit} bytes at most");
             Problem::new(StatusCode::PAYLOAD_TOO_LARGE, Code::BodyTooLarge, detail)
         }
         Err(_) => {

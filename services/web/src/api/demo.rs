@@ -50,7 +50,7 @@ pub(super) async fn kill(
         .is_some_and(|kind| kind.as_bytes().starts_with(b"application/json"));
     // `network.listen` opens the page to other hosts, and must not open this.
     if !app.settings().demo || !is_json || !peer.address.is_loopback() {
-        return Err(Problem::not_found(Code::NotFound, "this is no demonstration"));
+        return Err(Problem::not_found(Code::NotFound, "this is only available in a demo cluster"));
     }
     let mut fields = Fields::of_body(&body)?;
     let target = Fields::required("node", fields.word("node", &KILL_TARGETS)?)?;
@@ -70,7 +70,11 @@ pub(super) async fn kill(
     let pid = pid.filter(|pid| is_node(*pid, name));
     let killed = pid.is_some_and(|pid| kill_process(pid, Signal::KILL).is_ok());
     if !killed {
-        return Err(Problem::new(StatusCode::CONFLICT, Code::NothingToDo, format!("{name} is gone already")));
+        return Err(Problem::new(
+            StatusCode::CONFLICT,
+            Code::NothingToDo,
+            format!("{name} has already stopped"),
+        ));
     }
     tracing::warn!(node = name, "killed on request from the web page");
     Ok(super::json(&json!({ "killed": name })))

@@ -180,7 +180,7 @@ pub(super) fn read(
         (Some(price), true) => Ok(price),
         (None, false) => Ok(Price(0)),
         (None, true) => {
-            let detail = format!("{name} is missing: this type of order has one");
+            let detail = format!("{name} is missing: this type of order requires it");
             Err(Problem::rule(name, Code::MissingField, detail))
         }
         (Some(_), false) => {

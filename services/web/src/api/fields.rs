@@ -220,7 +220,7 @@ impl Fields {
         })?;
         u64::try_from(nanos)
             .map(|nanos| Some(Nanos(nanos)))
-            .map_err(|_| refused("must lie between 1970 and 2554"))
+            .map_err(|_| refused("must be between 1970 and 2554"))
     }
 
     /// The optional id of an order or trade, as digits.

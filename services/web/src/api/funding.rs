@@ -269,7 +269,7 @@ enum Errors {
     Refused(Problem),
     #[response(
         status = 429,
-        description = "too much at once: see Retry-After",
+        description = "too many requests: see Retry-After",
         content_type = "application/problem+json"
     )]
     TooMany(Problem),

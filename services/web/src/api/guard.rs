@@ -119,7 +119,7 @@ pub(crate) async fn require_current(State(app): State<Arc<App>>, request: Reques
 fn count(app: &App, client: Client, requests: u32) -> Result<(), Problem> {
     let counted = app.requests.acquire(app.clock.now(), client, requests);
     counted.map_err(|Exceeded { client, wait }| {
-        too_many(format!("{client} may ask {} times a second", app.requests.rate_of(client)), wait)
+        too_many(format!("{client} may send {} requests a second", app.requests.rate_of(client)), wait)
     })
 }
 
@@ -207,7 +207,7 @@ impl Trader {
 
     /// A request has no token, which belongs into this header or field.
     pub(crate) fn missing_token(field: &'static str) -> Problem {
-        let detail = "bring your token: Authorization: Bearer TOKEN, or `token` over a WebSocket";
+        let detail = "send your token in the header Authorization: Bearer TOKEN, or `token` over a WebSocket";
         Problem::new(StatusCode::UNAUTHORIZED, Code::Unauthorized, detail).of(field)
     }
 
@@ -239,7 +239,7 @@ impl FromRequestParts<Arc<App>> for Trader {
             trader.require(needed)?;
         }
         if trader.session.is_key() && parts.uri.path().starts_with("/v1/wallet/links/") {
-            let detail = "a coordinator needs a key in the web node's file of keys";
+            let detail = "a coordinator needs a key in the web node's key file";
             return Err(Problem::new(StatusCode::FORBIDDEN, Code::NotPermitted, detail));
         }
         Ok(trader)

@@ -107,7 +107,7 @@ pub(crate) fn scopes(names: &[String]) -> Result<Scopes, Problem> {
         (status = 200, description = "all of them, without their tokens", body = Keys),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
@@ -129,10 +129,10 @@ pub(super) async fn list(State(app): State<Arc<App>>, trader: Trader) -> Respons
         (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
         (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
         (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "the time is over, or there are too many keys", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "the expiry is in the past, or there are too many keys", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "the exchange cannot be reached, or this node is catching up with it", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "not known in time: list the keys, and revoke one whose token you lack", body = Problem, content_type = "application/problem+json"),
+        (status = 504, description = "timed out with an unknown outcome: list the keys, and revoke one whose token you lack", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
 )]
@@ -164,9 +164,9 @@ pub(super) async fn create(
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
         (status = 404, description = "no key of this participant", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "the exchange cannot be reached, or this node is catching up with it", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "not known in time: ask again", body = Problem, content_type = "application/problem+json"),
+        (status = 504, description = "timed out with an unknown outcome: retry", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
 )]

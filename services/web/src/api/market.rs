@@ -89,7 +89,7 @@ pub(crate) struct ServerTime {
     get, path = "/v1/time", tag = "market data", operation_id = "getTime",
     responses(
         (status = 200, description = "now", body = ServerTime),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
     )
 )]
 pub(super) async fn time(State(app): State<Arc<App>>) -> Response {
@@ -106,7 +106,7 @@ pub(super) async fn time(State(app): State<Arc<App>>) -> Response {
         (status = 200, description = "one for each instrument", body = Tickers),
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 404, description = "no such symbol", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
     )
 )]
@@ -139,7 +139,7 @@ const CACHE_ONE_SECOND: &str = "public, max-age=1";
     get, path = "/v1/marketdata/instruments", tag = "market data", operation_id = "listInstruments",
     responses(
         (status = 200, description = "all of them", body = Listings),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
     )
 )]
@@ -160,7 +160,7 @@ pub(super) async fn instruments(State(app): State<Arc<App>>) -> Response {
         (status = 200, description = "the best levels of each side", body = Book),
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 404, description = "no such symbol", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
     )
 )]
@@ -199,7 +199,7 @@ pub(super) async fn book(
         ("symbol" = String, Query, description = "the instrument", example = "AMZN"),
         ("startTime" = Option<Time>, Query, description = "none before this time"),
         ("endTime" = Option<Time>, Query, description = "none at this time or later"),
-        ("limit" = Option<u64>, Query, description = "how many at the most", minimum = 1, maximum = 1000),
+        ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
         ("before" = Option<String>, Query, description = "the `next` of the page before", pattern = "^[0-9]{1,19}$"),
         ("after" = Option<String>, Query, description = "lists the oldest first: 0, the last `id` that you have, or the `next` of the page before", pattern = "^[0-9]{1,19}$"),
     ),
@@ -207,8 +207,8 @@ pub(super) async fn book(
         (status = 200, description = "the newest first; with `after` the oldest", body = Trades),
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 404, description = "no such symbol", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "no plausible times", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "the times are invalid", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
     )
 )]
@@ -267,14 +267,14 @@ pub(super) async fn trades(
         ("startTime" = Option<Time>, Query, description = "none that begins before this time"),
         ("endTime" = Option<Time>, Query, description = "none that begins at this time or later"),
         ("after" = Option<Time>, Query, description = "lists the first candles that begin after this time instead of the last ones: 0, or the last `time` that you have"),
-        ("limit" = Option<u64>, Query, description = "how many at the most: the last ones; 512 if it is left out", minimum = 1, maximum = 1000),
+        ("limit" = Option<u64>, Query, description = "the maximum number of candles, counted from the end; 512 by default", minimum = 1, maximum = 1000),
     ),
     responses(
         (status = 200, description = "the oldest first; the last one may still change", body = Candles),
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 404, description = "no such symbol", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "no plausible times", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "the times are invalid", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
     )
 )]

@@ -147,11 +147,9 @@ fn finish(state: Router<Arc<App>>, app: &Arc<App>) -> Router {
     state
         .route_layer(from_fn_with_state(Arc::clone(app), with_state))
         .merge(others(app))
-        .fallback(|| async {
-            Problem::not_found(Code::NotFound, "nothing has this address; see /v1/openapi.json")
-        })
+        .fallback(|| async { Problem::not_found(Code::NotFound, "no such endpoint; see /v1/openapi.json") })
         .method_not_allowed_fallback(|method: Method| async move {
-            let detail = format!("{method} is not what this address is for");
+            let detail = format!("this endpoint does not support {method}");
             Problem::new(StatusCode::METHOD_NOT_ALLOWED, Code::MethodNotAllowed, detail)
         })
         .layer(from_fn_with_state(Arc::clone(app), around_all))
@@ -277,9 +275,9 @@ pub(crate) fn history_unavailable(error: &io::Error) -> Problem {
         return Problem::new(StatusCode::GONE, Code::HistoryRemoved, detail);
     }
     let detail = if crate::history::MissingHistory::is_cause_of(error) {
-        "this web node does not have that part of the history yet: ask again later, or ask another one"
+        "this web node does not have that part of the history yet: retry later, or ask another one"
     } else if crate::history::Damaged::is_cause_of(error) {
-        "that part of this web node's history is damaged, and is being replaced: ask again later, or ask another one"
+        "that part of this web node's history is damaged, and is being replaced: retry later, or ask another one"
     } else {
         tracing::error!(%error, "the history cannot be read");
         "this web node cannot read its history at the moment: ask another one"

@@ -204,7 +204,7 @@ fn respond(answered: Answered) -> Result<Response, Problem> {
     post, path = "/v1/order", tag = "orders", operation_id = "placeOrder", request_body = entry::NewOrder,
     params(("Idempotency-Key" = Option<String>, Header, description = "the client order id: however often it is sent with the same one, it is placed once", pattern = "^[!-~]{1,128}$")),
     responses(
-        (status = 201, description = "it was taken, and stands like this", body = Order, headers(("Location" = String, description = "where to ask for it"))),
+        (status = 201, description = "the order was accepted; this is its state", body = Order, headers(("Location" = String, description = "the URL of the order"))),
         (status = 200, description = "it was placed before under this key, or only checked", body = PlacedOrPreview),
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
@@ -213,9 +213,9 @@ fn respond(answered: Answered) -> Result<Response, Problem> {
         (status = 409, description = "a request with this Idempotency-Key is in progress", body = Problem, content_type = "application/problem+json"),
         (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
         (status = 422, description = "rejected by the rules of the exchange, or the Idempotency-Key was used for another request", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "not known in time: ask again with the same Idempotency-Key", body = Problem, content_type = "application/problem+json"),
+        (status = 504, description = "timed out with an unknown outcome: retry with the same Idempotency-Key", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
 )]
@@ -234,10 +234,10 @@ pub(super) async fn place(
     get, path = "/v1/order/{id}", tag = "orders", operation_id = "getOrder",
     params(("id" = String, Path, description = "the order's id", pattern = "^[0-9]{1,19}$")),
     responses(
-        (status = 200, description = "as it stands", body = Order),
+        (status = 200, description = "the current state", body = Order),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 404, description = "no order of this key", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
@@ -253,12 +253,12 @@ pub(super) async fn show(
 /// Gives an order by the client's name for it.
 #[utoipa::path(
     get, path = "/v1/order/byClientOrderId/{clientOrderId}", tag = "orders", operation_id = "getOrderByClientOrderId",
-    params(("clientOrderId" = String, Path, description = "the client's name for the order: an open one, or one of this trading day", pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")),
+    params(("clientOrderId" = String, Path, description = "the client order id: an open one, or one of this trading day", pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")),
     responses(
-        (status = 200, description = "as it stands", body = Order),
+        (status = 200, description = "the current state", body = Order),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 404, description = "no order of this key", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
@@ -279,7 +279,7 @@ pub(super) async fn show_by_client_order_id(
         ("symbol" = Option<String>, Query, description = "only those of this symbol"),
         ("startTime" = Option<Time>, Query, description = "only those that were placed at this time or later"),
         ("endTime" = Option<Time>, Query, description = "only those that were placed before this time"),
-        ("limit" = Option<u64>, Query, description = "how many at the most", minimum = 1, maximum = 1000),
+        ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
         ("before" = Option<String>, Query, description = "the `next` of the page before", pattern = "^[0-9]{1,19}$"),
         ("after" = Option<String>, Query, description = "lists the oldest first: 0, or the `next` of the page before", pattern = "^[0-9]{1,19}$"),
         ("format" = Option<Format>, Query, description = "`json` if it is left out"),
@@ -289,8 +289,8 @@ pub(super) async fn show_by_client_order_id(
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 404, description = "no such symbol", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "no plausible times", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "the times are invalid", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
@@ -353,7 +353,7 @@ pub(crate) fn list_of(
     delete, path = "/v1/order", tag = "orders", operation_id = "cancelAllOrders",
     params(
         ("symbol" = Option<String>, Query, description = "only those of this symbol"),
-        ("Idempotency-Key" = Option<String>, Header, description = "the name of this request: it is done once", pattern = "^[!-~]{1,128}$"),
+        ("Idempotency-Key" = Option<String>, Header, description = "the id of this request: it is executed once", pattern = "^[!-~]{1,128}$"),
     ),
     responses(
         (status = 200, description = "they are cancelled, all at the same moment", body = CancelledAll),
@@ -363,9 +363,9 @@ pub(crate) fn list_of(
         (status = 404, description = "no such symbol", body = Problem, content_type = "application/problem+json"),
         (status = 409, description = "a request with this Idempotency-Key is in progress", body = Problem, content_type = "application/problem+json"),
         (status = 422, description = "the Idempotency-Key was used for another request", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "not known in time: ask again", body = Problem, content_type = "application/problem+json"),
+        (status = 504, description = "timed out with an unknown outcome: retry", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
 )]
@@ -387,10 +387,10 @@ pub(super) async fn cancel_all(
     put, path = "/v1/order/{id}", tag = "orders", operation_id = "changeOrder", request_body = entry::Change,
     params(
         ("id" = String, Path, description = "the order's id", pattern = "^[0-9]{1,19}$"),
-        ("Idempotency-Key" = Option<String>, Header, description = "the name of this change: it is done once", pattern = "^[!-~]{1,128}$"),
+        ("Idempotency-Key" = Option<String>, Header, description = "the id of this change: it is executed once", pattern = "^[!-~]{1,128}$"),
     ),
     responses(
-        (status = 200, description = "it was changed, and stands like this", body = Order),
+        (status = 200, description = "the order was changed; this is its state", body = Order),
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
@@ -399,9 +399,9 @@ pub(super) async fn cancel_all(
         (status = 409, description = "it is filled, cancelled or changed already, or a request with this Idempotency-Key is in progress", body = Problem, content_type = "application/problem+json"),
         (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
         (status = 422, description = "rejected by the rules of the exchange, or the Idempotency-Key was used for another request", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "not known in time: ask again with the same Idempotency-Key", body = Problem, content_type = "application/problem+json"),
+        (status = 504, description = "timed out with an unknown outcome: retry with the same Idempotency-Key", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
 )]
@@ -420,11 +420,11 @@ pub(super) async fn change(
 #[utoipa::path(
     put, path = "/v1/order/byClientOrderId/{clientOrderId}", tag = "orders", operation_id = "changeOrderByClientOrderId", request_body = entry::Change,
     params(
-        ("clientOrderId" = String, Path, description = "the client's name for the order", pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$"),
-        ("Idempotency-Key" = Option<String>, Header, description = "the name of this change: it is done once", pattern = "^[!-~]{1,128}$"),
+        ("clientOrderId" = String, Path, description = "the client order id", pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$"),
+        ("Idempotency-Key" = Option<String>, Header, description = "the id of this change: it is executed once", pattern = "^[!-~]{1,128}$"),
     ),
     responses(
-        (status = 200, description = "it was changed, and stands like this", body = Order),
+        (status = 200, description = "the order was changed; this is its state", body = Order),
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
@@ -433,9 +433,9 @@ pub(super) async fn change(
         (status = 409, description = "it is filled, cancelled or changed already, or a request with this Idempotency-Key is in progress", body = Problem, content_type = "application/problem+json"),
         (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
         (status = 422, description = "rejected by the rules of the exchange, or the Idempotency-Key was used for another request", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "not known in time: ask again with the same Idempotency-Key", body = Problem, content_type = "application/problem+json"),
+        (status = 504, description = "timed out with an unknown outcome: retry with the same Idempotency-Key", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
 )]
@@ -455,18 +455,18 @@ pub(super) async fn change_by_client_order_id(
     delete, path = "/v1/order/{id}", tag = "orders", operation_id = "cancelOrder",
     params(
         ("id" = String, Path, description = "the order's id", pattern = "^[0-9]{1,19}$"),
-        ("Idempotency-Key" = Option<String>, Header, description = "the name of this cancel: it is done once", pattern = "^[!-~]{1,128}$"),
+        ("Idempotency-Key" = Option<String>, Header, description = "the id of this cancel: it is executed once", pattern = "^[!-~]{1,128}$"),
     ),
     responses(
-        (status = 200, description = "it was cancelled, and ended like this", body = Order),
+        (status = 200, description = "the order was cancelled; this is its final state", body = Order),
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 404, description = "no order of this key", body = Problem, content_type = "application/problem+json"),
         (status = 409, description = "it is filled or cancelled already, or a request with this Idempotency-Key is in progress", body = Problem, content_type = "application/problem+json"),
         (status = 422, description = "the Idempotency-Key was used for another request", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "not known in time: ask again with the same Idempotency-Key", body = Problem, content_type = "application/problem+json"),
+        (status = 504, description = "timed out with an unknown outcome: retry with the same Idempotency-Key", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
 )]
@@ -484,19 +484,19 @@ pub(super) async fn cancel(
 #[utoipa::path(
     delete, path = "/v1/order/byClientOrderId/{clientOrderId}", tag = "orders", operation_id = "cancelOrderByClientOrderId",
     params(
-        ("clientOrderId" = String, Path, description = "the client's name for the order", pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$"),
-        ("Idempotency-Key" = Option<String>, Header, description = "the name of this cancel: it is done once", pattern = "^[!-~]{1,128}$"),
+        ("clientOrderId" = String, Path, description = "the client order id", pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$"),
+        ("Idempotency-Key" = Option<String>, Header, description = "the id of this cancel: it is executed once", pattern = "^[!-~]{1,128}$"),
     ),
     responses(
-        (status = 200, description = "it was cancelled, and ended like this", body = Order),
+        (status = 200, description = "the order was cancelled; this is its final state", body = Order),
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 404, description = "no order of this key", body = Problem, content_type = "application/problem+json"),
         (status = 409, description = "it is filled or cancelled already, or a request with this Idempotency-Key is in progress", body = Problem, content_type = "application/problem+json"),
         (status = 422, description = "the Idempotency-Key was used for another request", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "not known in time: ask again with the same Idempotency-Key", body = Problem, content_type = "application/problem+json"),
+        (status = 504, description = "timed out with an unknown outcome: retry with the same Idempotency-Key", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
 )]
@@ -521,9 +521,9 @@ pub(super) async fn cancel_by_client_order_id(
         (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
         (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
         (status = 422, description = "the exchange's rules 6 are not active", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "not known in time: ask again", body = Problem, content_type = "application/problem+json"),
+        (status = 504, description = "timed out with an unknown outcome: retry", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
 )]
@@ -545,7 +545,7 @@ pub(super) async fn cancel_all_after(
         (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
         (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
         (status = 422, description = "an Idempotency-Key is not for batches: their requests have their own", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node is catching up with the exchange; nothing was done", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))

@@ -41,7 +41,7 @@ pub(super) async fn index(State(app): State<Arc<App>>) -> Response {
 
 pub(crate) async fn asset(Path(name): Path<String>, headers: HeaderMap) -> Result<Response, Problem> {
     let found = ASSETS.iter().position(|(known, ..)| *known == name);
-    let index = found.ok_or_else(|| Problem::not_found(Code::NotFound, "the page has no such part"))?;
+    let index = found.ok_or_else(|| Problem::not_found(Code::NotFound, "no such file"))?;
     let (_, kind, bytes) = ASSETS[index];
     let about = [(CONTENT_TYPE, kind), (CACHE_CONTROL, "public, max-age=60"), (VARY, "accept-encoding")];
     Ok(if bodies::accepts_gzip(&headers) {

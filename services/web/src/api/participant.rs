@@ -35,19 +35,19 @@ pub(crate) struct KillSwitch {
         ("symbol" = Option<String>, Query, description = "only those of this symbol"),
         ("startTime" = Option<Time>, Query, description = "only those that were placed at this time or later"),
         ("endTime" = Option<Time>, Query, description = "only those that were placed before this time"),
-        ("limit" = Option<u64>, Query, description = "how many at the most", minimum = 1, maximum = 1000),
+        ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
         ("before" = Option<String>, Query, description = "the `next` of the page before", pattern = "^[0-9]{1,19}$"),
         ("after" = Option<String>, Query, description = "lists the oldest first: 0, or the `next` of the page before", pattern = "^[0-9]{1,19}$"),
         ("format" = Option<Format>, Query, description = "`json` if it is left out"),
     ),
     responses(
         (status = 200, description = "the newest first; with `after` the oldest", content((Orders = "application/json"), (String = "text/csv"))),
-        (status = 422, description = "no plausible times", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "the times are invalid", body = Problem, content_type = "application/problem+json"),
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
         (status = 404, description = "no such symbol", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
@@ -69,7 +69,7 @@ pub(super) async fn list(
         ("orderId" = Option<String>, Query, description = "only those of this order", pattern = "^[0-9]{1,19}$"),
         ("startTime" = Option<Time>, Query, description = "none before this time"),
         ("endTime" = Option<Time>, Query, description = "none at this time or later"),
-        ("limit" = Option<u64>, Query, description = "how many at the most", minimum = 1, maximum = 1000),
+        ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
         ("before" = Option<String>, Query, description = "the `next` of the page before", pattern = "^[0-9]{1,19}$"),
         ("after" = Option<String>, Query, description = "lists the oldest first: 0, the last `id` that you have, or the `next` of the page before", pattern = "^[0-9]{1,19}$"),
         ("format" = Option<Format>, Query, description = "`json` if it is left out"),
@@ -79,8 +79,8 @@ pub(super) async fn list(
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 404, description = "no such symbol", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "no plausible times", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "the times are invalid", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
@@ -103,9 +103,9 @@ pub(super) async fn executions(
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
         (status = 422, description = "the exchange's rules 6 are not active", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "not known in time: ask again", body = Problem, content_type = "application/problem+json"),
+        (status = 504, description = "timed out with an unknown outcome: retry", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
 )]
@@ -129,9 +129,9 @@ pub(super) async fn cancel_all(
         (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
         (status = 404, description = "no open order of this participant", body = Problem, content_type = "application/problem+json"),
         (status = 422, description = "the exchange's rules 6 are not active", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "not known in time: ask again", body = Problem, content_type = "application/problem+json"),
+        (status = 504, description = "timed out with an unknown outcome: retry", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
 )]
@@ -156,16 +156,16 @@ pub(super) async fn cancel(
 #[utoipa::path(
     post, path = "/v1/participant/killSwitch", tag = "orders", operation_id = "turnKillSwitch", request_body = KillSwitch,
     responses(
-        (status = 200, description = "it is turned", body = CancelledAll),
+        (status = 200, description = "the switch is set", body = CancelledAll),
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
         (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
         (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
         (status = 422, description = "the exchange's rules 6 are not active", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "not known in time: ask again", body = Problem, content_type = "application/problem+json"),
+        (status = 504, description = "timed out with an unknown outcome: retry", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
 )]

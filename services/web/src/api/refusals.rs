@@ -36,19 +36,19 @@ pub(super) fn of(reason: RejectReason, instrument: Option<&Instrument>) -> Probl
         R::DayVolumeLimit => {
             rule("quantity", Code::DayVolumeLimit, "the day's volume could go above the account's limit")
         }
-        R::InsufficientFunds => rule("quantity", Code::InsufficientFunds, "the account has not enough money"),
+        R::InsufficientFunds => rule("quantity", Code::InsufficientFunds, "the account has insufficient funds"),
         R::InsufficientShares => {
-            rule("quantity", Code::InsufficientShares, "the account has not enough shares")
+            rule("quantity", Code::InsufficientShares, "the account has insufficient shares")
         }
         R::PriceNotPositive => rule("price", Code::PriceNotPositive, "the price must be above zero"),
         R::OffTick => rule("price", Code::OffTick, off_tick("price", instrument)),
         R::PriceTooLarge => rule("price", Code::PriceTooLarge, "the price is above the exchange's limit"),
         R::OutsideBands => {
-            let detail = format!("the price lies outside of the instrument's bands{}", limits(instrument));
+            let detail = format!("the price is outside of the instrument's bands{}", limits(instrument));
             rule("price", Code::OutsideBands, detail)
         }
         R::OutsideCollar => {
-            let detail = format!("the price lies too far from the market{}", limits(instrument));
+            let detail = format!("the price is too far from the market{}", limits(instrument));
             rule("price", Code::OutsideCollar, detail)
         }
         R::OrderValueLimit => {
@@ -101,7 +101,7 @@ pub(super) fn of(reason: RejectReason, instrument: Option<&Instrument>) -> Probl
             conflict(Code::OrderChanged, "the order differs from the one in the request: query it again")
         }
         R::BookFull => {
-            let detail = "the exchange has no room for it at the moment, or this participant trades in as many pairs of account and instrument as it may";
+            let detail = "the exchange has no capacity for it at the moment, or this participant trades in as many pairs of account and instrument as it may";
             Problem::new(StatusCode::TOO_MANY_REQUESTS, Code::ExchangeBusy, detail).later(Nanos::SECOND)
         }
         R::NotLoggedOn => {
@@ -123,7 +123,7 @@ pub(super) fn of(reason: RejectReason, instrument: Option<&Instrument>) -> Probl
         ),
         R::ExpiryRefused => rule("expireTime", Code::InvalidTime, "expireTime must be in the future"),
         R::Quarantined => {
-            refused(Code::Rejected, "the exchange could not execute this request and has left it out")
+            refused(Code::Rejected, "the exchange could not execute this request and has skipped it")
         }
         R::InstrumentRefused
         | R::UnknownTrade

@@ -523,7 +523,7 @@ async fn send_request(
     request: ExchangeRequest,
 ) -> Result<RequestOutcome, Problem> {
     let Some(router) = &app.router else {
-        let detail = "no orders are taken here";
+        let detail = "this listener accepts no orders";
         return Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail));
     };
     router.request((trader.session, owner), request).await.map_err(unanswered)

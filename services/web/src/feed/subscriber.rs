@@ -290,12 +290,12 @@ impl Subscriber {
 }
 
 fn not_current(app: &App) -> Problem {
-    let then = "the channels about it continue by themselves as soon as it has, each with the whole";
+    let then = "the affected channels resume with a snapshot once it has caught up";
     Problem::not_current(&app.progress, app.clock.now(), then)
 }
 
 fn too_many() -> Problem {
-    let detail = format!("one connection listens to {MAX_SUBSCRIPTIONS} channels at the most");
+    let detail = format!("one connection can subscribe to {MAX_SUBSCRIPTIONS} channels at most");
     Problem::rule("subscribe", Code::TooManyRequests, detail)
 }
 

@@ -89,7 +89,7 @@ impl Client {
             // The answer to the client's close frame is sent with the next read.
             End::Closed => while self.incoming.next().await.is_some_and(|message| message.is_ok()) {},
             End::TooLong => {
-                let reason = format!("a message has {MAX_MESSAGE_LEN} bytes at the most").into();
+                let reason = format!("a message has {MAX_MESSAGE_LEN} bytes at most").into();
                 let frame = CloseFrame { code: close_code::SIZE, reason };
                 if self.outlet.send(Message::Close(Some(frame))).await.is_ok() {
                     while self.incoming.next().await.is_some_and(|message| message.is_ok()) {}

@@ -47,7 +47,7 @@ pub(crate) enum RequestError {
     Unreachable,
     /// The request was sent, but its outcome is unknown.
     #[error(
-        "the exchange has not answered in time, and may have done it all the same: ask again with the same Idempotency-Key"
+        "the exchange has not answered in time, and may have executed the request: retry with the same Idempotency-Key"
     )]
     Unknown,
 }

@@ -198,7 +198,7 @@ impl FixClient {
                 // If this process stood still, what has arrived meanwhile counts before the time.
                 biased;
                 read = stream.read(&mut buffer) => match read? {
-                    0 => return Err(ConnectionEnd::Lost("it hung up; does it know this CompID and password?".to_owned())),
+                    0 => return Err(ConnectionEnd::Lost("it closed the connection; does it know this CompID and password?".to_owned())),
                     read => {
                         self.restart_silence();
                         session.handle_bytes(self.silent_since, &buffer[..read]);
@@ -425,7 +425,7 @@ impl FixClient {
     fn handle_reject(&mut self, message: &Message<'_>) {
         let number = message.u64(tags::REF_SEQ_NUM).ok();
         let reason = String::from_utf8_lossy(message.get(tags::TEXT).unwrap_or_default()).into_owned();
-        tracing::error!(session = %self.config.comp_id, %reason, "a gateway took a request for malformed");
+        tracing::error!(session = %self.config.comp_id, %reason, "a gateway rejected a request as malformed");
         let Some((_, request)) = self.sent.iter().find(|(sent, _)| Some(*sent) == number) else { return };
         if matches!(request.kind, RequestKind::Ledger(_)) {
             let outcome = LedgerOutcome::GatewayRejected { reason, retryable: false };

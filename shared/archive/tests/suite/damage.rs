@@ -187,7 +187,10 @@ fn a_valid_file_with_a_wrong_name_is_refused() {
     std::fs::rename(store.path(Seq(10)), store.path(Seq(11))).expect("a rename");
     for error in [store.head(Seq(11)).err(), store.verify(Seq(11)).err(), store.read(Seq(11)).err()] {
         assert!(
-            error.expect("another name").to_string().contains("taken at 10, the file is named otherwise")
+            error
+                .expect("another name")
+                .to_string()
+                .contains("taken at 10, which does not match the file name")
         );
     }
 }

@@ -77,5 +77,5 @@ fn finishing_before_the_end_of_the_state_is_an_error() {
     let mut state = SnapshotReader::open(bytes.as_slice()).expect("good").state().expect("good");
     state.read_exact(&mut [0; 150_000]).expect("good");
     let refused = state.finish().expect_err("the state goes on").to_string();
-    assert!(refused.contains("unpacks to 200000 bytes where the head says 150000"), "{refused}");
+    assert!(refused.contains("unpacks to 200000 bytes where the header says 150000"), "{refused}");
 }

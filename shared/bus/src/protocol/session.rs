@@ -25,7 +25,7 @@ pub enum SessionError {
     #[error("byte {0:#04x} names no stream: expected one of S, E, C, T, H, M, D")]
     Stream(u8),
     /// A byte of the number is not a base-36 digit.
-    #[error("byte {0:#04x} is no digit of a session number: expected 0-9 or A-Z")]
+    #[error("byte {0:#04x} is not a digit of a session number: expected 0-9 or A-Z")]
     Digit(u8),
     /// The number does not fit six base-36 digits.
     #[error(

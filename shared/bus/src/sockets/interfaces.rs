@@ -70,7 +70,7 @@ pub(crate) fn check_periodically(socket: &Arc<UdpSocket>, group: Option<Ipv4Addr
             }
         });
         if let Err(error) = started {
-            tracing::warn!(%error, "no thread watches the network interfaces: if one is deleted and created anew, restart this process");
+            tracing::warn!(%error, "no thread watches the network interfaces: if one is deleted and recreated, restart this process");
         }
     });
 }
@@ -108,7 +108,7 @@ fn check() {
     let interfaces: BTreeSet<_> = renewed.iter().map(|(interface, _)| *interface).collect();
     for interface in interfaces {
         let groups = renewed.iter().filter(|(on, _)| *on == interface).count();
-        tracing::warn!(%interface, groups, "the network interface with this address was created anew: its groups are joined again");
+        tracing::warn!(%interface, groups, "the network interface with this address was recreated: its groups are joined again");
     }
 }
 

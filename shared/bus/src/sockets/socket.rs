@@ -54,7 +54,7 @@ pub enum BusError {
     },
     /// No interface of this host has the address.
     #[error(
-        "{address} is no address of this host; check the node's address and interface in the configuration, and set \
+        "{address} is not an address of this host; check the node's address and interface in the configuration, and set \
          network.listen = \"0.0.0.0\" if the host is behind address translation"
     )]
     AddressNotAvailable {
@@ -62,7 +62,7 @@ pub enum BusError {
         address: SocketAddrV4,
     },
     /// The address is not a multicast address.
-    #[error("{address} is no multicast group; groups are 224.0.0.0 to 239.255.255.255")]
+    #[error("{address} is not a multicast group; groups are 224.0.0.0 to 239.255.255.255")]
     NotAGroup {
         /// The configured address.
         address: SocketAddrV4,
@@ -81,8 +81,8 @@ pub enum BusError {
     },
     /// Aeron is configured, and this program was built without it.
     #[error(
-        "{address} is to be carried by Aeron, and this program was built without it: build it with \
-         `cargo build --release --bins --features aeron`, or describe network.transport = \"multicast\""
+        "{address} is to be carried by Aeron, and this program was built without it: build it with `cargo build --release --bins \
+         --features aeron`, or set network.transport = \"multicast\""
     )]
     AeronNotBuilt {
         /// The group.

@@ -65,7 +65,7 @@ impl FromStr for HostPort {
         };
         if let Ok(number) = text.parse::<Ipv6Addr>() {
             return Err(format!(
-                "\"{text}\" has no port: an IPv6 address stands in brackets before it, as in \"[{number}]:8080\""
+                "\"{text}\" has no port: an IPv6 address goes in brackets before it, as in \"[{number}]:8080\""
             ));
         }
         let Some((host, port)) =
@@ -75,16 +75,18 @@ impl FromStr for HostPort {
                 "\"{text}\" has no port: write \"{text}:8080\", with the port that is meant"
             ));
         };
-        let port = port.parse().map_err(|_| format!("\"{port}\" in \"{text}\" is no port: 1 to 65535"))?;
+        let port = port.parse().map_err(|_| format!("\"{port}\" in \"{text}\" is not a port: 1 to 65535"))?;
         let host = if let Some(inside) = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
             let number = inside.parse::<Ipv6Addr>();
-            Host::Number(number.map_err(|_| format!("\"{inside}\" in \"{text}\" is no IPv6 address"))?.into())
+            Host::Number(
+                number.map_err(|_| format!("\"{inside}\" in \"{text}\" is not an IPv6 address"))?.into(),
+            )
         } else if let Ok(number) = host.parse::<Ipv4Addr>() {
             Host::Number(number.into())
         } else if host.parse::<Ipv6Addr>().is_ok() || host.contains(':') {
             return Err(format!("\"{text}\" lacks brackets: an IPv6 address is written \"[{host}]:{port}\""));
         } else if !host.is_empty() && host.bytes().all(|letter| letter.is_ascii_digit() || letter == b'.') {
-            return Err(format!("\"{host}\" in \"{text}\" is no IPv4 address: four numbers up to 255"));
+            return Err(format!("\"{host}\" in \"{text}\" is not an IPv4 address: four numbers up to 255"));
         } else if is_name(host) {
             Host::Name(host.to_owned())
         } else {
@@ -230,10 +232,10 @@ mod tests {
             ("[::1]", "no port"),
             ("127.0.0.1", "\"127.0.0.1:8080\""),
             ("gateway", "\"gateway:8080\""),
-            ("127.0.0.1:http", "no port: 1 to 65535"),
-            ("127.0.0.1:65536", "no port"),
-            ("10.0.0.256:80", "no IPv4 address"),
-            ("[10.0.0.1]:80", "no IPv6 address"),
+            ("127.0.0.1:http", "not a port: 1 to 65535"),
+            ("127.0.0.1:65536", "not a port"),
+            ("10.0.0.256:80", "not an IPv4 address"),
+            ("[10.0.0.1]:80", "not an IPv6 address"),
             ("a host:80", "neither"),
             (":80", "neither"),
             ("several:80", "10.0.0.1, 10.0.0.2"),

@@ -41,7 +41,7 @@ pub(super) fn calendar(
             return Err(refused("is a holiday too: take it out of one of the two"));
         }
         if special_days.insert(date, half_day.hours(&hours)).is_some() {
-            return Err(refused("stands here twice"));
+            return Err(refused("is listed twice"));
         }
     }
     let calendar = TradingCalendar::new(zone.0.clone(), weekdays, hours, holidays, special_days);

@@ -129,7 +129,7 @@ impl Configuration {
                 remedy,
             };
             let elsewhere = log.currencies.iter().find(|(_, (code, _))| *code == entry.code);
-            let new = "A currency never changes: write this back, and give a new currency an id and a code of its own";
+            let new = "A currency never changes: restore this value, and give a new currency an id and a code of its own";
             match (log.currencies.get(&id), elsewhere) {
                 (_, Some((other, _))) if *other != id => found.contradictions.push(contradiction(
                     format!("id = {id}, but in the log it is currency {other}"),
@@ -173,7 +173,7 @@ impl Configuration {
                 }
                 (Some(Some(known)), _) if *known != entry.name => found.differences.push(contradiction(
                     format!("participant {id} is called \"{known}\" in the log"),
-                    "Reports still call it so. If this is another participant, give it an id of its own"
+                    "Reports still use that name. If this is another participant, give it an id of its own"
                         .to_owned(),
                 )),
                 (Some(_), _) => {}
@@ -214,7 +214,7 @@ impl Configuration {
                 let wrong = self.wrong_currency(terms.currency, log);
                 match wrong {
                     Some(what) => {
-                        found.contradictions.push(contradiction(what, "Mend that currency first".to_owned()));
+                        found.contradictions.push(contradiction(what, "Fix that currency first".to_owned()));
                     }
                     None => found.additions.push(addition(
                         Entry::Instrument(id),
@@ -225,7 +225,7 @@ impl Configuration {
                 continue;
             };
             if let Some((key, configured, defined)) = changed_term(terms, known, |id| code(id, log)) {
-                let remedy = "What an instrument is never changes: write this back, and give a new instrument an id and a symbol of its own";
+                let remedy = "An instrument's definition never changes: restore this value, and give a new instrument an id and a symbol of its own";
                 found.contradictions.push(contradiction(
                     format!("{key} = {configured}, but in the log it is {defined}"),
                     remedy.to_owned(),
@@ -245,10 +245,10 @@ impl Configuration {
                     "A base asset never changes: give a new instrument an id and a symbol of its own";
                 found
                     .contradictions
-                    .push(contradiction("base is another one in the log".to_owned(), remedy.to_owned()));
+                    .push(contradiction("base differs from the log".to_owned(), remedy.to_owned()));
             } else if let Some(what) = changed_market(&configured, &defined, terms.quantity_decimals()) {
                 let remedy = format!(
-                    "The log's value counts. To have the exchange follow the file: lockstep market {symbol}"
+                    "The log's value applies. To have the exchange follow the file: lockstep market {symbol}"
                 );
                 found.differences.push(contradiction(what, remedy));
             }
@@ -272,13 +272,13 @@ impl Configuration {
                 Some(_) => {
                     if let Some(what) = self.changed_rights(entry, log) {
                         let remedy = format!(
-                            "The log's value counts. To have the exchange follow the file: lockstep limits {id}"
+                            "The log's value applies. To have the exchange follow the file: lockstep limits {id}"
                         );
                         found.differences.push(contradiction(what, remedy));
                     }
                 }
                 None => match self.wrong_reference(entry, log) {
-                    Some(what) => found.contradictions.push(contradiction(what, "Mend that entry first".to_owned())),
+                    Some(what) => found.contradictions.push(contradiction(what, "Fix that entry first".to_owned())),
                     None => found.additions.push(addition(Entry::Account(id), name, format!("--account {id}"))),
                 },
             }
@@ -376,13 +376,13 @@ impl Configuration {
         let limits = entry.limits.iter().find_map(|limited| {
             let known: RiskLimits = log.limits.get(&(entry.id, limited.instrument)).copied()?;
             (known != limited.limits)
-                .then(|| format!("its limits for {} are others in the log", symbol(limited.instrument)))
+                .then(|| format!("its limits for {} differ from the log", symbol(limited.instrument)))
         });
         limits.or_else(|| {
             entry.permissions.iter().find_map(|permitted| {
                 let known: Permission = log.permissions.get(&(entry.id, permitted.instrument)).copied()?;
                 (known != permitted.permission).then(|| {
-                    format!("its permission for {} is another one in the log", symbol(permitted.instrument))
+                    format!("its permission for {} differs from the log", symbol(permitted.instrument))
                 })
             })
         })
@@ -441,9 +441,9 @@ fn changed_market(configured: &MarketTerms, defined: &MarketTerms, decimals: u8)
     };
     match values(configured).into_iter().zip(values(defined)).find(|(one, other)| one != other) {
         Some(((key, one), (_, other))) => Some(format!("{key} = {one}, but in the log it is {other}")),
-        None if configured.ticks() != defined.ticks() => Some("ticks are others in the log".to_owned()),
+        None if configured.ticks() != defined.ticks() => Some("ticks differ from the log".to_owned()),
         None if configured.fee_tiers() != defined.fee_tiers() => {
-            Some("fee_tiers are others in the log".to_owned())
+            Some("fee_tiers differ from the log".to_owned())
         }
         None => None,
     }

@@ -37,7 +37,7 @@ pub(super) fn instruments(
             |reason: String| source.error_at(entry, format!("instrument \"{}\": {reason}", raw.symbol));
         if raw.id == 0 || raw.id >= file.engine.instruments {
             let most = file.engine.instruments.saturating_sub(1);
-            let reason = format!("id {} must lie between 1 and {most} ([engine] instruments)", raw.id);
+            let reason = format!("id {} must be between 1 and {most} ([engine] instruments)", raw.id);
             return Err(refused(reason));
         }
         if !ids.insert(raw.id) {
@@ -138,7 +138,7 @@ fn terms(
     let lot = raw.lot.as_ref().map(|lot| quantity("lot", lot, raw.quantity_decimals)).transpose()?;
     let Qty(lot) = lot.unwrap_or(Qty(1));
     if !(1..=MAX_VALUE).contains(&tick) || !(1..=MAX_VALUE).contains(&lot) {
-        return Err(format!("tick and lot must lie in 1..={MAX_VALUE}"));
+        return Err(format!("tick and lot must be in 1..={MAX_VALUE}"));
     }
     for (name, fee) in
         [("maker_fee_ppm", raw.maker_fee_ppm.unsigned_abs()), ("taker_fee_ppm", raw.taker_fee_ppm)]
@@ -212,7 +212,7 @@ fn bands(raw: &raw::Instrument) -> Result<Bands, String> {
         let price = parse_scaled(text, raw.price_decimals).map_err(|reason| format!("{name}: {reason}"))?;
         match i64::try_from(price) {
             Ok(price) if (1..=MAX_VALUE.cast_signed()).contains(&price) => Ok(Price(price)),
-            _ => Err(format!("{name} must lie in 1..={MAX_VALUE} price units")),
+            _ => Err(format!("{name} must be in 1..={MAX_VALUE} price units")),
         }
     };
     let bands = Bands {
@@ -229,7 +229,7 @@ fn bands(raw: &raw::Instrument) -> Result<Bands, String> {
 
 fn lead(raw: &raw::Instrument, participants: &[ParticipantEntry]) -> Result<LeadMarketMaker, String> {
     if raw.lead_share > 100 {
-        return Err("lead_share is a percentage: 100 at the most".to_owned());
+        return Err("lead_share is a percentage: 100 at most".to_owned());
     }
     let Some(participant) = raw.lead else {
         return match raw.lead_share {

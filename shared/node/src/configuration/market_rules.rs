@@ -64,7 +64,7 @@ pub(super) fn check_founding(
     // The sequencer stamps all founding commands at once, after the first frames of the first epoch.
     if founding + EPOCH_START_FRAMES > configuration.rings.uncommitted {
         let reason = format!(
-            "founding this exchange takes {founding} commands at once: uncommitted must be at least {}",
+            "initializing this exchange takes {founding} commands at once: uncommitted must be at least {}",
             founding + EPOCH_START_FRAMES
         );
         return Err(source.error_in("rings", "uncommitted", reason));

@@ -40,7 +40,7 @@ pub(super) fn network(
     let max_datagram = raw.max_datagram.map_or(by_default, |given| given.0);
     if !DATAGRAM_BYTES.contains(&max_datagram) {
         let reason =
-            format!("max_datagram must lie between {} and {}", DATAGRAM_BYTES.start(), DATAGRAM_BYTES.end());
+            format!("max_datagram must be between {} and {}", DATAGRAM_BYTES.start(), DATAGRAM_BYTES.end());
         return Err(source.error_near("max_datagram", reason));
     }
     let (carrier, key) = (carrier(source, file)?, key(source, file)?);
@@ -88,7 +88,7 @@ fn carrier(source: &SourceFile<'_>, file: &File) -> Result<GroupTransport, Confi
         return Err(source.error_in(
             "network.aeron",
             "look_every",
-            "look_every must lie between 1us and 10ms",
+            "look_every must be between 1us and 10ms",
         ));
     }
     let options = AeronOptions {

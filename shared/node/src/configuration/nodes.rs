@@ -122,7 +122,7 @@ fn check_groups(
     let raw::Node { name, feed, depth, .. } = entry.get_ref();
     for group in feed.iter().chain(depth) {
         let reason = if !group.ip().is_multicast() || group.port() == 0 {
-            "is no multicast group: use 224.0.0.0 to 239.255.255.255 and a port"
+            "is not a multicast group: use 224.0.0.0 to 239.255.255.255 and a port"
         } else if streams.contains(group) || feed == depth {
             "carries another stream already: each needs its own"
         } else {
@@ -218,8 +218,9 @@ fn check_counts(source: &SourceFile<'_>, file: &File, nodes: &[NodeEntry]) -> Re
 pub(super) fn name_error(name: &str, kind: &str) -> Option<String> {
     let name_fits = |b: u8| b.is_ascii_alphanumeric() || b == b'-' || b == b'_';
     let is_name = !name.is_empty() && name.len() <= 32 && name.bytes().all(name_fits);
-    (!is_name)
-        .then(|| format!("\"{name}\" is no name for a {kind}: 1 to 32 letters and digits of ASCII, - or _"))
+    (!is_name).then(|| {
+        format!("\"{name}\" is not a name for a {kind}: 1 to 32 letters and digits of ASCII, - or _")
+    })
 }
 
 fn node(
@@ -234,7 +235,7 @@ fn node(
     }
     let refused = |reason: &str| Err(source.error_at(entry, format!("node \"{}\": {reason}", raw.name)));
     if raw.id == 0 || raw.id >= NODE_LIMIT {
-        return refused(&format!("id must lie between 1 and {}", NODE_LIMIT - 1));
+        return refused(&format!("id must be between 1 and {}", NODE_LIMIT - 1));
     }
     let NodeAddresses { address, commands, listeners, publisher, .. } = match names.addresses_of(raw) {
         Ok(addresses) => addresses,
@@ -279,7 +280,7 @@ fn node(
         );
     }
     if raw.levels.is_some_and(|levels| !(1..=MAX_LEVELS).contains(&levels)) {
-        return refused(&format!("levels lies between 1 and {MAX_LEVELS}"));
+        return refused(&format!("levels must be between 1 and {MAX_LEVELS}"));
     }
     if let Some(reason) = web::address_error(raw, &listeners, &file.web) {
         return refused(reason);
@@ -296,7 +297,7 @@ fn node(
     }
     let priority = raw.priority.unwrap_or(file.threads.priority);
     if priority > MAX_PRIORITY {
-        return refused("priority lies between 0 (an ordinary thread) and 99");
+        return refused("priority must be between 0 (an ordinary thread) and 99");
     }
     let idle = raw.idle.unwrap_or(file.threads.idle);
     let never_sleeps = matches!(idle, IdleStrategy::Spin | IdleStrategy::Yield);

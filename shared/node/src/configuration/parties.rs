@@ -29,7 +29,7 @@ const MAX_AMOUNT: i128 = 1_000_000_000_000_000_000_000_000_000_000;
 fn check_id(ids: &mut BTreeSet<u32>, what: &str, id: u32, below: u32, limit: &str) -> Result<(), String> {
     if id == 0 || id >= below {
         let most = below.saturating_sub(1);
-        return Err(format!("{what} id {id} must lie between 1 and {most} ([engine] {limit})"));
+        return Err(format!("{what} id {id} must be between 1 and {most} ([engine] {limit})"));
     }
     if !ids.insert(id) {
         return Err(format!("{what} id {id} is taken"));
@@ -222,7 +222,7 @@ fn session_ids(raw: &raw::Session) -> Result<Vec<(u32, String)>, String> {
         let reason = "count must be above 0, and # stand once in comp_id, for the number of each session";
         return Err(format!("session \"{}\": {reason}", raw.comp_id));
     }
-    let last = raw.id.checked_add(count).ok_or("there are not so many numbers")?;
+    let last = raw.id.checked_add(count).ok_or("the ids would be out of range")?;
     Ok((raw.id..last).map(|id| (id, raw.comp_id.replace('#', &id.to_string()))).collect())
 }
 
@@ -355,7 +355,7 @@ impl References<'_> {
             let terms = self.instrument(&raw.symbol)?;
             let qty = quantity("qty", &raw.qty, terms.quantity_decimals())?;
             if qty == Qty(0) {
-                return Err(format!("qty must lie between 1 and {MAX_QUANTITY}"));
+                return Err(format!("qty must be between 1 and {MAX_QUANTITY}"));
             }
             Ok(ShareDeposit { instrument: terms.instrument, qty })
         };
@@ -428,7 +428,7 @@ impl References<'_> {
 fn amount(name: &str, text: &str, decimals: u8) -> Result<Money, String> {
     let amount = parse_scaled(text, decimals).map_err(|reason| format!("{name}: {reason}"))?;
     if !(1..=MAX_AMOUNT).contains(&amount) {
-        return Err(format!("{name} must lie between 1 and {MAX_AMOUNT} of the smallest unit"));
+        return Err(format!("{name} must be between 1 and {MAX_AMOUNT} of the smallest unit"));
     }
     Ok(Money(amount))
 }

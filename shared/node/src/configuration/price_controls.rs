@@ -60,7 +60,7 @@ fn corridor(name: &str, text: Option<&str>) -> Result<Corridor, String> {
     match hundredths.and_then(|hundredths| u16::try_from(hundredths).ok()) {
         Some(hundredths) if (1..=Corridor::WIDEST.0).contains(&hundredths) => Ok(Corridor(hundredths)),
         _ => Err(format!(
-            "{name}: \"{text}\" is no percentage from 0.01% to 100%, as in \"5%\". Leave the key out for no corridor"
+            "{name}: \"{text}\" is not a percentage from 0.01% to 100%, as in \"5%\". Leave the key out for no corridor"
         )),
     }
 }
@@ -69,6 +69,6 @@ fn milliseconds(name: &str, duration: Option<Duration>) -> Result<u32, String> {
     let Some(Duration(Nanos(nanos))) = duration else { return Ok(0) };
     match u32::try_from(nanos / Nanos::MILLI.0) {
         Ok(ms @ 1..=PriceControls::MAX_MS) => Ok(ms),
-        _ => Err(format!("{name} must lie between 1ms and 1h. Leave the key out for none")),
+        _ => Err(format!("{name} must be between 1ms and 1h. Leave the key out for none")),
     }
 }

@@ -78,7 +78,7 @@ pub(super) fn processes(
             }
             if let Some(other) = hosts.insert(node, &raw.name) {
                 let reason = format!(
-                    "node \"{node}\" stands in process \"{other}\" already: a node runs once, in one process"
+                    "node \"{node}\" is in process \"{other}\" already: a node runs once, in one process"
                 );
                 return Err(source.error_at(name, reason));
             }

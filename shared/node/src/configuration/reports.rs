@@ -44,16 +44,11 @@ pub(super) fn reports(source: &SourceFile<'_>, file: &File) -> Result<Reports, C
     if !ROW_LIMITS.contains(&raw.rows) {
         return refused(
             "rows",
-            format!(
-                "rows must lie between {} and {}, not {}",
-                ROW_LIMITS.start(),
-                ROW_LIMITS.end(),
-                raw.rows
-            ),
+            format!("rows must be between {} and {}, not {}", ROW_LIMITS.start(), ROW_LIMITS.end(), raw.rows),
         );
     }
     if !INTERVAL_LIMITS.contains(&raw.every.0) {
-        return refused("every", "every must lie between 100ms and 1h".to_owned());
+        return refused("every", "every must be between 100ms and 1h".to_owned());
     }
     let store = match expand_home(Path::new(&raw.store)).to_str() {
         Some(store) => store.to_owned(),

@@ -244,7 +244,7 @@ fn streams(source: &SourceFile<'_>, streams: &raw::Streams) -> Result<Streams, C
         let address = *group.get_ref();
         if !address.ip().is_multicast() || address.port() == 0 {
             let reason =
-                format!("{address} is no multicast group: use 224.0.0.0 to 239.255.255.255 and a port");
+                format!("{address} is not a multicast group: use 224.0.0.0 to 239.255.255.255 and a port");
             return Err(source.error_at(group, reason));
         }
         if !taken.insert(address) {
@@ -277,7 +277,7 @@ fn rings(source: &SourceFile<'_>, rings: &raw::Rings) -> Result<Rings, Configura
         }
     }
     if !(1..=1 << 20).contains(&rings.uncommitted) {
-        let reason = format!("uncommitted must lie between 1 and 1048576, not {}", rings.uncommitted);
+        let reason = format!("uncommitted must be between 1 and 1048576, not {}", rings.uncommitted);
         return Err(source.error_in("rings", "uncommitted", reason));
     }
     // A new epoch may replace all uncommitted frames, and a receiver that missed them must still be able to
@@ -345,7 +345,7 @@ fn timing(
     ];
     for (name, value, least) in named {
         if value < least || value > Nanos(60_000_000_000) {
-            let reason = format!("timing \"{name}\" must lie between {}us and 60s", least.0 / 1_000);
+            let reason = format!("timing \"{name}\" must be between {}us and 60s", least.0 / 1_000);
             return Err(source.error_in("timing", name, reason));
         }
     }
@@ -409,7 +409,7 @@ fn snapshot(source: &SourceFile<'_>, snapshot: &raw::Snapshot) -> Result<Snapsho
         ));
     }
     if !(1..=MAX_SNAPSHOTS).contains(&keep) {
-        let reason = format!("keep must lie between 1 and {MAX_SNAPSHOTS}, not {keep}");
+        let reason = format!("keep must be between 1 and {MAX_SNAPSHOTS}, not {keep}");
         return Err(source.error_in("snapshot", "keep", reason));
     }
     if followers.0 < Nanos::SECOND {
@@ -484,7 +484,7 @@ pub(super) fn tls(source: &SourceFile<'_>, entry: &Spanned<raw::Tls>) -> Result<
 
 /// The rule that [`is_comp_id`] checks, for error messages.
 pub const COMP_ID_RULE: &str =
-    "a CompID must have 1 to 32 printable characters of ASCII and no blank, \"=\" or \"|\"";
+    "a CompID must have 1 to 32 printable ASCII characters and no blank, \"=\" or \"|\"";
 
 /// Whether a text can be a CompID.
 #[must_use]

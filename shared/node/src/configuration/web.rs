@@ -101,10 +101,7 @@ pub(super) fn web(source: &SourceFile<'_>, all: &raw::File) -> Result<Web, Confi
     }
     let gateways = file.gateway_ca.as_ref();
     if gateways.is_none() && file.gateway_name.is_some() {
-        return refused(
-            "gateway_name",
-            "gateway_name needs gateway_ca: the authorities whose certificates count",
-        );
+        return refused("gateway_name", "gateway_name needs gateway_ca: the authorities to trust");
     }
     if gateways.is_some() {
         if all.node.iter().all(|node| node.get_ref().fix_tls.is_none()) {

@@ -71,7 +71,7 @@ impl Collector for StatusCollector {
         if let Some(slowest) = self.probe.slowest_thread() {
             metrics.seconds(
                 "lockstep_duty_cycle_age_seconds",
-                "Time since the slowest of the node's working threads began its last cycle: far below a second while it is well.",
+                "Time since the slowest of the node's working threads began its last cycle: far below a second while it is healthy.",
                 slowest.age.0 as f64 / 1e9,
             )?;
         }
@@ -271,7 +271,7 @@ fn of_role(metrics: &mut MetricEncoder<'_>, status: &Status) -> fmt::Result {
             )?;
             metrics.counter(
                 "lockstep_supervisor_disputes",
-                "Disputes between engines since the cluster was founded.",
+                "Disputes between engines since the cluster was created.",
                 disputes.number,
             )
         }
@@ -326,8 +326,12 @@ fn of_role(metrics: &mut MetricEncoder<'_>, status: &Status) -> fmt::Result {
                 "The number of the last event in its journal.",
                 events.0,
             )?;
-            metrics.gauge("lockstep_logger_segments", "Files of the log that are at hand.", *segments)?;
-            metrics.gauge("lockstep_logger_log_bytes", "Bytes of the log's records that are at hand.", *bytes)
+            metrics.gauge("lockstep_logger_segments", "Files of the log on the local disk.", *segments)?;
+            metrics.gauge(
+                "lockstep_logger_log_bytes",
+                "Bytes of the log's records on the local disk.",
+                *bytes,
+            )
         }
         Detail::Gateway { .. } => gateway(metrics, &status.detail),
         Detail::Relay { connected, held, outbound, delay } => {

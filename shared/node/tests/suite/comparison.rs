@@ -226,7 +226,7 @@ fn limits_that_differ_from_the_log_are_reported_and_those_of_the_log_count() {
     let [difference] = &smaller.differences[..] else { panic!("one difference: {smaller:?}") };
     assert_eq!(
         difference.to_string(),
-        "[[account]] 1: its limits for ABC are others in the log. The log's value counts. To have the exchange follow the file: lockstep limits 1"
+        "[[account]] 1: its limits for ABC differ from the log. The log's value applies. To have the exchange follow the file: lockstep limits 1"
     );
 }
 

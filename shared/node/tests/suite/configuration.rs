@@ -70,7 +70,7 @@ fn every_error_names_file_line_and_reason() {
     let cases = [
         ("tag = \"DEM\"", "tag = \"demo\"", "line 6: the tag must be three"),
         ("239.255.42.3:31003", "239.255.42.1:31001", "line 11: 239.255.42.1:31001 carries another stream"),
-        ("239.255.42.3:31003", "10.0.0.1:31002", "line 11: 10.0.0.1:31002 is no multicast group"),
+        ("239.255.42.3:31003", "10.0.0.1:31002", "line 11: 10.0.0.1:31002 is not a multicast group"),
         ("id = 2\nrole", "id = 1\nrole", "have the same id 1"),
         ("name = \"engine-2\"", "name = \"engine-1\"", "line 41: two nodes are called \"engine-1\""),
         ("127.0.0.1:31013", "127.0.0.1:31012", "have the same address"),
@@ -94,22 +94,22 @@ fn every_error_names_file_line_and_reason() {
             "comp_id = \"CLIENT2\"\nversion = \"FIX.5.0\"",
             "unknown variant `FIX.5.0`, expected `FIX.4.2` or `FIX.4.4`",
         ),
-        ("id = 2\ncomp_id", "id = 4096\ncomp_id", "session id 4096 must lie between 1 and 4095"),
+        ("id = 2\ncomp_id", "id = 4096\ncomp_id", "session id 4096 must be between 1 and 4095"),
         ("comp_id = \"CLIENT2\"", "comp_id = \"CLIENT2\"\ncount = 3", "# stand once in comp_id"),
-        ("comp_id = \"CLIENT2\"", "comp_id = \"C#\"\ncount = 4095", "session id 4096 must lie between"),
+        ("comp_id = \"CLIENT2\"", "comp_id = \"C#\"\ncount = 4095", "session id 4096 must be between"),
         ("comp_id = \"CLIENT1\"\n", "comp_id = \"CLIENT#\"\ncount = 2\n", "session id 2 is taken"),
         ("hard_rate = 0", "hard_rate = 5", "hard_rate (5) must not be below max_rate"),
-        ("id = 2\nsymbol", "id = 9999\nsymbol", "id 9999 must lie between 1 and 4095"),
+        ("id = 2\nsymbol", "id = 9999\nsymbol", "id 9999 must be between 1 and 4095"),
         ("id = 2\nsymbol = \"BTC-USD\"", "id = 2\nsymbol = \"AMZN\"", "the symbol is taken"),
         (
             "id = 2\nsymbol = \"BTC-USD\"",
             "id = 2\nsymbol = \"A-SYMBOL-THAT-IS-TOO-LONG\"",
             "at most 16 are allowed",
         ),
-        ("tick = 1\n", "tick = 0\n", "tick and lot must lie in"),
+        ("tick = 1\n", "tick = 0\n", "tick and lot must be in"),
         ("role = \"logger\"", "role = \"looger\"", "line 52"),
         ("data = \"data\"", "dta = \"data\"", "unknown field `dta`"),
-        ("[streams] ", "[timing]\nheartbeat = \"10\"\n[streams] ", "is no duration"),
+        ("[streams] ", "[timing]\nheartbeat = \"10\"\n[streams] ", "is not a duration"),
         ("[streams] ", "[rings]\nsequenced = 1000\n[streams] ", "must be a power of two"),
         ("[streams] ", "[faults]\ndrop = \"60%\"\n[streams] ", "more than 50%"),
     ];
@@ -165,7 +165,7 @@ fn corridors_extensions_and_random_ends_are_off_unless_configured() {
         ("static_corridor = \"5\"", "as in \"5%\""),
         ("interruption = \"1min\"", "needs a static_corridor or a dynamic_corridor"),
         ("auction_corridor = \"5%\"", "as in extension = \"1min\""),
-        ("random_end = \"2h\"", "random_end must lie between 1ms and 1h"),
+        ("random_end = \"2h\"", "random_end must be between 1ms and 1h"),
     ] {
         let refusal = controls(keys).unwrap_err();
         assert!(refusal.contains("instrument \"NEW\"") && refusal.contains(remedy), "{refusal}");
@@ -344,7 +344,7 @@ fn reports_are_stored_in_the_reporters_data_directory_unless_a_store_is_configur
     let bucket = "s3://venue/reports".to_owned();
     assert_eq!(node("[reports]\nstore = \"s3://venue/reports\""), Ok(Destination::Url(bucket)));
     assert!(node("[reports]\nstore = \"\"").unwrap_err().contains("must be a directory"));
-    assert!(node("[reports]\nrows = 5").unwrap_err().contains("rows must lie between 100 and"));
+    assert!(node("[reports]\nrows = 5").unwrap_err().contains("rows must be between 100 and"));
     assert!(node("[reports]\nevery = \"1ms\"").unwrap_err().contains("between 100ms and 1h"));
 }
 
@@ -358,7 +358,7 @@ fn the_default_transport_is_multicast_and_aeron_needs_odd_groups() {
     assert_eq!((aeron.term_length, aeron.poll_interval), (1 << 20, Nanos::from_micros(200)));
     for (more, expected) in [
         ("[network.aeron]\nterm_length = \"100KiB\"\n", "term_length must be a power of two"),
-        ("[network.aeron]\nlook_every = \"1s\"\n", "look_every must lie between"),
+        ("[network.aeron]\nlook_every = \"1s\"\n", "look_every must be between"),
     ] {
         let error = over_aeron(more).unwrap_err();
         assert!(error.contains(expected), "{error}");
@@ -395,7 +395,7 @@ fn every_ring_of_frames_or_events_must_hold_more_than_the_uncommitted_frames() {
     let error = with("[rings]\nuncommitted = 8192\n").unwrap_err();
     assert!(error.contains("ring \"reorder\" (8192) must be longer than the 8192 frames"), "{error}");
     let error = with("[rings]\nuncommitted = 0\n").unwrap_err();
-    assert!(error.contains("uncommitted must lie between 1 and 1048576, not 0"), "{error}");
+    assert!(error.contains("uncommitted must be between 1 and 1048576, not 0"), "{error}");
     assert!(with("[rings]\nuncommitted = 4095\nreorder = 4096\ncommands = 64\n").is_ok());
 }
 
@@ -411,7 +411,7 @@ fn failover_must_be_at_least_four_heartbeats_of_the_sequencer() {
     assert_eq!(cluster.timing.failover.0, 248_000_000);
     for key in ["lead", "failover", "grant", "election"] {
         let error = with(&format!("[timing]\n{key} = \"61s\"\n")).unwrap_err();
-        assert!(error.contains(&format!("line {}: timing \"{key}\" must lie between", head + 2)), "{error}");
+        assert!(error.contains(&format!("line {}: timing \"{key}\" must be between", head + 2)), "{error}");
     }
 }
 
@@ -467,7 +467,7 @@ fn real_time_threads_that_never_sleep_need_cores_of_their_own() {
     let refused = spins("priority = 10").expect_err("no other thread would run");
     assert!(refused.contains("sequencer-1") && refused.contains("pin = [..]"), "{refused}");
     let refused = with("[threads]\npriority = 100").expect_err("there is no such priority");
-    assert!(refused.contains("priority lies between 0"), "{refused}");
+    assert!(refused.contains("priority must be between 0"), "{refused}");
 }
 
 #[test]
@@ -534,7 +534,7 @@ fn a_publisher_needs_multicast_groups_that_carry_no_other_stream() {
     assert_eq!((node.role, node.levels), (Role::Publisher, 5));
     for (more, reason) in [
         ("", "feed = \"group:port\" belongs to every publisher"),
-        ("feed = \"127.0.0.1:32203\"", "127.0.0.1:32203 is no multicast group"),
+        ("feed = \"127.0.0.1:32203\"", "127.0.0.1:32203 is not a multicast group"),
         ("feed = \"239.255.42.3:31003\"", "239.255.42.3:31003 carries another stream already"),
         ("feed = \"239.255.43.3:32203\"\ndepth = \"239.255.43.3:32203\"", "carries another stream already"),
         (
@@ -544,7 +544,7 @@ fn a_publisher_needs_multicast_groups_that_carry_no_other_stream() {
         ("feed = \"239.255.43.3:32203\"\nlevels = 9", "levels to those with a depth"),
         (
             "feed = \"239.255.43.3:32203\"\ndepth = \"239.255.43.4:32204\"\nlevels = 0",
-            "levels lies between 1 and 100",
+            "levels must be between 1 and 100",
         ),
     ] {
         let more = format!("{one}\n{}", publisher("other", 102, more));
@@ -643,7 +643,7 @@ fn a_misspelt_word_is_refused_with_the_one_that_was_probably_meant() {
         (
             "comp_id = \"CLIENT1\"",
             "comp_id = \"MÜLLER\"",
-            "session \"MÜLLER\": a CompID must have 1 to 32 printable characters of ASCII",
+            "session \"MÜLLER\": a CompID must have 1 to 32 printable ASCII characters",
         ),
     ] {
         let error = refusal(from, to);

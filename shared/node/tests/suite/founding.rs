@@ -273,7 +273,7 @@ fn the_default_accounts_hold_every_currency_and_every_instrument() {
 #[test]
 fn invalid_market_entries_are_refused_with_the_line_and_the_reason() {
     let cases = [
-        ("id = 3\ncode", "id = 0\ncode", "[[currency]]", "currency id 0 must lie between 1 and 15"),
+        ("id = 3\ncode", "id = 0\ncode", "[[currency]]", "currency id 0 must be between 1 and 15"),
         ("code = \"EUR\"", "code = \"ABCDEFGHI\"", "[[currency]]", "at most 8 are allowed"),
         ("decimals = 4", "decimals = 19", "[[currency]]", "decimals must not be above 18"),
         ("decimals = 4", "decimals = 18", "[[instrument]]", "must add up to at least 6, since EUR has 18"),
@@ -281,10 +281,10 @@ fn invalid_market_entries_are_refused_with_the_line_and_the_reason() {
             "id = 7\nname",
             "id = 4096\nname",
             "[[participant]]",
-            "participant id 4096 must lie between 1 and 4095",
+            "participant id 4096 must be between 1 and 4095",
         ),
         ("name = \"Seven\"", "name = \"\"", "[[participant]]", "participant 7: the name is empty"),
-        ("id = 70", "id = 4096", "[[account]]", "account id 4096 must lie between"),
+        ("id = 70", "id = 4096", "[[account]]", "account id 4096 must be between"),
         (
             "participant = 7\nmoney",
             "participant = 8\nmoney",
@@ -292,17 +292,17 @@ fn invalid_market_entries_are_refused_with_the_line_and_the_reason() {
             "no [[participant]] has the id 8",
         ),
         ("\"EUR\", amount", "\"GBP\", amount", "money =", "no [[currency]] has the code \"GBP\""),
-        ("\"12.5\"", "\"12.50001\"", "money =", "no number with at most 4 decimals"),
-        ("\"12.5\"", "\"-1\"", "money =", "no number with at most 4 decimals"),
-        ("\"12.5\"", "\"0\"", "money =", "amount must lie between 1 and"),
-        ("\"12.5\"", "\"1000000000000000000000000001\"", "money =", "amount must lie between 1 and"),
+        ("\"12.5\"", "\"12.50001\"", "money =", "not a number with at most 4 decimals"),
+        ("\"12.5\"", "\"-1\"", "money =", "not a number with at most 4 decimals"),
+        ("\"12.5\"", "\"0\"", "money =", "amount must be between 1 and"),
+        ("\"12.5\"", "\"1000000000000000000000000001\"", "money =", "amount must be between 1 and"),
         (
             "symbol = \"ABC\", qty",
             "symbol = \"AB\", qty",
             "shares =",
             "no [[instrument]] has the symbol \"AB\"",
         ),
-        ("qty = 9 ", "qty = 0 ", "shares =", "qty must lie between 1 and"),
+        ("qty = 9 ", "qty = 0 ", "shares =", "qty must be between 1 and"),
         (
             "order_value = \"2.5\"",
             "order_value = \"2.55555\"",
@@ -347,27 +347,27 @@ fn invalid_market_entries_are_refused_with_the_line_and_the_reason() {
         ("phase = \"pre-open\"", "phase = \"open\"", "phase =", "unknown variant `open`"),
         ("lead = 7", "lead = 8", "[[instrument]]", "lead: no [[participant]] has the id 8"),
         ("lead = 7\n", "", "[[instrument]]", "lead_share needs a lead"),
-        ("lead_share = 40", "lead_share = 101", "[[instrument]]", "100 at the most"),
+        ("lead_share = 40", "lead_share = 101", "[[instrument]]", "100 at most"),
         ("band_low = \"1\"", "band_low = \"9.96\"", "[[instrument]]", "band_low must not be above band_high"),
         (
             "collar = \"0.5\"",
             "collar = \"0.555\"",
             "[[instrument]]",
-            "collar: \"0.555\" is no number with at most 2",
+            "collar: \"0.555\" is not a number with at most 2",
         ),
-        ("reference = \"5\"", "reference = \"0\"", "[[instrument]]", "reference must lie in 1..="),
+        ("reference = \"5\"", "reference = \"0\"", "[[instrument]]", "reference must be in 1..="),
         (
             "maker_fee_ppm = 1\n",
             "maker_fee_ppm = 1000001\n",
             "[[instrument]]",
             "maker_fee_ppm must not be above 1000000",
         ),
-        ("tick = 5", "tick = -5", "[[instrument]]", "tick and lot must lie in 1..="),
+        ("tick = 5", "tick = -5", "[[instrument]]", "tick and lot must be in 1..="),
         (
             "tick = 5",
             "tick = 5\nlot = \"0.1\"",
             "[[instrument]]",
-            "lot: \"0.1\" is no number with at most 0 decimals",
+            "lot: \"0.1\" is not a number with at most 0 decimals",
         ),
         (
             "tick = 5",
@@ -381,7 +381,7 @@ fn invalid_market_entries_are_refused_with_the_line_and_the_reason() {
             "[[instrument]]",
             "instrument \"ABC\": price_decimals (2) and quantity_decimals (3) need a currency with 5 decimals",
         ),
-        ("qty = 9 ", "qty = 0.5 ", "shares =", "qty: \"0.5\" is no number with at most 0 decimals"),
+        ("qty = 9 ", "qty = 0.5 ", "shares =", "qty: \"0.5\" is not a number with at most 0 decimals"),
     ];
     for (from, to, place, expected) in cases {
         assert!(MARKET.contains(from), "the market no longer holds {from:?}");

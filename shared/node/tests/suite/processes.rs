@@ -52,7 +52,7 @@ fn a_process_with_enough_cores_gives_its_engine_a_thread_unless_the_file_says_ot
 fn a_wrong_process_is_refused_with_its_line_and_the_reason() {
     let cases = [
         ("name = \"logger-1\"\nnodes = [\"logger-1\"]", "a node has that name already"),
-        ("name = \"a b\"\nnodes = [\"logger-1\"]", "\"a b\" is no name for a process"),
+        ("name = \"a b\"\nnodes = [\"logger-1\"]", "\"a b\" is not a name for a process"),
         ("name = \"p\"", "it needs either nodes = [\"NODE\", ..]"),
         ("name = \"p\"\nnodes = [\"logger-1\"]\nthreads = [[\"logger-2\"]]", "it needs either nodes"),
         ("name = \"p\"\nnodes = []", "each of its threads needs at least one node"),
@@ -60,7 +60,7 @@ fn a_wrong_process_is_refused_with_its_line_and_the_reason() {
         ("name = \"p\"\nnodes = [\"logger-9\"]", "no node is called \"logger-9\"; the nodes are sequencer-1"),
         (
             "name = \"p\"\nnodes = [\"logger-1\", \"logger-1\"]",
-            "node \"logger-1\" stands in process \"p\" already",
+            "node \"logger-1\" is in process \"p\" already",
         ),
         (
             "name = \"p\"\nnodes = [\"logger-1\"]\n[[process]]\nname = \"p\"\nnodes = [\"logger-2\"]",
@@ -68,7 +68,7 @@ fn a_wrong_process_is_refused_with_its_line_and_the_reason() {
         ),
         (
             "name = \"p\"\nnodes = [\"logger-1\"]\n[[process]]\nname = \"q\"\nnodes = [\"logger-1\"]",
-            "node \"logger-1\" stands in process \"p\" already",
+            "node \"logger-1\" is in process \"p\" already",
         ),
         ("name = \"p\"\nnode = [\"logger-1\"]", "did you mean `nodes`?"),
     ];

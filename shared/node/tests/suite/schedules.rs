@@ -65,9 +65,9 @@ fn an_incomplete_or_contradictory_schedule_is_refused_with_the_reason() {
         ("", "start = \"17:00\"\nstart_day = \"mon\"\nweekdays = [\"mon\"]", "leave one out"),
         ("", "start = \"17:00\"\nstart_day = \"mon\"\nreset = \"daily\"", "write reset = \"weekly\""),
         ("", "reset = \"weekly\"", "reset = \"weekly\" needs start_day and start"),
-        ("", "start = \"5pm\"", "\"5pm\" is no time of day"),
+        ("", "start = \"5pm\"", "\"5pm\" is not a time of day"),
         ("", "start = \"17:00\"\nzone = \"Europe/Zürich\"", "did you mean \"Europe/Zurich\"?"),
-        ("", "start = \"17:00\"\nweekdays = [\"montag\"]", "\"montag\" is no weekday"),
+        ("", "start = \"17:00\"\nweekdays = [\"montag\"]", "\"montag\" is not a weekday"),
         ("", "reset = \"nightly\"", "unknown variant `nightly`"),
         ("reset_on_logon = true\nreset = \"daily\"", "", "leave one of the two out"),
     ] {
@@ -118,14 +118,14 @@ fn an_impossible_trading_calendar_is_refused_with_the_reason() {
         ("zone = \"UTC\"\nopen = \"09:00\"".to_owned(), "missing field `close`"),
         (format!("{day}\npre_open = \"09:30\""), "must follow each other within 24 hours"),
         (format!("{day}\nweekdays = []"), "weekdays must name one day at least"),
-        (format!("{day}\nholidays = [\"25.12.2026\"]"), "\"25.12.2026\" is no day"),
+        (format!("{day}\nholidays = [\"25.12.2026\"]"), "\"25.12.2026\" is not a day"),
         (
             format!("{day}\nholidays = [2026-12-25]\nhalf_days = [{{ date = 2026-12-25 }}]"),
             "half day 2026-12-25 is a holiday too",
         ),
         (
             format!("{day}\nhalf_days = [{{ date = 2026-12-24 }}, {{ date = 2026-12-24 }}]"),
-            "half day 2026-12-24 stands here twice",
+            "half day 2026-12-24 is listed twice",
         ),
         (format!("{day}\nhalfdays = []"), "did you mean `half_days`?"),
     ] {

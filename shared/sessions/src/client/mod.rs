@@ -18,7 +18,7 @@ use wire::Nanos;
 #[non_exhaustive]
 pub enum Error {
     /// The request has so many bytes.
-    #[error("not executed: the request has {0} bytes, and the limit is {MAX_BODY_BYTES}. Divide it")]
+    #[error("not executed: the request has {0} bytes, and the limit is {MAX_BODY_BYTES}. Split it")]
     TooLarge(usize),
     /// The service has panicked.
     #[error(

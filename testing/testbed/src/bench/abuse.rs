@@ -178,8 +178,7 @@ impl RunningClients {
                 Ok(Self::One(AbusiveClient::start(behaviour, gateway, &name)?))
             }
             Others::Idle(count) => {
-                let this_program =
-                    std::env::current_exe().context("cannot find out where this program lies")?;
+                let this_program = std::env::current_exe().context("cannot find the path of this program")?;
                 let mut idle_clients = IdleClients::start(&this_program, gateway, count, HEARTBEAT)?;
                 idle_clients.wait_until_all(|IdleStatus { logged_on, .. }| *logged_on, PATIENCE, shutdown)?;
                 Ok(Self::Idle(idle_clients))

@@ -54,10 +54,8 @@ pub(super) fn run(args: BurstArgs, out: &mut dyn Write, shutdown: &Shutdown) -> 
     let configuration = Configuration::load(&plan.write(directory.path())?)?;
     let mut cluster = LocalCluster::start(configuration, &binaries_beside_this_one()?)?;
     cluster.wait_until_ready(shutdown)?;
-    let echo_process = Baseline::echo(
-        &std::env::current_exe().context("cannot find out where this program lies")?,
-        priority,
-    )?;
+    let echo_process =
+        Baseline::echo(&std::env::current_exe().context("cannot find the path of this program")?, priority)?;
     writeln!(
         out,
         "{offered} requests a second for {seconds} s, engines run {}.{} % of the time, {ring} frames fit before them",

@@ -37,7 +37,7 @@ pub(super) fn run(args: GatewayArgs, out: &mut dyn Write, shutdown: &Shutdown) -
     let gateways = fix_addresses(&configuration);
     let mut cluster = LocalCluster::start(configuration, &binaries_beside_this_one()?)?;
     cluster.wait_until_ready(shutdown)?;
-    let this_program = std::env::current_exe().context("cannot find out where this program lies")?;
+    let this_program = std::env::current_exe().context("cannot find the path of this program")?;
     let echo = Baseline::echo(&this_program, priority)?;
 
     let unlisted = Instrument { symbol: "UNLISTED".to_owned(), ..plan.instruments[0].clone() };

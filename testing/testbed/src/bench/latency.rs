@@ -47,7 +47,7 @@ pub(super) fn run(args: LatencyArgs, out: &mut dyn Write, shutdown: &Shutdown) -
     let mut cluster = LocalCluster::start(configuration.clone(), &binaries_beside_this_one()?)?;
     cluster.wait_until_ready(shutdown)?;
     let baseline =
-        Baseline::start(&std::env::current_exe().context("cannot find out where this program lies")?)?;
+        Baseline::start(&std::env::current_exe().context("cannot find the path of this program")?)?;
 
     let gateways = fix_addresses(&configuration);
     let duration = from_seconds(seconds);

@@ -74,7 +74,7 @@ pub(super) fn run(args: SessionsArgs, out: &mut dyn Write, shutdown: &Shutdown) 
     };
     let alone = (0..runs).map(&mut measure).collect::<anyhow::Result<Vec<_>>>()?;
     let before = memory(&cluster)?;
-    let this_program = std::env::current_exe().context("cannot find out where this program lies")?;
+    let this_program = std::env::current_exe().context("cannot find the path of this program")?;
     let mut idle_clients = IdleClients::start(&this_program, gateway, idle, heartbeat)?;
     let took = idle_clients.wait_until_all(|IdleStatus { logged_on, .. }| *logged_on, PATIENCE, shutdown)?;
     writeln!(

@@ -70,7 +70,7 @@ pub struct ChaosArgs {
     /// Restart nodes with the binaries in this directory: a rolling upgrade.
     #[arg(long, value_name = "DIRECTORY")]
     other_binaries: Option<PathBuf>,
-    /// What carries the groups. A lab drops multicast if the transport needs none.
+    /// The transport between nodes. A lab drops multicast if the transport needs none.
     #[arg(long, value_enum, default_value_t)]
     transport: Transport,
     /// Keep configuration, logs and records in this directory instead of removing them.

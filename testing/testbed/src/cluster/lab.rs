@@ -119,7 +119,7 @@ pub struct LabPlanArgs {
     /// FIX sessions.
     #[arg(long, default_value_t = 4)]
     sessions: usize,
-    /// What carries the groups.
+    /// The transport between nodes.
     #[arg(long, value_enum, default_value_t)]
     transport: Transport,
 }

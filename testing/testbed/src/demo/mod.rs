@@ -39,16 +39,16 @@ pub struct DemoArgs {
     /// Share of datagrams that every receiver drops, as in 5%.
     #[arg(long, value_name = "SHARE")]
     loss: Option<String>,
-    /// What carries the groups.
+    /// The transport between nodes.
     #[arg(long, value_enum, default_value_t)]
     transport: Transport,
     /// Transfer money between accounts over HTTP instead of trading, and kill a sequencer, an engine and a gateway meanwhile.
     #[arg(long, conflicts_with_all = ["keep", "transport"])]
     wallet: bool,
-    /// With --wallet: so many clusters, and transfers between them.
+    /// With --wallet: the number of clusters, and transfers between them.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=3), requires = "wallet")]
     clusters: u8,
-    /// With --wallet: so many accounts in all clusters together.
+    /// With --wallet: the number of accounts in all clusters together.
     #[arg(long, default_value_t = 1_000_000, requires = "wallet")]
     accounts: usize,
     /// Let buyers pay through the payment service and the sandbox, while the service, its database, the provider and nodes are

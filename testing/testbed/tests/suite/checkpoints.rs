@@ -19,7 +19,7 @@ use testing::wait;
 const WRITTEN: &str = "checkpoint written";
 /// Until then a publisher rejects those who join late.
 const LIVE: &str = "the feed continues";
-const OWN: &str = "begun with this node's own checkpoint";
+const OWN: &str = "restored from this node's own checkpoint";
 
 struct Followers {
     cluster: Cluster,
@@ -183,14 +183,14 @@ fn a_start_with_a_checkpoint_leads_to_the_same_feeds_answers_and_files() {
     bytes[middle] ^= 1;
     std::fs::write(&checkpoints[1], bytes).unwrap();
     let [log] = test.start(["publisher-1"]);
-    assert!(log.contains("a checkpoint is passed over") && log.contains(OWN), "{log}");
+    assert!(log.contains("a checkpoint is skipped") && log.contains(OWN), "{log}");
     test.check_feeds();
 
     // A new publisher begins with the checkpoint that another one has sent to the loggers.
     test.cluster.cluster.stop_node("publisher-1").unwrap();
     std::fs::remove_dir_all(test.data("publisher-1")).unwrap();
     let [log] = test.start(["publisher-1"]);
-    assert!(log.contains("begun with the checkpoint of another publisher"), "{log}");
+    assert!(log.contains("restored from the checkpoint of another publisher"), "{log}");
     test.trade(200);
     test.settle();
     test.check_feeds();

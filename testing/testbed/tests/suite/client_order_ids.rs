@@ -127,6 +127,6 @@ fn a_gateway_begins_with_the_index_of_another_one_that_runs() {
     }
     assert_accepted(&mut client, "at the other gateway");
     let log = std::fs::read_to_string(configuration.data_of(&other).join("node.log")).unwrap();
-    assert!(log.contains("continues behind this event ids=300"), "{log}");
+    assert!(log.contains("continues after this event ids=300"), "{log}");
     running.stop();
 }

@@ -72,7 +72,7 @@ fn an_order_that_makes_all_engines_panic_is_skipped_after_an_operator_has_quaran
     assert!(output.contains("Quarantined:"), "{output}");
 
     let reject = client.wait_for("|150=8|");
-    assert!(reject.contains("left it out"), "{reject}");
+    assert!(reject.contains("skipped it"), "{reject}");
     client.order("after");
     client.wait_for("|150=0|");
     cluster.wait_until_settled(PATIENCE, &shutdown).unwrap();

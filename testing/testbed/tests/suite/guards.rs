@@ -124,7 +124,7 @@ fn the_keys_that_a_customer_creates_share_its_rate() {
     let keys: Vec<_> = (0..4).map(create).collect();
     let is_over = |key: &HttpClient| {
         let answer = key.get("/v1/time");
-        answer.status == 429 && answer.text("detail").contains("all its keys, may ask 5 times")
+        answer.status == 429 && answer.text("detail").contains("all its keys, may send 5 requests")
     };
     wait::until("the keys have used the customer's rate", || keys.iter().any(is_over));
     assert!(!is_over(&other));

@@ -367,7 +367,7 @@ fn without_archives_an_empty_logger_begins_after_a_snapshot_and_votes() {
     }
     let epoch = test.cluster.board().leader().unwrap().epoch;
     let text = test.restart("logger-1", ACKNOWLEDGES, |test| test.empty("logger-1"));
-    assert!(text.contains("this log begins behind a snapshot"), "{text}");
+    assert!(text.contains("this log begins after a snapshot"), "{text}");
     assert!(segments(&test.log_of(&test.node("logger-1"))).first() > Some(&1));
     assert!(text.contains("this journal of events begins later than the history"), "{text}");
     // In the next epoch it votes: while another logger is down, nothing is committed without it.

@@ -120,7 +120,7 @@ fn a_killed_engine_recovers_from_the_newest_valid_snapshot_and_can_take_over() {
     trade(&configuration, 3);
     let words = log_text(&configuration, warm);
     // On a busy machine the supervisors may name it before it notices the silence.
-    let ways = ["the hot engine has fallen silent: taking over", "promoted: this engine is the hot one"];
+    let ways = ["the hot engine sends no heartbeats: taking over", "promoted: this engine is the hot one"];
     assert!(ways.iter().any(|way| words.contains(way)), "{words}");
     cluster.start_node(hot).unwrap();
     cluster.wait_until_settled(PATIENCE, &shutdown).unwrap();

@@ -214,6 +214,6 @@ fn a_web_node_with_a_new_key_begins_with_its_checkpoint_and_fetches_the_past_of_
     assert_eq!(Vec::from_iter(postings.iter().map(|posting| &posting["type"])), ["deposit", "transfer"]);
     let log =
         std::fs::read_to_string(cluster.cluster.configuration().data_of(&node).join("node.log")).unwrap();
-    assert!(log.contains("begun with this node's own checkpoint"), "{log}");
+    assert!(log.contains("restored from this node's own checkpoint"), "{log}");
     cluster.stop();
 }

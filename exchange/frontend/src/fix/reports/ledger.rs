@@ -233,7 +233,7 @@ impl Report<'_> {
 
 /// Text (58) if the account of the other cluster is missing, or takes nothing.
 const NO_SUCH_CLUSTER: &str =
-    "no money can be sent to ToCluster(5027) from here: see its spelling, or ask the exchange";
+    "no money can be sent to ToCluster(5027) from here: check its spelling, or ask the exchange";
 
 /// HoldAction (5012).
 const fn hold_action(action: HoldAction) -> char {
@@ -289,7 +289,7 @@ const fn detail_text(detail: RefusalDetail) -> Option<&'static str> {
             "the account stands for another cluster: send money there with ToCluster(5027)"
         }
         RefusalDetail::ReservedName => {
-            "names that begin with to- are kept for other clusters: choose another one"
+            "names that begin with to- are reserved for other clusters: choose another one"
         }
         RefusalDetail::LinkChanged => "the link to the other cluster has changed: read it again",
         _ => return None,

@@ -185,7 +185,7 @@ impl RequestReader<'_> {
         };
         let timeout = self.number(tags::HOLD_TIMEOUT)?;
         if timeout > 0 && mode == TransferMode::Immediate {
-            let text = "HoldTimeout(5007) goes with TransferMode(5006)=2 only";
+            let text = "HoldTimeout(5007) is allowed with TransferMode(5006)=2 only";
             return Err(self.refused(OTHER, text.to_owned()));
         }
         Ok(TransferMoney {
@@ -212,7 +212,7 @@ impl RequestReader<'_> {
         let misplaced = [tags::TRANSFER_MODE, tags::HOLD_TIMEOUT, tags::AMOUNT_RULE];
         if let Some(tag) = misplaced.into_iter().find(|tag| message.get(*tag).is_some()) {
             let name = tags::name(tag).unwrap_or_default();
-            return Err(self.refused(OTHER, format!("{name}({tag}) does not go with ToCluster(5027)")));
+            return Err(self.refused(OTHER, format!("{name}({tag}) is not allowed with ToCluster(5027)")));
         }
         let (currency, known) = self.currency()?;
         let cluster = String::from_utf8_lossy(message.required(tags::TO_CLUSTER)?);
@@ -246,13 +246,13 @@ impl RequestReader<'_> {
         self.require_cross_cluster_transfers()?;
         if message.get(tags::TRANSFER_AMOUNT).is_some() {
             let text =
-                "TransferAmount(5005) does not go with SentBy(5028): all of the money is posted, or none";
+                "TransferAmount(5005) is not allowed with SentBy(5028): all of the money is posted, or none";
             return Err(self.refused(OTHER, text.to_owned()));
         }
         let action = self.action()?;
         let reason: u8 = self.number(tags::LEDGER_REJ_REASON)?;
         if reason != 0 && action == HoldAction::Post {
-            let text = "LedgerRejReason(5024) goes with HoldAction(5012)=2 only";
+            let text = "LedgerRejReason(5024) is allowed with HoldAction(5012)=2 only";
             return Err(self.refused(OTHER, text.to_owned()));
         }
         let sent = read_id(message, tags::HOLD_ID, self.instruments.rules)?;
@@ -285,7 +285,8 @@ impl RequestReader<'_> {
             (None, _) => Money(0),
             (Some(_), HoldAction::Post) => self.amount(self.currency()?.1)?,
             (Some(_), _) => {
-                let text = "TransferAmount(5005) goes with HoldAction(5012)=1 only: a void releases all";
+                let text =
+                    "TransferAmount(5005) is allowed with HoldAction(5012)=1 only: a void releases all";
                 return Err(self.refused(OTHER, text.to_owned()));
             }
         };

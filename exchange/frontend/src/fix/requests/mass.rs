@@ -69,12 +69,12 @@ fn read_selection(
             Err((_, text)) => return invalid(UNKNOWN_SECURITY, text),
         },
         (b"7", _) if message.get(tags::SYMBOL).is_some() => {
-            return invalid(NOT_SUPPORTED, format!("Symbol(55) goes with {name}({type_tag})=1 only"));
+            return invalid(NOT_SUPPORTED, format!("Symbol(55) is allowed with {name}({type_tag})=1 only"));
         }
         (b"7", None) => (MassScope::Session, InstrumentId(0)),
         (b"7", Some(_)) => (MassScope::Account, InstrumentId(0)),
         (b"1", Some(_)) => {
-            return invalid(NOT_SUPPORTED, format!("Account(1) goes with {name}({type_tag})=7 only"));
+            return invalid(NOT_SUPPORTED, format!("Account(1) is allowed with {name}({type_tag})=7 only"));
         }
         _ => {
             let text = format!("{name}({type_tag}) must be 1 (one security) or 7 (all orders)");
@@ -84,8 +84,9 @@ fn read_selection(
     let scope = match (message.get(tags::WHOLE_PARTICIPANT), scope) {
         (Some(b"Y"), MassScope::Session) => MassScope::Participant,
         (Some(b"Y"), _) => {
-            let text =
-                format!("WholeParticipant(5041) goes with {name}({type_tag})=7 without Account(1) only");
+            let text = format!(
+                "WholeParticipant(5041) is allowed with {name}({type_tag})=7 without Account(1) only"
+            );
             return invalid(NOT_SUPPORTED, text);
         }
         _ => scope,

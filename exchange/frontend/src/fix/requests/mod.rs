@@ -503,7 +503,7 @@ fn read_account(message: &Message<'_>) -> Result<Result<Option<AccountId>, Order
     let number = std::str::from_utf8(text).ok().filter(|text| text.bytes().all(|b| b.is_ascii_digit()));
     Ok(match number.and_then(|text| text.parse().ok()) {
         None | Some(0) => {
-            let text = format!("Account(1)={} is no account: accounts go by their numbers", Printable(text));
+            let text = format!("Account(1)={} is not an account: send the account's number", Printable(text));
             Err((RejectReason::UnknownAccount, text))
         }
         Some(number) => Ok(Some(AccountId(number))),

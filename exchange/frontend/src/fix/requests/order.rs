@@ -419,7 +419,7 @@ fn instruction_problem(
             let begins = timestamp::parse(value);
             // An order that is effective already is like any other.
             (begins > sent)
-                .then(|| "EffectiveTime(168) is not supported: an order begins when it comes".to_owned())
+                .then(|| "EffectiveTime(168) is not supported: an order takes effect on arrival".to_owned())
         }
         PRICE_TYPE if value != b"2" => {
             Some(format!("PriceType(423)={shown} is not supported: a price is that of one unit (2)"))
@@ -438,7 +438,7 @@ fn instruction_problem(
         )),
         tags::EXPIRE_TIME | tags::EXPIRE_DATE if message.get(tags::TIME_IN_FORCE) != Some(b"6") => {
             let name = if tag == tags::EXPIRE_TIME { "ExpireTime" } else { "ExpireDate" };
-            Some(format!("{name}({tag}) goes with TimeInForce(59)=6 only"))
+            Some(format!("{name}({tag}) is allowed with TimeInForce(59)=6 only"))
         }
         _ => None,
     }

@@ -135,7 +135,7 @@ pub(super) fn phase(
         Some(_) => read_symbol(message, tags::TRADING_SESSION_ID, instruments)?,
     };
     if let InstrumentFilter::Unknown(symbol) = instruments {
-        let text = format!("TradingSessionID(336)={symbol} is no symbol that is traded here");
+        let text = format!("TradingSessionID(336)={symbol} is not a symbol that is traded here");
         return Err(Refusal::Query(RefusedQuery { request: id, reason: UNKNOWN_ID, text }));
     }
     let subscription =

@@ -287,7 +287,7 @@ impl ClientSessions {
     ) {
         let messages = reports::max_answers(&self.exchange.instruments);
         if !self.clients[index].may_send(messages, self.commands.admission.committed()) {
-            let text = "answers to earlier requests of this kind are still in flight: ask again in a moment";
+            let text = "answers to earlier requests of this kind are still in flight: retry in a moment";
             return self.reject(now, index, request.id, (0, text));
         }
         let id = self.next_report_id();

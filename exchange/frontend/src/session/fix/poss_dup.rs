@@ -29,7 +29,7 @@ const MAX_QUEUED: usize = 4_096;
 
 /// Text (58) for a request that the engine does not know. The engine keeps no ids of refused requests, so the
 /// client may have received the refusal before.
-const NOT_DONE: &str = "it was rejected, or never came to the exchange since its gateway died: nothing was done; resend it if it is still wanted";
+const NOT_DONE: &str = "it was rejected, or never reached the exchange because its gateway failed: nothing was done; resend it if it is still wanted";
 
 /// Text (58) for a request that the engine does not know, and that may have been executed just before the
 /// trading day began.
@@ -37,11 +37,11 @@ const NOT_DONE_TODAY: &str = "nothing was done since this trading day began: res
 
 /// Text (58) for a mass cancel that was sent again. The engine keeps no ids of mass cancels.
 const UNKNOWN_OUTCOME: &str =
-    "it was sent to another gateway, and is not done again; ask for the open orders to see what came of it";
+    "it was sent to another gateway, and is not done again; ask for the open orders to see its outcome";
 
 /// Text (58) for a request of which the engine has forgotten the id, if it had it, while this gateway's index of used ids
 /// is behind.
-const UNCHECKED: &str = "it was sent to another gateway, and is not done again; what came of it cannot be looked up at the moment: ask for the order's status";
+const UNCHECKED: &str = "it was sent to another gateway, and is not done again; its outcome cannot be looked up at the moment: ask for the order's status";
 
 fn own_request_id() -> ClOrdId {
     ClOrdId::new(OWN_REQUEST_ID).expect("printable and short")

@@ -78,7 +78,7 @@ fn lines(
     earlier: &[Summary],
 ) -> Result<Vec<(LineId, LineRecord)>, DatabaseError> {
     let id = |text: String| {
-        LineId::parse(&text).ok_or_else(|| DatabaseError::Content(format!("{text:?} is no id of a line")))
+        LineId::parse(&text).ok_or_else(|| DatabaseError::Content(format!("{text:?} is not an id of a line")))
     };
     let mut records = Vec::new();
     let mut add = |row: &Row| {

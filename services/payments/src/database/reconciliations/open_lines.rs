@@ -64,7 +64,7 @@ pub(super) fn format_named(name: &str) -> Result<Format, DatabaseError> {
 }
 
 pub(super) fn line_key(text: &str) -> Result<LineKey, DatabaseError> {
-    LineKey::parse(text).ok_or_else(|| DatabaseError::Content(format!("{text:?} is no key of a line")))
+    LineKey::parse(text).ok_or_else(|| DatabaseError::Content(format!("{text:?} is not a key of a line")))
 }
 
 pub(super) fn from_row(row: &Row) -> Result<OpenLine<'static>, DatabaseError> {

@@ -65,7 +65,7 @@ fn for_each_record(
             let before = open.replace(Record { line: number, code, text: rest.to_owned() });
             before.as_ref().map(&mut visit).transpose()?;
         } else {
-            let cause = format!("{:?} is no record of BAI2", line.chars().take(20).collect::<String>());
+            let cause = format!("{:?} is not a record of BAI2", line.chars().take(20).collect::<String>());
             return Err(StatementError::at(number, cause));
         }
         is_complete = ends;
@@ -181,12 +181,13 @@ impl Reader {
 /// The date of `YYMMDD`, or of `YYYYMMDD` as some banks write it.
 fn read_date(record: &Record, text: &str) -> Result<Date, StatementError> {
     let digits = if text.len() == 6 { format!("20{text}") } else { text.to_owned() };
-    Date::strptime("%Y%m%d", &digits).map_err(|_| record.error(format!("{text:?} is no date such as 261224")))
+    Date::strptime("%Y%m%d", &digits)
+        .map_err(|_| record.error(format!("{text:?} is not a date such as 261224")))
 }
 
 /// Amounts are in the smallest unit, without a point; a point in one shows that a bank does it otherwise.
 fn read_amount(record: &Record, text: &str, currency: Currency) -> Result<Amount, StatementError> {
-    let wrong = || record.error(format!("{text:?} is no amount"));
+    let wrong = || record.error(format!("{text:?} is not an amount"));
     if text.is_empty() {
         return Ok(Amount::ZERO);
     }
@@ -201,7 +202,7 @@ fn read_currency(record: &Record, text: &str) -> Result<Option<Currency>, Statem
     if text.is_empty() {
         return Ok(None);
     }
-    Currency::from_code(text).map(Some).ok_or_else(|| record.error(format!("{text:?} is no currency")))
+    Currency::from_code(text).map(Some).ok_or_else(|| record.error(format!("{text:?} is not a currency")))
 }
 
 /// The date, time and number of a file, padded so that they sort as strings.
@@ -296,7 +297,11 @@ fn read_transaction(
         Ok(400..=699 | 960..=999) => -amount,
         // Information without money.
         Ok(890 | 900..=919) => return Ok((amount, None)),
-        _ => return Err(record.error(format!("{code:?} is no credit or debit: only cash accounts are read"))),
+        _ => {
+            return Err(
+                record.error(format!("{code:?} is not a credit or debit: only cash accounts are read"))
+            );
+        }
     };
     let mut list = References::default();
     references.iter().for_each(|reference| list.add(reference));

@@ -78,7 +78,7 @@ impl Reader {
             _ => is_needed = true,
         }
         if parents.is_empty() && !take(&mut self.has_message) {
-            return Err(StatementError::new("this XML is no statement in camt.053"));
+            return Err(StatementError::new("this XML is not a statement in camt.053"));
         }
         Ok(is_needed)
     }
@@ -178,7 +178,7 @@ impl Reader {
 }
 
 fn currency(node: &Element, code: &str) -> Result<Currency, StatementError> {
-    Currency::from_code(code).ok_or_else(|| node.error(format!("{code:?} is no currency")))
+    Currency::from_code(code).ok_or_else(|| node.error(format!("{code:?} is not a currency")))
 }
 
 /// The amount and currency of an element such as `<Amt Ccy="EUR">12.50</Amt>`.
@@ -202,7 +202,7 @@ fn date(node: &Element, name: &str) -> Result<Option<Date>, StatementError> {
     // Old files have the day without an element of its own.
     let text = date.text_at(&["Dt"]).or_else(|| date.text_at(&["DtTm"])).unwrap_or(date.text.trim());
     let day = text.get(..10).and_then(|day| day.parse().ok());
-    day.map(Some).ok_or_else(|| date.error(format!("{text:?} is no date such as 2026-12-24")))
+    day.map(Some).ok_or_else(|| date.error(format!("{text:?} is not a date such as 2026-12-24")))
 }
 
 struct NamedBalance<'a> {

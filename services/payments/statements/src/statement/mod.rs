@@ -378,7 +378,7 @@ fn unknown_format(text: &str) -> StatementError {
     } else if head.contains("psp reference") {
         "this is another report of Adyen: download the \"Settlement details report\""
     } else {
-        "this is no statement in a known format: camt.053, MT940, BAI2, Stripe's itemized balance transactions or Adyen's \
+        "this is not a statement in a known format: camt.053, MT940, BAI2, Stripe's itemized balance transactions or Adyen's \
          settlement details as CSV. If a spreadsheet has saved it, take the file as it was downloaded"
     };
     StatementError::new(cause)

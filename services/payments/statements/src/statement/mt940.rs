@@ -215,7 +215,7 @@ fn read_date(field: &Field, digits: &str) -> Result<Date, StatementError> {
         let year = if year < CENTURY { 2000 + year } else { 1900 + year };
         calendar_day(year, i8::try_from(month).ok()?, i8::try_from(day).ok()?)
     };
-    date().ok_or_else(|| field.error(format!("{digits:?} is no date such as 261224")))
+    date().ok_or_else(|| field.error(format!("{digits:?} is not a date such as 261224")))
 }
 
 /// Reads `12,50` up to the first other character.
@@ -230,14 +230,14 @@ fn read_amount<'a>(field: &Field, text: &'a str) -> Result<(Amount, &'a str), St
 /// `C261224EUR1234,56`
 fn read_balance(field: &Field) -> Result<(Balance, Currency), StatementError> {
     let text: String = field.first().split_whitespace().collect();
-    let wrong = || field.error(format!("{text:?} is no balance such as C261224EUR1234,56"));
+    let wrong = || field.error(format!("{text:?} is not a balance such as C261224EUR1234,56"));
     let (mark, date, currency, amount) = (text.get(..1), text.get(1..7), text.get(7..10), text.get(10..));
     let (Some(mark), Some(date), Some(code), Some(amount)) = (mark, date, currency, amount) else {
         return Err(wrong());
     };
     let date = read_date(field, date)?;
     let currency =
-        Currency::from_code(code).ok_or_else(|| field.error(format!("{code:?} is no currency")))?;
+        Currency::from_code(code).ok_or_else(|| field.error(format!("{code:?} is not a currency")))?;
     let (amount, rest) = read_amount(field, amount)?;
     match mark {
         _ if !rest.is_empty() => Err(wrong()),
@@ -257,7 +257,7 @@ fn with_nearest_year(value: Date, month: i8, day: i8) -> Option<Date> {
 /// `2612241224C12,50NTRFreference//bank's reference`
 fn read_line(field: &Field) -> Result<Line, StatementError> {
     let text = field.first().trim();
-    let wrong = || field.error(format!("{text:?} is no movement such as 2612241224C12,50NTRFREFERENCE"));
+    let wrong = || field.error(format!("{text:?} is not a movement such as 2612241224C12,50NTRFREFERENCE"));
     let digits = text.find(|c: char| !c.is_ascii_digit()).ok_or_else(wrong)?;
     let (dates, rest) = text.split_at(digits);
     // Blanks or zeros may stand in the place of the booking day.

@@ -245,7 +245,7 @@ pub fn parse_amount(cell: Cell<'_>, sign: DecimalSign) -> Result<Amount, Stateme
         && groups.last().is_none_or(|last| last.len() == 3 && (1..=3).contains(&first.len()));
     if !is_grouped || fraction.contains(['.', ',']) {
         let sign = if point == '.' { "a point" } else { "a comma" };
-        return Err(wrong(format!("it is no number, since this file writes {sign} before the fraction")));
+        return Err(wrong(format!("it is not a number, since this file writes {sign} before the fraction")));
     }
     let amount = Amount::parse(&format!("{}.{fraction}", whole.replace(group, "")))
         .map_err(|error| wrong(error.to_string()))?;
@@ -359,7 +359,7 @@ pub fn parse_date(cell: Cell<'_>, order: DateOrder) -> Result<Date, StatementErr
         None => None,
     };
     date.ok_or_else(|| {
-        StatementError::at(cell.line, format!("{:?} is no date such as 2026-12-24", clean(cell.text)))
+        StatementError::at(cell.line, format!("{:?} is not a date such as 2026-12-24", clean(cell.text)))
     })
 }
 

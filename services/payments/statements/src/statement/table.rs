@@ -137,7 +137,7 @@ impl Table {
 }
 
 fn csv_error(error: csv::Error) -> StatementError {
-    let cause = format!("this is no CSV: {error}");
+    let cause = format!("this is not CSV: {error}");
     match error.into_kind() {
         csv::ErrorKind::Io(error) => error.into(),
         _ => StatementError::new(cause),
@@ -220,7 +220,7 @@ impl Row {
             ));
         }
         Currency::from_code(text)
-            .ok_or_else(|| StatementError::at(self.line, format!("{text:?} is no currency such as USD")))
+            .ok_or_else(|| StatementError::at(self.line, format!("{text:?} is not a currency such as USD")))
     }
 }
 

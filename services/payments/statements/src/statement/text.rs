@@ -150,7 +150,7 @@ impl TextReader<'_> {
         let bytes = self.text.as_bytes();
         if let Some(at) = memchr::memchr(0, bytes) {
             let line = self.line + count_line_breaks(&bytes[..at]);
-            return Err(StatementError::at(line, "this is no text, or the file is damaged"));
+            return Err(StatementError::at(line, "this is not text, or the file is damaged"));
         }
         self.line += count_line_breaks(bytes);
         Ok(true)

@@ -216,8 +216,11 @@ fn a_refusal_names_the_line_and_the_remedy() {
             "cut off or changed",
         ),
         (MT940.replace("D72,", "D71,"), "does not add up"),
-        (MT940.replace(":61:2701020102D20,00", ":61:2713020102D20,00"), "line 9: :61: \"271302\" is no date"),
-        (BAI2.replace("16,195,8000", "16,195,80x0"), "line 7: \"80x0\" is no amount"),
+        (
+            MT940.replace(":61:2701020102D20,00", ":61:2713020102D20,00"),
+            "line 9: :61: \"271302\" is not a date",
+        ),
+        (BAI2.replace("16,195,8000", "16,195,80x0"), "line 7: \"80x0\" is not an amount"),
         (BAI2.replace("99,460450,1,11/", ""), "record 99"),
         (STRIPE.replace("1231.62", "1231.63"), "line 2: amount 1250.00 less fee 18.38 is not net 1231.63"),
         (
@@ -225,7 +228,7 @@ fn a_refusal_names_the_line_and_the_remedy() {
             "line 3: \"8.81618E+15\": a spreadsheet",
         ),
         (ADYEN.replace("1225.00", "1224.00"), "does not add up"),
-        ("name,amount\na,1\n".to_owned(), "no statement in a known format"),
+        ("name,amount\na,1\n".to_owned(), "not a statement in a known format"),
     ] {
         let error = refusal(&text);
         assert!(error.contains(expected), "{expected:?} is not in {error:?}");

@@ -74,7 +74,7 @@ impl From<Result<Answer, Problem>> for BulkResult {
         (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
         (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
         (status = 422, description = "it has an Idempotency-Key, or more requests than the key may send in a second", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node is catching up with the exchange; nothing was done", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))

@@ -80,13 +80,13 @@ pub(crate) struct SentTransfers {
     get, path = "/v1/wallet/sent", tag = "clusters", operation_id = "listSentMoney",
     params(
         ("after" = Option<String>, Query, description = "only what was sent after this position of the log", pattern = "^[0-9]{1,19}$"),
-        ("limit" = Option<u64>, Query, description = "how many at the most", minimum = 1, maximum = 1000),
+        ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
     ),
     responses(
         (status = 200, description = "what is neither posted nor voided", body = SentTransfers),
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
@@ -126,9 +126,9 @@ pub(crate) struct VoidSent {
         (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
         (status = 409, description = "no money with this id is in flight", body = Problem, content_type = "application/problem+json"),
         (status = 422, description = "rejected by the rules", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "not known in time: ask again", body = Problem, content_type = "application/problem+json"),
+        (status = 504, description = "timed out with an unknown outcome: retry", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
 )]
@@ -155,9 +155,9 @@ pub(in crate::api) async fn post_sent(
         (status = 409, description = "no money with this id is in flight", body = Problem, content_type = "application/problem+json"),
         (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
         (status = 422, description = "rejected by the rules", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "the exchange cannot be reached, or this node is catching up with it; nothing was done", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "not known in time: ask again", body = Problem, content_type = "application/problem+json"),
+        (status = 504, description = "timed out with an unknown outcome: retry", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
 )]
@@ -239,15 +239,15 @@ pub(super) fn resolved(executed: Result<LedgerReport, Problem>) -> Result<Ledger
     params(("transaction_id" = String, Path, description = "the id of the request", pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")),
     responses(
         (status = 200, description = "the request. It is `refused` if it was not executed before", body = TransferView),
-        (status = 400, description = "no possible id", body = Problem, content_type = "application/problem+json"),
+        (status = 400, description = "the id is invalid", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 403, description = "this key may not do it", body = Problem, content_type = "application/problem+json"),
-        (status = 404, description = "the id was used for a request that is no transfer", body = Problem, content_type = "application/problem+json"),
+        (status = 404, description = "the id was used for a request that is not a transfer", body = Problem, content_type = "application/problem+json"),
         (status = 409, description = "a request with this id is in progress", body = Problem, content_type = "application/problem+json"),
         (status = 422, description = "rejected by the rules", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "the exchange cannot be reached, or this node is catching up with it", body = Problem, content_type = "application/problem+json"),
-        (status = 504, description = "not known in time: ask again", body = Problem, content_type = "application/problem+json"),
+        (status = 504, description = "timed out with an unknown outcome: retry", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
 )]
@@ -261,7 +261,7 @@ pub(in crate::api) async fn cancel(
     let id = requests::id("transaction_id", &asked)?;
     use_up(&app, trader, id).await?;
     if !AnsweredOrders::arrived(&app).await {
-        let then = "it is not known here what became of the request; ask again later";
+        let then = "this web node does not know the outcome of the request; retry later";
         return Err(Problem::not_current(&app.progress, app.clock.now(), then));
     }
     let known = find_transfer(&app, trader, id)?.ok_or_else(problems::unknown_transfer)?;

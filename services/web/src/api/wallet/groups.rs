@@ -54,7 +54,7 @@ pub(super) fn refuse_key(headers: &HeaderMap) -> Result<(), Problem> {
 pub(super) fn count(app: &App, trader: Trader, list: &'static str, items: usize) -> Result<(), Problem> {
     let (count, most) = (u32::try_from(items).unwrap_or(u32::MAX), app.settings().max_key_rate);
     if count > most {
-        let detail = format!("a key may send {most} requests a second, and so at once: divide these {count}");
+        let detail = format!("a key may send {most} requests a second, and so at once: split these {count}");
         return Err(Problem::rule(list, Code::InvalidField, detail));
     }
     // One was counted with the HTTP request itself.

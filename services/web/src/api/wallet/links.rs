@@ -135,7 +135,7 @@ fn with_request((listed, posting): Open, details: &DetailsLog) -> Listed {
         (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
         (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
         (status = 422, description = "a field is missing, unknown or invalid", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
@@ -209,7 +209,7 @@ pub(in crate::api) async fn poll(
         (status = 408, description = "the body did not arrive in time", body = Problem, content_type = "application/problem+json"),
         (status = 413, description = "the body is too long", body = Problem, content_type = "application/problem+json"),
         (status = 422, description = "a field is missing, unknown or invalid, or there are more steps than the key may send in a second", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node is catching up with the exchange; nothing was done", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
@@ -359,7 +359,7 @@ fn posted_entry(
         (status = 200, description = "the oldest first; none if this key's owner has no such account", body = Entries),
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node is catching up with the exchange, or lacks history: see Retry-After", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))

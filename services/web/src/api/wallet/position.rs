@@ -22,7 +22,7 @@ const SEQ: HeaderName = HeaderName::from_static("lockstep-seq");
 /// The limit of each wait.
 const MAX_WAIT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
-const NOTHING_READ: &str = "ask again later, or ask another web node";
+const NOTHING_READ: &str = "retry later, or ask another web node";
 
 /// What a read must include.
 #[derive(Clone, Copy, Debug, IntoParams)]
@@ -91,7 +91,7 @@ pub(crate) async fn wait_for_time(
     sleep(ahead).await;
     // A quiet log has no later event, until the probe causes one.
     catch_up(app, trader).await?;
-    let then = format!("the log has not passed the time of {field} yet; ask again later");
+    let then = format!("the log has not passed the time of {field} yet; retry later");
     if has_passed() { Ok(()) } else { Err(Problem::not_current(&app.progress, app.clock.now(), &then)) }
 }
 

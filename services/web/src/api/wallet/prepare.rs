@@ -43,7 +43,7 @@ pub(super) fn find_hold(
 ) -> Result<(Posting, Option<KnownTransfer>), Problem> {
     let mut known = find_transfer(app, trader, id)?.ok_or_else(problems::unknown_transfer)?;
     let Some(held) = known.postings.first().filter(|posting| posting.kind == PostingKind::Hold) else {
-        let detail = "this transaction_id is that of no hold";
+        let detail = "no hold has this transaction_id";
         return Err(Problem::new(StatusCode::CONFLICT, Code::HoldFinished, detail));
     };
     let held = *held;

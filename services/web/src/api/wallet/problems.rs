@@ -112,7 +112,7 @@ pub(super) fn with_detail(reason: RejectReason, detail: Option<RefusalDetail>) -
             "this key may not do that: paying another owner needs the scope withdraw, and the key must be valid. Nothing was done",
         ),
         Some(D::OverQuota) => {
-            let text = "this key's owner has sent too much, or an earlier request of its batch was turned away: nothing was done, try again later";
+            let text = "this key's owner has sent too much, or an earlier request of its batch was rejected: nothing was done, try again later";
             return Problem::new(S::TOO_MANY_REQUESTS, Code::TooManyRequests, text).later(Nanos::SECOND);
         }
         _ => return of(reason),
@@ -182,7 +182,7 @@ fn change_refused(problem: Problem, reason: RejectReason, detail: Option<Refusal
         (R::NotPermitted, _) => {
             "only an operator changes an account that trades, or that stands for another cluster"
         }
-        (R::AccountStatus, _) => "the account is closed for good",
+        (R::AccountStatus, _) => "the account is closed permanently",
         _ => return problem,
     };
     problem.saying(text).of("account")
@@ -209,7 +209,7 @@ pub(super) fn needs_rules_6() -> Problem {
 
 /// The key may not change the status and limits of accounts.
 pub(super) fn not_a_manager() -> Problem {
-    let detail = "this key may not change the status or limits of accounts: that needs the scope manage, or `manage_accounts = true` in the web node's file of keys";
+    let detail = "this key may not change the status or limits of accounts: that needs the scope manage, or `manage_accounts = true` in the web node's key file";
     Problem::new(StatusCode::FORBIDDEN, Code::NotPermitted, detail)
 }
 
@@ -244,7 +244,7 @@ pub(super) fn cancelled() -> Problem {
 /// A post or void that has used its id before there was such a hold.
 pub(super) fn overtook_its_hold() -> Problem {
     let detail =
-        "this request came before its hold, and was rejected for good: send it with a new transaction_id";
+        "this request came before its hold, and was rejected permanently: send it with a new transaction_id";
     unknown_transfer().saying(detail)
 }
 
@@ -274,7 +274,8 @@ pub(super) fn not_on_its_way() -> Problem {
 
 /// No money can be sent to this cluster.
 pub(super) fn unknown_cluster() -> Problem {
-    let detail = "no money can be sent to this cluster at the moment: see its spelling, or ask the exchange";
+    let detail =
+        "no money can be sent to this cluster at the moment: check its spelling, or ask the exchange";
     Problem::rule("to_cluster", Code::UnknownCluster, detail)
 }
 

@@ -91,8 +91,8 @@ fn own_account(state: &ExchangeState, trader: Trader, name: &str) -> Result<Acco
 #[utoipa::path(
     get, path = "/v1/wallet/accounts", tag = "wallet", operation_id = "listWalletAccounts",
     params(
-        ("prefix" = Option<String>, Query, description = "only those whose name begins so. A page can then be short or empty: continue while there is a `next`"),
-        ("limit" = Option<u64>, Query, description = "how many at the most", minimum = 1, maximum = 1000),
+        ("prefix" = Option<String>, Query, description = "only those whose name has this prefix. A page can then be short or empty: continue while there is a `next`"),
+        ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
         ("before" = Option<String>, Query, description = "the `next` of the page before", pattern = "^[0-9]{1,19}$"),
         ("at" = Option<Time>, Query, description = "the balances at the end of this millisecond"),
         ("seq" = Option<String>, Query, description = "the balances after this position of the log", pattern = "^[0-9]{1,19}$"),
@@ -100,10 +100,10 @@ fn own_account(state: &ExchangeState, trader: Trader, name: &str) -> Result<Acco
     ),
     responses(
         (status = 200, description = "the newest first", body = WalletAccounts, headers(("Lockstep-Seq" = String, description = "the position of the log that it shows"))),
-        (status = 422, description = "no plausible time", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "the time is invalid", body = Problem, content_type = "application/problem+json"),
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node has not reached the position, or lacks that history: see Retry-After", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
@@ -186,8 +186,8 @@ async fn find_accounts(
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 404, description = "no account of this key's owner", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "no plausible time, or an account whose past is in /v1/movement", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "an invalid time, or an account whose past is in /v1/movement", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node has not reached the position, or lacks that history: see Retry-After", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
@@ -236,7 +236,7 @@ fn past_of(state: &ExchangeState, account: AccountId) -> Result<AccountPast, Pro
         ("account" = String, Path, description = "its name"),
         ("startTime" = Option<Time>, Query, description = "none before this time"),
         ("endTime" = Option<Time>, Query, description = "none at this time or later"),
-        ("limit" = Option<u64>, Query, description = "how many at the most", minimum = 1, maximum = 1000),
+        ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
         ("before" = Option<String>, Query, description = "the `next` of the page before", pattern = "^[0-9]{1,19}$"),
         ("format" = Option<Format>, Query, description = "`json` if it is left out"),
         Freshness,
@@ -246,8 +246,8 @@ fn past_of(state: &ExchangeState, account: AccountId) -> Result<AccountPast, Pro
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 404, description = "no account of this key's owner", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "no plausible times, or an account whose past is in /v1/movement", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "invalid times, or an account whose past is in /v1/movement", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node has not reached the position, or lacks that history: see Retry-After", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
@@ -303,10 +303,10 @@ pub(in crate::api) async fn history(
     responses(
         (status = 200, description = "the oldest first; `next` is `after` of the next page, and may follow an empty one", body = Postings, headers(("Lockstep-Seq" = String, description = "the position of the log that it shows"))),
         (status = 404, description = "no account of this key's owner", body = Problem, content_type = "application/problem+json"),
-        (status = 422, description = "no plausible times", body = Problem, content_type = "application/problem+json"),
+        (status = 422, description = "the times are invalid", body = Problem, content_type = "application/problem+json"),
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node has not reached the position, or lacks that history: see Retry-After", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
@@ -361,7 +361,7 @@ pub(in crate::api) async fn postings(
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 404, description = "this key's owner has sent no request with this id", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node has not reached the position, or lacks that history: see Retry-After", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))
@@ -392,7 +392,7 @@ pub(in crate::api) async fn transfer(
     get, path = "/v1/wallet/holds", tag = "wallet", operation_id = "listHolds",
     params(
         ("account" = Option<String>, Query, description = "only those from this account, or for it"),
-        ("limit" = Option<u64>, Query, description = "how many at the most", minimum = 1, maximum = 1000),
+        ("limit" = Option<u64>, Query, description = "the maximum number of results", minimum = 1, maximum = 1000),
         ("before" = Option<String>, Query, description = "the `next` of the page before", pattern = "^[0-9]{1,19}$"),
         Freshness,
     ),
@@ -401,7 +401,7 @@ pub(in crate::api) async fn transfer(
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 404, description = "no account of this key's owner", body = Problem, content_type = "application/problem+json"),
-        (status = 429, description = "too much at once: see Retry-After", body = Problem, content_type = "application/problem+json"),
+        (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node has not reached the position, or lacks that history: see Retry-After", body = Problem, content_type = "application/problem+json"),
     ),
     security(("key" = []))

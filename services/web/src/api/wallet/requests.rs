@@ -207,7 +207,7 @@ impl Unread {
         if needs_strings(&request) && !app.state().has_rules_6() {
             let field = if own.is_some_and(ClOrdId::is_hashed) { TRANSACTION_ID } else { "account" };
             let detail = format!(
-                "{field} has up to 20 characters of ASCII, or is a UUID or another usual id, until `lockstep rules 6`"
+                "{field} has up to 20 ASCII characters, or is a UUID or another usual id, until `lockstep rules 6`"
             );
             return Err(Problem::field(field, detail));
         }
@@ -282,7 +282,7 @@ fn earlier_id(fields: &mut Fields, name: &'static str) -> Result<ClOrdId, Proble
 fn currency(state: &ExchangeState, fields: &mut Fields) -> Result<Currency, Problem> {
     let code = Fields::required("currency", fields.short_text("currency")?)?;
     let (id, known) = state.ledger.find_currency(code.as_str()).ok_or_else(|| {
-        Problem::rule("currency", Code::UnknownCurrency, format!("{code:?} is no currency here"))
+        Problem::rule("currency", Code::UnknownCurrency, format!("{code:?} is not a currency here"))
     })?;
     Ok(Currency { id, code: known.code, decimals: known.decimals })
 }
@@ -347,7 +347,7 @@ pub(super) fn reference(fields: &mut Fields) -> Result<Option<Reference>, Proble
     }
     if !(1..=MAX_REFERENCE_LEN).contains(&text.len()) || text.contains(char::is_control) {
         let detail = format!(
-            "reference must be a UUID, or a text of 1 to {MAX_REFERENCE_LEN} bytes without control characters"
+            "reference must be a UUID, or a string of 1 to {MAX_REFERENCE_LEN} bytes without control characters"
         );
         return Err(Problem::field("reference", detail));
     }

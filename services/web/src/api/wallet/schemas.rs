@@ -402,12 +402,12 @@ impl IntoResponses for WriteErrors {
             (409, "a request with this id is in progress, or the state does not allow it"),
             (413, "the body is too long"),
             (422, "rejected by the rules, or the id was used for another request"),
-            (429, "too much at once: see Retry-After"),
+            (429, "too many requests: see Retry-After"),
             (
                 503,
-                "the exchange cannot be reached, or this node is catching up with it: ask again with the same id",
+                "the exchange cannot be reached, or this node is catching up with it: retry with the same id",
             ),
-            (504, "not known in time: ask again with the same id"),
+            (504, "timed out with an unknown outcome: retry with the same id"),
         ];
         let response = |(status, description): (u16, &str)| {
             let content = Content::new(Some(Ref::from_schema_name("Problem")));

@@ -36,7 +36,7 @@ pub(super) async fn submit(
     order: Order,
 ) -> Vec<Result<LedgerReport, Problem>> {
     let Some(router) = &app.router else {
-        let detail = "no transfers are taken here";
+        let detail = "this listener accepts no transfers";
         let problem = Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail);
         return vec![Err(problem); operations.len()];
     };
@@ -117,7 +117,7 @@ fn report_of(app: &App, outcome: Result<LedgerOutcome, RequestError>) -> Result<
     let outcome = outcome.map_err(|error| match error {
         RequestError::Duplicate => problems::in_progress(),
         RequestError::Unknown => unanswered(error).saying(
-            "the exchange has not answered in time, and may have done it all the same: ask again with the same transaction_id",
+            "the exchange has not answered in time, and may have executed the request: retry with the same transaction_id",
         ),
         _ => unanswered(error),
     })?;
@@ -212,7 +212,7 @@ impl<'a> Checker<'a> {
         if self.has_events {
             return Ok(());
         }
-        let then = "it is not known here what was done before; ask again later";
+        let then = "this web node does not know the earlier outcome; retry later";
         Err(Problem::not_current(&self.app.progress, self.app.clock.now(), then))
     }
 

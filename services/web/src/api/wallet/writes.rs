@@ -109,7 +109,7 @@ pub(super) async fn execute_in_order(
 
 fn not_sent() -> Problem {
     let detail =
-        "a request before it in the batch was turned away, or has taken too long; this one was not sent";
+        "a request before it in the batch was rejected, or has taken too long; this one was not sent";
     Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail).later(Nanos::SECOND)
 }
 
@@ -186,7 +186,7 @@ impl<'a> Run<'a> {
         }
         if chain.len() > 1 && !fits_batch(&chain) {
             let detail = format!(
-                "the operations of a group take at most {MAX_OPERATIONS_LEN} bytes, a transfer 117 and its metadata: divide it, or use legs"
+                "the operations of a group take at most {MAX_OPERATIONS_LEN} bytes, a transfer 117 and its metadata: split it, or use legs"
             );
             return Err(Problem::rule("operations", Code::InvalidGroup, detail).into());
         }

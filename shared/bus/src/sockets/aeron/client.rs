@@ -236,7 +236,7 @@ impl Client {
         loop {
             if self.run_conductor() != ClientState::Connected {
                 return Err(format!(
-                    "the media driver has exited, or gives this client up, while {channel} is opened"
+                    "the media driver has exited, or has dropped this client, while {channel} is opened"
                 ));
             }
             let found = find(&mut lock(&self.conductor));

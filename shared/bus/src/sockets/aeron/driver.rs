@@ -36,7 +36,7 @@ impl MediaDriver {
             return if named.is_file() {
                 Ok(named)
             } else {
-                Err(format!("{VARIABLE} names {}, which is no program", named.display()))
+                Err(format!("{VARIABLE} names {}, which is not a program", named.display()))
             };
         }
         let path = std::env::var_os("PATH").unwrap_or_default();

@@ -189,8 +189,10 @@ impl AeronPublisher {
                     return Ok(SendOutcome::Lost);
                 }
                 Err(error) => {
-                    let message =
-                        format!("Aeron takes no more on {}: {error}. Start this node again", self.channel);
+                    let message = format!(
+                        "Aeron accepts no more data on {}: {error}. Start this node again",
+                        self.channel
+                    );
                     return Err(io::Error::other(message));
                 }
             }

@@ -36,7 +36,7 @@ fn at_ninety_per_cent_new_orders_are_refused_and_cancels_pass() {
     let refused = harness.expect_message(0, "35=8|150=8|39=8|11=n18|37=NONE|103=0|55=ABC|54=1|38=1");
     assert_eq!(
         refused.get(58),
-        "the exchange is too busy for new orders: this gateway has too many requests in flight; cancels are still accepted, try again later"
+        "the exchange is too busy for new orders: this gateway has too many requests in flight; cancels still work, try again later"
     );
     assert!(refused.get(17).starts_with('G'), "it stands in no log: {refused}");
     harness.expect_nothing(1);
@@ -161,7 +161,7 @@ fn new_orders_are_refused_while_the_engine_is_behind() {
     harness.expect_nothing(0);
     expect_refusal_but_cancels_pass(
         &mut harness,
-        "the exchange is too busy for new orders: its engine is behind; cancels are still accepted, try again later",
+        "the exchange is too busy for new orders: its engine is behind; cancels still work, try again later",
     );
     harness.core.engine_runs = true;
     harness.settle();
@@ -184,7 +184,7 @@ fn a_successor_that_stays_behind_stops_new_orders_for_a_second_only() {
     harness.run_steps(100);
     expect_refusal_but_cancels_pass(
         &mut harness,
-        "the exchange is too busy for new orders: its second engine is behind; cancels are still accepted, try again later",
+        "the exchange is too busy for new orders: its second engine is behind; cancels still work, try again later",
     );
     harness.run_seconds(1);
     send_orders(&mut harness, 0, 100, 1);
@@ -203,7 +203,7 @@ fn new_orders_are_refused_for_slow_loggers_before_the_sequencer_has_to_stop() {
     harness.run_steps(100);
     expect_refusal_but_cancels_pass(
         &mut harness,
-        "the exchange is too busy for new orders: its log is behind; cancels are still accepted, try again later",
+        "the exchange is too busy for new orders: its log is behind; cancels still work, try again later",
     );
     harness.core.loggers_write = true;
     harness.settle();
@@ -230,7 +230,7 @@ fn clients_do_not_notice_a_failover_but_are_told_when_no_sequencer_leads() {
     harness.expect_message(1, "150=4|11=c|41=rests");
 }
 
-const TEXT: &str = "58=trading is halted: the engines disagree, and it is being decided which one is right; cancels are still accepted, try again later";
+const TEXT: &str = "58=trading is halted: the engines disagree, and it is being decided which one is right; cancels still work, try again later";
 
 /// The state of the cluster while dispute `number` is open, or after it.
 fn disputes(number: u64, open: bool) -> Disputes {
@@ -264,7 +264,7 @@ fn while_a_dispute_is_open_new_orders_and_replaces_are_refused_with_the_reason_a
         harness.expect_message(0, &format!("35=8|150=8|39=8|11=new|37=NONE|103=0|55=ABC|54=1|38=5|{TEXT}"));
     assert!(refused.get(17).starts_with('G'), "it stands in no log: {refused}");
     // The rejection of a replace passes through the log, which knows the order's status.
-    let text = "58=trading is halted while the engines disagree; cancels are still accepted, try again later";
+    let text = "58=trading is halted while the engines disagree; cancels still work, try again later";
     harness.expect_message(0, &format!("35=9|11=more|41=rests|39=0|434=2|102=2|{text}"));
     assert_eq!((harness.gateway(0).shed().total(), harness.gateway(0).is_halted()), (1, true));
     // The order is unchanged.

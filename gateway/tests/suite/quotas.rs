@@ -27,8 +27,7 @@ fn beyond_its_rate_a_session_is_refused_everything_but_cancels_until_time_has_pa
     harness.send(0, "F", "11=c|41=rests|55=ABC|54=2");
     harness.order(1, "other", 1, 1, "1.00");
     harness.settle();
-    let text =
-        "too many messages: this session may send 5 a second; cancels are still accepted, try again later";
+    let text = "too many messages: this session may send 5 a second; cancels still work, try again later";
     let refused = harness.expect_message(0, &format!("35=8|150=8|39=8|11=n5|37=NONE|103=0|58={text}"));
     assert!(refused.get(17).starts_with('G'), "it stands in no log: {refused}");
     harness.expect_message(0, &format!("35=j|380=0|372=G|379=r|58={text}"));
@@ -54,7 +53,8 @@ fn requests_without_an_answer_are_limited() {
     harness.order(1, "other", 1, 1, "1.00");
     harness.send(0, "F", "11=c|41=rests|55=ABC|54=2");
     harness.run_steps(100);
-    let text = "too many requests without an answer: this session may have 3; cancels are still accepted, try again later";
+    let text =
+        "too many requests without an answer: this session may have 3; cancels still work, try again later";
     harness.expect_message(0, &format!("35=8|150=8|11=n3|103=0|58={text}"));
     harness.expect_nothing(0);
     assert_eq!((harness.gateway(0).admission().in_flight(), harness.gateway(0).unanswered()), (0, 5));

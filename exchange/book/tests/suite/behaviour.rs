@@ -177,7 +177,7 @@ fn the_best_is_found_again_across_far_gaps() {
 }
 
 #[test]
-#[should_panic(expected = "no capacity for another order")]
+#[should_panic(expected = "no room for another order")]
 fn a_full_store_rejects_an_order() {
     let mut store = OrderStore::new(Room { orders: 1, levels: 1, pages: 1 });
     store.insert((), Qty(1), Qty(1), 0);

@@ -32,11 +32,11 @@ impl fmt::Display for QuotaExceeded {
         match self {
             Self::Rate(limit) => write!(
                 f,
-                "too many messages: this session may send {limit} a second; cancels are still accepted, try again later"
+                "too many messages: this session may send {limit} a second; cancels still work, try again later"
             ),
             Self::InFlight(limit) => write!(
                 f,
-                "too many requests without an answer: this session may have {limit}; cancels are still accepted, try again later"
+                "too many requests without an answer: this session may have {limit}; cancels still work, try again later"
             ),
             Self::OrderList(u32::MAX) => f.write_str(
                 "the open orders that were asked for before are still being reported: one such request at a time",

@@ -19,12 +19,12 @@ use wire::extension::Extended;
 use wire::{Attachments, Nanos};
 
 /// Text (58) for a new order or a replace while engines differ.
-pub const HALTED_TEXT: &str = "trading is halted: the engines disagree, and it is being decided which one is right; cancels are still \
-                          accepted, try again later";
+pub const HALTED_TEXT: &str = "trading is halted: the engines disagree, and it is being decided which one is right; cancels still work, \
+                          try again later";
 
 /// The same for a command, which has room for a short text only.
 const HALTED_COMMAND_TEXT: &str =
-    "trading is halted while the engines disagree; cancels are still accepted, try again later";
+    "trading is halted while the engines disagree; cancels still work, try again later";
 
 /// Text (58) for a request to the ledger while engines differ.
 const LEDGER_HALTED: &str =

@@ -126,7 +126,7 @@ fn a_damaged_short_or_foreign_snapshot_is_refused_and_the_connection_continues()
     let middle = whole.len() - 5;
     flipped[middle] ^= 1;
     let (_, foreign) = support::file(archive::SnapshotInfo { cluster: 1, ..info(7) }, [b"", b""], b"state");
-    for (bytes, reason) in [(&flipped, "is invalid"), (&foreign, "it is of cluster")] {
+    for (bytes, reason) in [(&flipped, "It is ignored"), (&foreign, "it is of cluster")] {
         fs::write(mine.path(Seq(7)), bytes).unwrap();
         match client.upload_snapshot(&mine, Seq(7)).unwrap_err() {
             ClientError::Refused { reason: said, .. } => assert!(said.contains(reason), "{said}"),

@@ -203,7 +203,8 @@ fn the_documented_defaults_are_valid_and_change_nothing() {
     let page =
         Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/generated/configuration-keys.md");
     let mut written = String::new();
-    for section in std::fs::read_to_string(page).unwrap().split("\n## ").skip(1) {
+    for section in std::fs::read_to_string(page).unwrap().split("\n## ").filter(|text| text.starts_with("`["))
+    {
         let defaults = section.lines().filter_map(|row| row.strip_prefix("| `")?.split_once("` | `"));
         let keys: Vec<_> =
             defaults.map(|(key, rest)| format!("{key} = {}", rest.split('`').next().unwrap())).collect();

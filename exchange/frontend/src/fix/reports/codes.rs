@@ -221,16 +221,16 @@ pub(crate) const fn overload_text(overload: Overload) -> &'static str {
             "the exchange accepts no new orders: no sequencer leads; cancels are kept until one does, try again later"
         }
         Overload::Loggers => {
-            "the exchange is too busy for new orders: its log is behind; cancels are still accepted, try again later"
+            "the exchange is too busy for new orders: its log is behind; cancels still work, try again later"
         }
         Overload::Engine => {
-            "the exchange is too busy for new orders: its engine is behind; cancels are still accepted, try again later"
+            "the exchange is too busy for new orders: its engine is behind; cancels still work, try again later"
         }
         Overload::Successor => {
-            "the exchange is too busy for new orders: its second engine is behind; cancels are still accepted, try again later"
+            "the exchange is too busy for new orders: its second engine is behind; cancels still work, try again later"
         }
         Overload::Gateway => {
-            "the exchange is too busy for new orders: this gateway has too many requests in flight; cancels are still accepted, try again later"
+            "the exchange is too busy for new orders: this gateway has too many requests in flight; cancels still work, try again later"
         }
     }
 }

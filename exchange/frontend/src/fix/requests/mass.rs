@@ -84,9 +84,7 @@ fn read_selection(
     let scope = match (message.get(tags::WHOLE_PARTICIPANT), scope) {
         (Some(b"Y"), MassScope::Session) => MassScope::Participant,
         (Some(b"Y"), _) => {
-            let text = format!(
-                "WholeParticipant(5041) is allowed with {name}({type_tag})=7 without Account(1) only"
-            );
+            let text = format!("WholeParticipant(5041) needs {name}({type_tag})=7 without Account(1)");
             return invalid(NOT_SUPPORTED, text);
         }
         _ => scope,

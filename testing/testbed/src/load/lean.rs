@@ -153,6 +153,8 @@ struct Connection {
     parties: Vec<u8>,
     seq: u64,
     output: Vec<u8>,
+    /// How much of it is sent.
+    written: usize,
     input: Vec<u8>,
     filled: usize,
 }
@@ -165,7 +167,7 @@ impl Connection {
         stream.set_read_timeout(Some(Duration::from_nanos(plan.logon_timeout.0)))?;
         let parties = format!("49={client}\x0156={}\x01", plan.exchange).into_bytes();
         let input = vec![0; READ_BUFFER];
-        Ok(Self { stream, parties, seq: 0, output: Vec::new(), input, filled: 0 })
+        Ok(Self { stream, parties, seq: 0, output: Vec::new(), written: 0, input, filled: 0 })
     }
 
     fn log_on(&mut self, now: Nanos) -> anyhow::Result<()> {
@@ -205,8 +207,11 @@ impl Connection {
     /// Writes as much as the socket takes.
     fn flush(&mut self) -> anyhow::Result<()> {
         if !self.output.is_empty() {
-            let written = unless_blocked(self.stream.write(&self.output))?.unwrap_or(0);
-            self.output.drain(..written);
+            self.written += unless_blocked(self.stream.write(&self.output[self.written..]))?.unwrap_or(0);
+            // Under overload the backlog has many megabytes, and moving it after each write would take a core.
+            if 2 * self.written >= self.output.len() {
+                self.output.drain(..std::mem::take(&mut self.written));
+            }
         }
         Ok(())
     }

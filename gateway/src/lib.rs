@@ -15,7 +15,7 @@
 //!
 //! # Invariants
 //!
-//! - A client is told of an event only once the command that caused it is committed (`commit`).
+//! - A client receives an event only after the command that caused it is committed (`commit`).
 //! - Overload is refused before a command has a number. A command that has one is sent until it is committed
 //!   ([`Admission`]).
 //!

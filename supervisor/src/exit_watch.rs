@@ -2,6 +2,7 @@
 //!
 //! A host that is frozen or unreachable does neither, and a port that was never open says nothing. Both are left to the timeout.
 
+use node::Clock;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -13,6 +14,9 @@ use wire::NodeId;
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// The time limit of an attempt, and the interval of the byte that reveals a connection which a restarted host has forgotten.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+/// A listener that is being closed loses about one connection in a hundred without an answer. So an attempt that follows the end of a
+/// connection gets only this much longer than two round trips, and its first byte is sent as early.
+const SHORT_WAIT: Duration = Duration::from_millis(5);
 
 type Wake = dyn Fn() + Send + Sync;
 
@@ -54,14 +58,21 @@ impl Watcher {
     fn run(&self) {
         // A process that is ending may still accept a connection, and close that too. More in a row are of some other program.
         let mut closed_in_a_row = 0;
+        let (clock, mut timeout) = (Clock::start(), PROBE_INTERVAL);
         while self.wake.strong_count() > 0 {
             let address = seal::names::resolve_to_connect(self.address);
-            match address.and_then(|address| TcpStream::connect_timeout(&address, PROBE_INTERVAL)) {
+            let began = clock.now();
+            match address.and_then(|address| TcpStream::connect_timeout(&address, timeout)) {
                 Ok(connection) => {
+                    timeout = SHORT_WAIT + 2 * Duration::from_nanos(clock.now().since(began).0);
                     closed_in_a_row = if self.wait_for_end(connection) { 1 } else { closed_in_a_row + 1 };
                     if closed_in_a_row <= 3 {
                         continue;
                     }
+                }
+                Err(error) if error.kind() == ErrorKind::TimedOut && timeout < PROBE_INTERVAL => {
+                    timeout = PROBE_INTERVAL;
+                    continue;
                 }
                 Err(error) => {
                     let is_refused =
@@ -71,22 +82,25 @@ impl Watcher {
                     }
                 }
             }
-            closed_in_a_row = 0;
+            (closed_in_a_row, timeout) = (0, PROBE_INTERVAL);
             std::thread::park_timeout(RETRY_INTERVAL);
         }
     }
 
     /// Returns whether the connection has lasted.
     fn wait_for_end(&self, mut connection: TcpStream) -> bool {
-        let mut has_lasted = false;
-        let mut is_open = connection.set_read_timeout(Some(PROBE_INTERVAL)).is_ok();
-        while is_open && self.wake.strong_count() > 0 {
-            let waits =
-                |error: io::Error| matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted);
-            is_open = connection.read(&mut [0]).is_err_and(waits) && connection.write_all(&[0]).is_ok();
-            has_lasted |= is_open;
+        let waits = |error: io::Error| matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted);
+        let mut probes = 0_u64;
+        while self.wake.strong_count() > 0
+            && connection
+                .set_read_timeout(Some(if probes == 0 { SHORT_WAIT } else { PROBE_INTERVAL }))
+                .is_ok()
+            && connection.read(&mut [0]).is_err_and(waits)
+            && connection.write_all(&[0]).is_ok()
+        {
+            probes += 1;
         }
-        has_lasted
+        probes > 1
     }
 }
 

@@ -4,7 +4,7 @@ use crate::ExpectedSeal;
 use anyhow::Context;
 use clap::Subcommand;
 use cluster::Schema;
-use std::io::{BufWriter, Write};
+use std::io::{BufWriter, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 
 /// A command that reads a journal.
@@ -14,7 +14,7 @@ pub enum JournalTool {
     Verify {
         /// The journal's directory (`data/NAME/log` or `data/NAME/events`).
         directory: PathBuf,
-        /// What an earlier verification, or the logger itself, said, and you have written down: "sealed up to NUMBER: chain
+        /// A seal that you saved from an earlier verification or from the logger: "sealed up to NUMBER: chain
         /// HEX".
         #[arg(long, value_name = "HEX@NUMBER")]
         expect: Option<ExpectedSeal>,
@@ -74,8 +74,10 @@ fn dump(schema: &dyn Schema, directory: &Path, from: u64, to: u64) -> anyhow::Re
     let mut out = BufWriter::new(std::io::stdout().lock());
     let summary = crate::dump(schema, directory, from, to, &mut out)?;
     out.flush().context("cannot write to standard output")?;
-    if let Some(last) = summary.left_out_upto {
-        let archive = directory.join("archive");
+    let archive = directory.join("archive");
+    // Scripts may read both outputs as records. They get the notice only if there is more to fetch.
+    if let Some(last) = summary.left_out_upto.filter(|_| archive.is_dir() || std::io::stderr().is_terminal())
+    {
         let place = if archive.is_dir() {
             format!(
                 "they are archived. `lockstep log dump {}` prints those that the archive has",

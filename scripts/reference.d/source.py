@@ -17,7 +17,8 @@ COMMON_KEYS = """
 
 
 def configuration_keys():
-    raw, tables, described = read("shared/node/src/configuration/raw.rs"), {}, {}
+    market = read("shared/node/src/configuration/raw/market.rs").replace("pub(crate)", "pub(super)")
+    raw, tables, described = read("shared/node/src/configuration/raw.rs") + market, {}, {}
     start = rf"(^ */// `\[+([a-z.]+)\]+`.*\n{DOCS}){ATTRIBUTES}( *)(pub\(super\) struct )?\w+ \{{\n"
     for head, name, _, is_struct, body in re.findall(rf"{start}((?s:.*?))^\3\}}", raw, re.M):
         rows = []

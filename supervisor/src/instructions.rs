@@ -126,7 +126,7 @@ mod tests {
     use node::configuration::OperatorEntry;
     use ring::signature::{Ed25519KeyPair, KeyPair};
     use wire::command::EndDay;
-    use wire::terms::OperatorAction;
+    use wire::operators::OperatorAction;
     use wire::{NodeId, OperatorName, ReasonText};
 
     const NOW: Nanos = Nanos(1_000 * Nanos::SECOND.0);
@@ -251,7 +251,7 @@ mod tests {
             Operators { two: vec![OperatorPermission::Market], ..Operators::clone(&verifier.operators) };
         verifier.set_operators(Arc::new(operators));
         let OperatorRequest::Command(plain) = end_day("anna") else { panic!("a command") };
-        let receipt = wire::customers::Receipt { id: 5, act: plain.any_command().unwrap().act().unwrap() };
+        let receipt = wire::operators::Receipt { id: 5, act: plain.any_command().unwrap().act().unwrap() };
         let given = instruction("anna", OperatorRequest::Command(plain.with_value(&receipt)));
         let proposal = |signers: &[&str]| signed(&given, signers).proposal().unwrap();
         assert_eq!(refusal(&verifier, &signed(&proposal(&["anna"]), &[])), None);

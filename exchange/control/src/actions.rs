@@ -2,11 +2,10 @@
 
 use cluster::{OperatorRequest, SignedInstruction, control};
 use fix::amount::format as decimal;
-use wire::batch::LedgerRights;
 use wire::batch::NamedAccount;
 use wire::customers::{CustomerTerms, SessionLogin};
-use wire::keys::{ApiKey, TokenHash, Trusted};
-use wire::market::{BaseAsset, Delisted, FeeTier, Fees, HouseFees, Lot, MinimumValue, TickBand};
+use wire::keys::{ApiKey, TokenHash};
+use wire::market::{BaseAsset, Delisted, Fees, HouseFees, Lot, MinimumValue, TickBand};
 use wire::operators::{Balance, Debt, KeepHalts, UnlessDebt};
 use wire::terms::{
     AccountStatus, InstrumentTerms, MassScope, OperatorAction, Permission, Phase, RiskLimits, SelfTrade,
@@ -14,7 +13,7 @@ use wire::terms::{
 };
 use wire::{
     AccountId, AnyCommand, AttachmentKind, Attachments, Command, CurrencyCode, CurrencyId, Event, EventData,
-    ExtraCommand, InstrumentId, Money, ParticipantId, Price, Qty, SessionId,
+    ExtraCommand, ExtraEvent, InstrumentId, Money, ParticipantId, Price, Qty, SessionId,
 };
 
 /// What the numbers of the log stand for. `None` leaves a number as it is.
@@ -40,8 +39,8 @@ pub fn describe_event(event: &Event<'_>, names: &dyn Names) -> Option<(String, O
     if event.header().copied().is_some() {
         return None;
     }
-    if let Some(command) = event.executed().map(AnyCommand::Extra) {
-        return Some((describe_command(&command, say.attached, names)?, command.act()?));
+    if let Some(extra) = event.extra() {
+        return describe_extra(extra, &say);
     }
     Some(match event.data().ok()? {
         EventData::RulesActivated(body) => (format!("activate rules {}", { body.rules }), unnamed),
@@ -54,20 +53,8 @@ pub fn describe_event(event: &Event<'_>, names: &dyn Names) -> Option<(String, O
         EventData::AccountOpened(body) if body.request.is_empty() => {
             (say.open(&say.named(body.name), body.participant), unnamed)
         }
-        EventData::SessionAssigned(body) => {
-            let key = |key| say.key(&format!("API key {}", { body.session }), body.participant, &key);
-            let trust = |Trusted(token)| say.trust(body.session, token);
-            (say.attached.value().map(key).or_else(|| say.attached.value().map(trust))?, unnamed)
-        }
-        EventData::SessionNamed(body) => (login(&body.comp_id.to_string(), say.attached.value()?), unnamed),
         EventData::PhaseChanged(body) if body.phase != body.before => {
             (say.phase(body.instrument, body.phase), body.act)
-        }
-        EventData::BandsChanged(_) if say.attached.get(AttachmentKind::UnfundedBuys).is_some() => {
-            return None;
-        }
-        EventData::BandsChanged(body) if say.attached.get(AttachmentKind::Lot).is_some() => {
-            (say.market(body.instrument), body.act)
         }
         EventData::BandsChanged(body) => (say.reference(body.instrument, body.bands.reference), body.act),
         EventData::LeadChanged(body) => {
@@ -87,12 +74,7 @@ pub fn describe_event(event: &Event<'_>, names: &dyn Names) -> Option<(String, O
         }
         EventData::TradingChanged(body) => (say.trading(body.participant, body.trading), body.act),
         EventData::VerificationChanged(body) => {
-            let text = match (say.attached.value(), say.attached.value::<LedgerRights>()) {
-                (Some(FeeTier(tier)), _) => say.tier(body.participant, tier),
-                (None, Some(rights)) => format!("give {} {rights}", say.participant(body.participant)),
-                (None, None) => say.verification(body.participant, body.verification),
-            };
-            (text, body.act)
+            (say.verification(body.participant, body.verification), body.act)
         }
         EventData::AccountStatusChanged(body) if !body.act.by.is_empty() => {
             (say.status(body.account, body.status), body.act)
@@ -117,13 +99,32 @@ pub fn describe_event(event: &Event<'_>, names: &dyn Names) -> Option<(String, O
         EventData::SessionReset(body) if !body.act.by.is_empty() => {
             (format!("reset the numbers of {}", say.session(body.session)), body.act)
         }
-        EventData::LimitRaised(body) if !Debt::all_of(say.attached).is_empty() => {
-            (describe_debts(say.attached, names), body.act)
-        }
         EventData::LimitRaised(body) => {
             (format!("raise the limit {} to {}", body.limit.name(), { body.value }), body.act)
         }
         EventData::DayEnded(body) => ("end the trading day".to_owned(), body.act),
+        _ => return None,
+    })
+}
+
+fn describe_extra(event: ExtraEvent<'_>, say: &Phrases<'_>) -> Option<(String, OperatorAction)> {
+    let unnamed = OperatorAction::default();
+    Some(match event {
+        ExtraEvent::KeyChanged(body, key) => {
+            (say.key(&format!("API key {}", { body.session }), body.participant, &key), unnamed)
+        }
+        ExtraEvent::TrustChanged(body, token) => (say.trust(body.session, token), unnamed),
+        ExtraEvent::LoginChanged(body, how) => (login(&body.comp_id.to_string(), how), unnamed),
+        ExtraEvent::FeeTierChanged(body, tier) => (say.tier(body.participant, tier), body.act),
+        ExtraEvent::LedgerRightsChanged(body, rights) => {
+            (format!("give {} {rights}", say.participant(body.participant)), body.act)
+        }
+        ExtraEvent::MarketChanged(body) => (say.market(body.instrument), body.act),
+        ExtraEvent::DebtsReported(body, _) => (describe_debts(say.attached, say.names), body.act),
+        ExtraEvent::Executed(command) => {
+            let command = AnyCommand::Extra(command);
+            (describe_command(&command, say.attached, say.names)?, command.act()?)
+        }
         _ => return None,
     })
 }

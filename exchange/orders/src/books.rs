@@ -9,13 +9,15 @@ use book::{Direction, LadderId, Level, OrderStore, Room, Slot};
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 use std::collections::BTreeMap;
-use wire::attachment::UnfundedBuys;
 use wire::event::{
     Cancelled, EventHeader, Filled, Liquidity, OrderView, PhaseChanged, Replaced, Restated, TradeBusted,
     TradeCorrected, Triggered,
 };
 use wire::terms::{EngineLimit, Phase, Side};
-use wire::{Event, EventData, EventExtension, InstrumentId, OrderId, Outbound, Price, Qty, Rules, SessionId};
+use wire::{
+    Event, EventData, EventExtension, ExtraEvent, InstrumentId, OrderId, Outbound, Price, Qty, Rules,
+    SessionId,
+};
 
 /// The ladders of each instrument: bids, offers, buy stops, sell stops, orders that wait for the closing
 /// auction. Market orders in a call are on the last one too, at a key for each side.
@@ -338,10 +340,14 @@ impl Books {
                     }
                     // A bust can change the reference price, and so the price of an auction.
                     EventData::BandsChanged(body) if self.market_orders_name_no_price() => {
-                        match event.attachments().value() {
-                            Some(UnfundedBuys(Qty(0))) => _ = self.unfunded_buys.remove(&{ body.instrument }),
-                            Some(UnfundedBuys(qty)) => _ = self.unfunded_buys.insert(body.instrument, qty),
-                            None => {}
+                        match event.extra() {
+                            Some(ExtraEvent::UnfundedBuysChanged(_, Qty(0))) => {
+                                self.unfunded_buys.remove(&{ body.instrument });
+                            }
+                            Some(ExtraEvent::UnfundedBuysChanged(_, qty)) => {
+                                self.unfunded_buys.insert(body.instrument, qty);
+                            }
+                            _ => {}
                         }
                     }
                     EventData::InstrumentDefined(_) => LADDERS.iter().for_each(|direction| {

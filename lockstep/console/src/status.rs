@@ -78,10 +78,10 @@ pub struct StatusArgs {
     /// Show it once as a JSON document, for machines.
     #[arg(long)]
     json: bool,
-    /// Show once which hosts hear each other, by UDP and TCP, with loss, the longest datagram and the round trip.
+    /// Show once which hosts reach each other, by UDP and TCP, with loss, the longest datagram and the round trip.
     #[arg(long, conflicts_with = "until")]
     network: bool,
-    /// Wait until the cluster has this state, show it once, and end; an error if it takes too long.
+    /// Wait until the cluster has this state, show it once, and exit; fails if it takes too long.
     #[arg(long, value_enum, conflicts_with = "once")]
     until: Option<TargetState>,
     /// Seconds that `--until` waits.

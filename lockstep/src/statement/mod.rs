@@ -30,13 +30,13 @@ pub struct StatementArgs {
     /// The directory of a log, such as data/logger-1/log. It is only read.
     #[arg(value_name = "DIR")]
     log: PathBuf,
-    /// The first moment, in UTC, as in 2026-12-19T14:30:00Z; by default the beginning of the log.
+    /// The start time, in UTC, as in 2026-12-19T14:30:00Z; by default the beginning of the log.
     #[arg(long, value_name = "TIME")]
     from: Option<Time>,
-    /// The last moment; by default the end of the log.
+    /// The end time; by default the end of the log.
     #[arg(long, value_name = "TIME")]
     to: Option<Time>,
-    /// Begin with the newest snapshot before the first moment. That is quicker, and proves nothing about the time before.
+    /// Begin with the newest snapshot before the start time. That is quicker, and proves nothing about the time before.
     #[arg(long, requires = "from")]
     from_snapshot: bool,
     /// The cluster's configuration, for the engine's limits; by default these have their default values.

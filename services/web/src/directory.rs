@@ -6,11 +6,11 @@ use exchange_control::actions::{Names, describe_event};
 use persist::{Bytes, Malformed, Persist, Reader};
 use std::collections::{BTreeMap, BTreeSet};
 use wire::customers::{CustomerTerms, Receipt, SessionLogin};
-use wire::keys::{TokenHash, Trusted};
-use wire::operators::{Approval, Debt};
+use wire::keys::TokenHash;
+use wire::operators::Approval;
 use wire::terms::{InstrumentTerms, OperatorAction, Permission, RiskLimits, Trading, Verification};
 use wire::{
-    AccountId, AttachmentKind, CompId, CurrencyCode, CurrencyId, Event, EventData, ExtraCommand,
+    AccountId, AttachmentKind, CompId, CurrencyCode, CurrencyId, Event, EventData, ExtraCommand, ExtraEvent,
     InstrumentId, Nanos, ParticipantId, ParticipantName, Seq, SessionId, TradeId,
 };
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
@@ -117,28 +117,6 @@ impl Directory {
         attached.value().and_then(|Approval { id, .. }| added.proposals.remove(&id));
         match data {
             EventData::RulesActivated(body) => added.rules = body.rules.0,
-            EventData::LimitRaised(_) => match event.executed() {
-                Some(ExtraCommand::Propose(body)) => {
-                    added.proposals.retain(|_, (until, _)| *until >= now);
-                    added.proposals.insert(
-                        body.id,
-                        (body.until, Bytes(attached.get(AttachmentKind::Instruction)?.to_vec())),
-                    );
-                }
-                Some(ExtraCommand::WithdrawProposal(body)) => _ = added.proposals.remove(&{ body.id }),
-                Some(ExtraCommand::SetCustomerTerms(body)) => {
-                    _ = added.terms.insert(body.participant, StoredTerms(body.terms));
-                }
-                Some(ExtraCommand::SetCustomerLimits(body)) => {
-                    self.rights
-                        .insert((CUSTOMERS, body.instrument), Rights { limits: body.limits, ..unrestricted });
-                }
-                _ => added.debts.extend(
-                    Debt::all_of(attached)
-                        .iter()
-                        .map(|debt| (debt.of.account, debt.of.currency, debt.of.instrument)),
-                ),
-            },
             EventData::ParticipantDefined(body) => {
                 let (verification, trading) = (Verification::Verified, Trading::Allowed);
                 self.participants
@@ -150,12 +128,7 @@ impl Directory {
             EventData::TradingChanged(body) => {
                 self.participants.get_mut(&{ body.participant })?.trading = body.trading;
             }
-            EventData::SessionNamed(body) => {
-                self.sessions.insert(body.session, (body.comp_id, event.attachments().value()));
-            }
-            EventData::SessionAssigned(body) => {
-                self.trusted.insert(body.session, event.attachments().value::<Trusted>()?.0);
-            }
+            EventData::SessionNamed(body) => _ = self.sessions.insert(body.session, (body.comp_id, None)),
             EventData::LimitsChanged(body) => {
                 self.rights.entry((body.account, body.instrument)).or_insert(unrestricted).limits =
                     body.limits;
@@ -164,6 +137,33 @@ impl Directory {
                 self.rights.entry((body.account, body.instrument)).or_insert(unrestricted).permission =
                     body.permission;
             }
+            _ => {}
+        }
+        match ExtraEvent::of(data, attached)? {
+            ExtraEvent::Executed(ExtraCommand::Propose(body)) => {
+                added.proposals.retain(|_, (until, _)| *until >= now);
+                added.proposals.insert(
+                    body.id,
+                    (body.until, Bytes(attached.get(AttachmentKind::Instruction)?.to_vec())),
+                );
+            }
+            ExtraEvent::Executed(ExtraCommand::WithdrawProposal(body)) => {
+                added.proposals.remove(&{ body.id });
+            }
+            ExtraEvent::Executed(ExtraCommand::SetCustomerTerms(body)) => {
+                _ = added.terms.insert(body.participant, StoredTerms(body.terms));
+            }
+            ExtraEvent::Executed(ExtraCommand::SetCustomerLimits(body)) => {
+                self.rights
+                    .insert((CUSTOMERS, body.instrument), Rights { limits: body.limits, ..unrestricted });
+            }
+            ExtraEvent::DebtsReported(_, debts) => added
+                .debts
+                .extend(debts.iter().map(|debt| (debt.of.account, debt.of.currency, debt.of.instrument))),
+            ExtraEvent::LoginChanged(body, login) => {
+                self.sessions.insert(body.session, (body.comp_id, Some(login)));
+            }
+            ExtraEvent::TrustChanged(body, token) => _ = self.trusted.insert(body.session, token),
             _ => {}
         }
         Some(())

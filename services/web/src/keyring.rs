@@ -2,8 +2,8 @@
 
 use persist::{Malformed, Persist, Reader};
 use std::collections::{BTreeMap, BTreeSet};
-use wire::keys::{ApiKey, LogonToken, Scopes, TokenHash};
-use wire::{Event, Nanos, Outbound, SessionId};
+use wire::keys::{ApiKey, Scopes, TokenHash};
+use wire::{Event, ExtraEvent, Nanos, Outbound, SessionId};
 
 /// The keys and the tokens of sessions, up to one event.
 #[derive(Clone, Debug, Default)]
@@ -16,13 +16,13 @@ pub(crate) struct Keyring {
 }
 
 impl Keyring {
-    /// Applies a `SessionAssigned` of this session.
-    pub(crate) fn apply(&mut self, session: SessionId, event: &Event<'_>) {
-        if let Some(key) = event.attachments().value() {
-            self.set_key(session, key);
-        }
-        if let Some(LogonToken(token)) = event.attachments().value() {
-            self.set_logon(session, token, event.header().outbound);
+    pub(crate) fn apply(&mut self, event: &Event<'_>) {
+        match event.extra() {
+            Some(ExtraEvent::KeyChanged(body, key)) => self.set_key(body.session, key),
+            Some(ExtraEvent::LogonTokenChanged(body, token)) => {
+                self.set_logon(body.session, token, event.header().outbound);
+            }
+            _ => {}
         }
     }
 

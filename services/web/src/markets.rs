@@ -5,10 +5,11 @@ use orders::OrderManager;
 use persist::{Bytes, Malformed, Persist, Reader};
 use std::collections::BTreeMap;
 use wire::event::OrderView;
-use wire::market::{FeeTier, Fees, MarketTerms};
+use wire::market::{Fees, MarketTerms};
 use wire::terms::{InstrumentTerms, Side};
 use wire::{
-    AttachmentBuffer, Attachments, CurrencyId, Event, EventData, InstrumentId, OrderId, ParticipantId, Qty,
+    AttachmentBuffer, Attachments, CurrencyId, Event, EventData, ExtraEvent, InstrumentId, OrderId,
+    ParticipantId, Qty,
 };
 
 #[derive(Clone, Debug, Default)]
@@ -42,10 +43,12 @@ impl Markets {
             EventData::Filled(body) => self.forget_if_done(&body.order),
             EventData::Cancelled(body) => self.forget_if_done(&body.order),
             EventData::Replaced(body) => self.forget_if_done(&body.order),
-            EventData::VerificationChanged(body) => {
-                self.tiers.extend(event.attachments().value().map(|FeeTier(tier)| (body.participant, tier)));
-            }
             _ => {
+                if let Some(ExtraEvent::FeeTierChanged(body, tier)) =
+                    ExtraEvent::of(data, event.attachments())
+                {
+                    self.tiers.insert(body.participant, tier);
+                }
                 let Some((id, terms)) = MarketTerms::of_event(data, event.attachments()) else { return };
                 if let Some(before) = usual_rate(id).filter(|before| *before != terms.fees(0).highest()) {
                     let is_buy =

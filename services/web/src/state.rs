@@ -288,7 +288,7 @@ impl ExchangeState {
                 self.orders.raise_executions(body.value);
             }
             EventData::SessionAssigned(body) => {
-                self.keyring.apply(body.session, event);
+                self.keyring.apply(event);
                 if self.serves_customers && body.session.is_key() {
                     self.traders.insert(body.session);
                 }

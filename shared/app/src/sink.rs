@@ -1,10 +1,12 @@
 //! The events of one command: encoded, numbered, and held until they are published.
 
+#[cfg(feature = "exchange")]
+use wire::EventBody;
 use wire::attachment::Attachment;
 use wire::event::EventMetadata;
 use wire::{
-    AttachmentBuffer, Attachments, Event, EventBody, MAX_FRAME_LEN, Nanos, Outbound, Position, ReportSeq,
-    SessionId, event,
+    AttachmentBuffer, Attachments, Event, MAX_FRAME_LEN, Nanos, Outbound, Position, ReportSeq, SessionId,
+    event,
 };
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
@@ -103,6 +105,7 @@ impl EventSink {
 
     /// Adds an event for `session` with its report number.
     #[inline]
+    #[cfg(feature = "exchange")]
     pub fn emit<B: EventBody>(&mut self, session: SessionId, report: ReportSeq, body: &B) {
         let (to, metadata) = self.add(session, report);
         event::write(to, metadata, body);
@@ -110,6 +113,7 @@ impl EventSink {
 
     /// The same for a body that is made in its place.
     #[inline(always)]
+    #[cfg(feature = "exchange")]
     pub fn emit_with<B: EventBody>(
         &mut self,
         session: SessionId,
@@ -155,6 +159,7 @@ impl EventSink {
 
     /// The same for an event of this kind that fits into its buffer with them.
     #[inline(always)]
+    #[cfg(feature = "exchange")]
     pub fn attach_short<B: EventBody>(&mut self, attachments: Attachments<'_>) {
         attachments.append_to(&mut self.buffers[self.last].0, event::EVENT_HEADER_LEN + size_of::<B>());
     }
@@ -238,6 +243,7 @@ impl EventSink {
 
     /// Adds an event that is addressed to no session.
     #[inline(never)]
+    #[cfg(feature = "exchange")]
     pub fn announce<B: EventBody>(&mut self, body: &B) {
         self.emit(SessionId(0), ReportSeq(0), body);
     }

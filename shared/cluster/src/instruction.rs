@@ -4,9 +4,9 @@ use crate::control::{self, ControlError};
 use crate::permissions::OperatorPermission;
 use crate::quorum_loss::RecoveryOrder;
 use serde::{Deserialize, Serialize};
-use wire::customers::Receipt;
 use wire::extra::Propose;
-use wire::terms::OperatorAction;
+use wire::operators::OperatorAction;
+use wire::operators::Receipt;
 use wire::{
     AnyCommand, AttachmentKind, Attachments, Command, FrameError, Nanos, NodeId, OperatorName, Position,
     ReasonText,

@@ -143,6 +143,7 @@ pub fn cluster_command(f: &mut fmt::Formatter<'_>, command: &AnyCommand<'_>) -> 
         Command::GatewayOpen(body) => {
             write!(f, "gateway open: a new life begins, wire version {}", { body.version })
         }
+        #[allow(unreachable_patterns, reason = "`wire` may have the exchange's commands")]
         _ => f.write_str(OTHER),
     }
 }

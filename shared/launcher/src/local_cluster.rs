@@ -357,7 +357,7 @@ impl LocalCluster {
     /// Stops every node in order, and waits for the end of each.
     ///
     /// # Errors
-    /// A node did not stop well.
+    /// A node did not shut down cleanly.
     pub fn stop(mut self) -> anyhow::Result<()> {
         let mut failures = Vec::new();
         for role in STOP_ORDER {
@@ -390,7 +390,7 @@ impl LocalCluster {
     /// Asks a node to stop, and waits for its end.
     ///
     /// # Errors
-    /// It did not stop well.
+    /// It did not shut down cleanly.
     pub fn stop_node(&mut self, name: &str) -> anyhow::Result<()> {
         let at = self.process_index(name)?;
         let node = self.configuration.node(name)?.clone();
@@ -431,7 +431,7 @@ impl LocalCluster {
     /// Sends SIGTERM to a process, and waits for its end.
     ///
     /// # Errors
-    /// It did not stop well.
+    /// It did not shut down cleanly.
     pub fn stop_process(&mut self, name: &str) -> anyhow::Result<()> {
         let at = self.running.iter().position(|process| process.name == name);
         let mut process =
@@ -480,7 +480,7 @@ impl LocalCluster {
         self.running.iter().map(|process| (process.name.as_str(), process.process.id())).collect()
     }
 
-    /// Waits for the end of a node, and kills its process if it takes too long. Says how it ended if it did not end well.
+    /// Waits for the end of a node, and kills its process if it takes too long. Says how it ended if it had errors.
     fn wait_for_end(&mut self, at: usize, node: &NodeEntry) -> anyhow::Result<Option<String>> {
         let process = &mut self.running[at];
         let status = match process.wait_for_end(&node.name, self.clock, STOP_TIMEOUT)? {

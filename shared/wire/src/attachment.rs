@@ -4,10 +4,11 @@
 //! the version of earlier releases. The accessors of bodies and extensions leave attachments out, so a program that knows none reads such
 //! a message as before.
 
-use crate::auction::{Call, PriceControls};
+use crate::MAX_MESSAGE_LEN;
+#[cfg(feature = "exchange")]
+pub use crate::exchange::attachments::*;
 use crate::prelude::{ATTACHED_VERSION, Prelude};
-use crate::{MAX_MESSAGE_LEN, Money, OrderId, Price, Qty};
-use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
+use zerocopy::{FromBytes, Immutable, IntoBytes, TryFromBytes};
 
 /// Bytes of the kind and the length before each attachment.
 pub(crate) const HEAD_LEN: usize = 3;
@@ -189,54 +190,6 @@ pub trait Attachment: TryFromBytes + IntoBytes + Immutable {
     const KIND: AttachmentKind;
 }
 
-macro_rules! attachments {
-    ($($(#[$doc:meta])* $name:ident($value:ty);)*) => {
-        $(
-            $(#[$doc])*
-            #[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
-            #[repr(C, packed)]
-            pub struct $name(pub $value);
-
-            impl Attachment for $name {
-                const KIND: AttachmentKind = AttachmentKind::$name;
-            }
-        )*
-    };
-}
-
-pub(crate) use attachments;
-
-attachments! {
-    /// A new order is for so much money, without fees (FIX 152). The engine computes its quantity.
-    Amount(Money);
-    /// A sell order is a short sale: its Side (54) in FIX, `5` or `6`.
-    ShortSale(u8);
-    /// The order that a cancel or replace names by its number (FIX 37).
-    NamedOrder(OrderId);
-    /// A mass cancel takes effect after so many milliseconds, unless another such request comes before. 0 calls it off.
-    CancelAfter(u32);
-    /// The instrument's last price after a bust or correction; 0 if no trade stands.
-    LastPrice(Price);
-    /// With [`CancelAfter`]: the switch is that of the session that sends the request, beside the one of the orders' owner. Always 1.
-    OwnSwitch(u8);
-    /// A logon that resets the message numbers also lets the report numbers begin at 1, if all reports are delivered. Always 1.
-    Renumber(u8);
-    /// A mass cancel of a whole participant also turns the participant's own kill switch on (1), or only turns it off (0). Comes back in
-    /// the answer.
-    KillSwitch(u8);
-    /// In a `BandsChanged` that changes nothing else: the quantity of the instrument's market buys that its auction would leave out, since
-    /// they cannot pay. Rules 7.
-    UnfundedBuys(Qty);
-}
-
-impl Attachment for PriceControls {
-    const KIND: AttachmentKind = AttachmentKind::PriceControls;
-}
-
-impl Attachment for Call {
-    const KIND: AttachmentKind = AttachmentKind::Call;
-}
-
 /// The attachments of a message, checked and read in place. Their kinds rise.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Attachments<'a>(&'a [u8]);
@@ -415,6 +368,7 @@ impl AttachmentBuffer {
     }
 
     /// Appends to the value of this kind, or adds one. It must stay below 64 KiB.
+    #[cfg(feature = "exchange")]
     pub(crate) fn extend(&mut self, kind: AttachmentKind, parts: &[&[u8]]) {
         let lower = self.get().iter().take_while(|(found, _)| *found < kind as u8);
         let at: usize = lower.map(|(_, value)| HEAD_LEN + value.len()).sum();

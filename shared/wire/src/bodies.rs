@@ -2,31 +2,31 @@
 //! views.
 
 /// From rows `kind Name { field: type, .. }`: an enum of the kinds, a packed struct for each, and an enum of
-/// views.
+/// views. A row `kind Name for "feature" { .. }` exists only with that feature.
 macro_rules! bodies {
     (
         $(#[$kinds_doc:meta])* kinds $kinds:ident;
         $(#[$views_doc:meta])* views $views:ident;
         carried by $body:ident;
-        $($(#[$doc:meta])* $kind:literal $name:ident { $($(#[$fdoc:meta])* $field:ident: $type:ty,)* })*
+        $($(#[$doc:meta])* $kind:literal $name:ident $(for $feature:literal)? { $($(#[$fdoc:meta])* $field:ident: $type:ty,)* })*
     ) => {
         $(#[$kinds_doc])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
         #[repr(u8)]
         pub enum $kinds {
-            $($(#[$doc])* $name = $kind,)*
+            $($(#[$doc])* $(#[cfg(feature = $feature)])? $name = $kind,)*
         }
 
         impl $kinds {
             /// Every kind there is.
-            pub const ALL: &[Self] = &[$(Self::$name,)*];
+            pub const ALL: &[Self] = &[$($(#[cfg(feature = $feature)])? Self::$name,)*];
 
             /// The kind with this byte.
             #[must_use]
             #[inline]
             pub const fn of(byte: u8) -> Option<Self> {
                 match byte {
-                    $($kind => Some(Self::$name),)*
+                    $($(#[cfg(feature = $feature)])? $kind => Some(Self::$name),)*
                     _ => None,
                 }
             }
@@ -36,10 +36,12 @@ macro_rules! bodies {
             $(#[$doc])*
             #[derive(Clone, Copy, Debug, PartialEq, Eq, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
             #[repr(C, packed)]
+            $(#[cfg(feature = $feature)])?
             pub struct $name {
                 $($(#[$fdoc])* pub $field: $type,)*
             }
 
+            $(#[cfg(feature = $feature)])?
             impl $body for $name {
                 const KIND: $kinds = $kinds::$name;
             }
@@ -48,7 +50,7 @@ macro_rules! bodies {
         $(#[$views_doc])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum $views<'a> {
-            $($(#[$doc])* $name(&'a $name),)*
+            $($(#[$doc])* $(#[cfg(feature = $feature)])? $name(&'a $name),)*
         }
 
         impl<'a> $views<'a> {
@@ -56,9 +58,10 @@ macro_rules! bodies {
             /// enums. An extension ([`crate::extension`]) behind the body is ignored.
             pub fn read(kind: u8, body: &'a [u8]) -> Result<Self, FrameError> {
                 let refused = FrameError::Body { kind, have: body.len() };
+                #[cfg(feature = "exchange")]
                 let body = crate::extension::body_of(kind, body);
                 match $kinds::of(kind) {
-                    $(Some($kinds::$name) => {
+                    $($(#[cfg(feature = $feature)])? Some($kinds::$name) => {
                         $name::try_ref_from_bytes(body).map(Self::$name).map_err(|_| refused)
                     })*
                     None => Err(FrameError::UnknownKind { kind }),
@@ -69,11 +72,29 @@ macro_rules! bodies {
             #[must_use]
             pub const fn kind(&self) -> $kinds {
                 match self {
-                    $(Self::$name(_) => $kinds::$name,)*
+                    $($(#[cfg(feature = $feature)])? Self::$name(_) => $kinds::$name,)*
                 }
             }
         }
     };
 }
 
-pub(crate) use bodies;
+/// An enum of one byte.
+macro_rules! choice {
+    ($(#[$doc:meta])* $name:ident { $($(#[$vdoc:meta])* $variant:ident = $value:literal,)* }) => {
+        $(#[$doc])*
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        #[derive(TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
+        #[repr(u8)]
+        pub enum $name {
+            $($(#[$vdoc])* $variant = $value,)*
+        }
+
+        impl $name {
+            /// All values.
+            pub const ALL: &[Self] = &[$(Self::$variant,)*];
+        }
+    };
+}
+
+pub(crate) use {bodies, choice};

@@ -1,68 +1,31 @@
 //! The commands: one table of their bodies. The sequencer itself sends kinds 0x01-0x0F, gateways 0x10-0x3F,
 //! and operators 0x40-0x5F and 0x70-0x7F.
 
-use crate::bodies::bodies;
-pub use crate::terms::{
-    AccountStatus, Algorithm, AmountRule, Bands, CancelOnDisconnect, CancelWhen, Checks, DropCopy,
-    EngineLimit, HoldAction, InstrumentTerms, LeadMarketMaker, MAX_LEGS, MassScope, OperatorAction,
-    OrderType, Overdraft, Permission, Phase, PostOnly, Presence, Purpose, RiskLimits, SelfTrade, Side, Terms,
-    TimeInForce, Trading, Transfer, TransferLeg, TransferMode, Verification,
-};
-#[allow(deprecated, reason = "the former names stay usable")]
-pub use crate::terms::{Act, Lead};
+use crate::bodies::{bodies, choice};
+#[cfg(feature = "exchange")]
+pub use crate::exchange::commands::*;
+pub use crate::operators::OperatorAction;
+#[cfg(feature = "exchange")]
 use crate::{
-    AccountId, AccountName, Chain, ClOrdId, CompId, CurrencyCode, CurrencyId, Epoch, FrameError, Incarnation,
-    InstrumentId, Money, Nanos, NodeId, ParticipantId, ParticipantName, Price, Qty, ReportSeq, Rules, Seq,
-    SessionId, TradeId,
+    AccountId, AccountName, ClOrdId, CompId, CurrencyCode, CurrencyId, InstrumentId, Money, Nanos,
+    ParticipantId, ParticipantName, Price, Qty, ReportSeq, SessionId, TradeId,
 };
+use crate::{Chain, Epoch, FrameError, Incarnation, NodeId, Rules, Seq};
 use serde::{Deserialize, Serialize};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// The most loggers of one epoch.
 pub const MAX_LOGGERS: usize = 7;
 
-/// Why a session ended.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, Hash, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
-)]
-#[repr(u8)]
-pub enum LogoutReason {
-    /// The client asked for it.
-    Requested = 1,
-    /// The connection went away.
-    Disconnected = 2,
-    /// The gateway ended it, after a protocol error or at its shutdown.
-    Gateway = 3,
-}
-
-/// Whether a logon starts the FIX sequence numbers over at 1 (FIX 141).
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, Hash, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
-)]
-#[repr(u8)]
-pub enum ResetSeqNums {
-    /// The numbers continue.
-    No = 0,
-    /// The numbers restart at 1.
-    Yes = 1,
-}
-
-/// Whether a gateway that logs a session on needs its FIX sequence numbers.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, Hash, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
-)]
-#[repr(u8)]
-pub enum SequenceNumberRequest {
-    /// No: a command from a release without this feature.
-    Unasked = 0,
-    /// Yes: a [`crate::event::SessionNumbers`] precedes the [`crate::event::SessionOpened`].
-    Asked = 1,
-}
-
-/// The most messages without an event (heartbeats, refusals by the gateway) that a gateway may send to a
-/// client after its last committed [`SessionMark`]. A gateway that takes a session over from a failed one
-/// skips so many sequence numbers.
-pub const MOST_UNMARKED: u64 = 65_536;
+choice!(
+    /// Whether a gateway is reachable.
+    Presence {
+        /// It has become unreachable.
+        Silent = 1,
+        /// It is reachable again.
+        Heard = 2,
+    }
+);
 
 /// From which frame on an epoch's frames can be committed.
 #[derive(
@@ -235,7 +198,7 @@ bodies! {
         reserved: [u8; 4],
     }
     /// A client logs on.
-    0x11 SessionLogon {
+    0x11 SessionLogon for "exchange" {
         /// The session.
         session: SessionId,
         /// MsgSeqNum (34) of the client's Logon.
@@ -248,7 +211,7 @@ bodies! {
         cancel: CancelOnDisconnect,
     }
     /// A client has disconnected. The gateway's [`SessionMark`] precedes this command.
-    0x12 SessionLogout {
+    0x12 SessionLogout for "exchange" {
         /// The session.
         session: SessionId,
         /// MsgSeqNum (34) that the gateway expects next from the client.
@@ -260,7 +223,7 @@ bodies! {
     }
     /// The FIX sequence numbers that a gateway has used for a session. The next gateway of the session
     /// continues from there. It causes no event.
-    0x13 SessionMark {
+    0x13 SessionMark for "exchange" {
         /// The session.
         session: SessionId,
         /// The last of the session's events that was reported to the client, or skipped because it needs no
@@ -271,7 +234,7 @@ bodies! {
     }
     /// A client restarts its sequence numbers, once in its session day. A logon without a reset follows.
     /// Rules 2.
-    0x14 BeginNumbers {
+    0x14 BeginNumbers for "exchange" {
         /// The session.
         session: SessionId,
         /// MsgSeqNum (34) of the client's Logon.
@@ -280,7 +243,7 @@ bodies! {
         since: Nanos,
     }
     /// A new order (FIX 35=D).
-    0x20 NewOrder {
+    0x20 NewOrder for "exchange" {
         /// The session that sent it.
         session: SessionId,
         /// MsgSeqNum (34) of the client's message.
@@ -293,7 +256,7 @@ bodies! {
         account: AccountId,
     }
     /// Cancel an open order (FIX 35=F).
-    0x21 CancelOrder {
+    0x21 CancelOrder for "exchange" {
         /// The session that sent it.
         session: SessionId,
         /// MsgSeqNum (34) of the client's message.
@@ -310,7 +273,7 @@ bodies! {
         orig_cl_ord_id: ClOrdId,
     }
     /// Change an open order (FIX 35=G).
-    0x22 ReplaceOrder {
+    0x22 ReplaceOrder for "exchange" {
         /// The session that sent it.
         session: SessionId,
         /// MsgSeqNum (34) of the client's message.
@@ -323,7 +286,7 @@ bodies! {
         orig_cl_ord_id: ClOrdId,
     }
     /// Cancel many orders of the session at once (FIX 35=q).
-    0x23 MassCancel {
+    0x23 MassCancel for "exchange" {
         /// The session that sent it.
         session: SessionId,
         /// MsgSeqNum (34) of the client's message.
@@ -340,7 +303,7 @@ bodies! {
         cl_ord_id: ClOrdId,
     }
     /// Requests the status of an order (FIX 35=H).
-    0x24 StatusRequest {
+    0x24 StatusRequest for "exchange" {
         /// The session that sent it.
         session: SessionId,
         /// MsgSeqNum (34) of the client's message.
@@ -357,7 +320,7 @@ bodies! {
         request: ClOrdId,
     }
     /// Requests the status of all open orders of the session, or of some of them (FIX 35=AF).
-    0x25 MassStatusRequest {
+    0x25 MassStatusRequest for "exchange" {
         /// The session that sent it.
         session: SessionId,
         /// MsgSeqNum (34) of the client's message.
@@ -374,7 +337,7 @@ bodies! {
         request: ClOrdId,
     }
     /// Opens an account of the ledger for the session's participant. Rules 3.
-    0x30 OpenAccount {
+    0x30 OpenAccount for "exchange" {
         /// The session that sent it.
         session: SessionId,
         /// MsgSeqNum (34) of the client's message.
@@ -385,7 +348,7 @@ bodies! {
         request: ClOrdId,
     }
     /// Transfers money from one account to another, or withholds it for that. Rules 3.
-    0x31 TransferMoney {
+    0x31 TransferMoney for "exchange" {
         /// The session that sent it.
         session: SessionId,
         /// MsgSeqNum (34) of the client's message.
@@ -414,7 +377,7 @@ bodies! {
         reference: [u8; 16],
     }
     /// Ends a hold. Rules 3.
-    0x32 ResolveHold {
+    0x32 ResolveHold for "exchange" {
         /// The session that sent it.
         session: SessionId,
         /// MsgSeqNum (34) of the client's message.
@@ -431,7 +394,7 @@ bodies! {
         reserved: [u8; 7],
     }
     /// Transfers money between several accounts at once. The amounts add up to zero. Rules 3.
-    0x33 TransferLegs {
+    0x33 TransferLegs for "exchange" {
         /// The session that sent it.
         session: SessionId,
         /// MsgSeqNum (34) of the client's message.
@@ -452,7 +415,7 @@ bodies! {
     }
     /// Withholds money for an account of another cluster, until the participant that owns the account `via` posts or
     /// voids it. Rules 4.
-    0x34 SendMoney {
+    0x34 SendMoney for "exchange" {
         /// The session that sent it.
         session: SessionId,
         /// MsgSeqNum (34) of the client's message.
@@ -477,7 +440,7 @@ bodies! {
         reference: [u8; 16],
     }
     /// Posts or voids money that was sent to another cluster, as that cluster has answered. Rules 4.
-    0x35 ResolveSent {
+    0x35 ResolveSent for "exchange" {
         /// The session that sent it. Its participant owns the account that stands for the other cluster.
         session: SessionId,
         /// MsgSeqNum (34) of the client's message.
@@ -497,12 +460,12 @@ bodies! {
         reserved: [u8; 2],
     }
     /// Defines an instrument.
-    0x40 DefineInstrument {
+    0x40 DefineInstrument for "exchange" {
         /// Its definition.
         terms: InstrumentTerms,
     }
     /// Changes the trading phase of an instrument, or of all.
-    0x41 SetPhase {
+    0x41 SetPhase for "exchange" {
         /// The instrument; [`InstrumentId::ALL`] for all.
         instrument: InstrumentId,
         /// The new phase.
@@ -513,7 +476,7 @@ bodies! {
         act: OperatorAction,
     }
     /// Changes the price bands, collar and reference price of an instrument.
-    0x42 SetBands {
+    0x42 SetBands for "exchange" {
         /// The instrument.
         instrument: InstrumentId,
         /// Zero.
@@ -524,7 +487,7 @@ bodies! {
         act: OperatorAction,
     }
     /// Changes the lead market maker of an instrument.
-    0x43 SetLead {
+    0x43 SetLead for "exchange" {
         /// The instrument.
         instrument: InstrumentId,
         /// The new lead market maker.
@@ -533,7 +496,7 @@ bodies! {
         act: OperatorAction,
     }
     /// Defines a currency.
-    0x44 DefineCurrency {
+    0x44 DefineCurrency for "exchange" {
         /// Its number.
         currency: CurrencyId,
         /// Digits behind the point of its unit.
@@ -544,7 +507,7 @@ bodies! {
         code: CurrencyCode,
     }
     /// Defines a participant.
-    0x45 DefineParticipant {
+    0x45 DefineParticipant for "exchange" {
         /// Its number.
         participant: ParticipantId,
         /// Zero.
@@ -553,21 +516,21 @@ bodies! {
         name: ParticipantName,
     }
     /// Defines an account of a participant.
-    0x46 DefineAccount {
+    0x46 DefineAccount for "exchange" {
         /// Its number.
         account: AccountId,
         /// Its participant.
         participant: ParticipantId,
     }
     /// Assigns a session to a participant.
-    0x47 AssignSession {
+    0x47 AssignSession for "exchange" {
         /// The session.
         session: SessionId,
         /// Its participant.
         participant: ParticipantId,
     }
     /// Deposits or withdraws money.
-    0x48 MoveMoney {
+    0x48 MoveMoney for "exchange" {
         /// The account.
         account: AccountId,
         /// The currency.
@@ -582,7 +545,7 @@ bodies! {
         act: OperatorAction,
     }
     /// Deposits or withdraws shares.
-    0x49 MoveShares {
+    0x49 MoveShares for "exchange" {
         /// The account.
         account: AccountId,
         /// The instrument.
@@ -597,7 +560,7 @@ bodies! {
         act: OperatorAction,
     }
     /// Changes the risk limits of an account.
-    0x4A SetLimits {
+    0x4A SetLimits for "exchange" {
         /// The account.
         account: AccountId,
         /// The instrument; [`InstrumentId::ALL`] for all without limits of their own.
@@ -608,7 +571,7 @@ bodies! {
         act: OperatorAction,
     }
     /// Stops or allows the trading of a participant (kill switch).
-    0x4B SetTrading {
+    0x4B SetTrading for "exchange" {
         /// The participant.
         participant: ParticipantId,
         /// Whether the participant may trade.
@@ -619,14 +582,14 @@ bodies! {
         act: OperatorAction,
     }
     /// Busts a trade.
-    0x4C BustTrade {
+    0x4C BustTrade for "exchange" {
         /// The trade.
         trade: TradeId,
         /// The operator, and the reason.
         act: OperatorAction,
     }
     /// Corrects a trade.
-    0x4D CorrectTrade {
+    0x4D CorrectTrade for "exchange" {
         /// The trade.
         trade: TradeId,
         /// The corrected price.
@@ -637,7 +600,7 @@ bodies! {
         act: OperatorAction,
     }
     /// Cancels an order on behalf of its owner.
-    0x4E CancelFor {
+    0x4E CancelFor for "exchange" {
         /// The session of the order's owner.
         session: SessionId,
         /// Client order id of the order.
@@ -646,7 +609,7 @@ bodies! {
         act: OperatorAction,
     }
     /// Cancels many orders on behalf of their owners.
-    0x4F MassCancelFor {
+    0x4F MassCancelFor for "exchange" {
         /// Which orders.
         scope: MassScope,
         /// Zero.
@@ -658,12 +621,12 @@ bodies! {
     }
     /// Ends the trading day: day volumes restart, and the client order ids of finished orders may be used
     /// again.
-    0x50 EndDay {
+    0x50 EndDay for "exchange" {
         /// The operator, and the reason.
         act: OperatorAction,
     }
     /// Changes the verification status (KYC) of a participant.
-    0x51 SetVerification {
+    0x51 SetVerification for "exchange" {
         /// The participant.
         participant: ParticipantId,
         /// The new status.
@@ -674,7 +637,7 @@ bodies! {
         act: OperatorAction,
     }
     /// Changes the trading permission of an account.
-    0x52 SetPermission {
+    0x52 SetPermission for "exchange" {
         /// The account.
         account: AccountId,
         /// The instrument; [`InstrumentId::ALL`] for all without a permission of their own.
@@ -687,7 +650,7 @@ bodies! {
         act: OperatorAction,
     }
     /// Starts or ends drop copies: a session receives the execution reports of others.
-    0x53 SetDropCopy {
+    0x53 SetDropCopy for "exchange" {
         /// The session that receives them.
         session: SessionId,
         /// Whose reports: those of a session, an account or a participant.
@@ -702,21 +665,21 @@ bodies! {
         act: OperatorAction,
     }
     /// Resets both FIX sequence numbers of a session to 1, and logs the client out. Rules 2.
-    0x54 ResetSession {
+    0x54 ResetSession for "exchange" {
         /// The session.
         session: SessionId,
         /// The operator, and the reason.
         act: OperatorAction,
     }
     /// Changes the CompID of a session. Rules 2.
-    0x55 NameSession {
+    0x55 NameSession for "exchange" {
         /// The session.
         session: SessionId,
         /// The CompID (FIX 49); empty to remove it.
         comp_id: CompId,
     }
     /// Changes what an account may do with its money. Rules 3.
-    0x56 SetAccountStatus {
+    0x56 SetAccountStatus for "exchange" {
         /// The account.
         account: AccountId,
         /// Its new status.
@@ -729,7 +692,7 @@ bodies! {
         act: OperatorAction,
     }
     /// Raises a limit of the engines. Rules 4.
-    0x57 RaiseLimit {
+    0x57 RaiseLimit for "exchange" {
         /// The limit.
         limit: EngineLimit,
         /// Zero.
@@ -740,7 +703,7 @@ bodies! {
         act: OperatorAction,
     }
     /// Moves an account of the ledger to another cluster, or sends on what has come back since. Rules 5.
-    0x58 MoveAccount {
+    0x58 MoveAccount for "exchange" {
         /// The account.
         account: AccountId,
         /// The account that stands for the other cluster here.
@@ -756,13 +719,17 @@ impl CommandKind {
     #[must_use]
     pub const fn since(self) -> Rules {
         match self {
+            #[cfg(feature = "exchange")]
             Self::BeginNumbers | Self::ResetSession | Self::NameSession => Rules(2),
+            #[cfg(feature = "exchange")]
             Self::OpenAccount
             | Self::TransferMoney
             | Self::ResolveHold
             | Self::TransferLegs
             | Self::SetAccountStatus => Rules(3),
+            #[cfg(feature = "exchange")]
             Self::SendMoney | Self::ResolveSent | Self::RaiseLimit => Rules(4),
+            #[cfg(feature = "exchange")]
             Self::MoveAccount => Rules(5),
             _ => Rules(1),
         }
@@ -783,7 +750,12 @@ impl CommandKind {
     /// Whether engines write a snapshot after this command.
     #[must_use]
     pub const fn takes_snapshot(self) -> bool {
-        matches!(self, Self::Snapshot | Self::EndDay)
+        match self {
+            Self::Snapshot => true,
+            #[cfg(feature = "exchange")]
+            Self::EndDay => true,
+            _ => false,
+        }
     }
 }
 
@@ -793,25 +765,26 @@ impl Command<'_> {
     pub const fn act(&self) -> Option<OperatorAction> {
         Some(match self {
             Self::Quarantine(body) => body.act,
-            Self::SetPhase(body) => body.act,
-            Self::SetBands(body) => body.act,
-            Self::SetLead(body) => body.act,
-            Self::MoveMoney(body) => body.act,
-            Self::MoveShares(body) => body.act,
-            Self::SetLimits(body) => body.act,
-            Self::SetTrading(body) => body.act,
-            Self::BustTrade(body) => body.act,
-            Self::CorrectTrade(body) => body.act,
-            Self::CancelFor(body) => body.act,
-            Self::MassCancelFor(body) => body.act,
-            Self::EndDay(body) => body.act,
-            Self::SetVerification(body) => body.act,
-            Self::SetPermission(body) => body.act,
-            Self::SetDropCopy(body) => body.act,
-            Self::ResetSession(body) => body.act,
-            Self::SetAccountStatus(body) => body.act,
-            Self::RaiseLimit(body) => body.act,
-            Self::MoveAccount(body) => body.act,
+            #[cfg(feature = "exchange")]
+            Self::SetPhase(SetPhase { act, .. })
+            | Self::SetBands(SetBands { act, .. })
+            | Self::SetLead(SetLead { act, .. })
+            | Self::MoveMoney(MoveMoney { act, .. })
+            | Self::MoveShares(MoveShares { act, .. })
+            | Self::SetLimits(SetLimits { act, .. })
+            | Self::SetTrading(SetTrading { act, .. })
+            | Self::BustTrade(BustTrade { act, .. })
+            | Self::CorrectTrade(CorrectTrade { act, .. })
+            | Self::CancelFor(CancelFor { act, .. })
+            | Self::MassCancelFor(MassCancelFor { act, .. })
+            | Self::EndDay(EndDay { act, .. })
+            | Self::SetVerification(SetVerification { act, .. })
+            | Self::SetPermission(SetPermission { act, .. })
+            | Self::SetDropCopy(SetDropCopy { act, .. })
+            | Self::ResetSession(ResetSession { act, .. })
+            | Self::SetAccountStatus(SetAccountStatus { act, .. })
+            | Self::RaiseLimit(RaiseLimit { act, .. })
+            | Self::MoveAccount(MoveAccount { act, .. }) => *act,
             _ => return None,
         })
     }
@@ -820,10 +793,6 @@ impl Command<'_> {
 /// The former name of [`CommitStart`].
 #[deprecated(note = "renamed to `CommitStart`")]
 pub type Opening = CommitStart;
-
-/// The former name of [`SequenceNumberRequest`].
-#[deprecated(note = "renamed to `SequenceNumberRequest`")]
-pub type Numbers = SequenceNumberRequest;
 
 /// The former name of [`AdoptedHistory`].
 #[deprecated(note = "renamed to `AdoptedHistory`")]

@@ -1,18 +1,19 @@
 //! Events, which engines publish as the results of commands. Their numbers are a pure function of the
 //! history, so every engine gives an event the same number.
 
+#[cfg(feature = "exchange")]
 pub mod compact;
+#[cfg(feature = "exchange")]
 mod table;
 
-pub use table::*;
+#[cfg(feature = "exchange")]
+pub use {crate::exchange::events::*, table::*};
 
-use crate::extension::EventExtension;
-use crate::prelude::{self, Prelude, VERSION};
+use crate::prelude::{self, Prelude};
 use crate::{
-    Attachments, Chain, Epoch, FrameError, MAX_FRAME_LEN, Nanos, NodeId, Outbound, Position, ReportSeq, Seq,
-    SessionId, Term,
+    Attachments, Chain, Epoch, FrameError, Nanos, NodeId, Outbound, Position, ReportSeq, Seq, SessionId, Term,
 };
-use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
+use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 /// Bytes of an [`EventHeader`].
 pub const EVENT_HEADER_LEN: usize = size_of::<EventHeader>();
@@ -209,35 +210,10 @@ impl<'a> Event<'a> {
         self.parts().1
     }
 
-    /// The body, read in place.
-    pub fn data(&self) -> Result<EventData<'a>, FrameError> {
-        EventData::read(self.header.kind, self.parts().0)
-    }
-
-    /// The body, if the event is of this kind and its values are valid. What follows the body is not read.
-    #[inline]
-    #[must_use]
-    pub fn body<B: EventBody + TryFromBytes + KnownLayout>(&self) -> Option<&'a B> {
-        let bytes = self.bytes.get(EVENT_HEADER_LEN..).filter(|_| self.header.kind == B::KIND as u8)?;
-        B::try_ref_from_prefix(bytes).ok().map(|(body, _)| body)
-    }
-
-    /// The former name of [`Event::data`].
-    #[deprecated(note = "renamed to `data`")]
-    pub fn happening(&self) -> Result<EventData<'a>, FrameError> {
-        self.data()
-    }
-
     /// The former name of [`Event::read_verified`].
     #[deprecated(note = "renamed to `read_verified`")]
     pub fn read_again(bytes: &'a [u8]) -> Result<Self, FrameError> {
         Self::read_verified(bytes)
-    }
-
-    /// The extension, if there is one.
-    #[must_use]
-    pub fn extension(&self) -> Option<EventExtension<'a>> {
-        EventExtension::read(self.header.kind, self.parts().0)
     }
 }
 
@@ -276,41 +252,6 @@ pub struct EventMetadata {
     pub session: SessionId,
     /// Its number among that session's events.
     pub report: ReportSeq,
-}
-
-/// Writes an event into `to` and returns its length. [`set_publisher`] adds the publishing engine before it is sent.
-#[inline(always)]
-pub fn write<B: EventBody>(to: &mut [u8; MAX_FRAME_LEN], metadata: EventMetadata, body: &B) -> usize {
-    let length = write_header::<B>(to, metadata);
-    to[EVENT_HEADER_LEN..length].copy_from_slice(body.as_bytes());
-    length
-}
-
-/// The same without the body, which the caller writes.
-#[inline(always)]
-pub fn write_header<B: EventBody>(to: &mut [u8; MAX_FRAME_LEN], metadata: EventMetadata) -> usize {
-    const { assert!(EVENT_HEADER_LEN + size_of::<B>() <= MAX_FRAME_LEN) };
-    let length = EVENT_HEADER_LEN + size_of::<B>();
-    let header = EventHeader {
-        crc: 0,
-        length: u16::try_from(length).expect("asserted above: at most MAX_FRAME_LEN"),
-        kind: B::KIND as u8,
-        version: VERSION,
-        outbound: metadata.outbound,
-        spoken_in: Epoch(0),
-        term: Term(0),
-        speaker: NodeId(0),
-        reserved: [0; 6],
-        cause_seq: metadata.cause.seq,
-        cause_chain: metadata.cause.chain,
-        cause_epoch: metadata.cause.epoch,
-        session: metadata.session,
-        timestamp: metadata.timestamp,
-        report: metadata.report,
-        copy: CopyOf::default(),
-    };
-    to[..EVENT_HEADER_LEN].copy_from_slice(header.as_bytes());
-    length
 }
 
 /// Marks a written event as a drop copy.
@@ -388,10 +329,6 @@ pub fn name_publisher(bytes: &mut [u8], engine: PublishingEngine) {
     header.term = engine.term;
     header.speaker = engine.node;
 }
-
-/// The former name of [`EventData`].
-#[deprecated(note = "renamed to `EventData`")]
-pub type Happening<'a> = EventData<'a>;
 
 /// The former name of [`EventMetadata`].
 #[deprecated(note = "renamed to `EventMetadata`")]

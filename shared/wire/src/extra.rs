@@ -3,16 +3,18 @@
 //! [`Command`] and [`CommandKind`] are exhaustive, so a new variant would break programs that match them. New kinds go into this
 //! table instead, and [`Frame::command`](crate::Frame::command) reports them as unknown. [`AnyCommand`] reads both tables.
 
-use crate::batch::LedgerRights;
 use crate::bodies::bodies;
-use crate::customers::{CustomerTerms, SessionLogin};
-use crate::keys::{Scopes, TokenHash};
-use crate::quotes::{Protection, QuoteAction};
-use crate::terms::{OperatorAction, PostOnly, RiskLimits, SelfTrade, Verification};
+use crate::operators::OperatorAction;
+#[cfg(feature = "exchange")]
 use crate::{
-    AccountId, AccountName, ClOrdId, Command, CommandKind, CompId, FrameError, InstrumentId, Nanos,
-    ParticipantId, ParticipantName, Price, Rules, SessionId,
+    AccountId, AccountName, ClOrdId, CompId, InstrumentId, ParticipantId, ParticipantName, Price, SessionId,
+    batch::LedgerRights,
+    customers::{CustomerTerms, SessionLogin},
+    keys::{Scopes, TokenHash},
+    quotes::{Protection, QuoteAction},
+    terms::{PostOnly, RiskLimits, SelfTrade, Verification},
 };
+use crate::{Command, CommandKind, FrameError, Nanos, Rules};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// A fixed-layout body of this table.
@@ -31,7 +33,7 @@ bodies! {
     carried by ExtraCommandBody;
 
     /// Operations on the ledger, which are [attached](crate::batch::Operations). Each is answered like a request of its own.
-    0x36 LedgerBatch {
+    0x36 LedgerBatch for "exchange" {
         /// The session that sends it.
         session: SessionId,
         /// The client's message number.
@@ -41,7 +43,7 @@ bodies! {
     }
 
     /// Enters, changes or cancels quotes. The entries are [attached](crate::quotes::QuoteEntry).
-    0x37 MassQuote {
+    0x37 MassQuote for "exchange" {
         /// The session that sends it.
         session: SessionId,
         /// The client's message number.
@@ -68,7 +70,7 @@ bodies! {
 
     /// Has the engine remember the [attached](crate::batch::RecalledId) ids again, for the request that follows. It causes no event.
     /// Rules 7.
-    0x38 RecallIds {
+    0x38 RecallIds for "exchange" {
         /// The session of that request.
         session: SessionId,
     }
@@ -81,7 +83,7 @@ bodies! {
     }
 
     /// Sets an instrument's reference price, until the next trade. The event is a `BandsChanged`.
-    0x5A SetReference {
+    0x5A SetReference for "exchange" {
         /// The instrument.
         instrument: InstrumentId,
         /// Zero.
@@ -93,7 +95,7 @@ bodies! {
     }
 
     /// Sets what a participant may do in the ledger beyond its own money. The event is a `VerificationChanged`.
-    0x5B SetLedgerRights {
+    0x5B SetLedgerRights for "exchange" {
         /// The participant.
         participant: ParticipantId,
         /// All its rights.
@@ -105,7 +107,7 @@ bodies! {
     }
 
     /// Creates an API key with the next free number. The event is a `SessionAssigned`, as for the next two commands.
-    0x5C CreateKey {
+    0x5C CreateKey for "exchange" {
         /// Its owner.
         participant: ParticipantId,
         /// What it may do.
@@ -121,7 +123,7 @@ bodies! {
     }
 
     /// Revokes an API key for good. Its open orders stay.
-    0x5D RevokeKey {
+    0x5D RevokeKey for "exchange" {
         /// The key.
         key: SessionId,
         /// Zero.
@@ -131,7 +133,7 @@ bodies! {
     }
 
     /// Lets a session act for all API keys, or ends that.
-    0x5E TrustSession {
+    0x5E TrustSession for "exchange" {
         /// The session.
         session: SessionId,
         /// Zero.
@@ -144,7 +146,7 @@ bodies! {
 
     /// Creates a participant with the next free number, its first account, and an API key unless `token` is [`TokenHash::NONE`]. The
     /// account's name is unique, so a repetition creates nothing.
-    0x70 CreateCustomer {
+    0x70 CreateCustomer for "exchange" {
         /// The participant's name; may be empty.
         name: ParticipantName,
         /// The account's name.
@@ -162,7 +164,7 @@ bodies! {
     }
 
     /// Opens an account of the ledger for a participant. The event is an `AccountOpened`.
-    0x71 OpenAccountFor {
+    0x71 OpenAccountFor for "exchange" {
         /// Its owner.
         participant: ParticipantId,
         /// Its name.
@@ -172,7 +174,7 @@ bodies! {
     }
 
     /// Creates a session with the next free number, or changes how such a session logs on. The last event is a `SessionNamed`.
-    0x72 SetSession {
+    0x72 SetSession for "exchange" {
         /// Its owner.
         participant: ParticipantId,
         /// Its CompID.
@@ -184,7 +186,7 @@ bodies! {
     }
 
     /// Sets the [attached](crate::market) terms of an instrument. The last event is a `BandsChanged`.
-    0x73 SetMarket {
+    0x73 SetMarket for "exchange" {
         /// The instrument.
         instrument: InstrumentId,
         /// The operator, and the reason.
@@ -192,7 +194,7 @@ bodies! {
     }
 
     /// Sets the tier of a participant's new orders in every fee schedule. The event is a `VerificationChanged`.
-    0x74 SetFeeTier {
+    0x74 SetFeeTier for "exchange" {
         /// The participant.
         participant: ParticipantId,
         /// The tier.
@@ -225,7 +227,7 @@ bodies! {
     }
 
     /// Replaces the terms of a customer, or the defaults of all.
-    0x77 SetCustomerTerms {
+    0x77 SetCustomerTerms for "exchange" {
         /// The customer; 0 for the defaults.
         participant: ParticipantId,
         /// Its terms.
@@ -235,7 +237,7 @@ bodies! {
     }
 
     /// Replaces the risk limits of those accounts of customers that have none of their own.
-    0x78 SetCustomerLimits {
+    0x78 SetCustomerLimits for "exchange" {
         /// The instrument; [`InstrumentId::ALL`] for each one that has no such limits.
         instrument: InstrumentId,
         /// The limits.
@@ -249,7 +251,7 @@ impl ExtraCommandKind {
     /// Whether a gateway may send it.
     #[must_use]
     pub const fn from_gateway(self) -> bool {
-        matches!(self, Self::LedgerBatch | Self::MassQuote | Self::RecallIds)
+        (self as u8) < 0x40
     }
 }
 
@@ -276,6 +278,7 @@ impl<'a> AnyCommand<'a> {
     pub const fn since(&self) -> Rules {
         match self {
             Self::Base(command) => command.kind().since(),
+            #[cfg(feature = "exchange")]
             Self::Extra(ExtraCommand::RecallIds(_)) => Rules(7),
             Self::Extra(command) if command.kind() as u8 >= ExtraCommandKind::Propose as u8 => Rules(7),
             Self::Extra(_) => Rules(6),
@@ -306,20 +309,24 @@ impl<'a> AnyCommand<'a> {
         match self {
             Self::Base(command) => command.act(),
             Self::Extra(ExtraCommand::ResetTime(body)) => Some(body.act),
-            Self::Extra(ExtraCommand::SetReference(body)) => Some(body.act),
-            Self::Extra(ExtraCommand::SetLedgerRights(body)) => Some(body.act),
-            Self::Extra(ExtraCommand::CreateKey(body)) => Some(body.act),
-            Self::Extra(ExtraCommand::RevokeKey(body)) => Some(body.act),
-            Self::Extra(ExtraCommand::TrustSession(body)) => Some(body.act),
-            Self::Extra(ExtraCommand::CreateCustomer(body)) => Some(body.act),
-            Self::Extra(ExtraCommand::OpenAccountFor(body)) => Some(body.act),
-            Self::Extra(ExtraCommand::SetSession(body)) => Some(body.act),
-            Self::Extra(ExtraCommand::SetMarket(body)) => Some(body.act),
-            Self::Extra(ExtraCommand::SetFeeTier(body)) => Some(body.act),
             Self::Extra(ExtraCommand::Propose(body)) => Some(body.act),
             Self::Extra(ExtraCommand::WithdrawProposal(body)) => Some(body.act),
-            Self::Extra(ExtraCommand::SetCustomerTerms(body)) => Some(body.act),
-            Self::Extra(ExtraCommand::SetCustomerLimits(body)) => Some(body.act),
+            #[cfg(feature = "exchange")]
+            Self::Extra(
+                ExtraCommand::SetReference(SetReference { act, .. })
+                | ExtraCommand::SetLedgerRights(SetLedgerRights { act, .. })
+                | ExtraCommand::CreateKey(CreateKey { act, .. })
+                | ExtraCommand::RevokeKey(RevokeKey { act, .. })
+                | ExtraCommand::TrustSession(TrustSession { act, .. })
+                | ExtraCommand::CreateCustomer(CreateCustomer { act, .. })
+                | ExtraCommand::OpenAccountFor(OpenAccountFor { act, .. })
+                | ExtraCommand::SetSession(SetSession { act, .. })
+                | ExtraCommand::SetMarket(SetMarket { act, .. })
+                | ExtraCommand::SetFeeTier(SetFeeTier { act, .. })
+                | ExtraCommand::SetCustomerTerms(SetCustomerTerms { act, .. })
+                | ExtraCommand::SetCustomerLimits(SetCustomerLimits { act, .. }),
+            ) => Some(*act),
+            #[cfg(feature = "exchange")]
             Self::Extra(
                 ExtraCommand::LedgerBatch(_) | ExtraCommand::MassQuote(_) | ExtraCommand::RecallIds(_),
             ) => None,

@@ -1,6 +1,7 @@
 //! The frame of a command. The sequencer stamps it once, and its bytes never change afterwards.
 
 use crate::command::{Command, CommandBody, CommandKind};
+#[cfg(feature = "exchange")]
 use crate::extension::CommandExtension;
 use crate::position::Position;
 use crate::prelude::{self, PRELUDE_LEN, Prelude, VERSION};
@@ -161,7 +162,11 @@ impl<'a> Frame<'a> {
     #[inline]
     pub fn command(&self) -> Result<Command<'a>, FrameError> {
         let (kind, body) = (self.header.kind, self.parts().0);
-        crate::extension::usual_request(kind, body).map_or_else(|| Command::read(kind, body), Ok)
+        #[cfg(feature = "exchange")]
+        if let Some(request) = crate::extension::usual_request(kind, body) {
+            return Ok(request);
+        }
+        Command::read(kind, body)
     }
 
     /// The command, also if it is of rules 6 or later.
@@ -178,6 +183,7 @@ impl<'a> Frame<'a> {
     /// The extension, if there is one.
     #[must_use]
     #[inline]
+    #[cfg(feature = "exchange")]
     pub fn extension(&self) -> Option<CommandExtension<'a>> {
         CommandExtension::read(self.header.kind, self.parts().0)
     }

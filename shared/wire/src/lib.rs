@@ -7,6 +7,8 @@
 //! Messages are packed and little endian, and are read in place: a [`Frame`] or an [`Event`] is a checked
 //! view of the bytes, never a copy.
 //!
+//! Orders, money and all other messages of the exchange need the default feature `exchange`. The cluster builds without it.
+//!
 //! Invariants:
 //!
 //! - No I/O, no clock, and no allocation but in the caller's buffers.
@@ -38,30 +40,19 @@ compile_error!(
 
 pub mod ack;
 pub mod attachment;
-pub mod auction;
-pub mod batch;
 pub mod beat;
 mod bodies;
-pub mod calendar;
 pub mod command;
-pub mod customers;
 pub mod error;
 pub mod event;
-pub mod extension;
+#[cfg(feature = "exchange")]
+mod exchange;
 pub mod extra;
 pub mod frame;
-pub mod holdings;
-pub mod keys;
-mod ledger;
-pub mod long_text;
-pub mod market;
 pub mod operators;
 pub mod position;
 pub mod prelude;
-pub mod quotes;
 mod rules;
-pub mod strings;
-pub mod terms;
 pub mod text;
 pub mod units;
 
@@ -70,20 +61,29 @@ pub use attachment::{AttachmentBuffer, AttachmentKind, Attachments};
 pub use beat::EngineHeartbeat;
 pub use command::{Command, CommandBody, CommandKind};
 pub use error::FrameError;
-pub use event::{Event, EventBody, EventData, EventKind};
-pub use extension::{CommandExtension, EventExtension};
+pub use event::Event;
 pub use extra::{AnyCommand, ExtraCommand, ExtraCommandBody, ExtraCommandKind};
 pub use frame::{Frame, FrameHeader};
-pub use long_text::{LongText, LongTextError};
 pub use position::Position;
-pub use text::{
-    AccountName, ClOrdId, CompId, CurrencyCode, OperatorName, ParticipantName, ReasonText, RefusalText,
-    Symbol, TextError, hexadecimal,
-};
+pub use text::{OperatorName, ReasonText, TextError, hexadecimal};
 pub use units::*;
 
 #[allow(deprecated, reason = "the former names stay usable")]
-pub use {beat::Beat, event::Happening, text::Why};
+pub use {beat::Beat, text::Why};
+
+#[cfg(feature = "exchange")]
+#[allow(deprecated, reason = "the former names stay usable")]
+pub use {
+    event::{EventBody, EventData, EventKind, Happening},
+    exchange::extra_events::ExtraEvent,
+    exchange::texts::*,
+    exchange::{
+        auction, batch, calendar, customers, extension, holdings, keys, long_text, market, quotes, strings,
+        terms,
+    },
+    extension::{CommandExtension, EventExtension},
+    long_text::{LongText, LongTextError},
+};
 
 /// The source of operators' commands. No node has this number, and their source numbers never restart.
 pub const OPERATORS: NodeId = NodeId(0);

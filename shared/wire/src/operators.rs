@@ -1,18 +1,36 @@
-//! What is attached to operators' commands and their events from rules 7 on.
+//! Who has given an operator's command, and who has approved it.
 
-use crate::attachment::{Attachment, attachments};
-use crate::{
-    AccountId, AttachmentKind, Attachments, CurrencyId, Event, ExtraCommand, InstrumentId, OperatorName,
-};
+use crate::attachment::Attachment;
+#[cfg(feature = "exchange")]
+pub use crate::exchange::administration::*;
+use crate::{AttachmentKind, OperatorName, ReasonText};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
-attachments! {
-    /// A new currency or instrument gets the first free number from that of its command on. Always 1.
-    FirstFree(u8);
-    /// A bust or correction is rejected if it would leave a [`Debt`]. Always 1.
-    UnlessDebt(u8);
-    /// A change of phase leaves halted instruments halted, as a step of the calendar does. Always 1.
-    KeepHalts(u8);
+/// The operator who gave a command, and the reason.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, Hash, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
+)]
+#[repr(C, packed)]
+pub struct OperatorAction {
+    /// The operator.
+    pub by: OperatorName,
+    /// The reason.
+    pub why: ReasonText,
+}
+
+/// Comes back in the last event of an operator's command. So its sender finds the result among the events, and the audit trail has the
+/// operator also for commands whose body names none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
+#[repr(C, packed)]
+pub struct Receipt {
+    /// A random number.
+    pub id: u64,
+    /// The operator, and the reason.
+    pub act: OperatorAction,
+}
+
+impl Attachment for Receipt {
+    const KIND: AttachmentKind = AttachmentKind::Receipt;
 }
 
 /// The second operator of a command. Supervisors attach it once they have verified both signatures, and it comes back in the last event.
@@ -27,60 +45,4 @@ pub struct Approval {
 
 impl Attachment for Approval {
     const KIND: AttachmentKind = AttachmentKind::Approval;
-}
-
-/// The money or the shares of an account.
-#[derive(
-    Clone,
-    Copy,
-    Debug,
-    PartialEq,
-    Eq,
-    PartialOrd,
-    Ord,
-    FromBytes,
-    IntoBytes,
-    KnownLayout,
-    Immutable,
-    Unaligned,
-)]
-#[repr(C, packed)]
-pub struct Balance {
-    /// The account.
-    pub account: AccountId,
-    /// 0 for shares.
-    pub currency: CurrencyId,
-    /// The instrument of the shares; 0 for money.
-    pub instrument: InstrumentId,
-}
-
-/// A balance that a bust or correction has taken below zero, or further below.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
-#[repr(C, packed)]
-pub struct Debt {
-    /// The balance.
-    pub of: Balance,
-    /// How much is missing, in the smallest unit. What open orders and holds reserve does not count as available.
-    pub amount: i128,
-}
-
-impl Debt {
-    /// Those of an event: a `LimitRaised` that ends a bust or correction and changes no limit, or its rejection under [`UnlessDebt`].
-    #[must_use]
-    pub fn all_of(attached: Attachments<'_>) -> &[Self] {
-        attached
-            .get(AttachmentKind::Debts)
-            .and_then(|bytes| <[Self]>::ref_from_bytes(bytes).ok())
-            .unwrap_or_default()
-    }
-}
-
-impl<'a> Event<'a> {
-    /// The command, if this event only says that it was executed. Released readers stop at a kind of event that they do not know, so
-    /// such an event is a `LimitRaised` that repeats a present limit.
-    #[must_use]
-    pub fn executed(&self) -> Option<ExtraCommand<'a>> {
-        let (kind, body) = self.attachments().get(AttachmentKind::Executed)?.split_first()?;
-        ExtraCommand::read(*kind, body).ok()
-    }
 }

@@ -1,5 +1,7 @@
 //! Numbers of the exchange, each with a type of its own so that they cannot be confused.
 
+#[cfg(feature = "exchange")]
+pub use crate::exchange::units::*;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
@@ -25,6 +27,9 @@ macro_rules! number_type {
         }
     };
 }
+
+#[cfg(feature = "exchange")]
+pub(crate) use number_type;
 
 number_type!(
     /// Nanoseconds: since the Unix epoch for a timestamp, otherwise a duration.
@@ -64,10 +69,6 @@ number_type!(
     SourceSeq(u64)
 );
 number_type!(
-    /// An instrument, by the number in its definition.
-    InstrumentId(u32)
-);
-number_type!(
     /// A FIX or HTTP session of a participant, by its number in the configuration.
     SessionId(u32)
 );
@@ -83,48 +84,6 @@ number_type!(
     /// A release of the engine's rules, made active by a sequenced command.
     Rules(u32)
 );
-number_type!(
-    /// An account of a participant, by the number in its definition; 0 is none.
-    AccountId(u32)
-);
-number_type!(
-    /// An order, by the sequence number of the command that created it.
-    OrderId(u64)
-);
-number_type!(
-    /// A match between two orders, with the same number in both fills. Counted from 1 over the whole
-    /// exchange.
-    TradeId(u64)
-);
-number_type!(
-    /// A price in units of ten to the minus `price_decimals` of its instrument.
-    Price(i64)
-);
-number_type!(
-    /// A quantity in units of ten to the minus `quantity_decimals` of its instrument.
-    Qty(u64)
-);
-number_type!(
-    /// A sum of price times quantity, in units of ten to the minus `value_decimals` of the instrument.
-    Notional(u128)
-);
-number_type!(
-    /// A currency, by the number in its definition.
-    CurrencyId(u16)
-);
-number_type!(
-    /// A participant, which owns accounts and sessions, by the number in its definition; 0 is none.
-    ParticipantId(u32)
-);
-number_type!(
-    /// An amount of money in units of ten to the minus `decimals` of its currency.
-    Money(i128)
-);
-
-impl InstrumentId {
-    /// All instruments, in commands that allow it.
-    pub const ALL: Self = Self(u32::MAX);
-}
 
 impl Nanos {
     /// One microsecond.

@@ -242,7 +242,7 @@ impl RecordChecker<'_> {
             return;
         }
         let whose = session.map_or("no known session".to_owned(), |session| format!("session {session}"));
-        let finding = format!("{} ({whose}) was told report {exec_id} as {report}", text(client));
+        let finding = format!("{} ({whose}) received report {exec_id} as {report}", text(client));
         self.false_reports.push((exec_id, finding));
     }
 
@@ -283,7 +283,7 @@ impl RecordChecker<'_> {
                     let number = order.order;
                     self.verdict.add(Promise::NothingFalse, || {
                         format!(
-                            "{} was told that {cl_ord_id} is refused; it was accepted as {number}",
+                            "{} received a rejection of {cl_ord_id}; it was accepted as {number}",
                             text(client)
                         )
                     });

@@ -28,7 +28,7 @@ impl Cursor {
                 Err(error) => {
                     let (name, place) = (&self.name, self.segments.location());
                     verdict.add(Promise::EventsSound, || {
-                        format!("{name}: {place} holds what is no event: {error}")
+                        format!("{name}: {place} has an invalid event: {error}")
                     });
                     continue;
                 }
@@ -50,7 +50,7 @@ impl Cursor {
         if torn > 0 {
             let Self { name, summary, .. } = self;
             let note =
-                format!("{name}'s event journal has a torn end of {torn} bytes behind {}", summary.last);
+                format!("{name}'s event journal has a torn end of {torn} bytes after {}", summary.last);
             if !verdict.notes.contains(&note) {
                 verdict.notes.push(note);
             }

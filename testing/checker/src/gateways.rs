@@ -36,7 +36,7 @@ impl GatewayInstances {
         let mut found = |finding: String| {
             verdict.add(Promise::GatewayOrder, || {
                 format!(
-                    "frame {seq}, number {number} of gateway {source} in its life {incarnation}: {finding}"
+                    "frame {seq}, number {number} of gateway {source} in incarnation {incarnation}: {finding}"
                 )
             });
         };
@@ -44,13 +44,13 @@ impl GatewayInstances {
         let before = self.instances.get(&source);
         if let Some(instance) = before.filter(|instance| incarnation < instance.incarnation) {
             let (later, opened) = (instance.incarnation, instance.opened);
-            found(format!("stands after life {later} was opened by frame {opened}"));
+            found(format!("comes after incarnation {later} was opened by frame {opened}"));
             return;
         }
         let same = before.filter(|instance| instance.incarnation == incarnation);
         let last = same.map_or(SourceSeq(0), |instance| instance.last);
         match same {
-            None if !opens => found("its life begins without a GatewayOpen".to_owned()),
+            None if !opens => found("its incarnation begins without a GatewayOpen".to_owned()),
             Some(instance) if opens => {
                 found(format!("a second GatewayOpen; frame {} was the first", instance.opened));
             }
@@ -76,7 +76,7 @@ impl GatewayInstances {
         let last = std::mem::replace(&mut self.last_operator_command, number);
         if number != last.next() {
             verdict.add(Promise::GatewayOrder, || {
-                format!("frame {seq} is number {number} of what operators have ordered; the last one before it was {last}")
+                format!("frame {seq} is number {number} of the operators' commands; the last one before it was {last}")
             });
         }
     }

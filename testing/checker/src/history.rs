@@ -119,7 +119,7 @@ fn leave(
         {
             verdict.add(Promise::OneHistory, || {
                 format!(
-                    "epoch {} says two things as number {}: {}'s log has {position}, the history {history}",
+                    "epoch {} has two frames with number {}: {}'s log has {position}, the history {history}",
                     position.epoch, position.seq, log.name
                 )
             });

@@ -83,7 +83,7 @@ pub(crate) fn check(
         match Frame::read(segments.message()) {
             Ok(frame) => checker.frame(&frame, &segments),
             Err(error) => {
-                checker.found(format_args!("{} holds what is no frame: {error}", segments.location()));
+                checker.found(format_args!("{} has an invalid frame: {error}", segments.location()));
             }
         }
     }
@@ -92,7 +92,7 @@ pub(crate) fn check(
     if torn_bytes > 0 {
         verdict
             .notes
-            .push(format!("{}'s log has a torn end of {torn_bytes} bytes behind {last}", logger.name));
+            .push(format!("{}'s log has a torn end of {torn_bytes} bytes after {last}", logger.name));
     }
     Ok(LogSummary { name: logger.name.clone(), node: logger.node, frames, last, epochs, torn_bytes })
 }
@@ -159,7 +159,7 @@ impl LogChecker<'_> {
         let Some(start) = start else {
             if here.epoch > self.epoch {
                 self.found(format_args!(
-                    "epoch {} begins with frame {} in {place}, which is no EpochStart",
+                    "epoch {} begins with frame {} in {place}, which is not an EpochStart",
                     here.epoch, here.seq
                 ));
                 self.epoch = here.epoch;
@@ -178,7 +178,7 @@ impl LogChecker<'_> {
         if parent != self.previous {
             let before = self.previous;
             self.found(format_args!(
-                "epoch {} names {parent} as its parent, and stands behind {before} in {place}",
+                "epoch {} names {parent} as its parent, and follows {before} in {place}",
                 here.epoch
             ));
         }

@@ -302,7 +302,7 @@ impl fmt::Display for Verdict {
         for loss in &self.losses {
             write!(
                 f,
-                "\nGIVEN UP by an operator: epoch {} went on behind frame {} and event {}, too few votes were left",
+                "\nGIVEN UP by an operator: epoch {} continued after frame {} and event {}, too few votes were left",
                 loss.epoch, loss.frames, loss.events
             )?;
         }

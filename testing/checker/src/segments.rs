@@ -53,8 +53,8 @@ pub enum SegmentsError {
     },
     /// A record is invalid, and this is no torn end.
     #[error(
-        "{} is damaged at offset {offset}, where number {number} should stand: {fault}. {why}. Heal it from another logger \
-         before the run is judged",
+        "{} is damaged at offset {offset}, where number {number} should stand: {fault}. {why}. Repair it from another logger \
+         before you check the run",
         file.display()
     )]
     Damaged {
@@ -288,7 +288,7 @@ impl JournalReader {
             return Err(refused("it is not as long as its header says"));
         }
         if u64_at(&header, 32) != first || first == 0 {
-            return Err(refused("its name is not the first number that its header tells"));
+            return Err(refused("its name is not the first number in its header"));
         }
         let before = Position {
             epoch: Epoch(u32_at(&header, 12)),
@@ -375,9 +375,9 @@ impl JournalReader {
         let why = if self.watermark.is_some_and(|synced| number <= synced) {
             "The disk had confirmed this number"
         } else if self.opened < self.files.len() {
-            "Segments follow, so it is no torn end"
+            "Segments follow, so it is not a torn end"
         } else if (ALIGN..torn).step_by(ALIGN).any(good) {
-            "Good records follow, so it is no torn end"
+            "Good records follow, so it is not a torn end"
         } else {
             self.torn = torn as u64;
             self.open = None;

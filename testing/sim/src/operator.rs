@@ -13,7 +13,7 @@ use cluster::{
     control,
 };
 use std::net::{SocketAddr, SocketAddrV4};
-use wire::terms::OperatorAction;
+use wire::operators::OperatorAction;
 use wire::{Nanos, OPERATORS, OperatorName, Position, ReasonText};
 
 /// How often the operator looks at the cluster.

@@ -8,7 +8,7 @@ use gateway::Frontend;
 use node::{Configuration, NodeEntry};
 use std::fmt::Debug;
 use std::rc::Rc;
-use wire::terms::OperatorAction;
+use wire::operators::OperatorAction;
 use wire::{Event, Frame, Nanos};
 
 /// A connection between a client and a gateway. Numbers are not used again.

@@ -6,8 +6,7 @@ use anyhow::Context;
 use archive::SnapshotMetadata;
 use cluster::StreamState;
 use node::configuration::Definitions;
-use wire::keys::Trusted;
-use wire::{Attachments, Event, EventData, Nanos, NodeId, Outbound, Position, prelude};
+use wire::{Attachments, Event, EventData, ExtraEvent, Nanos, NodeId, Outbound, Position, prelude};
 
 /// The state after all frames and events up to a snapshot's position.
 #[derive(Debug)]
@@ -80,13 +79,14 @@ pub(crate) fn apply_definition(
         EventData::CurrencyDefined(defined) => instruments.define_currency(defined),
         EventData::PhaseChanged(changed) => instruments.change_phase(changed),
         EventData::AccountDefined(defined) => accounts.define_account(defined),
-        EventData::SessionAssigned(assigned) => {
-            accounts.assign_session(assigned);
-            attached.value().into_iter().for_each(|Trusted(token)| accounts.trust(assigned.session, token));
-        }
+        EventData::SessionAssigned(assigned) => accounts.assign_session(assigned),
         EventData::TradingDayBegan(began) => instruments.day_began = began.since,
-        EventData::SessionNamed(named) => {
-            accounts.created.extend(attached.value().map(|login| (named.session, (named.comp_id, login))));
+        _ => {}
+    }
+    match ExtraEvent::of(data, attached) {
+        Some(ExtraEvent::TrustChanged(body, token)) => accounts.trust(body.session, token),
+        Some(ExtraEvent::LoginChanged(body, login)) => {
+            accounts.created.insert(body.session, (body.comp_id, login));
         }
         _ => {}
     }

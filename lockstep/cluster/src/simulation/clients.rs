@@ -15,7 +15,7 @@ use std::marker::PhantomData;
 use std::rc::Rc;
 use std::time::Duration;
 use wire::extra::ResetTime;
-use wire::terms::OperatorAction;
+use wire::operators::OperatorAction;
 use wire::{Event, Nanos};
 
 const POLL_INTERVAL: Nanos = Nanos::from_millis(5);

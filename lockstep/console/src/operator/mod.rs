@@ -23,7 +23,7 @@ use std::io::{BufRead, Write};
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use watch::monitor::ClusterMonitor;
-use wire::terms::OperatorAction;
+use wire::operators::OperatorAction;
 use wire::{Nanos, OperatorName, ReasonText, TextError};
 
 /// An instruction is valid for this time: longer than the console waits for a result, and too short to be replayed later.
@@ -136,7 +136,7 @@ impl Identity {
 /// Asks for a confirmation by exactly these words. Anything else is an error, so that a script notices it.
 pub fn confirm(question: &str, words: &str) -> anyhow::Result<()> {
     let mut out = launcher::stdout();
-    write!(out, "{question} Type \"{words}\" if so: ")?;
+    write!(out, "{question} Type \"{words}\" to confirm: ")?;
     out.flush()?;
     let mut line = String::new();
     std::io::stdin().lock().read_line(&mut line).context("cannot read the answer")?;

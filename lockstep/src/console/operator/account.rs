@@ -5,10 +5,11 @@ use super::commands::ToCommands;
 use anyhow::{anyhow, ensure};
 use clap::ValueEnum;
 use cluster::AdminCommand;
+use exchange_control::commands;
 use node::Configuration;
 use std::str::FromStr;
 use wire::batch::{LedgerRights, NamedAccount};
-use wire::command::{MoveAccount, SetAccountStatus};
+use wire::command::MoveAccount;
 use wire::extra::SetLedgerRights;
 use wire::terms::{AccountStatus, OperatorAction, Overdraft};
 use wire::{AccountId, AccountName, AttachmentBuffer, ParticipantId};
@@ -85,10 +86,7 @@ impl ToCommands for AccountArgs {
     fn commands(&self, _: &Configuration, act: OperatorAction) -> anyhow::Result<Vec<AdminCommand>> {
         let overdraft = if self.overdraft { Overdraft::Allowed } else { Overdraft::Refused };
         let ((account, named), status) = (self.account.in_command(), self.status.into());
-        Ok(vec![
-            AdminCommand::of(&SetAccountStatus { account, status, overdraft, reserved: [0; 2], act })
-                .with(named.get()),
-        ])
+        Ok(vec![commands::set_account_status(account, status, overdraft, act).with(named.get())])
     }
 }
 

@@ -3,9 +3,9 @@
 use super::commands::{ToCommands, session};
 use anyhow::{Context, ensure};
 use cluster::AdminCommand;
+use exchange_control::commands;
 use node::Configuration;
 use std::io::Write;
-use wire::extra::{CreateKey, RevokeKey, TrustSession};
 use wire::keys::{Scopes, TokenHash};
 use wire::terms::OperatorAction;
 use wire::{Nanos, ParticipantId, SessionId};
@@ -48,14 +48,13 @@ impl ToCommands for CreateKeyArgs {
             launcher::stdout(),
             "token: {token}\nIt is stored nowhere, and works as soon as the key is created."
         )?;
-        Ok(vec![AdminCommand::of_extra(&CreateKey {
-            participant: ParticipantId(self.participant),
-            scopes: self.may,
-            reserved: [0; 3],
-            expires: self.expires.unwrap_or_default(),
-            token: TokenHash::of_token(token.as_bytes()),
+        Ok(vec![commands::create_key(
+            ParticipantId(self.participant),
+            self.may,
+            self.expires.unwrap_or_default(),
+            TokenHash::of_token(token.as_bytes()),
             act,
-        })])
+        )])
     }
 }
 
@@ -74,7 +73,7 @@ impl ToCommands for RevokeKeyArgs {
             "the numbers of API keys begin at {}. Remove a key in a web node's file from that file",
             SessionId::FIRST_KEY
         );
-        Ok(vec![AdminCommand::of_extra(&RevokeKey { key, reserved: [0; 4], act })])
+        Ok(vec![commands::revoke_key(key, act)])
     }
 }
 
@@ -84,7 +83,7 @@ pub(crate) struct TrustArgs {
     /// The session, by its CompID.
     #[arg(value_name = "COMPID")]
     comp_id: String,
-    /// The hash of its token, as the web node logs it at its start. Not needed where the node's file of keys can be read.
+    /// The hash of its token, as the web node logs it at its start. Not needed where the node's key file can be read.
     #[arg(long, value_name = "HASH", value_parser = token_hash, conflicts_with = "end")]
     token_hash: Option<TokenHash>,
     /// The session is no longer trusted.
@@ -115,7 +114,7 @@ impl ToCommands for TrustArgs {
                 self.comp_id
             )
         })?;
-        Ok(vec![AdminCommand::of_extra(&TrustSession { session, reserved: [0; 4], token, act })])
+        Ok(vec![commands::trust_session(session, token, act)])
     }
 }
 

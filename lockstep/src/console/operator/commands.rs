@@ -7,25 +7,20 @@ use super::deposit::TransferArgs;
 use super::limits::{LimitsArgs, RaiseLimitArgs};
 use super::market::{FeeTierArgs, MarketArgs};
 use super::{ClusterArgs, Identity, InstructionClient, checks, describe};
-use anyhow::{Context, anyhow, bail, ensure};
+use anyhow::{Context, bail, ensure};
 use clap::ValueEnum;
 use cluster::{AdminCommand, OperatorRequest};
-use node::quantity::parse_scaled;
+use exchange_control::commands;
 use node::{Configuration, FoundingCommand};
 use std::io::Write;
 use wire::auction::PriceControls;
-use wire::command::{
-    BustTrade, CancelFor, CorrectTrade, EndDay, MassCancelFor, ResetSession, RulesVersion, SetBands, SetLead,
-    SetPhase, SetTrading, SetVerification,
-};
-use wire::extra::SetReference;
+use wire::command::{CancelFor, EndDay, ResetSession, RulesVersion, SetBands, SetLead};
 use wire::frame::{FRAME_HEADER_LEN, Origin};
 use wire::terms::{
-    Bands, InstrumentTerms, MAX_PRICE, MassScope, OperatorAction, Phase, Trading, Transfer, Verification,
+    Bands, InstrumentTerms, MassScope, OperatorAction, Phase, Trading, Transfer, Verification,
 };
 use wire::{
-    AttachmentBuffer, ClOrdId, InstrumentId, MAX_FRAME_LEN, ParticipantId, Price, Qty, Rules, SessionId,
-    TradeId,
+    AttachmentBuffer, ClOrdId, InstrumentId, MAX_FRAME_LEN, ParticipantId, Price, Rules, SessionId, TradeId,
 };
 
 /// The arguments of a command, with the operator's identity.
@@ -174,7 +169,7 @@ impl<T: clap::Args> WithIdentity<T> {
         })?;
         ensure!(
             commands.len() == 1 || identity.hand_over.is_none(),
-            "these are {} orders: hand them over one at a time",
+            "these are {} commands: hand them over one at a time",
             commands.len()
         );
         let mut out = launcher::stdout();
@@ -182,7 +177,7 @@ impl<T: clap::Args> WithIdentity<T> {
             writeln!(out, "{}", describe::command(order, client.configuration())?)?;
         }
         checks::check(&commands, &mut client, &mut out)?;
-        identity.confirm("Order this?")?;
+        identity.confirm("Send this?")?;
         for order in commands {
             let order = client.with_operator(order, identity)?;
             if let Some(signed) = identity.sign(&mut client.monitor, OperatorRequest::Command(order))? {
@@ -237,7 +232,7 @@ impl ToCommands for HaltArgs {
         act: OperatorAction,
     ) -> anyhow::Result<Vec<AdminCommand>> {
         let instrument = self.instruments.id(configuration)?;
-        Ok(vec![AdminCommand::of(&SetPhase { instrument, phase: Phase::Halted, reserved: [0; 3], act })])
+        Ok(vec![commands::set_phase(instrument, Phase::Halted, act)])
     }
 }
 
@@ -285,7 +280,7 @@ impl ToCommands for PhaseArgs {
         act: OperatorAction,
     ) -> anyhow::Result<Vec<AdminCommand>> {
         let (instrument, phase) = (self.instruments.id(configuration)?, self.phase.into());
-        let command = AdminCommand::of(&SetPhase { instrument, phase, reserved: [0; 3], act });
+        let command = commands::set_phase(instrument, phase, act);
         Ok(vec![if self.keep_halts { command.with_value(&wire::operators::KeepHalts(1)) } else { command }])
     }
 }
@@ -300,13 +295,9 @@ pub(crate) struct BustArgs {
     unless_debt: bool,
 }
 
-fn unless_debt(command: AdminCommand, is_asked: bool) -> Vec<AdminCommand> {
-    vec![if is_asked { command.with_value(&wire::operators::UnlessDebt(1)) } else { command }]
-}
-
 impl ToCommands for BustArgs {
     fn commands(&self, _: &Configuration, act: OperatorAction) -> anyhow::Result<Vec<AdminCommand>> {
-        Ok(unless_debt(AdminCommand::of(&BustTrade { trade: TradeId(self.trade), act }), self.unless_debt))
+        Ok(vec![commands::change_trade(TradeId(self.trade), None, self.unless_debt, act)])
     }
 }
 
@@ -335,19 +326,16 @@ impl ToCommands for CorrectArgs {
         act: OperatorAction,
     ) -> anyhow::Result<Vec<AdminCommand>> {
         let terms = instrument(configuration, &self.symbol)?;
-        let price = parse_scaled(&self.price, terms.price_decimals).map_err(|why| anyhow!("price: {why}"))?;
-        let qty = parse_scaled(&self.qty, terms.quantity_decimals()).map_err(|why| anyhow!("qty: {why}"))?;
-        let qty = Qty(u64::try_from(qty).context("qty: the quantity is out of range")?);
-        let price = Price(i64::try_from(price).context("price: the price is out of range")?);
-        let body = CorrectTrade { trade: TradeId(self.trade), price, qty, act };
-        Ok(unless_debt(AdminCommand::of(&body), self.unless_debt))
+        let correction =
+            (commands::price("price", &self.price, terms)?, commands::quantity("qty", &self.qty, terms)?);
+        Ok(vec![commands::change_trade(TradeId(self.trade), Some(correction), self.unless_debt, act)])
     }
 }
 
 pub(super) fn session(configuration: &Configuration, comp_id: &str) -> anyhow::Result<SessionId> {
     let found = configuration.sessions.iter().find(|entry| entry.comp_id == *comp_id);
     let shown = configuration.path.display();
-    Ok(found.with_context(|| format!("{shown} describes no session \"{comp_id}\""))?.id)
+    Ok(found.with_context(|| format!("{shown} lists no session \"{comp_id}\""))?.id)
 }
 
 /// The arguments of `lockstep reset-session`.
@@ -401,7 +389,7 @@ impl ToCommands for CancelArgs {
     ) -> anyhow::Result<Vec<AdminCommand>> {
         let session = |comp_id: &String| session(configuration, comp_id);
         if let (Some(comp_id), Some(order)) = (&self.session, &self.order) {
-            let cl_ord_id = ClOrdId::key_of(order.as_bytes()).context("the order's name")?;
+            let cl_ord_id = ClOrdId::key_of(order.as_bytes()).context("--order")?;
             return Ok(vec![AdminCommand::of(&CancelFor { session: session(comp_id)?, cl_ord_id, act })]);
         }
         let (scope, subject) = match self {
@@ -413,7 +401,7 @@ impl ToCommands for CancelArgs {
             }
             _ => (MassScope::Everything, 0),
         };
-        Ok(vec![AdminCommand::of(&MassCancelFor { scope, reserved: [0; 3], subject, act })])
+        Ok(vec![commands::cancel_orders(scope, subject, act)])
     }
 }
 
@@ -445,10 +433,8 @@ pub(crate) struct ParticipantArgs {
 impl ToCommands for ParticipantArgs {
     fn commands(&self, _: &Configuration, act: OperatorAction) -> anyhow::Result<Vec<AdminCommand>> {
         let participant = ParticipantId(self.participant);
-        let trading = |trading| AdminCommand::of(&SetTrading { participant, trading, reserved: [0; 3], act });
-        let known = |verification| {
-            AdminCommand::of(&SetVerification { participant, verification, reserved: [0; 3], act })
-        };
+        let trading = |trading| commands::set_trading(participant, trading, act);
+        let known = |verification| commands::set_verification(participant, verification, act);
         Ok(vec![match self.standing {
             ParticipantState::Stopped => trading(Trading::Stopped),
             ParticipantState::Allowed => trading(Trading::Allowed),
@@ -504,17 +490,7 @@ impl ToCommands for ReferenceArgs {
         configuration: &Configuration,
         act: OperatorAction,
     ) -> anyhow::Result<Vec<AdminCommand>> {
-        let &InstrumentTerms { instrument, price_decimals, tick, .. } =
-            instrument(configuration, &self.symbol)?;
-        let price = parse_scaled(&self.price, price_decimals).map_err(|why| anyhow!("price: {why}"))?;
-        let price = i64::try_from(price)
-            .ok()
-            .filter(|price| (1..=MAX_PRICE.0).contains(price) && price % tick.0 == 0);
-        let tick = fix::amount::format(tick.0, price_decimals);
-        let price = Price(
-            price.with_context(|| format!("price: it must be above 0 and a multiple of the tick, {tick}"))?,
-        );
-        Ok(vec![AdminCommand::of_extra(&SetReference { instrument, reserved: [0; 4], price, act })])
+        Ok(vec![commands::set_reference(instrument(configuration, &self.symbol)?, &self.price, act)?])
     }
 }
 
@@ -565,7 +541,7 @@ impl ToCommands for DefineArgs {
             FoundingCommand::DropCopy(body) => session == Some(Some(body.session)),
             FoundingCommand::Money(_) | FoundingCommand::Shares(_) => false,
         };
-        configured_commands(configuration, act, "such thing", wanted)
+        configured_commands(configuration, act, "such entry", wanted)
     }
 }
 

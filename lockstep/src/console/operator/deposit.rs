@@ -4,15 +4,13 @@ use super::ExchangeClient as _;
 use super::account::Account;
 use super::commands::instrument;
 use super::{Identity, InstructionClient};
-use anyhow::{Context, anyhow, bail, ensure};
+use anyhow::{Context, bail, ensure};
 use cluster::AdminCommand;
-use node::quantity::parse_scaled;
+use exchange_control::commands;
 use std::io::Write;
-use wire::batch::MovementId;
-use wire::command::{MoveMoney, MoveShares};
 use wire::market::HouseFees;
 use wire::terms::Transfer;
-use wire::{ClOrdId, CommandKind, Money, Nanos, Qty, Rules};
+use wire::{ClOrdId, CommandKind, Nanos, Rules};
 
 /// How long an instruction for another operator waits for the cluster's rules. It can be written while the cluster is down.
 const HAND_OVER_WAIT: Nanos = Nanos::from_millis(2_500);
@@ -55,19 +53,22 @@ impl TransferArgs {
         identity: &Identity,
     ) -> anyhow::Result<Vec<AdminCommand>> {
         let (configuration, act) = (client.configuration(), identity.act());
-        let parse = |decimals| parse_scaled(&self.amount, decimals).map_err(|why| anyhow!("amount: {why}"));
         let code = self.of.as_bytes();
         if let Some(currency) = configuration.currencies.iter().find(|entry| entry.code.as_bytes() == code) {
-            let (amount, (account, mut attached)) =
-                (Money(parse(currency.decimals)?), self.account.in_command());
-            let body = MoveMoney { account, currency: currency.id, direction, reserved: 0, amount, act };
+            let (account, mut attached) = self.account.in_command();
+            let command = commands::move_money(
+                account,
+                direction,
+                &self.amount,
+                (currency.id, currency.decimals),
+                act,
+            )?;
             if let Some(id) =
                 self.id.clone().map_or_else(|| generate_id(client, identity), |id| Ok(Some(id)))?
             {
-                attached.add(&MovementId { id: ClOrdId::key_of(id.as_bytes())? });
-                attached.add_string(id.as_bytes());
+                commands::attach_id(&id, &mut attached)?;
             }
-            return Ok(vec![AdminCommand::of(&body).with(attached.get())]);
+            return Ok(vec![command.with(attached.get())]);
         }
         let shown = configuration.path.display();
         let terms = instrument(configuration, &self.of)
@@ -76,11 +77,7 @@ impl TransferArgs {
             bail!("account: only trading accounts have shares; give the account's number");
         };
         ensure!(self.id.is_none(), "--id is for money only: leave it out for shares");
-        let units = parse(terms.quantity_decimals())?;
-        let qty = Qty(u64::try_from(units).context("amount: the number of shares is too large")?);
-        let instrument = terms.instrument;
-        let body = MoveShares { account, instrument, direction, reserved: [0; 7], qty, act };
-        Ok(vec![AdminCommand::of(&body)])
+        Ok(vec![commands::move_shares(account, direction, &self.amount, terms, act)?])
     }
 }
 

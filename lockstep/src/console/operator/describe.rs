@@ -8,11 +8,12 @@ use node::Configuration;
 use std::io::Write;
 use wire::batch::{MovementId, NamedAccount};
 use wire::event::RejectReason;
-use wire::keys::ApiKey;
 use wire::market::HouseFees;
 use wire::operators::{Approval, Debt};
 use wire::terms::{InstrumentTerms, Transfer};
-use wire::{AccountId, AnyCommand, Attachments, Command, CurrencyId, Event, EventData, Frame, Money};
+use wire::{
+    AccountId, AnyCommand, Attachments, Command, CurrencyId, Event, EventData, ExtraEvent, Frame, Money,
+};
 use wire::{CurrencyCode, InstrumentId, ParticipantId, SessionId, TradeId};
 
 const LINES_PER_WRITE: usize = 1_000;
@@ -132,11 +133,6 @@ pub(super) fn result(
                 let left = balance(body.available, body.withheld, body.currency);
                 format!("{}\n  still here: {left}", exchange_schema::format_event(bytes))
             }
-            (Ok(EventData::SessionAssigned(body)), _) if body.session.is_key() => {
-                let is_revoked = event.attachments().value().is_some_and(|key: ApiKey| key.is_revoked != 0);
-                let done = if is_revoked { "revoked" } else { "created" };
-                format!("API key {} of participant {} is {done}", { body.session }, { body.participant })
-            }
             (Ok(EventData::AdministrationRefused(body)), Some(id))
                 if body.reason == RejectReason::DuplicateClOrdId =>
             {
@@ -168,7 +164,13 @@ pub(super) fn result(
                     exchange_schema::format_rejection(body.reason)
                 )
             }
-            _ => exchange_schema::format_event(bytes),
+            _ => match event.extra() {
+                Some(ExtraEvent::KeyChanged(body, key)) => {
+                    let done = if key.is_revoked == 0 { "created" } else { "revoked" };
+                    format!("API key {} of participant {} is {done}", { body.session }, { body.participant })
+                }
+                _ => exchange_schema::format_event(bytes),
+            },
         };
         lines.push(line);
         // A rejection is the first event of its command. One that cancels a large book has millions.

@@ -6,6 +6,7 @@ use anyhow::{Context, bail, ensure};
 use cluster::status::Detail;
 use cluster::{AdminCommand, EngineMode, Role};
 use engine::Limits;
+use exchange_control::commands;
 use launcher::stdout;
 use node::{Configuration, FoundingCommand, LimitUsage, Supplement};
 use serde_json::json;
@@ -188,7 +189,7 @@ impl ToCommands for RaiseLimitArgs {
         let mut limits = Limits::default();
         limits.set(limit, value);
         limits.check()?;
-        Ok(vec![AdminCommand::of(&RaiseLimit { limit, reserved: [0; 3], value, act })])
+        Ok(vec![commands::raise_limit(limit, value, act)])
     }
 }
 

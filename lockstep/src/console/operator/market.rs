@@ -2,12 +2,11 @@
 
 use super::commands::{ToCommands, instrument};
 use cluster::AdminCommand;
+use exchange_control::commands;
 use node::Configuration;
-use node::quantity::parse_scaled;
-use wire::extra::{SetFeeTier, SetMarket};
-use wire::market::{Delisted, MAX_FEE_TIERS, MinimumValue};
+use wire::market::{Delisted, MAX_FEE_TIERS};
 use wire::terms::OperatorAction;
-use wire::{AttachmentBuffer, Money, ParticipantId};
+use wire::{AttachmentBuffer, ParticipantId};
 
 /// The arguments of `lockstep market`.
 #[derive(Clone, Debug, clap::Args)]
@@ -34,16 +33,13 @@ impl ToCommands for MarketArgs {
             attached.add(&Delisted(1));
         } else if let Some(text) = &self.minimum_value {
             let currency = configuration.currencies.iter().find(|entry| entry.id == { terms.currency });
-            let value = parse_scaled(text, currency.map_or(terms.value_decimals(), |entry| entry.decimals));
-            attached
-                .add(&MinimumValue(Money(value.map_err(|why| anyhow::anyhow!("--minimum-value: {why}"))?)));
+            let decimals = currency.map_or(terms.value_decimals(), |entry| entry.decimals);
+            attached.add(&commands::minimum_value("--minimum-value", text, decimals)?);
         } else {
             configuration.market_terms(terms).write(&mut attached);
             attached.replace(&Delisted(0));
         }
-        Ok(vec![
-            AdminCommand::of_extra(&SetMarket { instrument: terms.instrument, act }).with(attached.get()),
-        ])
+        Ok(vec![commands::set_market(terms.instrument, &attached, act)])
     }
 }
 
@@ -59,10 +55,6 @@ pub(crate) struct FeeTierArgs {
 
 impl ToCommands for FeeTierArgs {
     fn commands(&self, _: &Configuration, act: OperatorAction) -> anyhow::Result<Vec<AdminCommand>> {
-        Ok(vec![AdminCommand::of_extra(&SetFeeTier {
-            participant: ParticipantId(self.participant),
-            tier: self.tier,
-            act,
-        })])
+        Ok(vec![commands::set_fee_tier(ParticipantId(self.participant), self.tier, act)?])
     }
 }

@@ -281,7 +281,7 @@ impl World {
         let end = self.now.saturating_add(PATIENCE);
         while !condition(self) {
             if !self.advance(end)? {
-                return Err(format!("not in time: {what}"));
+                return Err(format!("timed out waiting until {what}"));
             }
         }
         Ok(())

@@ -19,7 +19,7 @@ use tokio::runtime::Runtime;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
-    /// Lists the differences that reconciliations have left to people, as CSV.
+    /// Lists the differences that need manual reconciliation, as CSV.
     Mismatches(ConfigArgs),
     /// Books a transfer that explains a mismatch, and closes the mismatch.
     Book(BookArgs),

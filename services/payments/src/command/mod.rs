@@ -110,7 +110,7 @@ struct DecisionArgs {
 struct CredentialArgs {
     /// The name, which is recorded with each action.
     name: String,
-    /// What the member may do: support reads and resends, finance also gives up, closes mismatches and exports, an operator does everything.
+    /// What the member may do: support reads and resends, finance also abandons payments, closes mismatches and exports, an operator does everything.
     #[arg(long, value_enum, default_value = "support")]
     role: Role,
     /// Read a password from standard input, one line, instead of making a random one.

@@ -50,7 +50,7 @@ pub(super) struct ReconcileArgs {
 
 #[derive(Debug, Args)]
 struct SpellingArgs {
-    /// The sign before the fraction, where a file does not show it.
+    /// The decimal separator, where a file does not show it.
     #[arg(long, value_enum)]
     decimal_sign: Option<DecimalSignArg>,
     /// The order of day and month in dates such as 01/02/2026, where a file does not show it.

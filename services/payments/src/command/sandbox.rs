@@ -13,7 +13,7 @@ pub(super) struct SandboxArgs {
     /// The address to listen at.
     #[arg(long, default_value = "127.0.0.1:8096")]
     listen: SocketAddr,
-    /// Where everything is kept. Without it, it is forgotten at the end.
+    /// Where the state is stored. Without this it is lost at exit.
     #[arg(long, value_name = "FILE")]
     journal: Option<PathBuf>,
     /// The key that requests must have.

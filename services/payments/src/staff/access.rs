@@ -26,7 +26,7 @@ const LONGEST_NAME: usize = 32;
 pub enum Role {
     /// Reads payments, and resends what is stopped.
     Support,
-    /// Gives payments up, books and closes mismatches, and exports.
+    /// Abandons payments, books and closes mismatches, and exports.
     Finance,
     /// May do everything.
     Operator,

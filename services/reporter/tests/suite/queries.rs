@@ -264,6 +264,8 @@ impl Server {
         assert!(made.success(), "initdb fails");
         // It listens on a Unix socket only.
         let process = unprivileged(&programs.join("postgres"))
+            // A killed server would leave its files in /dev/shm.
+            .args(["-c", "dynamic_shared_memory_type=mmap"])
             .args(["-c", "listen_addresses=", "-k"])
             .arg(home.path())
             .arg("-D")

@@ -18,7 +18,7 @@ export const keyFields = (options: string[], value: string[]): Field[] => [
   { name: 'expireTime', label: 'Expires (optional)', kind: 'time', isOptional: true },
 ];
 
-export const REVOKING = 'It stops working at once and for good. Its open orders stay.';
+export const REVOKING = 'It stops working at once, and cannot be restored. Its open orders stay.';
 
 /** `own` is the id of the key that is signed in. */
 export function keyTable(keys: Key[], revoke: ((key: Key) => void) | undefined, own?: string): HTMLElement {

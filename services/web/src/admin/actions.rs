@@ -11,14 +11,14 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use cluster::AdminCommand;
+use exchange_control::commands::InvalidField;
+pub(super) use exchange_control::commands::{price, quantity, units};
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
 use utoipa::ToSchema;
 use wire::keys::TokenHash;
 use wire::terms::{InstrumentTerms, OperatorAction};
-use wire::{
-    AccountId, AccountName, CurrencyId, InstrumentId, ParticipantId, Price, Qty, ReasonText, TextError,
-};
+use wire::{AccountId, AccountName, CurrencyId, InstrumentId, ParticipantId, ReasonText, TextError};
 
 /// The body of a request, without its `reason`. The doc comment of the type describes the endpoint.
 pub(super) trait Action: DeserializeOwned + ToSchema + Send + 'static {
@@ -76,24 +76,10 @@ pub(super) fn invalid(field: &'static str, detail: impl Into<String>) -> Problem
     Problem::rule(field, Code::InvalidField, detail)
 }
 
-/// A decimal number, in units of so many decimals.
-pub(super) fn units<T: TryFrom<i128>>(field: &'static str, text: &str, decimals: u8) -> Result<T, Problem> {
-    let (sign, digits) = text.trim().strip_prefix('-').map_or((1, text.trim()), |digits| (-1, digits));
-    let units = node::quantity::parse_scaled(digits, decimals)
-        .map_err(|why| invalid(field, format!("{field}: {why}")))?;
-    T::try_from(sign * units).map_err(|_| invalid(field, format!("{field} is out of range")))
-}
-
-pub(super) fn price(field: &'static str, text: &str, terms: &InstrumentTerms) -> Result<Price, Problem> {
-    let price = Some(Price(units(field, text, terms.price_decimals)?))
-        .filter(|price| (Price(0)..=wire::terms::MAX_PRICE).contains(price));
-    price.ok_or_else(|| {
-        invalid(field, format!("{field} is out of range: use fewer decimals for the instrument's prices"))
-    })
-}
-
-pub(super) fn quantity(field: &'static str, text: &str, terms: &InstrumentTerms) -> Result<Qty, Problem> {
-    units(field, text, terms.quantity_decimals()).map(Qty)
+impl From<InvalidField> for Problem {
+    fn from(error: InvalidField) -> Self {
+        invalid(error.field, error.to_string())
+    }
 }
 
 impl Context<'_> {

@@ -4,14 +4,12 @@ use super::actions::{Action, Context, choice, invalid, quantity, requests, text,
 use crate::api::fields::Fields;
 use crate::api::{Problem, keys};
 use cluster::AdminCommand;
+use exchange_control::commands;
 use serde_json::Value;
-use wire::command::{SetAccountStatus, SetLimits, SetPermission, SetTrading, SetVerification};
+use wire::command::{SetLimits, SetPermission};
 use wire::customers::{FixVersion, SessionLogin};
-use wire::extra::{
-    CreateCustomer, CreateKey, OpenAccountFor, RevokeKey, SetFeeTier, SetSession, TrustSession,
-};
+use wire::extra::{CreateCustomer, OpenAccountFor, SetSession};
 use wire::keys::{Scopes, TokenHash};
-use wire::market::MAX_FEE_TIERS;
 use wire::terms::{self, RiskLimits};
 use wire::{
     AccountName, AttachmentBuffer, CompId, InstrumentId, Money, Nanos, ParticipantName, Qty, SessionId,
@@ -208,12 +206,7 @@ impl Action for Verify {
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let (participant, verification) = (context.participant(self.participant)?, self.verification.into());
-        Ok(AdminCommand::of(&SetVerification {
-            participant,
-            verification,
-            reserved: [0; 3],
-            act: context.act,
-        }))
+        Ok(commands::set_verification(participant, verification, context.act))
     }
 }
 
@@ -222,7 +215,7 @@ impl Action for ChangeTrading {
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let (participant, trading) = (context.participant(self.participant)?, self.trading.into());
-        Ok(AdminCommand::of(&SetTrading { participant, trading, reserved: [0; 3], act: context.act }))
+        Ok(commands::set_trading(participant, trading, context.act))
     }
 }
 
@@ -230,14 +223,7 @@ impl Action for ChangeFeeTier {
     const PATH: &str = "/admin/v1/participants/feeTier";
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
-        if usize::from(self.tier) >= MAX_FEE_TIERS {
-            return Err(invalid("tier", format!("tier must be below {MAX_FEE_TIERS}")));
-        }
-        Ok(AdminCommand::of_extra(&SetFeeTier {
-            participant: context.participant(self.participant)?,
-            tier: self.tier,
-            act: context.act,
-        }))
+        Ok(commands::set_fee_tier(context.participant(self.participant)?, self.tier, context.act)?)
     }
 }
 
@@ -262,13 +248,7 @@ impl Action for ChangeStatus {
             Some(true) => terms::Overdraft::Allowed,
             Some(false) => terms::Overdraft::Refused,
         };
-        Ok(AdminCommand::of(&SetAccountStatus {
-            account,
-            status: self.status.into(),
-            overdraft,
-            reserved: [0; 2],
-            act: context.act,
-        }))
+        Ok(commands::set_account_status(account, self.status.into(), overdraft, context.act))
     }
 }
 
@@ -280,12 +260,14 @@ impl ChangeLimits {
             |field| invalid(field, format!("{field} needs a symbol, since instruments have different units"));
         let qty = |field, given: &Option<String>| {
             given.as_deref().map_or(Ok(Qty(0)), |given| {
-                quantity(field, given, &terms.ok_or_else(|| needs_symbol(field))?)
+                quantity(field, given, &terms.ok_or_else(|| needs_symbol(field))?).map_err(Problem::from)
             })
         };
         let value = |given: &str| {
             let terms = terms.ok_or_else(|| needs_symbol("orderValue"))?;
-            units("orderValue", given, context.state.ledger.money_decimals(&terms)).map(Money)
+            units("orderValue", given, context.state.ledger.money_decimals(&terms))
+                .map(Money)
+                .map_err(Problem::from)
         };
         let limits = RiskLimits {
             order_qty: qty("orderQuantity", &self.order_quantity)?,
@@ -331,14 +313,7 @@ impl Action for AddKey {
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let (participant, scopes) = (context.participant(self.participant)?, keys::scopes(&self.scopes)?);
         let (expires, token) = (expiry(context, self.expire_time)?, context.new_secret());
-        Ok(AdminCommand::of_extra(&CreateKey {
-            participant,
-            scopes,
-            reserved: [0; 3],
-            expires,
-            token,
-            act: context.act,
-        }))
+        Ok(commands::create_key(participant, scopes, expires, token, context.act))
     }
 }
 
@@ -356,7 +331,7 @@ impl Action for RemoveKey {
         let key = key.ok_or_else(|| {
             invalid("key", "there is no such key. One in a web node's file is removed from that file")
         })?;
-        Ok(AdminCommand::of_extra(&RevokeKey { key, reserved: [0; 4], act: context.act }))
+        Ok(commands::revoke_key(key, context.act))
     }
 }
 
@@ -404,6 +379,6 @@ impl Action for TrustNode {
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let (session, token) = context.admin.own_session;
-        Ok(AdminCommand::of_extra(&TrustSession { session, reserved: [0; 4], token, act: context.act }))
+        Ok(commands::trust_session(session, token, context.act))
     }
 }

@@ -4,17 +4,14 @@ use super::actions::{Action, Context, choice, invalid, price, quantity, requests
 use crate::api::Problem;
 use crate::listing::{FEE_DECIMALS, FeeTier, TickBand};
 use cluster::AdminCommand;
+use exchange_control::commands;
 use wire::auction::{Corridor, PriceControls};
-use wire::command::{
-    BustTrade, CorrectTrade, DefineCurrency, DefineInstrument, MassCancelFor, RaiseLimit, SetPhase,
-};
-use wire::extra::{SetMarket, SetReference};
-use wire::market::{self, BaseAsset, Delisted, Fees, Lot, MarketError, MarketTerms, MinimumValue};
-use wire::operators::{FirstFree, UnlessDebt};
+use wire::command::{DefineCurrency, DefineInstrument};
+use wire::market::{self, BaseAsset, Delisted, Fees, Lot, MarketError, MarketTerms};
+use wire::operators::FirstFree;
 use wire::terms::{self, Checks, EngineLimit, InstrumentTerms, MAX_QUANTITY_DECIMALS, MassScope};
 use wire::{
-    AttachmentBuffer, AttachmentKind, CurrencyCode, CurrencyId, InstrumentId, Money, Price, Qty, Symbol,
-    TradeId,
+    AttachmentBuffer, AttachmentKind, CurrencyCode, CurrencyId, InstrumentId, Price, Qty, Symbol, TradeId,
 };
 use zerocopy::IntoBytes;
 
@@ -182,18 +179,13 @@ fn attach_minimum(
     to: &mut AttachmentBuffer,
 ) -> Result<(), Problem> {
     let Some(given) = given else { return Ok(()) };
-    let value: i128 = units("minimumValue", given, context.state.ledger.money_decimals(terms))?;
-    if value < 0 {
-        return Err(invalid("minimumValue", "minimumValue must not be below zero"));
-    }
-    to.add(&MinimumValue(Money(value)));
+    to.add(&commands::minimum_value("minimumValue", given, context.state.ledger.money_decimals(terms))?);
     Ok(())
 }
 
 /// Before rules 7 the exchange cannot tell.
-fn unless_debt(command: AdminCommand, allow_debt: Option<bool>, context: &Context<'_>) -> AdminCommand {
-    let is_checked = allow_debt == Some(false) && context.state.administered_rules().reports_debts();
-    if is_checked { command.with_value(&UnlessDebt(1)) } else { command }
+fn unless_debt(allow_debt: Option<bool>, context: &Context<'_>) -> bool {
+    allow_debt == Some(false) && context.state.administered_rules().reports_debts()
 }
 
 fn check_terms(terms: &InstrumentTerms, attached: &AttachmentBuffer) -> Result<(), Problem> {
@@ -323,8 +315,7 @@ impl Action for ChangeInstrument {
             ));
         }
         check_terms(&terms, &attached)?;
-        Ok(AdminCommand::of_extra(&SetMarket { instrument: terms.instrument, act: context.act })
-            .with(attached.get()))
+        Ok(commands::set_market(terms.instrument, &attached, context.act))
     }
 }
 
@@ -333,12 +324,7 @@ impl Action for ChangePhase {
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let instrument = context.instrument_or_all(self.symbol.as_deref())?;
-        Ok(AdminCommand::of(&SetPhase {
-            instrument,
-            phase: self.phase.into(),
-            reserved: [0; 3],
-            act: context.act,
-        }))
+        Ok(commands::set_phase(instrument, self.phase.into(), context.act))
     }
 }
 
@@ -347,13 +333,7 @@ impl Action for SetReferencePrice {
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let terms = context.instrument(&self.symbol)?;
-        let price = price("price", &self.price, &terms)?;
-        Ok(AdminCommand::of_extra(&SetReference {
-            instrument: terms.instrument,
-            reserved: [0; 4],
-            price,
-            act: context.act,
-        }))
+        Ok(commands::set_reference(&terms, &self.price, context.act)?)
     }
 }
 
@@ -369,8 +349,8 @@ impl Action for Bust {
     const PATH: &str = "/admin/v1/trades/bust";
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
-        let command = BustTrade { trade: trade(context, &self.trade)?.0, act: context.act };
-        Ok(unless_debt(AdminCommand::of(&command), self.allow_debt, context))
+        let (trade, _) = trade(context, &self.trade)?;
+        Ok(commands::change_trade(trade, None, unless_debt(self.allow_debt, context), context.act))
     }
 }
 
@@ -381,10 +361,11 @@ impl Action for Correct {
         let (trade, terms) = trade(context, &self.trade)?;
         let (price, qty) =
             (price("price", &self.price, &terms)?, quantity("quantity", &self.quantity, &terms)?);
-        Ok(unless_debt(
-            AdminCommand::of(&CorrectTrade { trade, price, qty, act: context.act }),
-            self.allow_debt,
-            context,
+        Ok(commands::change_trade(
+            trade,
+            Some((price, qty)),
+            unless_debt(self.allow_debt, context),
+            context.act,
         ))
     }
 }
@@ -398,7 +379,7 @@ impl Action for CancelOrders {
             (None, Some(participant)) => (MassScope::Participant, context.participant(participant)?.0),
             _ => return Err(invalid("symbol", "give either symbol or participant")),
         };
-        Ok(AdminCommand::of(&MassCancelFor { scope, reserved: [0; 3], subject, act: context.act }))
+        Ok(commands::cancel_orders(scope, subject, context.act))
     }
 }
 
@@ -418,6 +399,6 @@ impl Action for RaiseEngineLimit {
                 format!("value must be above {present}, and at most four times that"),
             ));
         }
-        Ok(AdminCommand::of(&RaiseLimit { limit, reserved: [0; 3], value: self.value, act: context.act }))
+        Ok(commands::raise_limit(limit, self.value, context.act))
     }
 }

@@ -1,13 +1,12 @@
 //! Requests that move money or shares into or out of an account without a transfer.
 
-use super::actions::{Action, Context, invalid, quantity, requests, units};
+use super::actions::{Action, Context, invalid, requests};
 use crate::api::Problem;
 use cluster::AdminCommand;
-use wire::batch::MovementId;
-use wire::command::{MoveMoney, MoveShares};
+use exchange_control::commands;
+use wire::AttachmentBuffer;
 use wire::market::HouseFees;
 use wire::terms::Transfer;
-use wire::{AttachmentBuffer, ClOrdId, Money};
 
 /// Where the money comes from or goes.
 #[derive(Clone, Copy, PartialEq, Eq, serde::Deserialize, utoipa::ToSchema)]
@@ -57,32 +56,17 @@ impl Action for NewMovement {
                     "id is for assets only: a repeated movement of shares is executed again",
                 ));
             }
-            let qty = quantity("amount", &self.amount, &terms)?;
-            return Ok(AdminCommand::of(&MoveShares {
-                account,
-                instrument: terms.instrument,
-                direction,
-                reserved: [0; 7],
-                qty,
-                act,
-            }));
+            return Ok(commands::move_shares(account, direction, &self.amount, &terms, act)?);
         }
-        let (currency, decimals) = asset?;
-        let amount = Money(units("amount", &self.amount, decimals)?);
-        if amount <= Money(0) {
-            return Err(invalid("amount", "amount must be above zero"));
-        }
+        let command = commands::move_money(account, direction, &self.amount, asset?, act)?;
         let id = self.id.ok_or_else(|| {
             Problem::field("id", "id is missing: with it the request can be repeated safely")
         })?;
-        let key =
-            ClOrdId::key_of(id.as_bytes()).map_err(|error| Problem::field("id", format!("id {error}")))?;
-        let mut attached = AttachmentBuffer::of(&MovementId { id: key });
-        attached.add_string(id.as_bytes());
+        let mut attached = AttachmentBuffer::default();
+        commands::attach_id(&id, &mut attached).map_err(|error| Problem::field("id", error.to_string()))?;
         if self.direction == Direction::FeePayout {
             attached.add(&HouseFees(1));
         }
-        Ok(AdminCommand::of(&MoveMoney { account, currency, direction, reserved: 0, amount, act })
-            .with(attached.get()))
+        Ok(command.with(attached.get()))
     }
 }

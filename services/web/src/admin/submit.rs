@@ -22,7 +22,7 @@ use wire::batch::MovementId;
 use wire::customers::Receipt;
 use wire::event::RejectReason;
 use wire::terms::OperatorAction;
-use wire::{Event, EventData, Nanos};
+use wire::{Event, EventData, ExtraEvent, Nanos};
 
 /// No longer than its request waits, so that it is not executed after the answer that its result is unknown.
 const VALID_FOR: Nanos = Nanos(10 * Nanos::SECOND.0);
@@ -111,10 +111,12 @@ impl Results {
         let summary =
             summarize(events.iter().filter_map(|event| describe_event(event, state)).map(|(text, _)| text));
         let mut outcome = Outcome { summary, seq: Some(last.header().cause_seq.0), ..Outcome::default() };
-        for data in events.iter().filter_map(|event| event.data().ok()) {
-            match data {
-                EventData::ParticipantDefined(body) => outcome.participant = Some(body.participant.0),
-                EventData::SessionAssigned(body) if body.session.is_key() => {
+        for event in events {
+            match (event.data(), event.extra()) {
+                (Ok(EventData::ParticipantDefined(body)), _) => {
+                    outcome.participant = Some(body.participant.0);
+                }
+                (_, Some(ExtraEvent::KeyChanged(body, _))) => {
                     outcome.key = Some({ body.session }.to_string());
                 }
                 _ => {}

@@ -12,7 +12,7 @@ use wire::event::{
     RejectReason, TransferRejected,
 };
 use wire::terms::{HoldAction, Transfer, TransferMode};
-use wire::{AccountId, Attachments, ClOrdId, CurrencyId, Money, ParticipantId};
+use wire::{AccountId, Attachments, ClOrdId, CurrencyId, ExtraEvent, Money, ParticipantId};
 
 /// What the further events of a request need of its first one.
 #[derive(Clone, Copy, Debug, Default)]
@@ -49,6 +49,13 @@ impl<'a> Booking<'a> {
         data: &EventData<'_>,
     ) {
         let (header, attachments) = (event.header(), event.attachments());
+        if let Some(ExtraEvent::LedgerRightsChanged(body, rights)) = ExtraEvent::of(data, attachments) {
+            if rights.has(LedgerRights::CUSTODY) {
+                wallet.custodians.insert(body.participant);
+            } else {
+                wallet.custodians.remove(&{ body.participant });
+            }
+        }
         let step = attachments.value::<Step>();
         let rebooked = attachments.value::<Rebook>().map(|rebook| rebook.participant);
         let requester = rebooked.or_else(|| ledger.participant_of(header.session));
@@ -117,13 +124,6 @@ impl<'a> Booking<'a> {
             }
             EventData::MoneySent(body) => self.money_sent(body),
             EventData::SentResolved(body) => return Some(body.id),
-            EventData::VerificationChanged(body) => {
-                if self.attachments.value::<LedgerRights>()?.has(LedgerRights::CUSTODY) {
-                    self.wallet.custodians.insert(body.participant);
-                } else {
-                    self.wallet.custodians.remove(&{ body.participant });
-                }
-            }
             EventData::AccountMoved(body) => self.wallet.accounts.move_away(body),
             EventData::MoneyMoved(body) => self.money_moved(body),
             EventData::HoldResolved(body) => self.hold_resolved(body),

@@ -36,7 +36,7 @@ mod processes;
 mod publishers;
 #[cfg_attr(
     not(feature = "exchange"),
-    allow(dead_code, reason = "the market is parsed, to be rejected by name")
+    allow(dead_code, reason = "the limits and hours of sessions are the exchange's")
 )]
 mod raw;
 mod reachability;
@@ -56,6 +56,7 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::path::{Path, PathBuf};
+#[cfg(feature = "exchange")]
 use wire::terms::EngineLimit;
 use wire::{Nanos, NodeId};
 
@@ -519,6 +520,7 @@ pub struct EngineLimits {
     pub trades: u32,
 }
 
+#[cfg(feature = "exchange")]
 impl EngineLimits {
     /// The value of a limit.
     #[must_use]

@@ -219,7 +219,7 @@ fn two_frames_of_one_epoch_under_one_number_are_two_histories_even_on_a_minority
     let last = test_run.logs[2].last().seq.0;
     test_run.logs[2] = test_run.logs[2].without(last);
     test_run.logs[2].tick();
-    test_run.assert_broken(&[OneHistory], &["epoch 1 says two things as number 10", "logger-3"]);
+    test_run.assert_broken(&[OneHistory], &["epoch 1 has two frames with number 10", "logger-3"]);
 }
 
 #[test]
@@ -253,7 +253,8 @@ fn a_command_of_an_older_gateway_instance_after_a_newer_one_is_found() {
         log.append(GATEWAY, 1, 4, &order(1, Side::Sell, "late"));
         log.order(1, Side::Sell, "good");
     });
-    let verdict = test_run.assert_broken(&[GatewayOrder], &["stands after life 2 was opened by frame 6"]);
+    let verdict =
+        test_run.assert_broken(&[GatewayOrder], &["comes after incarnation 2 was opened by frame 6"]);
     assert_eq!((verdict.count(GatewayOrder), verdict.counts.gateway_instances), (1, 2));
 }
 
@@ -619,7 +620,7 @@ fn a_client_with_another_clients_reports_is_found_if_the_sessions_are_known() {
     let sessions = [("CLIENT1", 1), ("CLIENT2", 2)];
     test_run.sessions =
         Some(sessions.iter().map(|(n, id)| ((*n).to_owned(), SessionId(*id))).collect::<Sessions>());
-    let verdict = test_run.assert_broken(&[NothingFalse], &["CLIENT2 (session 2) was told report 6"]);
+    let verdict = test_run.assert_broken(&[NothingFalse], &["CLIENT2 (session 2) received report 6"]);
     assert_eq!(verdict.count(NothingFalse), 5);
 }
 

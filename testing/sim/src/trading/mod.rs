@@ -12,7 +12,7 @@ use crate::plan::Plan;
 use crate::run::{Outcome, run_workload};
 use clients::Clients;
 use cluster::{AdminCommand, OperatorRequest};
-use wire::terms::OperatorAction;
+use wire::operators::OperatorAction;
 use wire::{Nanos, ReasonText};
 
 /// A simulated exchange.

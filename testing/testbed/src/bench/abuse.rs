@@ -140,7 +140,7 @@ pub(super) fn run(args: AbuseArgs, out: &mut dyn Write, shutdown: &Shutdown) -> 
             )?;
         }
     }
-    cluster.stop().context("the cluster did not stop well")?;
+    cluster.stop().context("the cluster did not shut down cleanly")?;
 
     writeln!(
         out,

@@ -20,7 +20,7 @@ pub struct ApprovalsArgs {
     /// Deposits, each of which needs two operators.
     #[arg(long, default_value_t = 20_000)]
     deposits: usize,
-    /// Deposits that are under way at once.
+    /// Deposits in flight.
     #[arg(long, default_value_t = 16)]
     connections: usize,
 }

@@ -58,7 +58,7 @@ pub(super) fn run(args: BurstArgs, out: &mut dyn Write, shutdown: &Shutdown) -> 
         Baseline::echo(&std::env::current_exe().context("cannot find the path of this program")?, priority)?;
     writeln!(
         out,
-        "{offered} requests a second for {seconds} s, engines run {}.{} % of the time, {ring} frames fit before them",
+        "{offered} requests a second for {seconds} s, engines run {}.{} % of the time, {ring} frames fit in their queue",
         share / 10,
         share % 10
     )?;
@@ -79,7 +79,7 @@ pub(super) fn run(args: BurstArgs, out: &mut dyn Write, shutdown: &Shutdown) -> 
         (report, echo.join().map_err(|_| anyhow::anyhow!("the thread that times the echo panicked")))
     });
     let (report, echo) = (report?, echo??);
-    cluster.stop().context("the cluster did not stop well")?;
+    cluster.stop().context("the cluster did not shut down cleanly")?;
     let answer_times = &report.answer_times;
     ensure!(!answer_times.refused.is_empty(), "nothing was rejected: offer more, or give engines less time");
 

@@ -87,7 +87,7 @@ fn measure(
         let amount = RunLength::Time(from_seconds(seconds));
         let plan = Plan { pace: Pace::Rate(rate), amount, seed: seed as u64, ..new };
         let report = load::run(&plan, shutdown, &mut |_| {})?;
-        anyhow::ensure!(report.is_clean(), "the load run did not end well:\n{report}");
+        anyhow::ensure!(report.is_clean(), "the load run had errors:\n{report}");
         Ok(report.latency)
     };
     let mut figures = <[Pairs; QUANTILES.len()]>::default();
@@ -107,6 +107,6 @@ fn measure(
         let last = figures[0].0.last().copied().unwrap_or_default();
         writeln!(out, "{durability}, pair {pair}: p50 {:.1} us (at once {:.1})", last.0, last.1)?;
     }
-    cluster.stop().context("the cluster did not stop well")?;
+    cluster.stop().context("the cluster did not shut down cleanly")?;
     Ok(figures)
 }

@@ -68,7 +68,7 @@ pub struct FailoverArgs {
     /// Pin the matching threads of the two engines to these cores, as in 2,3.
     #[arg(long, value_name = "CORES", value_delimiter = ',')]
     pin: Vec<usize>,
-    /// Time between two snapshots (`snapshot.every`, 1s or more). Kills during a snapshot are also reported apart.
+    /// Time between two snapshots (`snapshot.every`, 1s or more). Kills during a snapshot are also reported separately.
     #[arg(long, value_name = "TIME", value_parser = duration)]
     snapshots: Option<String>,
     /// Further lines of the cluster's configuration, such as '[engine]' and its keys.
@@ -452,7 +452,7 @@ fn write_table(results: &[TimeoutsResult], victim: Victim, out: &mut dyn Write) 
     let acknowledged: u64 = results.iter().map(|result| result.acknowledged).sum();
     writeln!(
         out,
-        "\n{acknowledged} acknowledged orders judged: none lost, none executed twice, no false report"
+        "\n{acknowledged} acknowledged orders checked: none lost, none executed twice, no false report"
     )?;
     goals.write(out)
 }

@@ -75,7 +75,7 @@ pub(super) fn run(runs: Runs, out: &mut dyn Write, shutdown: &Shutdown) -> anyho
             "pair {pair}: p50 {with:.1} us with {frozen} frozen, {without:.1} us without followers"
         )?;
     }
-    cluster.stop().context("the cluster did not stop well")?;
+    cluster.stop().context("the cluster did not shut down cleanly")?;
 
     writeln!(out, "\n{:<26}{:>12}{:>12}{:>12}", "medians", "followed", "alone", "ratio")?;
     for ((name, _), pairs) in QUANTILES.iter().zip(&figures) {
@@ -91,7 +91,7 @@ pub(super) fn run(runs: Runs, out: &mut dyn Write, shutdown: &Shutdown) -> anyho
     let millis = |quantile| delays.value_at_quantile(quantile) as f64 / 1e6;
     writeln!(
         out,
-        "\non the other site's disk after {:.1} ms (p50), {:.1} ms (p99): {} looks under load",
+        "\non the other site's disk after {:.1} ms (p50), {:.1} ms (p99): {} samples under load",
         millis(0.5),
         millis(0.99),
         delays.len()
@@ -123,6 +123,6 @@ fn drive_and_record_delay(
         }
         driving.join().map_err(|_| anyhow::anyhow!("the thread that drives the load panicked"))?
     })?;
-    ensure!(report.is_clean(), "the load run did not end well:\n{report}");
+    ensure!(report.is_clean(), "the load run had errors:\n{report}");
     Ok(report)
 }

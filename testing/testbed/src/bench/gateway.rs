@@ -76,7 +76,7 @@ pub(super) fn run(args: GatewayArgs, out: &mut dyn Write, shutdown: &Shutdown) -
         writeln!(out, "pair {pair}: p50 {:.1} us (echo {:.1})", last.0, last.1)?;
     }
     drop(echo);
-    cluster.stop().context("the cluster did not stop well")?;
+    cluster.stop().context("the cluster did not shut down cleanly")?;
     writeln!(out, "\n{:<26}{:>12}{:>12}{:>12}", "medians", "gateway", "TCP echo", "ratio")?;
     for ((name, _), pairs) in QUANTILES.iter().zip(&figures) {
         let name = format!("{name}, us");

@@ -133,8 +133,7 @@ pub(super) fn run(args: HistoryArgs, out: &mut dyn Write, shutdown: &Shutdown) -
             };
             pairs.0.push((payer.send((0..BULK).map(|at| first + at * step))?, payer.send_new()?));
         }
-        let (which, ratio) =
-            (if is_scattered { "from all over it" } else { "as they were sent" }, pairs.ratio());
+        let (which, ratio) = (if is_scattered { "scattered" } else { "as they were sent" }, pairs.ratio());
         writeln!(out, "{which}: {:.0} us, new ones {:.0} us", pairs.measured(), pairs.baseline())?;
         goals.add(Weight::Speed, name, format!("{ratio:.2}"), REPEAT_GOAL, ratio <= REPEAT_GOAL);
     }

@@ -41,7 +41,7 @@ use wire::Nanos;
 /// What to measure.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum Bench {
-    /// Latency from order to report through FIX, and the highest throughput, beside plain processes with the same hops.
+    /// Latency from order to report through FIX, and the highest throughput, beside a minimal program with the same hops.
     Latency(latency::LatencyArgs),
     /// Latency and throughput of clusters whose nodes share processes, beside plain echoes.
     Shapes(shapes::ShapesArgs),
@@ -88,7 +88,7 @@ pub enum Bench {
     /// Latency from order to report with nodes that follow the exchange, one of them frozen, and without any; and the delay at another
     /// site.
     Followers(Runs),
-    /// Memory, descriptors, threads and files of each process under a constant rate for an hour, and whether any of them grows without need.
+    /// Memory, descriptors, threads and files of each process under a constant rate for an hour, and whether any of them grows unexpectedly.
     Hour(hour::HourArgs),
     /// Frames per second of the sequenced stream alone, over multicast and over Aeron, beside plain datagrams.
     Stream(stream::StreamArgs),
@@ -158,7 +158,7 @@ const fn from_seconds(seconds: u64) -> Nanos {
 fn drive(plan: &Plan, shutdown: &Shutdown) -> anyhow::Result<Report> {
     let driven = std::thread::scope(|scope| scope.spawn(|| load::run(plan, shutdown, &mut |_| {})).join());
     let report = driven.map_err(|_| anyhow::anyhow!("the thread that drives the load panicked"))??;
-    anyhow::ensure!(report.is_clean(), "the load run did not end well:\n{report}");
+    anyhow::ensure!(report.is_clean(), "the load run had errors:\n{report}");
     Ok(report)
 }
 

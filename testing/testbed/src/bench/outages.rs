@@ -352,6 +352,6 @@ fn measure(shape: Shape, kills: usize, shutdown: &Shutdown) -> anyhow::Result<Ve
         rows
     })?;
     measured.wait_until_healthy()?;
-    measured.cluster.stop().context("the cluster did not stop well")?;
+    measured.cluster.stop().context("the cluster did not shut down cleanly")?;
     Ok(rows)
 }

@@ -53,7 +53,7 @@ struct Member {
 
 impl Member {
     fn log_on(gateway: SocketAddr, comp_id: &str, clock: Clock) -> anyhow::Result<Self> {
-        let SocketAddr::V4(gateway) = gateway else { bail!("{gateway} is no address of IPv4") };
+        let SocketAddr::V4(gateway) = gateway else { bail!("{gateway} is not an IPv4 address") };
         let stream = connect(gateway, Ipv4Addr::LOCALHOST, None)?;
         stream.set_read_timeout(Some(ANSWER_TIMEOUT))?;
         // No heartbeat comes between the answers.

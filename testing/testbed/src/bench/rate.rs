@@ -187,7 +187,7 @@ fn search(
         let Some(next) = search.next(rate, holds) else { break };
         rate = next;
     }
-    cluster.stop().context("the cluster did not stop well")?;
+    cluster.stop().context("the cluster did not shut down cleanly")?;
     Ok(search.sustained)
 }
 

@@ -43,7 +43,7 @@ pub(super) fn fill(
         ..Plan::new(gateways, clients, LocalPlan::default().instruments).with_accounts(configuration)
     };
     let report = load::run(&plan, shutdown, &mut |_| {})?;
-    ensure!(report.is_clean(), "filling the books did not end well:\n{report}");
+    ensure!(report.is_clean(), "filling the books had errors:\n{report}");
     writeln!(out, "{resting} orders rest")?;
     Ok(records)
 }

@@ -100,15 +100,14 @@ pub(super) fn run(args: SessionsArgs, out: &mut dyn Write, shutdown: &Shutdown) 
     let (mib, each) = (|bytes| bytes as f64 / f64::from(1 << 20), |bytes| bytes as f64 / f64::from(idle));
     writeln!(
         out,
-        "its process has {:.1} MiB, {:.1} before they logged on: {:.0} bytes more for each, {:.0} if all that it has is shared out (the kernel's for \
-         their sockets not counted)",
+        "its process has {:.1} MiB, {:.1} before they logged on: {:.0} bytes more for each, {:.0} each in total (without the kernel's socket buffers)",
         mib(after),
         mib(before),
         each(after.saturating_sub(before)),
         each(after)
     )?;
     drop(idle_clients);
-    cluster.stop().context("the cluster did not stop well")?;
+    cluster.stop().context("the cluster did not shut down cleanly")?;
 
     writeln!(out, "\n{:<26}{:>12}{:>12}{:>12}", "medians, us", "beside them", "alone", "ratio")?;
     for (name, quantile) in QUANTILES {

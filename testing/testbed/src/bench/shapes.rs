@@ -188,7 +188,10 @@ pub(super) fn run(args: &ShapesArgs, out: &mut dyn Write, shutdown: &Shutdown) -
             work.0.push((own.1, bare.1));
         }
         for measured in [Some(measured), other].into_iter().flatten() {
-            measured.cluster.stop().with_context(|| format!("{}: did not stop well", measured.name))?;
+            measured
+                .cluster
+                .stop()
+                .with_context(|| format!("{}: did not shut down cleanly", measured.name))?;
         }
         writeln!(out, "\n{name:<28}{:>12}{:>12}{:>12}", "lockstep", "baseline", "ratio")?;
         let latency =

@@ -67,7 +67,7 @@ pub(super) fn run(args: SnapshotArgs, out: &mut dyn Write, shutdown: &Shutdown) 
             let thread = ThreadConfig { priority, ..new.thread };
             let plan = Plan { pace: Pace::Rate(rate), amount, seed: seed as u64, thread, ..new };
             let report = load::run(&plan, shutdown, &mut |_| {})?;
-            ensure!(report.is_clean(), "the load run did not end well:\n{report}");
+            ensure!(report.is_clean(), "the load run had errors:\n{report}");
             Ok(report.latency)
         };
         let quiet = drive(2 * pair)?;
@@ -92,7 +92,7 @@ pub(super) fn run(args: SnapshotArgs, out: &mut dyn Write, shutdown: &Shutdown) 
         )?;
         snapshots.push(snapshot);
     }
-    cluster.stop().context("the cluster did not stop well")?;
+    cluster.stop().context("the cluster did not shut down cleanly")?;
 
     snapshots.sort_by_key(|snapshot| snapshot.took);
     let median = snapshots[snapshots.len() / 2];

@@ -207,7 +207,7 @@ fn over_binary(args: &TransfersArgs, out: &mut dyn Write, shutdown: &Shutdown) -
         "\nThe last four are for one transfer: CPU time of the cluster, of its busiest thread and of the client; bytes written."
     )?;
     drop(payers);
-    measured.cluster.stop().context("the cluster did not stop well")
+    measured.cluster.stop().context("the cluster did not shut down cleanly")
 }
 
 /// Runs transfers, and asks a web node ten times a second for the position that was just answered. Writes a line every ten seconds.
@@ -290,7 +290,7 @@ fn over_http(args: &TransfersArgs, out: &mut dyn Write, shutdown: &Shutdown) -> 
         let (measured, baseline, ratio) = (pairs.measured(), pairs.baseline(), pairs.ratio());
         writeln!(out, "{:<42}{measured:>14.0}{baseline:>12.0}{ratio:>12.2}", format!("{name}, us"))?;
     }
-    measured.cluster.stop().context("the cluster did not stop well")
+    measured.cluster.stop().context("the cluster did not shut down cleanly")
 }
 
 fn transfer_over_http(

@@ -50,7 +50,7 @@ impl Venue {
     }
 
     pub(super) fn stop(self) -> anyhow::Result<()> {
-        self.cluster.stop().context("the cluster did not stop well")
+        self.cluster.stop().context("the cluster did not shut down cleanly")
     }
 }
 

@@ -32,10 +32,10 @@ pub struct WalletArgs {
     /// Accounts of each cluster.
     #[arg(long, default_value_t = 10_000)]
     accounts: usize,
-    /// The most clusters.
+    /// The maximum number of clusters.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=3))]
     clusters: u8,
-    /// So many of 100 transfers go to another cluster, if there is one.
+    /// The percentage of transfers that go to another cluster, if there is one.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(0..=100))]
     between: u32,
     /// Connections to each cluster, each with one batch at a time.

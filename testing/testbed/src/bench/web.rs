@@ -135,7 +135,7 @@ pub(super) fn run(args: WebArgs, out: &mut dyn Write, shutdown: &Shutdown) -> an
     if room > 0 {
         listen(out, clock, (http, api), room, &cluster)?;
     }
-    cluster.stop().context("the cluster did not stop well")
+    cluster.stop().context("the cluster did not shut down cleanly")
 }
 
 const ORDER: &str = r#"{"symbol":"AMZN","side":"buy","price":"1.00","quantity":"1"}"#;

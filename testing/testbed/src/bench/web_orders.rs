@@ -17,6 +17,8 @@ const ORDER: &str = r#"{"symbol":"AMZN","side":"buy","price":"1.00","quantity":"
 /// Orders without an answer, however they are sent.
 const IN_FLIGHT: usize = 100;
 const BATCH: usize = 20;
+/// The orders rest, so the engines need room for this many a second.
+const MAX_RATE: u64 = 200_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 enum Channel {
@@ -31,7 +33,7 @@ pub struct WebOrdersArgs {
     /// Runs, each with a new cluster; the result is the median.
     #[arg(long, default_value_t = 3)]
     runs: usize,
-    /// Seconds of each run. The orders rest, and an engine holds a million.
+    /// Seconds of each run.
     #[arg(long, default_value_t = 5)]
     seconds: u64,
     /// How the orders are sent.
@@ -82,7 +84,8 @@ fn stream(api: SocketAddrV4, clock: Clock, until: Nanos) -> anyhow::Result<usize
 /// Orders a second, and the microseconds for each in the web node and in its busiest thread.
 fn measure(channel: Channel, seconds: u64, binaries: &Path, shutdown: &Shutdown) -> anyhow::Result<[f64; 3]> {
     let directory = temporary_directory()?;
-    let more = "[web]\nmax_rate = 4000000000\nmax_key_rate = 4000000000\n".to_owned();
+    let more = "[web]\nmax_rate = 4000000000\nmax_key_rate = 4000000000\n".to_owned()
+        + &super::resting::limits(seconds * MAX_RATE);
     let plan = LocalPlan { webs: 1, event_journals: 2, more, ..LocalPlan::of(Shape::ThreeHosts) };
     let configuration = Configuration::load(&plan.write(directory.path())?)?;
     let api = configuration.nodes_of(Role::Web).find_map(|web| web.api).context("a web node is planned")?;

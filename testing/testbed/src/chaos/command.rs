@@ -52,10 +52,10 @@ pub struct ChaosArgs {
     /// FIX sessions.
     #[arg(long, default_value_t = 4)]
     sessions: usize,
-    /// Gateways; one in each shared process at the least.
+    /// Gateways; at least one in each shared process.
     #[arg(long, default_value_t = 2)]
     gateways: usize,
-    /// Which nodes share a process; by default none, but for `kill-host`.
+    /// Which nodes share a process; by default none, except for `kill-host`.
     #[arg(long, value_enum)]
     shape: Option<Shape>,
     /// The cluster has the key in this file (`network.key`).
@@ -118,9 +118,9 @@ impl ChaosArgs {
                 )
             }
             (_, Some(Requirement::Machine | Requirement::OtherRelease)) if in_lab => {
-                bail!("what it needs is this machine's own, not a lab's: leave out --lab")
+                bail!("this scenario does not run in a lab: leave out --lab")
             }
-            (_, Some(Requirement::Lab)) if !in_lab => bail!("only in a lab can links be cut: add --lab"),
+            (_, Some(Requirement::Lab)) if !in_lab => bail!("cutting links needs a lab: add --lab"),
             (_, Some(Requirement::Disk)) if self.disk.is_none() => {
                 bail!("a logger needs a small disk of its own for that: scripts/chaos gives it one")
             }
@@ -304,7 +304,7 @@ impl ChaosArgs {
         };
         let gateways = faults.iter().map(|fault: &Fault| fault.count(Role::Gateway)).max().unwrap_or(0);
         let configured = configuration.nodes_of(Role::Gateway).count();
-        ensure!(gateways <= configured, "two gateways are to be harmed at once: there must be two");
+        ensure!(gateways <= configured, "this scenario kills two gateways at once: add --gateways 2");
         // `10m` stands for ten minutes, which durations in the configuration write as `10min`.
         let in_full = |time: &String| if time.ends_with('m') { format!("{time}in") } else { time.clone() };
         let duration = self.lasting.as_ref().map(|time| quantity::parse_duration(&in_full(time)));

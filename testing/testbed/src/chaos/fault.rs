@@ -175,7 +175,7 @@ impl Injection {
             }
             Selector::Active(roles) => roles.iter().map(|role| role.name()).collect::<Vec<_>>().join("+"),
             Selector::Node(name) => name.clone(),
-            Selector::Random => "some by lot".to_owned(),
+            Selector::Random => "random nodes".to_owned(),
         };
         format!("{} {nodes}", self.kind.word())
     }

@@ -91,7 +91,8 @@ impl Selection<'_> {
                 _ => {}
             }
             let is_free = |node: &&&NodeEntry| !struck.iter().chain(&targets).any(|one| one.id == node.id);
-            let node = nodes.iter().find(is_free).with_context(|| format!("no {role} is left to strike"))?;
+            let node =
+                nodes.iter().find(is_free).with_context(|| format!("no {role} is left for the fault"))?;
             targets.push(Target::new(node, kind));
         }
         Ok(targets)

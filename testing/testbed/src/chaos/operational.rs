@@ -244,7 +244,7 @@ impl Rounds<'_> {
         let takeovers = self.term().0.saturating_sub(before.0);
         ensure!(
             takeovers <= MAX_TAKEOVERS,
-            "engines that were well took over from each other {takeovers} times in {} s",
+            "healthy engines took over from each other {takeovers} times in {} s",
             FAULT_TIME.0 / Nanos::SECOND.0
         );
         Ok(())
@@ -328,7 +328,7 @@ impl Rounds<'_> {
     ) -> anyhow::Result<PathBuf> {
         let path = &self.cluster.configuration().path;
         let text = fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
-        let mut file: Table = text.parse().context("the configuration is no TOML")?;
+        let mut file: Table = text.parse().context("the configuration is not valid TOML")?;
         change(&mut file, path)?;
         let other = path.with_file_name(format!("cluster-{name}.toml"));
         let text = toml::to_string(&file).context("the configuration cannot be written")?;

@@ -126,7 +126,7 @@ impl PowerCuts {
         cluster.wait_until_ready(shutdown)?;
         let mut load = BackgroundLoad::start(self.load_plan(configuration, &before, number)?)?;
         let load_time = Nanos(rng.random_range(LOAD_TIME.0.0..=LOAD_TIME.1.0));
-        self.wait(clock, "requests to be carried out", shutdown, || {
+        self.wait(clock, "requests to be executed", shutdown, || {
             poll(&mut cluster, &mut load)?;
             Ok(load.newest_executed() > Nanos(0))
         })?;
@@ -154,7 +154,7 @@ impl PowerCuts {
         cluster.wait_until_ready(shutdown)?;
         let mut load =
             BackgroundLoad::start(self.load_plan(configuration, &after, number + self.times * 2)?)?;
-        let resumed = self.wait(clock, "requests to be carried out again", shutdown, || {
+        let resumed = self.wait(clock, "requests to be executed again", shutdown, || {
             poll(&mut cluster, &mut load)?;
             Ok(load.newest_executed() > undone)
         })?;
@@ -163,7 +163,7 @@ impl PowerCuts {
             health::missing(configuration, cluster.board(), &EndedProcesses::new(), sessions, clock.now())
         };
         let healthy = self
-            .wait(clock, "all to be well", shutdown, || {
+            .wait(clock, "the cluster to be healthy", shutdown, || {
                 poll(&mut cluster, &mut load)?;
                 Ok(missing(&cluster).is_empty())
             })
@@ -172,7 +172,7 @@ impl PowerCuts {
         let second = load.finish()?;
         rounds::settle(&mut cluster, self.patience, shutdown)?;
         let engines_agree = cluster.board().disagreement().is_none() && cluster.board().agreed().is_some();
-        cluster.stop().context("the cluster did not stop well")?;
+        cluster.stop().context("the cluster did not shut down cleanly")?;
 
         let round = Round {
             number,
@@ -196,7 +196,7 @@ impl PowerCuts {
         let client_violations =
             loads.iter().map(|load| load.violation_count + load.duplicates_of_exec_id).sum();
         for violation in loads.iter().flat_map(|load| &load.violations) {
-            writeln!(notes, "    | a client holds what cannot be: {violation}")?;
+            writeln!(notes, "    | a client has an invalid report: {violation}")?;
         }
         Ok(PowerCut {
             durability,
@@ -331,7 +331,7 @@ impl PowerCut {
         let ms = |from: Nanos, to: Nanos| to.since(from).0 / Nanos::MILLI.0;
         let counts = &self.verdict.counts;
         format!(
-            "{:<18} carried out again after {:>5} ms, all well after {:>5} ms; of {} acknowledged orders {} lost, of {} reports {}\n{}",
+            "{:<18} serving again after {:>5} ms, healthy after {:>5} ms; of {} acknowledged orders {} lost, of {} reports {}\n{}",
             Self::name(self.durability),
             ms(round.began, round.resumed),
             ms(round.began, round.healthy),

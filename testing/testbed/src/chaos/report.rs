@@ -46,7 +46,7 @@ impl SortedTimes {
 /// The lines above the rows of a table.
 pub(super) fn table_head(failover: Nanos) -> String {
     let ms = failover.0 / Nanos::MILLI.0;
-    let mut head = format!("milliseconds; a silent node is missed after {ms} ms (timing.failover)\n");
+    let mut head = format!("milliseconds; a silent node times out after {ms} ms (timing.failover)\n");
     let heads = ["gap for clients", "after detection", "after decision", "gap at return", "all well"];
     // Writing to a string does not fail.
     let _ = write!(head, "{:<FAULT_WIDTH$}{:>6}", "", "");

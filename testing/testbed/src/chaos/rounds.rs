@@ -195,7 +195,7 @@ impl<'a> Rounds<'a> {
             if number.is_multiple_of(settings.report_every) {
                 writeln!(
                     out,
-                    "round {number:>3}{of}  {:<40} carried out again after {:>5} ms, all well after {:>5} ms",
+                    "round {number:>3}{of}  {:<40} serving again after {:>5} ms, healthy after {:>5} ms",
                     round.words(),
                     ms(round.began, round.resumed),
                     ms(round.began, round.healthy),
@@ -394,7 +394,7 @@ impl<'a> Rounds<'a> {
             if now.since(began) >= self.settings.patience {
                 let unhealthy = self.missing();
                 anyhow::bail!(
-                    "waited {} s for {what}: {}; of the cluster is missing: {}\n{}",
+                    "waited {} s for {what}: {}; the cluster's problems: {}\n{}",
                     self.settings.patience.0 / Nanos::SECOND.0,
                     missing.join("; "),
                     if unhealthy.is_empty() { "nothing".to_owned() } else { unhealthy.join("; ") },
@@ -411,10 +411,10 @@ impl<'a> Rounds<'a> {
         after: Nanos,
         mut other: impl FnMut(&Self) -> Vec<String>,
     ) -> anyhow::Result<Nanos> {
-        self.wait("requests to be carried out again", |rounds| {
+        self.wait("requests to be executed again", |rounds| {
             let mut missing = other(rounds);
             if rounds.load.newest_executed() <= after {
-                missing.push("no request that was sent since is carried out".to_owned());
+                missing.push("no later request was executed".to_owned());
             }
             missing
         })
@@ -428,13 +428,13 @@ impl<'a> Rounds<'a> {
     /// Waits until the cluster is healthy and stays so for [`HEALTHY_FOR`]. Gives the beginning of that time.
     fn wait_until_healthy(&mut self) -> anyhow::Result<Nanos> {
         let mut since = None;
-        self.wait("all to be well again", |rounds| {
+        self.wait("the cluster to be healthy again", |rounds| {
             let mut missing = rounds.missing();
             let now = rounds.clock.now();
             if missing.is_empty() {
                 let since = *since.get_or_insert(now);
                 if now.since(since) < HEALTHY_FOR {
-                    missing.push("it has only just become well".to_owned());
+                    missing.push("it has only just recovered".to_owned());
                 }
             } else {
                 since = None;
@@ -459,7 +459,7 @@ pub fn settle(cluster: &mut dyn TestCluster, patience: Nanos, shutdown: &Shutdow
         ensure!(!shutdown.requested(), "stopped");
         ensure!(
             clock.now().since(began) < patience,
-            "waited {} s for everyone to have everything: {}",
+            "waited {} s for all nodes to catch up: {}",
             patience.0 / Nanos::SECOND.0,
             missing.join("; ")
         );

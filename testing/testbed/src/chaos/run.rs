@@ -62,7 +62,7 @@ pub fn run(
         note(rounds::settle(&mut *cluster, SETTLE_TIMEOUT.min(settings.patience), shutdown));
     }
     let engines_agree = cluster.board().disagreement().is_none() && cluster.board().agreed().is_some();
-    note(cluster.stop().context("the cluster did not stop well"));
+    note(cluster.stop().context("the cluster did not shut down cleanly"));
     note(settings.disk.as_ref().map_or(Ok(()), SmallDisk::move_out));
 
     let clients = settings.earlier_records.iter().cloned().chain([directory.to_owned()]).collect();

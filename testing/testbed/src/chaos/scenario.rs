@@ -44,7 +44,7 @@ pub enum Scenario {
     KillPublisher,
     /// Kill the relay, while the other site is killed and restarted at random: clients notice nothing, and the copy there equals the log.
     KillRelay,
-    /// Stop the leading sequencer's process where it stands, and let it continue when another one may lead.
+    /// Freeze the leading sequencer's process, and let it continue when another one may lead.
     FreezeSequencer,
     /// The same with a logger.
     FreezeLogger,
@@ -83,7 +83,7 @@ pub enum Scenario {
     RecreateInterface,
     /// Start two loggers once with empty directories, put their former ones back, and kill the third.
     OldDirectories,
-    /// Lose two loggers for good while the sequencer runs, and have an operator continue without them.
+    /// Lose two loggers permanently while the sequencer runs, and have an operator continue without them.
     GiveUpLoggers,
     /// Start the warm engine with another limit in its configuration: it continues with that of the exchange.
     OtherLimits,
@@ -104,7 +104,7 @@ pub enum Scenario {
     /// Transfer money in and between two clusters, and kill a node of each role with a coordinator: after each kill the books of both agree,
     /// and in the end every balance is right.
     Wallet,
-    /// Each of the others in turn, on a cluster of its own, and a table of what came of them.
+    /// Each of the others in turn, on a cluster of its own, and a table of the results.
     All,
 }
 

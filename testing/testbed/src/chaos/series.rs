@@ -20,7 +20,7 @@ use toml::{Table, Value};
 use wire::Nanos;
 
 /// The lines above the rows of the table.
-const TABLE_HEAD: &str = "                            gap for clients      all well after\n\
+const TABLE_HEAD: &str = "                            gap for clients       healthy after\n\
 scenario            rounds      p50      max      p50      max  verdict";
 
 /// What came of a scenario: a row of the table. The process of the scenario writes it into a file, from which the table is made.
@@ -196,16 +196,12 @@ impl Series {
             writeln!(out, "{:<18} see {}", "", output.display())?;
             failed.push(name);
         }
-        let why = if self.lab {
-            "what they need is this machine's own, not a lab's"
-        } else {
-            "they need a lab: add --lab"
-        };
+        let why = if self.lab { "they do not run in a lab" } else { "they need a lab: add --lab" };
         writeln!(out, "\nleft out ({why}): {}", skipped.join(", "))?;
         if !failed.is_empty() {
             bail!("failed: {}", failed.join(", "));
         }
-        ensure!(kept > 0, "nothing was played: this machine can play none of them, for the reasons above");
+        ensure!(kept > 0, "no scenario can run on this machine, for the reasons above");
         writeln!(out, "every guarantee held in {kept} scenarios")?;
         Ok(())
     }
@@ -257,7 +253,7 @@ impl Series {
 /// The last line of a scenario's output: why it failed or was skipped.
 fn last_line(output: &Path) -> String {
     let text = std::fs::read_to_string(output).unwrap_or_default();
-    text.lines().rfind(|line| !line.trim().is_empty()).unwrap_or("it said nothing").to_owned()
+    text.lines().rfind(|line| !line.trim().is_empty()).unwrap_or("it printed nothing").to_owned()
 }
 
 #[cfg(test)]

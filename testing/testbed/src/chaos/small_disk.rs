@@ -33,7 +33,7 @@ impl SmallDisk {
         let bytes = size.f_blocks.saturating_mul(size.f_frsize);
         ensure!(
             bytes <= MAX_DISK_BYTES,
-            "{} lies on a disk of {} MiB: --disk is to be filled, so give it a small one of its own",
+            "{} is on a disk of {} MiB: the test fills --disk, so give it a small disk",
             disk.display(),
             bytes >> 20
         );

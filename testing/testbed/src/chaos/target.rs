@@ -20,7 +20,7 @@ pub enum Direction {
 }
 
 const NEEDS_LAB: &str = "there are no links between processes of one machine: that needs a lab (--lab)";
-const NEEDS_LOCAL_PROCESSES: &str = "this is played by processes of one machine: leave out --lab";
+const NEEDS_LOCAL_PROCESSES: &str = "this scenario does not run in a lab: leave out --lab";
 
 /// A running cluster whose nodes faults can be injected into.
 pub trait TestCluster {

@@ -40,7 +40,7 @@ fn address(last: u8) -> Ipv4Addr {
 
 fn section<'a>(file: &'a mut Table, name: &str) -> anyhow::Result<&'a mut Table> {
     let section = file.entry(name).or_insert_with(|| Value::Table(Table::new()));
-    section.as_table_mut().with_context(|| format!("{name} is no section"))
+    section.as_table_mut().with_context(|| format!("{name} is not a section"))
 }
 
 /// Gives each `[[node]]` of a configuration the address of a host of its own, and keeps its ports. Every value of a node that is
@@ -49,13 +49,13 @@ fn section<'a>(file: &'a mut Table, name: &str) -> anyhow::Result<&'a mut Table>
 ///
 /// Gives the new text and the hosts, in the order of the file, the client's last.
 pub fn for_lab(text: &str) -> anyhow::Result<(String, Vec<Host>)> {
-    let mut file: Table = text.parse().context("the configuration is no TOML")?;
+    let mut file: Table = text.parse().context("the configuration is not valid TOML")?;
     let mut hosts = Vec::new();
     let nodes = file.get_mut("node").and_then(Value::as_array_mut).context("there is no [[node]]")?;
     for (at, node) in nodes.iter_mut().enumerate() {
         let last = u8::try_from(at + 1).ok().filter(|last| *last < CLIENT_OCTET);
         let host = address(last.with_context(|| format!("a lab has room for {} nodes", CLIENT_OCTET - 1))?);
-        let node = node.as_table_mut().context("[[node]] is no table")?;
+        let node = node.as_table_mut().context("[[node]] is not a table")?;
         for value in node.iter_mut().map(|(_, value)| value) {
             let address = value.as_str().and_then(|text| text.parse::<SocketAddrV4>().ok());
             // Groups, such as a publisher's, stay the same.
@@ -69,7 +69,7 @@ pub fn for_lab(text: &str) -> anyhow::Result<(String, Vec<Host>)> {
         };
         let (name, role) = (field("name")?, field("role")?);
         let reserved = [CLIENT_NAME, SWITCH_NAME, ALL_NODES_NAME].contains(&name.as_str());
-        anyhow::ensure!(!reserved, "a lab calls something else \"{name}\": name the node otherwise");
+        anyhow::ensure!(!reserved, "a lab calls something else \"{name}\": rename the node");
         hosts.push(Host { name, role, address: host });
     }
     hosts.push(Host {

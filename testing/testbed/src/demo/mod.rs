@@ -161,7 +161,7 @@ pub fn run(args: &DemoArgs) -> anyhow::Result<()> {
     let table = cluster.board().table(clock.now());
     let (agreed, disagreement) = (cluster.board().agreed(), cluster.board().disagreement());
     let compared = cluster.board().compared();
-    cluster.stop().context("the cluster did not stop well")?;
+    cluster.stop().context("the cluster did not shut down cleanly")?;
 
     writeln!(out, "\n{report}")?;
     if args.loss.is_some() {

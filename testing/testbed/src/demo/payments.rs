@@ -72,7 +72,7 @@ fn write_table(out: &mut dyn Write, report: &PaymentReport) -> anyhow::Result<()
     writeln!(
         out,
         "\nkilled: {}\n{} buyers left without paying; {} checkouts of an unknown seller failed before anyone paid\n\
-         {} payments needed an operator, {} more were hurried by one; {} s\n",
+         {} payments needed an operator, {} more were resent early by one; {} s\n",
         killed.join(", "),
         report.left,
         report.turned_away,
@@ -90,7 +90,7 @@ fn write_table(out: &mut dyn Write, report: &PaymentReport) -> anyhow::Result<()
         row(&format!("  {name}"), Some(share.count), share.cents)?;
     }
     row("  not explained", None, not_moved)?;
-    row("whose it is, by the cluster's ledger", None, report.balance)?;
+    row("balances in the cluster's ledger", None, report.balance)?;
     for (name, cents) in &report.owners {
         row(&format!("  {name}"), None, *cents)?;
     }

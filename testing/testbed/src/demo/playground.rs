@@ -89,7 +89,7 @@ pub(super) fn run(
     }
     writeln!(stdout(), "stopping")?;
     if let Ok(Err(error)) = driving.join() {
-        tracing::warn!("the order flow did not end well: {error:#}");
+        tracing::warn!("the order flow had errors: {error:#}");
     }
-    cluster.stop().context("the cluster did not stop well")
+    cluster.stop().context("the cluster did not shut down cleanly")
 }

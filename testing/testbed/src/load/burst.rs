@@ -79,7 +79,7 @@ impl Burst {
                 ..new
             };
             let report = load::run(&plan, shutdown, &mut |_| {})?;
-            ensure!(report.is_clean(), "the load run did not end well:\n{report}");
+            ensure!(report.is_clean(), "the load run had errors:\n{report}");
             Ok(report)
         };
         // The thread that stops the engines must not wait for them.

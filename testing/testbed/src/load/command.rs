@@ -80,7 +80,7 @@ pub fn load(args: &LoadArgs) -> anyhow::Result<()> {
     let plan = Plan { passwords, files, shape, ..args.drive.plan(&configuration, clients) };
     let report = args.drive.run_plan(&plan, &shutdown)?;
     writeln!(launcher::stdout(), "\n{report}")?;
-    anyhow::ensure!(report.is_clean(), "the run did not end well: see the report");
+    anyhow::ensure!(report.is_clean(), "the run had errors: see the report");
     Ok(())
 }
 

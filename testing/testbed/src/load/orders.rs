@@ -591,7 +591,7 @@ impl Orders {
         let qty = self.records[record.terms as usize].request.qty;
         let (Some(cum), Some(leaves)) = (report.cum_qty, report.leaves_qty) else {
             return self
-                .add_violation(report, format_args!("CumQty or LeavesQty is missing or no whole number"));
+                .add_violation(report, format_args!("CumQty or LeavesQty is missing or not an integer"));
         };
         if cum != record.cum_qty {
             self.add_violation(

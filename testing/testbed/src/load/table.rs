@@ -29,7 +29,7 @@ pub enum TableError {
         remedy: &'static str,
     },
     /// A line is longer than any line of a table.
-    #[error("a line has more than {LONGEST_LINE} characters: this is no table")]
+    #[error("a line has more than {LONGEST_LINE} characters: this is not a table")]
     LineTooLong,
 }
 
@@ -189,7 +189,7 @@ fn refuse_other_forms(head: &[u8]) -> Result<(), TableError> {
     }
     if head.contains(&0) {
         // Such as UTF-16, which Excel calls "Unicode text".
-        return Err(TableError::Form { form: "no text in UTF-8", remedy: "save it as CSV in UTF-8" });
+        return Err(TableError::Form { form: "not UTF-8 text", remedy: "save it as CSV in UTF-8" });
     }
     Ok(())
 }

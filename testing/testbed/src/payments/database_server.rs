@@ -55,7 +55,7 @@ impl DatabaseServer {
             .args(["--username=postgres", "--auth=trust", "--no-sync", "-D", "data"])
             .status()
             .context("cannot run initdb")?;
-        ensure!(created.success(), "initdb ends with {created}");
+        ensure!(created.success(), "initdb exited with {created}");
         let process = Self::spawn(&programs, home.path())?;
         let server = Self { programs, home, process };
         server.wait_until_open()?;

@@ -274,7 +274,7 @@ fn wait_until(
     let until = cluster.clock().now().saturating_add(PATIENCE);
     while !is_so(cluster) {
         cluster.poll()?;
-        ensure!(cluster.clock().now() < until, "not in time: {what}");
+        ensure!(cluster.clock().now() < until, "timed out waiting until {what}");
         std::thread::park_timeout(POLL_INTERVAL);
     }
     Ok(())
@@ -305,7 +305,7 @@ impl Chaos<'_, '_> {
             let ends = || is_over() && first.is_empty();
             self.wait(cluster, services, shop, pause, &ends, shutdown)?;
             if first.is_empty() && shop.is_nearly_done() {
-                self.progress.line(&format!("{}; the last ones pay in quiet", shop.words()))?;
+                self.progress.line(&format!("{}; no more kills for the last ones", shop.words()))?;
                 return self.wait(cluster, services, shop, LAST_BUYERS_PATIENCE, is_over, shutdown);
             }
             let victim = if first.is_empty() {

@@ -9,7 +9,7 @@ const UNITS_PER_CENT: i128 = 10_000;
 
 pub(super) fn cents(text: &str) -> anyhow::Result<i64> {
     let units = fix::amount::parse(text.as_bytes(), DECIMALS).with_context(|| format!("{text:?}"))?;
-    ensure!(units % UNITS_PER_CENT == 0, "{text} is no whole number of cents");
+    ensure!(units % UNITS_PER_CENT == 0, "{text} is not a whole number of cents");
     Ok(i64::try_from(units / UNITS_PER_CENT)?)
 }
 

@@ -268,7 +268,7 @@ impl<'a> WalletClient<'a> {
         self.wallets.expected[at].fetch_add(more, Ordering::AcqRel);
     }
 
-    /// Sends a request that is executed or refused for lack of money. Some are repeated, and must get the same answer; then
+    /// Sends a request that is executed or rejected for insufficient funds. Some are repeated, and must get the same answer; then
     /// another request with the same id is refused.
     fn execute(&mut self, cluster: usize, path: &str, body: &Value) -> anyhow::Result<bool> {
         let answer = self.request(cluster, "POST", path, body)?;

@@ -100,7 +100,7 @@ impl WalletReport {
         let has_others = !self.comparison.is_empty();
         writeln!(
             out,
-            "\n{} requests executed, {} refused for lack of money, {} repeated with the same answer",
+            "\n{} requests executed, {} rejected for insufficient funds, {} repeated with the same answer",
             self.executed, self.refused, self.repeated
         )?;
         if has_others {
@@ -115,7 +115,7 @@ impl WalletReport {
         let longest = self.killed.iter().map(|kill| kill.longest).max().unwrap_or_default();
         writeln!(
             out,
-            "{} requests were sent again for want of an answer; the longest took {} ms\n",
+            "{} requests timed out and were retried; the longest took {} ms\n",
             self.retried,
             longest.0 / Nanos::MILLI.0
         )?;

@@ -322,7 +322,7 @@ impl Demo {
             status = self.process.try_wait().unwrap();
             status.is_some()
         });
-        assert!(status.unwrap().success(), "the demo did not end well: {status:?}");
+        assert!(status.unwrap().success(), "the demo had errors: {status:?}");
     }
 }
 

@@ -65,6 +65,8 @@ impl Server {
         }
         let mut postgres = unprivileged(&programs.join("postgres"));
         postgres
+            // A killed server would leave its files in /dev/shm.
+            .args(["-c", "dynamic_shared_memory_type=mmap"])
             .args(["-c", "listen_addresses=", "-p", &port.to_string()])
             .args(settings.iter().flat_map(|setting| ["-c", setting]))
             .arg("-k")

@@ -43,7 +43,7 @@ export interface Instruction extends Omit<Form, 'send'> {
   onDone?: (outcome: Outcome) => void;
 }
 
-const REASON: Field = { name: 'reason', label: 'Reason', maxLength: 32, hint: 'For the audit trail: up to 32 characters of ASCII.' };
+const REASON: Field = { name: 'reason', label: 'Reason', maxLength: 32, hint: 'For the audit trail: up to 32 ASCII characters.' };
 
 export function instruct({ path, body, secretName = 'token', onDone, fields = [], ...form }: Instruction) {
   const send = async (values: Values): Promise<Child[] | void> => {

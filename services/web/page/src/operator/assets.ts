@@ -57,7 +57,7 @@ function checkTotals() {
 
 const NEW_ASSET: Field[] = [
   { name: 'code', label: 'Code', maxLength: 8 },
-  { name: 'decimals', label: 'Decimals', kind: 'integer', hint: 'Up to 18, and fixed for good. A quote asset needs those of a price and a quantity together.' },
+  { name: 'decimals', label: 'Decimals', kind: 'integer', hint: 'Up to 18, and cannot be changed later. A quote asset needs those of a price and a quantity together.' },
 ];
 
 export async function assets() {

@@ -72,7 +72,7 @@ function buttons({ symbol, phase, ticks, lot, feeTiers, minimumValue, delisted }
   const edited = (values: Values) => ({ symbol, ...Object.fromEntries(Object.entries(values).filter(([name, value]) => JSON.stringify(value) !== JSON.stringify(present[name]))) });
   return [
     ...phaseButtons(symbol, phase),
-    action('Change', symbol, { path, body: edited, fields: terms, about: 'Open orders keep their prices, places and fees.' }),
+    action('Change', symbol, { path, body: edited, fields: terms, about: 'Open orders keep their prices, priority and fees.' }),
     action('Reference', symbol, { title: `Set the reference price of ${symbol}`, submit: 'Set', path: 'instruments/reference', body: { symbol }, fields: [{ name: 'price', label: 'Price', kind: 'decimal' }] }),
     action('Cancel orders', `in ${symbol}`, { path: 'orders/cancel', body: { symbol }, about: 'All open orders of all participants are cancelled.', isDangerous: true }),
     action('Delist', symbol, { path, body: { symbol, delisted: true }, about: 'Its orders are cancelled, and it is closed.', isDangerous: true }),

@@ -20,7 +20,7 @@ interface Participant {
   feeTier: number;
 }
 
-const AMOUNTS = [['orderQuantity', 'Order quantity'], ['orderValue', 'Order value'], ['position', 'Position'], ['dayVolume', 'Volume of a day']] as const;
+const AMOUNTS = [['orderQuantity', 'Order quantity'], ['orderValue', 'Order value'], ['position', 'Position'], ['dayVolume', 'Daily volume']] as const;
 type Limits = { symbol: string | null; permission: string; openOrders: number | null } & Record<(typeof AMOUNTS)[number][0], string | null>;
 
 interface Account extends Holdings {
@@ -38,7 +38,7 @@ interface Details extends Participant {
 }
 
 const VERIFICATION: Field = { name: 'verification', label: 'Verification', options: ['pending', 'verified', 'suspended'], hint: 'Only a verified participant trades and pays.' };
-const ACCOUNT: Field = { name: 'account', label: 'Account name', hint: 'Unique, such as users:4711. The log keeps it for good, so use no personal data.' };
+const ACCOUNT: Field = { name: 'account', label: 'Account name', hint: 'Unique, such as users:4711. The log keeps it forever, so use no personal data.' };
 const KINDS = { pending: 'warning', verified: 'good', suspended: 'bad', allowed: 'good', stopped: 'bad' } as const;
 
 const STATE_TITLES = ['Verification', 'Trading', '>Fee tier'];
@@ -108,7 +108,7 @@ function accountRow({ id: account, number, status, balances, positions }: Accoun
     ...positions.map(({ symbol, quantity: held, withheld }) => `${decimal(held)} ${symbol}${reserved(withheld)}`),
   ];
   const fields: Field[] = [
-    { name: 'status', label: 'Status', options: ['open', 'receiveOnly', 'frozen', 'closed'], value: status, hint: 'Closed is for good. Open orders stay.' },
+    { name: 'status', label: 'Status', options: ['open', 'receiveOnly', 'frozen', 'closed'], value: status, hint: 'Closing is permanent. Open orders stay.' },
     { name: 'overdraft', label: 'Overdraft', options: [['', 'as before'], 'allowed', 'refused'], isOptional: true, convert: (text) => text === 'allowed' },
   ];
   const buttons = actions(

@@ -1,4 +1,4 @@
-//! `lockstep bench hour`: a cluster under a constant rate for a long time, and whether anything grows without need.
+//! `lockstep bench hour`: a cluster under a constant rate for a long time, and whether anything grows unexpectedly.
 //!
 //! | module | what it holds |
 //! |---|---|
@@ -121,7 +121,7 @@ pub(super) fn run(args: &HourArgs, out: &mut dyn Write, shutdown: &Shutdown) -> 
             Plan { amount: RunLength::Time(from_seconds(60 * length)), seed: minute, ..load.clone() };
         let (report, processes) = measure(&interval, &mut cluster, &mut reader, shutdown)?;
         ensure!(!shutdown.requested(), "stopped");
-        ensure!(report.is_clean(), "the load did not end well in minute {minute}:\n{report}");
+        ensure!(report.is_clean(), "the load had errors in minute {minute}:\n{report}");
         let row = Row {
             minute,
             processes,
@@ -135,12 +135,12 @@ pub(super) fn run(args: &HourArgs, out: &mut dyn Write, shutdown: &Shutdown) -> 
         rows.push(row);
     }
     let verdict = Verdict::of(&rows);
-    cluster.stop().context("the cluster did not stop well")?;
+    cluster.stop().context("the cluster did not shut down cleanly")?;
     match output {
         Output::Text => writeln!(out, "\n{verdict}")?,
         Output::Json => writeln!(out, "{:#}", document(args, &rows, &verdict))?,
     }
-    ensure!(verdict.grown.is_empty(), "something grows without need");
+    ensure!(verdict.grown.is_empty(), "something grows unexpectedly");
     Ok(())
 }
 

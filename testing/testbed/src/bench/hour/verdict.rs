@@ -110,9 +110,9 @@ impl fmt::Display for Verdict {
             return write!(f, "too short for a verdict: it needs {MIN_ROWS} rows (--minutes, --every)");
         };
         if self.grown.is_empty() {
-            return write!(f, "from minute {from} to {to} nothing has grown without need");
+            return write!(f, "from minute {from} to {to} nothing has grown unexpectedly");
         }
-        write!(f, "from minute {from} to {to} these have grown without need:")?;
+        write!(f, "from minute {from} to {to} these have grown unexpectedly:")?;
         for Growth { process, what, from, to, explained } in &self.grown {
             let value = |value: u64| match *what {
                 "memory" | "files" => format!("{:.1} MiB", mib(value)),

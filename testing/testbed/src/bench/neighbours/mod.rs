@@ -133,7 +133,7 @@ pub(super) fn run(args: &NeighboursArgs, out: &mut dyn Write, shutdown: &Shutdow
     let mut cases = cases::all();
     cases::check_coverage(&cases, &insist(&mut site.regular.connect(0)?, "GET", "/v1/openapi.json", "")?)?;
     cases.retain(|case| args.only.is_empty() || args.only.iter().any(|word| case.name.contains(word)));
-    ensure!(!cases.is_empty(), "--only fits no case");
+    ensure!(!cases.is_empty(), "--only matches no case");
 
     let (customer, clock) = (Customer::create(&site.venue, 1)?, site.venue.cluster.clock());
     let mut trader = Trader { customer, args, clock, rejections: 0 };

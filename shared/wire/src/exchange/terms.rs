@@ -1,32 +1,15 @@
 //! Terms of orders, instruments and limits, which commands and events have in common.
 
-use crate::{
-    AccountName, CurrencyId, InstrumentId, Money, Nanos, OperatorName, ParticipantId, Price, Qty, ReasonText,
-    Symbol,
-};
+use crate::bodies::choice;
+pub use crate::command::Presence;
+pub use crate::operators::OperatorAction;
+use crate::{AccountName, CurrencyId, InstrumentId, Money, Nanos, ParticipantId, Price, Qty, Symbol};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// The highest price, in price units.
 pub const MAX_PRICE: Price = Price(1 << 40);
 /// The largest quantity of one order.
 pub const MAX_QTY: Qty = Qty(1 << 40);
-
-macro_rules! choice {
-    ($(#[$doc:meta])* $name:ident { $($(#[$vdoc:meta])* $variant:ident = $value:literal,)* }) => {
-        $(#[$doc])*
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        #[derive(TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
-        #[repr(u8)]
-        pub enum $name {
-            $($(#[$vdoc])* $variant = $value,)*
-        }
-
-        impl $name {
-            /// All values.
-            pub const ALL: &[Self] = &[$(Self::$variant,)*];
-        }
-    };
-}
 
 choice!(
     /// Buy or sell (FIX 54).
@@ -159,15 +142,6 @@ choice!(
         Given = 1,
         /// It no longer receives them.
         Ended = 2,
-    }
-);
-choice!(
-    /// Whether a gateway is reachable.
-    Presence {
-        /// It has become unreachable.
-        Silent = 1,
-        /// It is reachable again.
-        Heard = 2,
     }
 );
 choice!(
@@ -558,18 +532,6 @@ pub struct RiskLimits {
     pub open_orders: u32,
     /// Zero.
     pub reserved: [u8; 4],
-}
-
-/// The operator who gave an order to the exchange, and the reason.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, Hash, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
-)]
-#[repr(C, packed)]
-pub struct OperatorAction {
-    /// The operator.
-    pub by: OperatorName,
-    /// The reason.
-    pub why: ReasonText,
 }
 
 /// The former name of [`OperatorAction`].

@@ -2,9 +2,10 @@
 
 use crate::attachment::Attachment;
 use crate::keys::TokenHash;
-use crate::terms::{OperatorAction, SelfTrade};
+pub use crate::operators::Receipt;
+use crate::terms::SelfTrade;
 use crate::{AccountId, AttachmentKind};
-use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
+use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// Such participants and sessions are numbered from here on, far from the numbers that people give in the configuration.
 pub const FIRST_CREATED: u32 = 100_000;
@@ -86,21 +87,6 @@ pub struct SessionLogin {
 
 impl Attachment for SessionLogin {
     const KIND: AttachmentKind = AttachmentKind::SessionLogin;
-}
-
-/// Comes back in the last event of an operator's command. So its sender finds the result among the events, and the audit trail has the
-/// operator also for commands whose body names none.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
-#[repr(C, packed)]
-pub struct Receipt {
-    /// A random number.
-    pub id: u64,
-    /// The operator, and the reason.
-    pub act: OperatorAction,
-}
-
-impl Attachment for Receipt {
-    const KIND: AttachmentKind = AttachmentKind::Receipt;
 }
 
 /// The owner that an account name of the form `participants:12:accounts:main` names, as digits. With two characters or more

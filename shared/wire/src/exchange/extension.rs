@@ -24,7 +24,7 @@ use crate::event::{
     CancelRejected, DoneReported, EventBody, EventKind, OrderStatus, RejectReason, Rejected, StatusRejected,
     StatusReported, TradeBusted, TradeCorrected, TransferRejected,
 };
-pub use crate::ledger::LedgerIdCheck;
+pub use crate::exchange::ledger::LedgerIdCheck;
 use crate::{AccountName, CommandBody, Notional, OrderId, Outbound, Qty, RefusalText, Seq};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 

@@ -5,7 +5,7 @@
 //! that of another key. A hashed key is itself a valid id that names the same thing.
 
 use crate::attachment::MAX_RETURNED_LEN;
-use crate::long_text::is_printable;
+use crate::text::is_printable;
 use crate::{AccountName, AttachmentBuffer, AttachmentKind, Attachments, ClOrdId, LongText};
 use std::fmt;
 use std::ops::Deref;

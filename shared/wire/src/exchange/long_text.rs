@@ -5,7 +5,7 @@
 //! most significant digit, and the values of a character are its places in its alphabet. The number is stored
 //! big endian with the highest bit set: no printable text begins with such a byte.
 
-use crate::text::{Printable, TextError};
+use crate::text::{Printable, TextError, is_printable};
 use std::fmt;
 
 /// The bytes of an id.
@@ -116,10 +116,6 @@ pub(crate) fn text_of(bytes: &[u8; WIDTH]) -> LongText {
     let end = bytes.iter().position(|byte| *byte == 0).unwrap_or(WIDTH);
     let short = &bytes[..end];
     if short.iter().all(|byte| is_printable(*byte)) { LongText::new(short) } else { LongText::escaped(short) }
-}
-
-pub(crate) const fn is_printable(byte: u8) -> bool {
-    matches!(byte, b' '..=b'~')
 }
 
 /// A number of 192 bits, the lowest ones first.

@@ -1,0 +1,206 @@
+//! Builds operators' commands from what they have typed, for the console and the administration API. Each of these finds the names
+//! itself: the console in the configuration, and the API in the log.
+
+use cluster::AdminCommand;
+use wire::batch::MovementId;
+use wire::command::{
+    BustTrade, CorrectTrade, MassCancelFor, MoveMoney, MoveShares, RaiseLimit, SetAccountStatus, SetPhase,
+    SetTrading, SetVerification,
+};
+use wire::extra::{CreateKey, RevokeKey, SetFeeTier, SetMarket, SetReference, TrustSession};
+use wire::keys::{Scopes, TokenHash};
+use wire::market::{MAX_FEE_TIERS, MinimumValue};
+use wire::operators::UnlessDebt;
+use wire::terms::{
+    AccountStatus, EngineLimit, InstrumentTerms, MAX_PRICE, MassScope, OperatorAction, Overdraft, Phase,
+    Trading, Transfer, Verification,
+};
+use wire::{
+    AccountId, AttachmentBuffer, ClOrdId, CurrencyId, InstrumentId, Money, Nanos, ParticipantId, Price, Qty,
+    SessionId, TradeId,
+};
+
+/// A value that no command can have.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{field}: {reason}")]
+pub struct InvalidField {
+    /// Its name.
+    pub field: &'static str,
+    reason: String,
+}
+
+type Checked<T = AdminCommand> = Result<T, InvalidField>;
+
+fn require(is_valid: bool, field: &'static str, reason: impl Into<String>) -> Checked<()> {
+    if is_valid { Ok(()) } else { Err(InvalidField { field, reason: reason.into() }) }
+}
+
+/// A decimal number in its smallest units.
+pub fn units<T: TryFrom<i128>>(field: &'static str, text: &str, decimals: u8) -> Checked<T> {
+    let (sign, digits) = text.trim().strip_prefix('-').map_or((1, text.trim()), |digits| (-1, digits));
+    let units =
+        node::quantity::parse_scaled(digits, decimals).map_err(|reason| InvalidField { field, reason })?;
+    T::try_from(sign * units).map_err(|_| InvalidField { field, reason: "it is out of range".to_owned() })
+}
+
+/// A price of the instrument, or 0.
+pub fn price(field: &'static str, text: &str, terms: &InstrumentTerms) -> Checked<Price> {
+    let price = Price(units(field, text, terms.price_decimals)?);
+    require(price >= Price(0), field, "it must not be below zero")?;
+    require(price <= MAX_PRICE, field, "it is out of range: use fewer decimals for the instrument's prices")?;
+    Ok(price)
+}
+
+/// A quantity of the instrument.
+pub fn quantity(field: &'static str, text: &str, terms: &InstrumentTerms) -> Checked<Qty> {
+    units(field, text, terms.quantity_decimals()).map(Qty)
+}
+
+/// The lowest value of an order, for [`set_market`].
+pub fn minimum_value(field: &'static str, text: &str, decimals: u8) -> Checked<MinimumValue> {
+    let value = units(field, text, decimals)?;
+    require(value >= 0, field, "it must not be below zero")?;
+    Ok(MinimumValue(Money(value)))
+}
+
+/// Attaches the id under which a movement of money is executed once.
+pub fn attach_id(id: &str, to: &mut AttachmentBuffer) -> Checked<()> {
+    let key = ClOrdId::key_of(id.as_bytes())
+        .map_err(|error| InvalidField { field: "id", reason: format!("it {error}") })?;
+    to.add(&MovementId { id: key });
+    to.add_string(id.as_bytes());
+    Ok(())
+}
+
+/// Deposits or withdraws money.
+pub fn move_money(
+    account: AccountId,
+    direction: Transfer,
+    amount: &str,
+    (currency, decimals): (CurrencyId, u8),
+    act: OperatorAction,
+) -> Checked {
+    let amount = Money(units("amount", amount, decimals)?);
+    require(amount > Money(0), "amount", "it must be above zero")?;
+    Ok(AdminCommand::of(&MoveMoney { account, currency, direction, reserved: 0, amount, act }))
+}
+
+/// Deposits or withdraws shares.
+pub fn move_shares(
+    account: AccountId,
+    direction: Transfer,
+    amount: &str,
+    terms: &InstrumentTerms,
+    act: OperatorAction,
+) -> Checked {
+    let (instrument, qty) = (terms.instrument, quantity("amount", amount, terms)?);
+    Ok(AdminCommand::of(&MoveShares { account, instrument, direction, reserved: [0; 7], qty, act }))
+}
+
+/// Sets the price from which an instrument's collar and corridors are measured.
+pub fn set_reference(terms: &InstrumentTerms, text: &str, act: OperatorAction) -> Checked {
+    let (&InstrumentTerms { instrument, price_decimals, tick, .. }, price) =
+        (terms, price("price", text, terms)?);
+    let reason = format!(
+        "it must be above 0 and a multiple of the tick, {}",
+        fix::amount::format(tick.0, price_decimals)
+    );
+    require(price.0 > 0 && price.0 % tick.0 == 0, "price", reason)?;
+    Ok(AdminCommand::of_extra(&SetReference { instrument, reserved: [0; 4], price, act }))
+}
+
+/// Corrects a trade, or busts it if there is no correction. With `unless_debt` it is rejected if a balance would fall below zero.
+#[must_use]
+pub fn change_trade(
+    trade: TradeId,
+    correction: Option<(Price, Qty)>,
+    unless_debt: bool,
+    act: OperatorAction,
+) -> AdminCommand {
+    let command = match correction {
+        Some((price, qty)) => AdminCommand::of(&CorrectTrade { trade, price, qty, act }),
+        None => AdminCommand::of(&BustTrade { trade, act }),
+    };
+    if unless_debt { command.with_value(&UnlessDebt(1)) } else { command }
+}
+
+/// Sets the tier of a participant's new orders.
+pub fn set_fee_tier(participant: ParticipantId, tier: u8, act: OperatorAction) -> Checked {
+    require(usize::from(tier) < MAX_FEE_TIERS, "tier", format!("it must be below {MAX_FEE_TIERS}"))?;
+    Ok(AdminCommand::of_extra(&SetFeeTier { participant, tier, act }))
+}
+
+/// Stops a participant, or lets it trade.
+#[must_use]
+pub fn set_trading(participant: ParticipantId, trading: Trading, act: OperatorAction) -> AdminCommand {
+    AdminCommand::of(&SetTrading { participant, trading, reserved: [0; 3], act })
+}
+
+/// Sets the state of a participant's verification.
+#[must_use]
+pub fn set_verification(
+    participant: ParticipantId,
+    verification: Verification,
+    act: OperatorAction,
+) -> AdminCommand {
+    AdminCommand::of(&SetVerification { participant, verification, reserved: [0; 3], act })
+}
+
+/// Sets what an account may do with its money.
+#[must_use]
+pub fn set_account_status(
+    account: AccountId,
+    status: AccountStatus,
+    overdraft: Overdraft,
+    act: OperatorAction,
+) -> AdminCommand {
+    AdminCommand::of(&SetAccountStatus { account, status, overdraft, reserved: [0; 2], act })
+}
+
+/// Sets the phase of an instrument, or of all.
+#[must_use]
+pub fn set_phase(instrument: InstrumentId, phase: Phase, act: OperatorAction) -> AdminCommand {
+    AdminCommand::of(&SetPhase { instrument, phase, reserved: [0; 3], act })
+}
+
+/// Sets these terms of an instrument.
+#[must_use]
+pub fn set_market(instrument: InstrumentId, terms: &AttachmentBuffer, act: OperatorAction) -> AdminCommand {
+    AdminCommand::of_extra(&SetMarket { instrument, act }).with(terms.get())
+}
+
+/// Cancels the orders of the session, account, participant or instrument with the number `subject`.
+#[must_use]
+pub fn cancel_orders(scope: MassScope, subject: u32, act: OperatorAction) -> AdminCommand {
+    AdminCommand::of(&MassCancelFor { scope, reserved: [0; 3], subject, act })
+}
+
+/// Raises a limit of the engines.
+#[must_use]
+pub fn raise_limit(limit: EngineLimit, value: u32, act: OperatorAction) -> AdminCommand {
+    AdminCommand::of(&RaiseLimit { limit, reserved: [0; 3], value, act })
+}
+
+/// Creates an API key. It never expires if `expires` is 0.
+#[must_use]
+pub fn create_key(
+    participant: ParticipantId,
+    scopes: Scopes,
+    expires: Nanos,
+    token: TokenHash,
+    act: OperatorAction,
+) -> AdminCommand {
+    AdminCommand::of_extra(&CreateKey { participant, scopes, reserved: [0; 3], expires, token, act })
+}
+
+/// Revokes an API key.
+#[must_use]
+pub fn revoke_key(key: SessionId, act: OperatorAction) -> AdminCommand {
+    AdminCommand::of_extra(&RevokeKey { key, reserved: [0; 4], act })
+}
+
+/// Lets a session with this token act for all API keys.
+#[must_use]
+pub fn trust_session(session: SessionId, token: TokenHash, act: OperatorAction) -> AdminCommand {
+    AdminCommand::of_extra(&TrustSession { session, reserved: [0; 4], token, act })
+}

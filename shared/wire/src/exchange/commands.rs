@@ -1,0 +1,58 @@
+//! The values in the exchange's commands.
+
+pub use crate::terms::{
+    AccountStatus, Algorithm, AmountRule, Bands, CancelOnDisconnect, CancelWhen, Checks, DropCopy,
+    EngineLimit, HoldAction, InstrumentTerms, LeadMarketMaker, MAX_LEGS, MassScope, OrderType, Overdraft,
+    Permission, Phase, PostOnly, Purpose, RiskLimits, SelfTrade, Side, Terms, TimeInForce, Trading, Transfer,
+    TransferLeg, TransferMode, Verification,
+};
+#[allow(deprecated, reason = "the former names stay usable")]
+pub use crate::terms::{Act, Lead};
+use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
+
+/// Why a session ended.
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, Hash, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
+)]
+#[repr(u8)]
+pub enum LogoutReason {
+    /// The client asked for it.
+    Requested = 1,
+    /// The connection went away.
+    Disconnected = 2,
+    /// The gateway ended it, after a protocol error or at its shutdown.
+    Gateway = 3,
+}
+
+/// Whether a logon starts the FIX sequence numbers over at 1 (FIX 141).
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, Hash, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
+)]
+#[repr(u8)]
+pub enum ResetSeqNums {
+    /// The numbers continue.
+    No = 0,
+    /// The numbers restart at 1.
+    Yes = 1,
+}
+
+/// Whether a gateway that logs a session on needs its FIX sequence numbers.
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, Hash, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
+)]
+#[repr(u8)]
+pub enum SequenceNumberRequest {
+    /// No: a command from a release without this feature.
+    Unasked = 0,
+    /// Yes: a [`crate::event::SessionNumbers`] precedes the [`crate::event::SessionOpened`].
+    Asked = 1,
+}
+
+/// The most messages without an event (heartbeats, refusals by the gateway) that a gateway may send to a
+/// client after its last committed [`SessionMark`]. A gateway that takes a session over from a failed one
+/// skips so many sequence numbers.
+pub const MOST_UNMARKED: u64 = 65_536;
+
+/// The former name of [`SequenceNumberRequest`].
+#[deprecated(note = "renamed to `SequenceNumberRequest`")]
+pub type Numbers = SequenceNumberRequest;

@@ -1,0 +1,22 @@
+//! What only the exchange's messages have. The crate's root exports these modules.
+
+pub(crate) mod administration;
+pub(crate) mod attachments;
+pub mod auction;
+pub mod batch;
+pub mod calendar;
+pub(crate) mod commands;
+pub mod customers;
+pub(crate) mod events;
+pub mod extension;
+pub(crate) mod extra_events;
+pub mod holdings;
+pub mod keys;
+pub(crate) mod ledger;
+pub mod long_text;
+pub mod market;
+pub mod quotes;
+pub mod strings;
+pub mod terms;
+pub(crate) mod texts;
+pub(crate) mod units;

@@ -141,6 +141,11 @@ impl<T: Transport, F: Frontend> GatewayNode<T, F> {
         frontend.handle_client(now, connection, event, &mut |output| carry_out(output, link, out));
     }
 
+    /// See [`Frontend::may_read`].
+    pub fn may_read(&mut self, now: Nanos, connection: ConnectionId) -> bool {
+        self.frontend.may_read(now, connection)
+    }
+
     /// Accepts no more clients, and logs each out once its requests are answered.
     /// [`GatewayNode::handle_shutdown`] follows.
     pub fn begin_shutdown(&mut self, now: Nanos) {

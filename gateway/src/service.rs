@@ -124,9 +124,13 @@ impl<F: Frontend> Duty for GatewayService<F> {
         let Self { node, clients, .. } = self;
         let mut work = clients.poll(now, |clients, connection, event| {
             node.handle_client(now, connection, event, &mut |output| carry_out(output, clients));
+            if !node.may_read(now, connection) {
+                clients.pause(connection);
+            }
         })?;
         node.set_connections(u32::try_from(clients.count()).unwrap_or(u32::MAX));
         work += node.do_work(now, &mut |output| carry_out(output, clients))?;
+        work += clients.resume(|connection| node.may_read(now, connection));
         if node.cut_off() != self.cut_off {
             self.cut_off = node.cut_off();
             node::health::current().set_problem("commit", self.cut_off.map(str::to_owned));

@@ -122,6 +122,10 @@ impl Frontend for ExchangeFrontend {
         self.sessions.handle_client(now, connection, event, out);
     }
 
+    fn may_read(&mut self, now: Nanos, connection: ConnectionId) -> bool {
+        self.sessions.may_read(now, connection)
+    }
+
     fn handle_event(&mut self, now: Nanos, event: &Event<'_>) -> Result<(), FrameError> {
         self.sessions.handle_event(now, event)
     }

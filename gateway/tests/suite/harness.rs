@@ -658,6 +658,12 @@ impl Harness {
         &self.gateways[gateway].node
     }
 
+    /// Whether the first gateway would read more of this client.
+    pub(crate) fn may_read(&mut self, client: usize) -> bool {
+        let connection = self.connection_of(client);
+        self.gateways[0].node.may_read(self.now, connection)
+    }
+
     /// How much work the gateway has reported.
     pub(crate) fn work_of(&self, gateway: usize) -> usize {
         self.gateways[gateway].work

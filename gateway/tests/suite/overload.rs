@@ -330,3 +330,29 @@ fn a_configuration_can_follow_the_hot_engine_instead_of_halting() {
     harness.expect_message(0, "150=5|11=more|41=rests|38=7");
     assert!(!harness.gateway(0).is_halted());
 }
+
+#[test]
+fn a_client_whose_rejections_outrun_the_log_waits_and_keeps_its_connection() {
+    // With the lower limit, not even its delivery mark finds room.
+    for limit in [10, 4_096] {
+        let mut harness = with_in_flight_limit(limit);
+        harness.log_on([0, 1]);
+        harness.network.cut = true;
+        let mut sent = 0;
+        while harness.may_read(0) {
+            assert!(harness.is_connected(0), "it was closed after {sent} orders");
+            send_orders(&mut harness, 0, sent, 1_000);
+            harness.send(0, "F", &format!("11=c{sent}|41=n0|55=ABC|54=1"));
+            sent += 1_001;
+            harness.run_steps(1);
+        }
+        assert!(harness.may_read(1), "the other client need not wait");
+        harness.network.cut = false;
+        let is_read_again = (0..10).any(|_| {
+            harness.settle();
+            harness.may_read(0)
+        });
+        assert!(is_read_again && harness.is_logged_on(0));
+        assert_eq!(harness.take_messages(0).len() as u64, sent, "each request has one answer");
+    }
+}

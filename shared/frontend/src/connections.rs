@@ -29,6 +29,9 @@ const READS_PER_TURN: usize = 2;
 /// A turn that leaves bytes unread is followed by one twice as long, up to this. So an overload is read and rejected, instead of
 /// waiting in the socket, and a cycle still ends within milliseconds.
 const MAX_READS_PER_TURN: usize = 8;
+/// No further turn begins in a cycle that has read so many bytes. Otherwise rejecting the requests of many clients would leave no time to
+/// execute any.
+const BYTES_PER_CYCLE: usize = 64 << 10;
 /// Time for a client to read what waits for it when its connection is to be closed.
 const CLOSE_TIMEOUT: Nanos = Nanos(5_000_000_000);
 /// Connections that are served in one cycle.
@@ -53,6 +56,15 @@ struct Connection {
     is_limit_reported: bool,
     /// The length of its next turn; `None` unless it is among the readable connections.
     next_turn: Option<usize>,
+    /// See [`ClientConnections::pause`].
+    is_paused: bool,
+}
+
+impl Connection {
+    /// The end of a paused connection must be noticed too: it may cancel orders.
+    fn is_read(&self) -> bool {
+        !self.is_closing && (!self.is_paused || self.is_peer_closed)
+    }
 }
 
 /// A change of the bytes that wait for a client.
@@ -103,6 +115,9 @@ pub struct ClientConnections {
     readable: VecDeque<ConnectionId>,
     /// TLS handshakes that are left in this cycle.
     handshakes: usize,
+    /// Bytes that this cycle has read.
+    read_bytes: usize,
+    paused: Vec<ConnectionId>,
     /// Whether the last attempt to accept a connection failed.
     is_accept_failing: bool,
     /// Changes that are reported with the next poll.
@@ -132,6 +147,8 @@ impl ClientConnections {
             next: FIRST_CONNECTION,
             readable: VecDeque::new(),
             handshakes: 0,
+            read_bytes: 0,
+            paused: Vec::new(),
             is_accept_failing: false,
             send_changes: Vec::new(),
             lost: Vec::new(),
@@ -189,8 +206,11 @@ impl ClientConnections {
         for listener in 0..self.listeners.len() {
             work += self.accept(listener, &mut handle);
         }
-        self.handshakes = HANDSHAKES_PER_CYCLE;
+        (self.handshakes, self.read_bytes) = (HANDSHAKES_PER_CYCLE, 0);
         for _ in 0..self.readable.len() {
+            if self.read_bytes >= BYTES_PER_CYCLE {
+                break;
+            }
             let Some(connection) = self.readable.pop_front() else { break };
             work += 1;
             if self.awaiting_header.contains(connection) {
@@ -372,6 +392,7 @@ impl ClientConnections {
                 is_closing: false,
                 is_limit_reported: false,
                 next_turn: None,
+                is_paused: false,
             },
         );
         handle(self, connection, ClientEvent::Connected(address));
@@ -391,7 +412,7 @@ impl ClientConnections {
         let turn = self.connections.get_mut(&connection).and_then(|entry| entry.next_turn.take());
         let turn = turn.unwrap_or(READS_PER_TURN);
         for _ in 0..turn {
-            let Some(entry) = self.connections.get_mut(&connection).filter(|entry| !entry.is_closing) else {
+            let Some(entry) = self.connections.get_mut(&connection).filter(|entry| entry.is_read()) else {
                 is_readable = false;
                 break;
             };
@@ -413,6 +434,7 @@ impl ClientConnections {
                     break;
                 }
                 Ok(count) => {
+                    self.read_bytes += count;
                     handle(self, connection, ClientEvent::Received(&buffer[..count]));
                     // The bytes may have held a password.
                     buffer[..count].fill(0);
@@ -442,6 +464,30 @@ impl ClientConnections {
             entry.next_turn = Some((2 * turn).min(MAX_READS_PER_TURN));
             self.readable.push_back(connection);
         }
+    }
+
+    /// Leaves a client's bytes in its socket, so that TCP slows it down.
+    pub fn pause(&mut self, connection: ConnectionId) {
+        if let Some(entry) = self.connections.get_mut(&connection)
+            && !std::mem::replace(&mut entry.is_paused, true)
+        {
+            self.paused.push(connection);
+        }
+    }
+
+    /// Reads those of the paused connections again that `may_read` accepts. Returns how many.
+    pub fn resume(&mut self, mut may_read: impl FnMut(ConnectionId) -> bool) -> usize {
+        let mut resumed = 0;
+        for connection in self.paused.extract_if(.., |connection| may_read(*connection)) {
+            let Some(entry) = self.connections.get_mut(&connection) else { continue };
+            entry.is_paused = false;
+            // No event announces the bytes that came meanwhile.
+            if entry.next_turn.replace(READS_PER_TURN).is_none() {
+                self.readable.push_back(connection);
+            }
+            resumed += 1;
+        }
+        resumed
     }
 
     /// Sends bytes to a client, at once or as soon as it reads.
@@ -689,5 +735,44 @@ mod tests {
             drop(clients);
             poll_until(&mut connections, |connections| connections.count() == 0);
         }
+    }
+
+    /// The bytes that one cycle reads.
+    fn read_once(connections: &mut ClientConnections) -> usize {
+        connections.poll(Nanos(0), |_, _, _| {}).unwrap();
+        connections.read_bytes
+    }
+
+    #[test]
+    fn many_busy_clients_share_the_bytes_of_a_cycle() {
+        const CLIENTS: usize = 32;
+        let (mut connections, address) =
+            listening(ConnectionLimits { connections: CLIENTS, per_address: CLIENTS, ..LIMITS });
+        let mut clients = [(); CLIENTS].map(|()| std::net::TcpStream::connect(address).unwrap());
+        poll_until(&mut connections, |connections| connections.count() == CLIENTS);
+        clients.iter_mut().for_each(|client| client.write_all(&[0; 2 * READ_BYTES]).unwrap());
+        let mut left = CLIENTS * 2 * READ_BYTES;
+        while left > 0 {
+            let read = read_once(&mut connections);
+            assert!(read < BYTES_PER_CYCLE + MAX_READS_PER_TURN * READ_BYTES, "{read} bytes");
+            left -= read;
+        }
+    }
+
+    #[test]
+    fn a_paused_connection_is_read_when_it_is_resumed_or_has_ended() {
+        let ((mut connections, address), id) = (listening(LIMITS), ConnectionId(FIRST_CONNECTION));
+        let mut client = std::net::TcpStream::connect(address).unwrap();
+        poll_until(&mut connections, |connections| connections.count() == 1);
+        connections.pause(id);
+        client.write_all(b"order").unwrap();
+        for _ in 0..100 {
+            assert_eq!((connections.resume(|_| false), read_once(&mut connections)), (0, 0));
+        }
+        assert_eq!(connections.resume(|_| true), 1);
+        poll_until(&mut connections, |connections| connections.read_bytes == 5);
+        connections.pause(id);
+        drop(client);
+        poll_until(&mut connections, |connections| connections.count() == 0);
     }
 }

@@ -21,6 +21,11 @@ pub trait Frontend: Send + 'static {
     /// Takes an event of a client's connection.
     fn handle_client(&mut self, now: Nanos, connection: ConnectionId, event: ClientEvent<'_>, out: Out<'_>);
 
+    /// Whether it can take more of a client's bytes. If not, it is asked again in each cycle.
+    fn may_read(&mut self, _now: Nanos, _connection: ConnectionId) -> bool {
+        true
+    }
+
     /// Takes the next event whose cause is committed. Answers are sent by [`Frontend::do_work`].
     fn handle_event(&mut self, now: Nanos, event: &Event<'_>) -> Result<(), FrameError>;
 

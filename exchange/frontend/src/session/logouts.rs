@@ -179,10 +179,12 @@ impl ClientSessions {
     /// gateway that takes the session over could not know how many.
     pub(super) fn close_unmarked(&mut self, now: Nanos, index: usize, out: Out<'_>) {
         let client = &mut self.clients[index];
-        tracing::error!(
-            client = client.core.comp_id,
-            "closing the connection: the client got so many messages since the last committed delivery mark that no other gateway could continue its numbers"
-        );
+        if client.core.connection.is_some() {
+            tracing::error!(
+                client = client.core.comp_id,
+                "closing the connection: the client got so many messages since the last committed delivery mark that no other gateway could continue its numbers"
+            );
+        }
         client.disconnected(now);
         self.close(now, index, DisconnectReason::LogoutTimeout, out);
     }

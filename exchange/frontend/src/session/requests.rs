@@ -10,11 +10,12 @@ use crate::fix::requests::{
     self, InvalidRequest, LedgerRequest, PossResendRequest, Refusal, RefusalReason, RefusedOrder, Request,
 };
 use crate::session::client::Obstacle;
+use crate::session::core::ClientConnection;
 use crate::session::customers::TrustedSender;
 use crate::session::quotas::QuotaExceeded;
-use crate::session::{ClientSessions, Out};
+use crate::session::{ClientSessions, ConnectionId, Out};
 use frontend::Pressure;
-use wire::command::NewOrder;
+use wire::command::{MOST_UNMARKED, NewOrder};
 use wire::extension::Extended;
 use wire::{Attachments, Nanos};
 
@@ -38,8 +39,35 @@ const QUOTES_BUSY: &str = "the exchange takes no quotes now: the earlier ones st
 
 /// Bytes that are kept of a client during a pending logout.
 const MAX_UNPROCESSED_BYTES: usize = 1 << 20;
+/// A client is read while so many messages can be sent before a delivery mark must be committed.
+const ROOM_FOR_ANSWERS: usize = MOST_UNMARKED as usize / 4;
+/// While its requests wait for the index of ids, a client is read at this interval, which shows that it is alive.
+const HELD_READ_INTERVAL: Nanos = Nanos::from_millis(100);
 
 impl ClientSessions {
+    /// Whether more of a client's bytes can be taken. Rejections in FIX must reach the log, so a client whose rejections are far ahead of
+    /// it has to wait. Otherwise it would lose its connection.
+    pub fn may_read(&mut self, now: Nanos, connection: ConnectionId) -> bool {
+        let Some(&index) = self.clients.by_connection.get(&connection) else { return true };
+        let (client, admission) = (&mut self.clients[index], &self.commands.admission);
+        if client.is_binary() || !client.is_logged_on() {
+            return true;
+        }
+        if !client.may_send(ROOM_FOR_ANSWERS, admission.committed()) {
+            // Its mark may have found no room among the commands, and no request will try again.
+            if !matches!(admission.pressure(), Pressure::Full(_))
+                && client.core.marks.is_due(client.mark(), admission.committed())
+            {
+                self.work.enqueue(index);
+            }
+            return false;
+        }
+        let is_recent =
+            |connection: &ClientConnection| now.since(connection.received_at) < HELD_READ_INTERVAL;
+        let is_held = client.core.held.is_some() && client.core.connection.as_ref().is_some_and(is_recent);
+        !(is_held || admission.overload().is_some() && client.has_many_unrecorded())
+    }
+
     /// Takes bytes of a client that has a session.
     pub(super) fn handle_bytes(&mut self, now: Nanos, index: usize, bytes: &[u8], out: Out<'_>) {
         let client = &mut self.clients[index];

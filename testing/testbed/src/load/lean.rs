@@ -25,6 +25,9 @@ use wire::{AccountId, Nanos};
 const RESTING: usize = 1_000;
 const BID_PRICES: u32 = 101;
 const READ_BUFFER: usize = 128 << 10;
+/// Beyond so many unsent bytes, requests wait without being written, and still count from when they were due. Otherwise the cancels of an
+/// overloaded session would come so late that its bids fill the book.
+const MAX_UNSENT: usize = 256 << 10;
 /// A rate is followed in steps of at least this time. A request that is more than two steps late counts from when it was due.
 const STEP: Nanos = Nanos(100_000);
 
@@ -153,8 +156,7 @@ struct Connection {
     parties: Vec<u8>,
     seq: u64,
     output: Vec<u8>,
-    /// How much of it is sent.
-    written: usize,
+
     input: Vec<u8>,
     filled: usize,
 }
@@ -164,10 +166,11 @@ impl Connection {
         let (client, gateway) = (&plan.clients[index], plan.gateways[index % plan.gateways.len()]);
         let stream = TcpStream::connect(gateway).with_context(|| format!("cannot connect to {gateway}"))?;
         stream.set_nodelay(true)?;
+        socket2::SockRef::from(&stream).set_send_buffer_size(MAX_UNSENT)?;
         stream.set_read_timeout(Some(Duration::from_nanos(plan.logon_timeout.0)))?;
         let parties = format!("49={client}\x0156={}\x01", plan.exchange).into_bytes();
         let input = vec![0; READ_BUFFER];
-        Ok(Self { stream, parties, seq: 0, output: Vec::new(), written: 0, input, filled: 0 })
+        Ok(Self { stream, parties, seq: 0, output: Vec::new(), input, filled: 0 })
     }
 
     fn log_on(&mut self, now: Nanos) -> anyhow::Result<()> {
@@ -207,11 +210,8 @@ impl Connection {
     /// Writes as much as the socket takes.
     fn flush(&mut self) -> anyhow::Result<()> {
         if !self.output.is_empty() {
-            self.written += unless_blocked(self.stream.write(&self.output[self.written..]))?.unwrap_or(0);
-            // Under overload the backlog has many megabytes, and moving it after each write would take a core.
-            if 2 * self.written >= self.output.len() {
-                self.output.drain(..std::mem::take(&mut self.written));
-            }
+            let written = unless_blocked(self.stream.write(&self.output))?.unwrap_or(0);
+            self.output.drain(..written);
         }
         Ok(())
     }
@@ -379,10 +379,13 @@ pub fn run(plan: &Plan, protocol: Protocol, shutdown: &Shutdown) -> anyhow::Resu
     let latency = Histogram::new_with_bounds(1, 60 * Nanos::SECOND.0, 3)?;
     let mut outcome = Outcome { answered: 0, refused: 0, fills: 0, latency, elapsed: Nanos(0) };
     let began = clock.now();
-    let (most, until) = match plan.amount {
-        RunLength::Requests(count) => (count, Nanos(u64::MAX)),
-        RunLength::Time(time) => (u64::MAX, began.saturating_add(time)),
-        RunLength::All => unreachable!("the plan is checked"),
+    let (most, until) = match (plan.amount, plan.pace) {
+        (RunLength::Requests(count), _) => (count, Nanos(u64::MAX)),
+        (RunLength::Time(time), Pace::Rate(rate)) => {
+            (rate * (time.0 / Nanos::MILLI.0) / 1_000, Nanos(u64::MAX))
+        }
+        (RunLength::Time(time), _) => (u64::MAX, began.saturating_add(time)),
+        (RunLength::All, _) => unreachable!("the plan is checked"),
     };
     let most = most.min(u32::MAX.into());
     let (mut sent, mut progress_at) = (0, began);
@@ -409,10 +412,16 @@ pub fn run(plan: &Plan, protocol: Protocol, shutdown: &Shutdown) -> anyhow::Resu
             }
             Pace::Rate(rate) => {
                 let due = |request: u64| Nanos(began.0 + request * Nanos::SECOND.0 / rate);
-                while sent < most && due(sent) <= now {
-                    let counts_from = if now.since(due(sent)).0 > 2 * STEP.0 { due(sent) } else { now };
-                    sessions[sent as usize % plan.clients.len()].send(&time, counts_from);
-                    sent += 1;
+                for (index, session) in (0..).zip(&mut sessions) {
+                    while let next = u64::from(session.sent) * plan.clients.len() as u64 + index
+                        && next < most
+                        && due(next) <= now
+                        && session.connection.output.len() < MAX_UNSENT
+                    {
+                        session
+                            .send(&time, if now.since(due(next)).0 > 2 * STEP.0 { due(next) } else { now });
+                        sent += 1;
+                    }
                 }
                 deadline = due(sent).max(now.saturating_add(STEP));
             }

@@ -61,36 +61,37 @@ impl From<MemoryOutbox> for RecordingOutbox {
 }
 
 fn fields(body: &[u8]) -> impl Iterator<Item = &[u8]> {
-    body.split_inclusive(|byte| *byte == SOH).map(|field| &field[..field.len() - 1])
+    let mut start = 0;
+    memchr::memchr_iter(SOH, body).map(move |end| &body[std::mem::replace(&mut start, end + 1)..end])
 }
 
 impl RecordingOutbox {
-    #[cold]
+    #[inline(never)]
     fn add_answer(&mut self, seq: u64, sending_time: Nanos, msg_type: u8, body: &[u8]) {
         if self.records.is_empty() {
             self.due = sending_time.saturating_add(RECORD_DELAY);
         }
         let most = size_of::<Head>() + body.len();
         if self.records.back().is_none_or(|record| record.len() + most > MAX_RECORD_LEN) {
-            self.records.push_back(Vec::new());
+            self.records.push_back(Vec::with_capacity(MAX_RECORD_LEN));
             self.previous.clear();
         }
         let field_len = if most > MAX_RECORD_LEN { MAX_FIELD_LEN } else { usize::MAX };
-        let (mut changed, mut previous) = (Vec::with_capacity(body.len()), fields(&self.previous));
+        let Some(record) = self.records.back_mut() else { return };
+        let (head_at, mut previous) =
+            (record.len()..record.len() + size_of::<Head>(), fields(&self.previous));
+        record.resize(head_at.end, 0);
         for field in fields(body) {
             if previous.next() != Some(field) {
-                changed.extend_from_slice(&field[..field.len().min(field_len)]);
+                record.extend_from_slice(&field[..field.len().min(field_len)]);
             }
-            changed.push(SOH);
+            record.push(SOH);
         }
         drop(previous);
         // The next answer cannot refer to fields that were cut.
         if field_len == usize::MAX { body } else { &[] }.clone_into(&mut self.previous);
-        let head = Head { seq, sending_time, msg_type, len: changed.len() as u16 }; // at most a record's
-        if let Some(record) = self.records.back_mut() {
-            record.extend_from_slice(head.as_bytes());
-            record.extend_from_slice(&changed);
-        }
+        let len = (record.len() - head_at.end) as u16; // at most a record's
+        record[head_at].copy_from_slice(Head { seq, sending_time, msg_type, len }.as_bytes());
     }
 }
 
@@ -157,6 +158,11 @@ pub(super) fn recorded(attached: Attachments<'_>) -> impl Iterator<Item = Record
 }
 
 impl ClientSession {
+    /// Whether it would soon be logged out for the answers that wait for the log.
+    pub(in crate::session) fn has_many_unrecorded(&self) -> bool {
+        self.fix.session.outbox().records.len() > MAX_WAITING_RECORDS / 2
+    }
+
     /// When its answers are recorded at the latest, if some wait and the exchange would take them.
     pub(in crate::session) fn record_deadline(&self) -> Option<Nanos> {
         let (outbox, ownership) = (self.fix.session.outbox(), &self.core.ownership);

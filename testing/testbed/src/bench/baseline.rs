@@ -1,13 +1,4 @@
-//! A baseline for the latency and throughput of a cluster: the hops of an order through plain processes that only forward bytes.
-//!
-//! ```text
-//!   client --TCP--> front --UDP--> stamp --commands--> match --events--> front --TCP--> client
-//!                                          \--> 3 times log --acks--/
-//! ```
-//!
-//! It is like a cluster with two engines and three loggers, but without any logic: the same hops, processes and readers of each group, and
-//! a report leaves once two of three loggers have acknowledged it. Messages have their usual sizes, one per datagram, over blocking sockets.
-//! The difference to a cluster is the cost of the exchange itself.
+//! The processes beside which a cluster is measured: the [baseline](super::order_path), and echoes that show what the sockets alone cost.
 
 use super::order_path::{self, HostArgs};
 use anyhow::Context;
@@ -15,7 +6,6 @@ use hdrhistogram::Histogram;
 use launcher::Ports;
 use node::{Clock, ThreadConfig, quantity};
 use socket2::{Domain, Protocol, Socket, Type};
-use std::collections::VecDeque;
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpListener, TcpStream, UdpSocket};
 use std::path::Path;
@@ -23,17 +13,10 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 use wire::Nanos;
 
-/// The usual sizes in bytes of a FIX order, a stamped command in its packet, an event in its packet, a logger's acknowledgement, and a FIX
-/// report.
+/// The usual sizes in bytes of a FIX order, a stamped command in its packet, and a FIX report.
 const ORDER: usize = 180;
 const COMMAND: usize = 134;
-const EVENT: usize = 182;
-const ACK: usize = 48;
 const REPORT: usize = 270;
-/// Each acknowledges every command. A report waits for all loggers but one.
-const LOGGERS: usize = 3;
-/// A logger polls for events after this number of commands. It never waits for one.
-const COMMANDS_PER_POLL: u64 = 16;
 /// Length of the message number, with which each message begins.
 const NUMBER: usize = 8;
 /// Bytes of the receive buffers, large enough for a burst.
@@ -46,31 +29,6 @@ const READ_TIMEOUT: Duration = Duration::from_secs(5);
 pub enum BaselineProcess {
     /// One of three hosts that do the work of an order.
     Host(HostArgs),
-    /// The gateway: TCP in, UDP out; groups in, TCP out.
-    Front {
-        /// The address for the client.
-        listen: SocketAddrV4,
-        /// The address of the sequencer.
-        stamp: SocketAddrV4,
-        /// The group of events.
-        events: SocketAddrV4,
-        /// The group of acknowledgements, at the same port.
-        acks: SocketAddrV4,
-    },
-    /// The sequencer: UDP in, group out.
-    Stamp {
-        /// Its own address.
-        at: SocketAddrV4,
-        /// The group of commands.
-        commands: SocketAddrV4,
-    },
-    /// The hot engine: group in, group out.
-    Match {
-        /// The group of commands.
-        commands: SocketAddrV4,
-        /// The group of events.
-        events: SocketAddrV4,
-    },
     /// An echo, TCP in and out: the baseline of a gateway that answers by itself.
     Echo {
         /// The address for clients.
@@ -90,36 +48,14 @@ pub enum BaselineProcess {
         /// Its own address.
         at: SocketAddrV4,
     },
-    /// A warm engine: group in, nothing out.
-    Read {
-        /// The group.
-        commands: SocketAddrV4,
-    },
-    /// A logger without a disk: groups in, a group out.
-    Log {
-        /// Its number, from 0.
-        which: u8,
-        /// The group of commands.
-        commands: SocketAddrV4,
-        /// The group of events.
-        events: SocketAddrV4,
-        /// The group of acknowledgements.
-        acks: SocketAddrV4,
-    },
 }
 
 pub(super) fn member(group: SocketAddrV4) -> anyhow::Result<UdpSocket> {
-    bound(group, &[group])
-}
-
-fn bound(to: SocketAddrV4, groups: &[SocketAddrV4]) -> anyhow::Result<UdpSocket> {
     let socket = Socket::new(Domain::IPV4, Type::DGRAM, Some(Protocol::UDP))?;
     socket.set_reuse_address(true)?;
     socket.set_recv_buffer_size(BUFFER)?;
-    socket.bind(&SocketAddr::V4(to).into())?;
-    for group in groups {
-        socket.join_multicast_v4(group.ip(), &Ipv4Addr::LOCALHOST)?;
-    }
+    socket.bind(&SocketAddr::V4(group).into())?;
+    socket.join_multicast_v4(group.ip(), &Ipv4Addr::LOCALHOST)?;
     Ok(socket.into())
 }
 
@@ -139,11 +75,6 @@ impl BaselineProcess {
     pub fn run(&self) -> anyhow::Result<()> {
         match self {
             Self::Host(args) => order_path::run(args),
-            Self::Front { listen, stamp, events, acks } => front(*listen, *stamp, [*events, *acks]),
-            Self::Stamp { at, commands } => forward(&sender(*at)?, &sender(ANY_PORT)?, *commands, COMMAND),
-            Self::Match { commands, events } => {
-                forward(&member(*commands)?, &sender(ANY_PORT)?, *events, EVENT)
-            }
             Self::Echo { listen, priority } => {
                 thread_with_priority(*priority).apply();
                 echo(*listen, |_| Ok(()))
@@ -164,14 +95,6 @@ impl BaselineProcess {
                     socket.send_to(&buffer[..len], from)?;
                 }
             }
-            Self::Read { commands } => {
-                let commands = member(*commands)?;
-                let mut buffer = [0; 2_048];
-                loop {
-                    commands.recv(&mut buffer)?;
-                }
-            }
-            Self::Log { which, commands, events, acks } => log(*which, *commands, *events, *acks),
         }
     }
 
@@ -181,114 +104,13 @@ impl BaselineProcess {
                 let values: [&dyn ToString; 6] = [&"host", host, listen, stamp, group, &directory.display()];
                 return values.map(ToString::to_string).into();
             }
-            Self::Front { listen, stamp, events, acks } => ("front", vec![listen, stamp, events, acks]),
-            Self::Stamp { at, commands } => ("stamp", vec![at, commands]),
-            Self::Match { commands, events } => ("match", vec![commands, events]),
             Self::Echo { listen, priority } => {
                 return vec!["echo".to_owned(), listen.to_string(), priority.to_string()];
             }
             Self::EchoOver { listen, peer } => ("echo-over", vec![listen, peer]),
             Self::Reflect { at } => ("reflect", vec![at]),
-            Self::Read { commands } => ("read", vec![commands]),
-            Self::Log { which, commands, events, acks } => {
-                let groups = [commands, events, acks].map(ToString::to_string);
-                return ["log".to_owned(), which.to_string()].into_iter().chain(groups).collect();
-            }
         };
         std::iter::once(name.to_owned()).chain(addresses.into_iter().map(ToString::to_string)).collect()
-    }
-}
-
-fn forward(from: &UdpSocket, through: &UdpSocket, to: SocketAddrV4, len: usize) -> anyhow::Result<()> {
-    let mut buffer = [0; 2_048];
-    loop {
-        from.recv(&mut buffer)?;
-        through.send_to(&buffer[..len], to)?;
-    }
-}
-
-/// Acknowledges each command by the number of commands so far.
-fn log(which: u8, commands: SocketAddrV4, events: SocketAddrV4, acks: SocketAddrV4) -> anyhow::Result<()> {
-    let (commands, events, out) = (member(commands)?, member(events)?, sender(ANY_PORT)?);
-    events.set_nonblocking(true)?;
-    let mut buffer = [0; 2_048];
-    let mut ack = [0; ACK];
-    ack[NUMBER] = which;
-    for logged in 1_u64.. {
-        commands.recv(&mut buffer)?;
-        ack[..NUMBER].copy_from_slice(&logged.to_le_bytes());
-        out.send_to(&ack, acks)?;
-        while logged % COMMANDS_PER_POLL == 0 && events.recv(&mut buffer).is_ok() {}
-    }
-    Ok(())
-}
-
-/// Reports that wait for the acknowledgements of enough loggers.
-#[derive(Default)]
-struct PendingReports {
-    reports: VecDeque<[u8; REPORT]>,
-    /// The number of released reports.
-    released: u64,
-    logged: [u64; LOGGERS],
-}
-
-impl PendingReports {
-    fn handle(&mut self, message: &[u8]) {
-        let (number, rest) = message.split_first_chunk::<NUMBER>().expect("every message has a number");
-        if message.len() == ACK {
-            self.logged[usize::from(rest[0])] = u64::from_le_bytes(*number);
-        } else {
-            let mut report = [0; REPORT];
-            report[..NUMBER].copy_from_slice(number);
-            self.reports.push_back(report);
-        }
-    }
-
-    /// The next report that may be released.
-    fn next(&mut self) -> Option<[u8; REPORT]> {
-        let mut logged = self.logged;
-        logged.sort_unstable();
-        // The second lowest number: all loggers but one have it.
-        if self.released >= logged[1] {
-            return None;
-        }
-        let report = self.reports.pop_front()?;
-        self.released += 1;
-        Some(report)
-    }
-}
-
-fn front(listen: SocketAddrV4, stamp: SocketAddrV4, groups: [SocketAddrV4; 2]) -> anyhow::Result<()> {
-    let listener = TcpListener::bind(listen)?;
-    let out = sender(ANY_PORT)?;
-    let groups_socket = bound(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, groups[0].port()), &groups)?;
-    let mut pending = PendingReports::default();
-    loop {
-        let (mut client, _) = listener.accept()?;
-        client.set_nodelay(true)?;
-        groups_socket.set_read_timeout(Some(Duration::from_millis(100)))?;
-        let mut to_client = client.try_clone()?;
-        let disconnected = std::sync::atomic::AtomicBool::new(false);
-        std::thread::scope(|scope| -> anyhow::Result<()> {
-            scope.spawn(|| {
-                let mut buffer = [0; 2_048];
-                while !disconnected.load(std::sync::atomic::Ordering::Relaxed) {
-                    let Ok(len) = groups_socket.recv(&mut buffer) else { continue };
-                    pending.handle(&buffer[..len]);
-                    while let Some(report) = pending.next() {
-                        if to_client.write_all(&report).is_err() {
-                            return;
-                        }
-                    }
-                }
-            });
-            let mut order = [0; ORDER];
-            while client.read_exact(&mut order).is_ok() {
-                out.send_to(&order[..COMMAND], stamp)?;
-            }
-            disconnected.store(true, std::sync::atomic::Ordering::Relaxed);
-            Ok(())
-        })?;
     }
 }
 
@@ -321,28 +143,6 @@ pub struct Baseline {
 }
 
 impl Baseline {
-    /// Starts this program again for each process.
-    pub fn start(this_program: &Path) -> anyhow::Result<Self> {
-        let mut ports = Ports::default();
-        let [_, _, a, b] = std::process::id().to_be_bytes();
-        let group = |last, port| SocketAddrV4::new(Ipv4Addr::new(239, 254, a ^ last, b), port);
-        let (commands, events) = (group(1, ports.udp()?), group(2, ports.udp()?));
-        let acks = group(3, events.port());
-        let at = SocketAddrV4::new(Ipv4Addr::LOCALHOST, ports.udp()?);
-        let listen = SocketAddrV4::new(Ipv4Addr::LOCALHOST, ports.tcp()?);
-        let log = |which| BaselineProcess::Log { which, commands, events, acks };
-        let roles: Vec<BaselineProcess> = (0..LOGGERS as u8)
-            .map(log)
-            .chain([
-                BaselineProcess::Read { commands },
-                BaselineProcess::Match { commands, events },
-                BaselineProcess::Stamp { at, commands },
-                BaselineProcess::Front { listen, stamp: at, events, acks },
-            ])
-            .collect();
-        Self::of(this_program, listen, &roles)
-    }
-
     /// Starts three hosts that do the work of an order, with their files in this directory. Returns their addresses for FIX.
     pub fn order_path(this_program: &Path, directory: &Path) -> anyhow::Result<(Self, Vec<SocketAddrV4>)> {
         let mut ports = launcher::Ports::default();
@@ -437,28 +237,6 @@ impl Baseline {
                 }
             }
         })
-    }
-
-    /// Keeps `window` messages unanswered. Returns the answers per second.
-    pub fn throughput(&self, window: u64, duration: Nanos) -> anyhow::Result<f64> {
-        let clock = Clock::start();
-        let mut stream = self.connect(clock)?;
-        let began = clock.now();
-        let (mut sent, mut answered) = (0u64, 0u64);
-        let mut reports = vec![0; REPORT * 1_024];
-        let mut held = 0;
-        let orders = vec![0; ORDER * usize::try_from(window)?];
-        while clock.now().since(began) < duration {
-            let room = usize::try_from(window - (sent - answered))?;
-            stream.write_all(&orders[..room * ORDER])?;
-            sent += room as u64;
-            held += stream.read(&mut reports[held..]).context("the baseline lost a message")?;
-            answered += (held / REPORT) as u64;
-            let rest = held % REPORT;
-            reports.copy_within(held - rest..held, 0);
-            held = rest;
-        }
-        Ok(answered as f64 * 1e9 / clock.now().since(began).0 as f64)
     }
 }
 

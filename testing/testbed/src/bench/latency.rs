@@ -1,16 +1,17 @@
-//! `lockstep bench latency`: the latency of an order through FIX, and the highest throughput of a cluster, beside plain processes with the
-//! same hops.
+//! `lockstep bench latency`: the latency of an order through FIX, and the highest throughput of a cluster, beside the baseline.
 
 use super::machine::CpuTime;
-use super::{Pairs, QUANTILES, drive, from_seconds, micros, temporary_directory};
+use super::{Pairs, QUANTILES, from_seconds, micros, temporary_directory};
 use crate::bench::baseline::Baseline;
 use crate::goals::{Goals, Weight};
-use crate::load::{Pace, Plan, Report, RunLength, fix_addresses};
+use crate::load::lean::{self, Protocol};
+use crate::load::{Pace, Plan, RunLength, fix_addresses};
 use anyhow::Context;
 use launcher::metrics::OrderLatency;
-use launcher::{LocalCluster, LocalPlan, binaries_beside_this_one};
+use launcher::{LocalCluster, LocalPlan, Shape, binaries_beside_this_one};
 use node::{Configuration, Shutdown};
 use std::io::Write;
+use std::net::SocketAddr;
 
 /// The goal for the median latency, as a multiple of the baseline. A missed one fails nothing.
 const LATENCY_GOAL: f64 = 1.5;
@@ -42,18 +43,20 @@ pub(super) fn run(args: LatencyArgs, out: &mut dyn Write, shutdown: &Shutdown) -
     anyhow::ensure!(pairs > 0 && seconds > 0 && rate > 0 && sessions > 0, "every number must be above zero");
     let directory = temporary_directory()?;
     // Every run has new sessions, which receive no reports about resting orders of earlier runs.
-    let plan = LocalPlan { sessions: pairs * (1 + sessions), ..LocalPlan::default() };
+    let plan = LocalPlan { sessions: pairs * (1 + sessions), ..LocalPlan::of(Shape::ThreeHosts) };
     let configuration = Configuration::load(&plan.write(directory.path())?)?;
     let mut cluster = LocalCluster::start(configuration.clone(), &binaries_beside_this_one()?)?;
     cluster.wait_until_ready(shutdown)?;
-    let baseline =
-        Baseline::start(&std::env::current_exe().context("cannot find the path of this program")?)?;
-
+    cluster.wait_until_settled(from_seconds(60), shutdown)?;
+    let this_program = std::env::current_exe().context("cannot find the path of this program")?;
     let gateways = fix_addresses(&configuration);
-    let duration = from_seconds(seconds);
-    let order = |clients: Vec<String>, pace: Pace, seed: usize| -> anyhow::Result<Report> {
-        let new = Plan::new(gateways.clone(), clients, plan.instruments.clone());
-        drive(&Plan { pace, amount: RunLength::Time(duration), seed: seed as u64, ..new }, shutdown)
+    let order = |at: &[SocketAddr], clients: &[String], pace: Pace| {
+        let new = Plan::new(at.to_vec(), clients.to_vec(), plan.instruments.clone());
+        lean::run(
+            &Plan { pace, amount: RunLength::Time(from_seconds(seconds)), ..new },
+            Protocol::Fix,
+            shutdown,
+        )
     };
     let mut clients = plan.comp_ids().into_iter();
     let mut next = |count: usize| clients.by_ref().take(count).collect::<Vec<_>>();
@@ -65,17 +68,21 @@ pub(super) fn run(args: LatencyArgs, out: &mut dyn Write, shutdown: &Shutdown) -
     let mut stages = OrderLatency::default();
     for pair in 1..=pairs {
         anyhow::ensure!(!shutdown.requested(), "stopped");
-        let bare = baseline.latency(rate, duration)?;
+        let files = temporary_directory()?;
+        let (_baseline, fronts) = Baseline::order_path(&this_program, files.path())?;
+        let fronts: Vec<SocketAddr> = fronts.into_iter().map(Into::into).collect();
+        let (one, several) = (next(1), next(sessions));
+        let bare = order(&fronts, &one, Pace::Rate(rate))?.latency;
         let before = OrderLatency::read(&configuration)?;
-        let fix = order(next(1), Pace::Rate(rate), pair)?.latency;
+        let fix = order(&gateways, &one, Pace::Rate(rate))?.latency;
         stages = OrderLatency::read(&configuration)?.since(&before);
         for (pairs, (_, quantile)) in [&mut p50, &mut p99, &mut p999].into_iter().zip(QUANTILES) {
             pairs.0.push((micros(fix.value_at_quantile(quantile)), micros(bare.value_at_quantile(quantile))));
         }
         let began = CpuTime::now()?;
-        let bare = baseline.throughput(u64::from(window) * sessions as u64, duration)?;
+        let bare = order(&fronts, &several, Pace::Window(window))?.throughput();
         let between = CpuTime::now()?;
-        let fix = order(next(sessions), Pace::Window(window), pair)?.throughput();
+        let fix = order(&gateways, &several, Pace::Window(window))?.throughput();
         let cores = (CpuTime::now()?.since(between), between.since(began));
         rates.0.push((fix, bare));
         work.0.push((cores.0.micros_each(fix * seconds as f64), cores.1.micros_each(bare * seconds as f64)));
@@ -88,8 +95,7 @@ pub(super) fn run(args: LatencyArgs, out: &mut dyn Write, shutdown: &Shutdown) -
             latency.0, latency.1, rate.0, rate.1
         )?;
     }
-    drop(baseline);
-    cluster.stop().context("the cluster did not stop well")?;
+    cluster.stop().context("the cluster did not shut down cleanly")?;
 
     writeln!(out, "\n{:<28}{:>12}{:>12}{:>12}", "medians", "lockstep", "baseline", "ratio")?;
     let rows = [

@@ -100,3 +100,13 @@ fn the_benchmark_of_transfers_has_a_rate_for_each_part() {
         assert!(row.split_whitespace().next().unwrap().parse::<u64>().unwrap() > 0, "{text}");
     }
 }
+
+#[test]
+fn latency_is_measured_beside_the_same_baseline() {
+    let options = "bench latency --pairs 2 --seconds 1 --rate 200 --window 8";
+    let output = std::process::Command::new(support::lockstep()).args(options.split(' ')).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let text = String::from_utf8(output.stdout).unwrap();
+    let row = text.lines().find_map(|line| line.strip_prefix("answers a second")).unwrap();
+    assert!(row.split_whitespace().take(2).all(|rate| rate.parse::<f64>().unwrap() > 0.0), "{text}");
+}

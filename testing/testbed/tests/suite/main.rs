@@ -61,6 +61,7 @@ mod sample_client;
 mod schema;
 mod shapes;
 mod since_snapshot;
+mod site_guides;
 mod snapshots;
 mod support;
 mod throughput;

@@ -171,6 +171,9 @@ pub(super) async fn hand_over_while_deaf(peers: Arc<Peers>, view: Arc<Leadership
         for other in others.into_iter().filter(|other| u64::from(other.0) != peers.node) {
             if Client::new(Arc::clone(&peers), other.0.into()).offer_lead().await {
                 tracing::warn!(supervisor = %other, "this supervisor hears no majority of the loggers, so another one takes the lead");
+                // It defers its candidacy as its followers do. Each process draws its election timeout only once, so a deaf one that
+                // won the lead back would do so every time.
+                view.handle_append();
                 tokio::time::sleep(timing.election_max).await;
                 break;
             }

@@ -98,15 +98,9 @@ pub fn move_shares(
 }
 
 /// Sets the price from which an instrument's collar and corridors are measured.
-pub fn set_reference(terms: &InstrumentTerms, text: &str, act: OperatorAction) -> Checked {
-    let (&InstrumentTerms { instrument, price_decimals, tick, .. }, price) =
-        (terms, price("price", text, terms)?);
-    let reason = format!(
-        "it must be above 0 and a multiple of the tick, {}",
-        fix::amount::format(tick.0, price_decimals)
-    );
-    require(price.0 > 0 && price.0 % tick.0 == 0, "price", reason)?;
-    Ok(AdminCommand::of_extra(&SetReference { instrument, reserved: [0; 4], price, act }))
+#[must_use]
+pub fn set_reference(instrument: InstrumentId, price: Price, act: OperatorAction) -> AdminCommand {
+    AdminCommand::of_extra(&SetReference { instrument, reserved: [0; 4], price, act })
 }
 
 /// Corrects a trade, or busts it if there is no correction. With `unless_debt` it is rejected if a balance would fall below zero.

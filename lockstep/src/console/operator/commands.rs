@@ -490,7 +490,14 @@ impl ToCommands for ReferenceArgs {
         configuration: &Configuration,
         act: OperatorAction,
     ) -> anyhow::Result<Vec<AdminCommand>> {
-        Ok(vec![commands::set_reference(instrument(configuration, &self.symbol)?, &self.price, act)?])
+        let terms = instrument(configuration, &self.symbol)?;
+        let (price, tick) = (commands::price("price", &self.price, terms)?, terms.tick.0);
+        ensure!(
+            price.0 > 0 && price.0 % tick == 0,
+            "price: it must be above 0 and a multiple of the tick, {}",
+            fix::amount::format(tick, terms.price_decimals)
+        );
+        Ok(vec![commands::set_reference(terms.instrument, price, act)])
     }
 }
 

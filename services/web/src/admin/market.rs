@@ -333,7 +333,7 @@ impl Action for SetReferencePrice {
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let terms = context.instrument(&self.symbol)?;
-        Ok(commands::set_reference(&terms, &self.price, context.act)?)
+        Ok(commands::set_reference(terms.instrument, price("price", &self.price, &terms)?, context.act))
     }
 }
 

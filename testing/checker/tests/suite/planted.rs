@@ -135,7 +135,7 @@ fn an_epoch_whose_first_frame_is_no_epoch_start_is_found() {
     let mut log = Log::started();
     log.epoch = 2;
     log.tick();
-    TestRun::of(&log).assert_broken(&[LogsSound], &["epoch 2 begins with frame 6", "no EpochStart"]);
+    TestRun::of(&log).assert_broken(&[LogsSound], &["epoch 2 begins with frame 6", "not an EpochStart"]);
 }
 
 #[test]
@@ -147,7 +147,7 @@ fn an_epoch_that_names_another_parent_is_found() {
     log.tick();
     let last = log.last();
     log.stamp(start, last, 2, stamp_of(7));
-    TestRun::of(&log).assert_broken(&[LogsSound], &["epoch 2 names 1:5:", "stands behind 1:6:"]);
+    TestRun::of(&log).assert_broken(&[LogsSound], &["epoch 2 names 1:5:", "follows 1:6:"]);
 }
 
 /// Epoch 1 up to frame 5. Then some loggers have frames of it that epoch 2 does not adopt.
@@ -231,7 +231,7 @@ fn a_repeated_gateway_number_is_found() {
     });
     test_run.assert_broken(
         &[GatewayOrder],
-        &["frame 7, number 4 of gateway 5 in its life 1", "the last one was 4"],
+        &["frame 7, number 4 of gateway 5 in incarnation 1", "the last one was 4"],
     );
 }
 
@@ -501,7 +501,7 @@ fn a_report_that_a_client_holds_twice_is_found_unless_it_is_marked_as_a_repetiti
 fn an_order_that_was_refused_at_the_edge_and_executed_is_found() {
     let mut test_run = TestRun::clean();
     test_run.requests[3] = "CLIENT2,d,new,rejected,".to_owned();
-    test_run.assert_broken(&[NothingFalse], &["CLIENT2 was told that d is refused; it was accepted as 10"]);
+    test_run.assert_broken(&[NothingFalse], &["CLIENT2 received a rejection of d; it was accepted as 10"]);
 }
 
 #[test]

@@ -47,7 +47,7 @@ fn run_all(stand_in: &str) -> (bool, String, String) {
 #[test]
 fn chaos_all_fails_if_no_scenario_can_run() {
     let (success, output, errors) = run_all("#!/bin/bash\necho 'chaos: skipped: no tools' >&2; exit 77\n");
-    assert!(!success && errors.contains("nothing was played"), "{errors}");
+    assert!(!success && errors.contains("no scenario can run"), "{errors}");
     assert!(output.contains("skipped: no tools") && !output.contains("was kept"), "{output}");
 }
 

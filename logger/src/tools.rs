@@ -74,10 +74,9 @@ fn dump(schema: &dyn Schema, directory: &Path, from: u64, to: u64) -> anyhow::Re
     let mut out = BufWriter::new(std::io::stdout().lock());
     let summary = crate::dump(schema, directory, from, to, &mut out)?;
     out.flush().context("cannot write to standard output")?;
-    let archive = directory.join("archive");
-    // Scripts may read both outputs as records. They get the notice only if there is more to fetch.
-    if let Some(last) = summary.left_out_upto.filter(|_| archive.is_dir() || std::io::stderr().is_terminal())
-    {
+    // The notice is for people: a script may read both outputs as records.
+    if let Some(last) = summary.left_out_upto.filter(|_| std::io::stderr().is_terminal()) {
+        let archive = directory.join("archive");
         let place = if archive.is_dir() {
             format!(
                 "they are archived. `lockstep log dump {}` prints those that the archive has",

@@ -10,8 +10,9 @@ use wire::{MAX_FRAME_LEN, Position};
 
 /// The most frames of a batch.
 const BATCH_FRAMES: usize = 256;
-/// The most empty batches that are kept.
-const SPARE_BATCHES: usize = 8;
+/// The empty batches at the start, and the most that are kept: those of the longest cycle.
+const FIRST_BATCHES: usize = 8;
+const SPARE_BATCHES: usize = 32;
 
 /// What the matching thread does with a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,7 +97,9 @@ pub(crate) fn ring(len: usize) -> (RingProducer, RingConsumer) {
         bytes: Vec::with_capacity(BATCH_FRAMES * MAX_FRAME_LEN),
         frames: Vec::with_capacity(BATCH_FRAMES),
     };
-    while empty_in.push(batch()).is_ok() {}
+    for _ in 0..FIRST_BATCHES {
+        empty_in.push(batch()).expect("more can be kept");
+    }
     let signals = Arc::new(Signals::default());
     (
         RingProducer {

@@ -144,7 +144,6 @@ impl FrameRing {
         } else {
             self.slots.clear_all();
             self.overflow.close();
-            (self.slots.long, self.slots.long_bytes) = (Vec::new(), 0);
             self.oldest = next;
         }
         self.next_number = next;
@@ -154,6 +153,9 @@ impl FrameRing {
 
 const _: () = assert!(MAX_MESSAGE_LEN <= u16::MAX as usize);
 
+/// The most memory that a slot keeps for its next long frame. Otherwise a stream with a very long one now and then would come to have that
+/// much for every slot.
+const KEPT_LONG_LEN: usize = 2 * MAX_FRAME_LEN;
 /// How many slots ahead the memory is loaded.
 const PREFETCHED_SLOTS: usize = 2;
 
@@ -164,7 +166,7 @@ pub(crate) struct FrameSlots {
     lens: Box<[u16]>,
     /// `MAX_FRAME_LEN` bytes per slot.
     bytes: Unforked<u8>,
-    /// For each slot, the last frame that was too long for it. Empty until there is one.
+    /// For each slot, the memory for a frame that is too long for it. Empty until there is one.
     long: Vec<Vec<u8>>,
     /// The memory of all these.
     long_bytes: usize,
@@ -211,9 +213,12 @@ impl FrameSlots {
     pub(crate) fn put(&mut self, number: u64, frame: &[u8]) {
         assert_frame(number, frame);
         let slot = self.slot(number);
-        self.lens[slot] = frame.len() as u16;
+        let replaced = std::mem::replace(&mut self.lens[slot], frame.len() as u16);
         if frame.len() > MAX_FRAME_LEN {
             return self.put_long(slot, frame);
+        }
+        if usize::from(replaced) > MAX_FRAME_LEN {
+            self.free_long(slot, KEPT_LONG_LEN);
         }
         self.bytes[slot * MAX_FRAME_LEN..][..frame.len()].copy_from_slice(frame);
         // A ring is larger than the caches, and the processor's own prefetcher does not cross pages.
@@ -231,11 +236,18 @@ impl FrameSlots {
         self.long_bytes += long.capacity();
     }
 
-    /// Empties a slot, and frees the memory that it has had for a long frame.
+    /// Frees a slot's memory for long frames, if that is more than `kept`.
+    #[cold]
+    fn free_long(&mut self, slot: usize, kept: usize) {
+        if let Some(long) = self.long.get_mut(slot).filter(|long| long.capacity() > kept) {
+            self.long_bytes -= std::mem::take(long).capacity();
+        }
+    }
+
+    /// Empties a slot, and frees all memory that it has had for a long frame.
     fn free(&mut self, number: u64) {
-        let slot = self.slot(number);
-        self.lens[slot] = 0;
-        self.long_bytes -= self.long.get_mut(slot).map_or(0, |long| std::mem::take(long).capacity());
+        self.clear(number);
+        self.free_long(self.slot(number), 0);
     }
 
     pub(crate) fn get(&self, number: u64) -> Option<&[u8]> {
@@ -262,11 +274,15 @@ impl FrameSlots {
     }
 
     pub(crate) fn clear(&mut self, number: u64) {
-        self.lens[self.slot(number)] = 0;
+        let slot = self.slot(number);
+        if usize::from(std::mem::take(&mut self.lens[slot])) > MAX_FRAME_LEN {
+            self.free_long(slot, KEPT_LONG_LEN);
+        }
     }
 
     pub(crate) fn clear_all(&mut self) {
         self.lens.fill(0);
+        (self.long, self.long_bytes) = (Vec::new(), 0);
     }
 
     fn slot(&self, number: u64) -> usize {
@@ -376,6 +392,15 @@ mod tests {
                     prop_assert_eq!(ring.get(number), model.get(&number).map(Vec::as_slice));
                 }
             }
+        }
+    }
+
+    #[test]
+    fn long_frames_that_are_gone_take_no_room() {
+        let mut ring = FrameRing::new(64, 1).with_max_long_bytes(10_000);
+        for number in 1..5_000 {
+            ring.push(&[1; 4_000][..if number % 37 == 0 { 4_000 } else { 100 }]);
+            assert_eq!(ring.next_number() - ring.oldest(), number.min(64));
         }
     }
 

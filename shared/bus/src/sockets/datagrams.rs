@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 /// The most batches that a writer follows until their readers have released them. It leaves earlier ones to the allocator.
 const MAX_LENT: usize = 256;
-/// The most released batches that it keeps, and the most bytes of memory in each.
+/// The most released batches that it keeps, and the bytes of memory for each. Some may have more while others have less: a reader
+/// that is behind fills large ones, and has the least time to allocate them again.
 const MAX_SPARE: usize = 64;
 const MAX_SPARE_BYTES: usize = 128 << 10;
 
@@ -65,7 +66,12 @@ impl DatagramPool {
         let datagrams = Arc::get_mut(&mut batch).expect("no reader has it");
         datagrams.entries.clear();
         datagrams.bytes.clear();
-        datagrams.bytes.shrink_to(MAX_SPARE_BYTES);
+        if datagrams.bytes.capacity() > MAX_SPARE_BYTES {
+            let others: usize = self.spare.iter().map(|other| other.bytes.capacity()).sum();
+            datagrams
+                .bytes
+                .shrink_to((MAX_SPARE * MAX_SPARE_BYTES).saturating_sub(others).max(MAX_SPARE_BYTES));
+        }
         fill(datagrams);
         self.lent.push_back(batch);
         self.lent.back().expect("it was just added")

@@ -21,8 +21,6 @@ use wire::Position;
 /// The first byte of a child's report.
 const PUBLISHED: u8 = 1;
 const FAILED: u8 = 2;
-/// The lowest priority: all other threads go first.
-const NICENESS: i32 = 19;
 
 /// Writes snapshots into a store by forking. The thread that begins one must outlive it: the child dies with that
 /// thread. It publishes nothing before it is told to.
@@ -225,7 +223,9 @@ fn isolate(parent: Pid, kept: [RawFd; 2]) -> Result<(), ChildError> {
     }
     close_all_except(kept).map_err(trouble("close inherited files"))?;
     drop_realtime_priority().map_err(trouble("give up its engine's priority"))?;
-    process::nice(NICENESS).map_err(|error| trouble("lower its priority")(error.into()))?;
+    // At the lowest priority, a busy host would not finish one snapshot before the next is due.
+    process::nice(node::process::BACKGROUND_NICE)
+        .map_err(|error| trouble("lower its priority")(error.into()))?;
     avoid_parent_cores();
     Ok(())
 }

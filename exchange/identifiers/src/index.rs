@@ -86,6 +86,8 @@ pub(crate) struct IdIndex<S: IdStorage> {
     /// Snapshots that readers may still use.
     retired: Vec<Arc<Snapshot<S::File>>>,
     recent: Arc<RecentIds>,
+    /// The table before it, which becomes the next one. Mapping new memory for each would hold up other threads.
+    former: Option<Arc<RecentIds>>,
     recent_len: usize,
     /// Recent ids of requests to the ledger.
     recent_ledger_ids: usize,
@@ -160,6 +162,7 @@ impl<S: IdStorage> IdIndex<S> {
             published,
             retired: Vec::new(),
             recent: Arc::new(RecentIds::new(limits.recent_ids, state.complete_to)),
+            former: None,
             recent_len: 0,
             recent_ledger_ids: 0,
             waiting: Vec::new(),
@@ -228,6 +231,16 @@ impl<S: IdStorage> IdIndex<S> {
         self.waiting.iter().map(|table| table.ids.ids().len()).sum()
     }
 
+    fn empty_table(&mut self) -> RecentIds {
+        // A reader that has not refreshed since still uses the former one.
+        let Some(mut table) = self.former.take().and_then(Arc::into_inner) else {
+            return RecentIds::new(self.limits.recent_ids, self.complete_to());
+        };
+        table.clear();
+        table.set_complete_to(self.complete_to());
+        table
+    }
+
     fn begin_table(&mut self) {
         if self.recent_len > 0 {
             let mut of_ledger = Vec::with_capacity(self.recent_ledger_ids);
@@ -240,7 +253,8 @@ impl<S: IdStorage> IdIndex<S> {
                     self.waiting.push(Aged { ids: Arc::new(SortedIds::new(ids)), age });
                 }
             }
-            self.recent = Arc::new(RecentIds::new(self.limits.recent_ids, self.recent.complete_to()));
+            let next = Arc::new(self.empty_table());
+            self.former = Some(std::mem::replace(&mut self.recent, next));
             (self.recent_len, self.recent_ledger_ids) = (0, 0);
             self.publish();
         }

@@ -126,6 +126,16 @@ impl<F: IdFile> IdReader<F> {
         snapshot.runs_for(hash).for_each(|run| run.ids.prefetch(hash));
     }
 
+    /// The same for many ids, and only for the table of the latest ones, which no cache holds.
+    pub fn prefetch_recent(&self, owner: IdOwner, ids: &[ClOrdId]) {
+        let Some(snapshot) = &self.snapshot else { return };
+        // The processor finds several pages at a time only if the requests follow one another closely.
+        for ids in ids.as_chunks::<8>().0 {
+            let hashes = ids.map(|id| snapshot.hasher.hash(owner, id));
+            hashes.into_iter().for_each(|hash| snapshot.recent.prefetch(hash));
+        }
+    }
+
     /// Looks an id up in what [`IdReader::refresh`] took.
     #[must_use]
     pub fn find(&self, owner: IdOwner, id: ClOrdId) -> IdLookup {

@@ -43,6 +43,11 @@ impl RecentIds {
         Self { slots: table(len), answers: OnceLock::new(), complete_to: AtomicU64::new(complete_to.0) }
     }
 
+    /// Removes all ids. Answers count only beside an id, which overwrites them.
+    pub(crate) fn clear(&mut self) {
+        self.slots.fill_with(Slot::default);
+    }
+
     /// The most ids that it may hold. A free place ends every search, so it is never full.
     pub(crate) fn capacity(&self) -> usize {
         self.slots.len() / 4 * 3
@@ -164,8 +169,17 @@ impl SortedIds {
     }
 
     pub(crate) fn find(&self, hash: IdHash) -> Option<UsedId> {
-        let at = self.0.binary_search_by_key(&hash, |id| id.hash).ok()?;
-        Some(self.0[at])
+        // Hashes are spread evenly, so the difference of two tells how far apart they are. A binary search would miss the cache ten times.
+        let last = self.0.len().checked_sub(1)?;
+        let expected = |hash: IdHash| ((u128::from(hash.high) * self.0.len() as u128) >> 64) as usize;
+        let closer = |at: usize| (at + expected(hash)).saturating_sub(expected(self.0[at].hash)).min(last);
+        let (before, from) = self.0.split_at(closer(closer(expected(hash))));
+        let found = if from[0].hash > hash {
+            before.iter().rev().find(|id| id.hash <= hash)
+        } else {
+            from.iter().find(|id| id.hash >= hash)
+        };
+        found.copied().filter(|id| id.hash == hash)
     }
 }
 
@@ -211,5 +225,9 @@ mod tests {
         }
         let sorted = SortedIds::new(ids.ids().collect());
         assert!(sorted.ids().len() == highs.len() && sorted.ids().is_sorted());
+        for high in highs {
+            let found = [0, 1, 2].map(|low| sorted.find(IdHash { high, low }).is_some());
+            assert_eq!(found, [false, true, false], "however unevenly they are spread");
+        }
     }
 }

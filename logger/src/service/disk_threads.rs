@@ -7,6 +7,7 @@ use super::history_server::ArchiveLimit;
 use crate::LogRateLimit;
 use journal::{HistoryError, JournalError, Seal, Sealing, Stream, Syncer};
 use mio::Waker;
+use node::background::{self, Progress};
 use node::metrics::{ByLabel, Histogram};
 use node::{Clock, Metrics, Shutdown};
 use std::sync::{Arc, OnceLock};
@@ -21,7 +22,7 @@ const FRESH_BYTES_PER_PAUSE: u64 = 512 << 10;
 /// Records that were appended within this time, or twice that, are taken to be in the page cache.
 const FRESH_FOR: Nanos = Nanos(30 * Nanos::SECOND.0);
 const SEALING_PAUSE: Duration = Duration::from_millis(1);
-/// The longest sleep of the thread that is woken by appends. It checks for a shutdown in between.
+/// The longest sleep of a thread. It checks for a shutdown in between.
 const MAX_SLEEP: Duration = Duration::from_millis(50);
 
 /// Histograms of the duration of syncs, by journal.
@@ -183,7 +184,7 @@ pub(super) fn maintain_journals(
 ) -> anyhow::Result<()> {
     let mut log_rate_limit = LogRateLimit::default();
     let mut is_full = false;
-    loop {
+    background::run(|| {
         let last = shutdown.requested();
         for syncer in &mut tasks.synced {
             syncer.sync_once()?;
@@ -200,10 +201,12 @@ pub(super) fn maintain_journals(
             node::health::current().set_problem("disk", full);
         }
         if last {
-            return Ok(());
+            return Ok(Progress::Done);
         }
         seal_and_archive(&mut tasks, &mut log_rate_limit, clock, shutdown)?;
-    }
+        let is_behind = tasks.maintained.iter().any(|journal| journal.syncer.unsealed() > 1);
+        Ok(if is_behind { Progress::Behind } else { Progress::KeepingUp })
+    })
 }
 
 /// Seals and archives full segments until the next sync, and sleeps when there are none.
@@ -224,8 +227,9 @@ fn seal_and_archive(
             }
         }
         let left = Duration::from_nanos(next_sync.since(clock.now()).0);
-        std::thread::park_timeout(if more { left.min(SEALING_PAUSE) } else { left });
-        if !more || left <= SEALING_PAUSE {
+        let pause = if more { SEALING_PAUSE } else { MAX_SLEEP };
+        std::thread::park_timeout(left.min(pause));
+        if left <= pause {
             break;
         }
     }

@@ -20,7 +20,7 @@ use archive::{DamageReports, JournalEpoch};
 use journal::Stream;
 use mio::Waker;
 use node::configuration::Durability;
-use node::process::{BACKGROUND_NICE, lower_priority, spawn_essential};
+use node::process::spawn_essential;
 use node::{Duty, Idle, Service, Shutdown, Started, StreamPosition, health};
 use std::iter::once;
 use std::net::SocketAddr;
@@ -101,10 +101,7 @@ pub fn open(started: &Started, replayer: engine_state::Replayer) -> anyhow::Resu
     let schedule = SyncSchedule::of(configuration.log.sync_every, index, voters.len());
     let tasks = DiskTasks { synced, maintained, schedule };
     let clock = *clock;
-    threads.start("disk", shutdown, move |done| {
-        lower_priority(BACKGROUND_NICE);
-        disk_threads::maintain_journals(tasks, clock, done)
-    })?;
+    threads.start("disk", shutdown, move |done| disk_threads::maintain_journals(tasks, clock, done))?;
     Ok(Box::new(LoggerService {
         node,
         threads,

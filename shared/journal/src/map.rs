@@ -4,18 +4,20 @@
 //! - A file is allocated in full before it is mapped, and this crate never shortens one. So each mapped page
 //!   has its place on the disk, and a full disk cannot raise SIGBUS.
 //! - Only one process writes here: it holds the directory's lock. Within it the map has one owner, the
-//!   journal, and Rust's borrows order writes (`&mut`), also those by system calls, and reads (`&`). The syncing thread has the file,
-//!   never the map.
+//!   journal, and Rust's borrows order writes (`&mut`), also those by system calls, and reads (`&`). The syncing thread neither
+//!   reads nor writes through a map.
 //! - Other processes that follow a live directory read with `pread`; they do not map.
 
 use crate::segment::{messages, padded_len};
-use memmap2::{Mmap, MmapMut};
+use memmap2::{Mmap, MmapMut, UncheckedAdvice};
 use rustix::fs::fadvise;
 use std::fs::File;
 use std::io;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
+use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 
 const PAGE_LEN: usize = 4096;
 /// The least and the most bytes that are prepared at once.
@@ -30,9 +32,30 @@ const MIN_CALL_LEN: usize = 1 << 10;
 pub(crate) enum SegmentMap {
     /// A full segment of an earlier process.
     Read(Mmap),
-    /// A segment that this process writes. It stays writable when it is full, since unmapping takes longer
-    /// than an append may.
+    /// The segment that this process writes.
     Write(MmapMut, PagesAhead),
+    /// One that it has filled. It keeps its map, since unmapping takes longer than an append may.
+    Full(Arc<MmapMut>),
+}
+
+/// The memory that a full segment takes.
+#[derive(Debug, Default)]
+pub(crate) struct CachedPages(Weak<MmapMut>);
+
+impl CachedPages {
+    /// Gives it back to the system. The segment at this path must be synced. If the kernel ignores this, only performance suffers.
+    pub(crate) fn release(self, path: &Path) {
+        // The kernel drops no page that is mapped.
+        if let Some(map) = self.0.upgrade() {
+            // SAFETY: the map is shared with its file, so a reader gets the same bytes again from there.
+            let _ = unsafe { map.unchecked_advise(UncheckedAdvice::DontNeed) };
+            // Such a reader should not wait for each page by itself.
+            let _ = map.advise(memmap2::Advice::Normal);
+        }
+        if let Ok(file) = File::open(path) {
+            let _ = fadvise(file, 0, None, rustix::fs::Advice::DontNeed);
+        }
+    }
 }
 
 /// Prepares pages behind the last record, so that appends through the map do not fault on them.
@@ -42,8 +65,7 @@ pub(crate) enum SegmentMap {
 /// until it is full. So many pages are prepared together only if much is written between two syncs.
 #[derive(Debug)]
 pub(crate) struct PagesAhead {
-    /// `None` once the segment is full.
-    file: Option<File>,
+    file: File,
     prepared_end: usize,
     /// The records from here on were written through the map.
     mapped_from: usize,
@@ -59,12 +81,9 @@ impl PagesAhead {
         let piece =
             if more < *PREPARE_LEN.start() { PAGE_LEN } else { 1 << more.min(*PREPARE_LEN.end()).ilog2() };
         self.prepared_end = record.end.next_multiple_of(piece).min(segment);
-        if piece > PAGE_LEN
-            && from < self.prepared_end
-            && let Some(file) = &self.file
-        {
+        if piece > PAGE_LEN && from < self.prepared_end {
             // These bytes are zero already. If the write fails, each page faults when a record reaches it.
-            let _ = file.write_all_at(&ZEROS[..self.prepared_end - from], from as u64);
+            let _ = self.file.write_all_at(&ZEROS[..self.prepared_end - from], from as u64);
         }
     }
 }
@@ -85,7 +104,7 @@ impl SegmentMap {
         // SAFETY: allocated in full, never made shorter, and we are the only writer (see above).
         let map = unsafe { MmapMut::map_mut(file) }?;
         let _ = map.advise(memmap2::Advice::Random);
-        Ok(Self::Write(map, PagesAhead { file: Some(file.try_clone()?), prepared_end: 0, mapped_from: 0 }))
+        Ok(Self::Write(map, PagesAhead { file: file.try_clone()?, prepared_end: 0, mapped_from: 0 }))
     }
 
     /// Whether [`SegmentMap::write_record`] and [`SegmentMap::zero`] are allowed.
@@ -97,6 +116,7 @@ impl SegmentMap {
     pub(crate) fn bytes(&self) -> &[u8] {
         match self {
             Self::Read(map) => map,
+            Self::Full(map) => map,
             Self::Write(map, _) => map,
         }
     }
@@ -112,10 +132,11 @@ impl SegmentMap {
     }
 
     /// No further record follows.
-    pub(crate) fn finish(&mut self) {
-        if let Self::Write(_, pages) = self {
-            pages.file = None;
-        }
+    pub(crate) fn finish(self) -> (Self, CachedPages) {
+        let Self::Write(map, _) = self else { return (self, CachedPages::default()) };
+        let map = Arc::new(map);
+        let pages = CachedPages(Arc::downgrade(&map));
+        (Self::Full(map), pages)
     }
 
     /// Writes padded records that lie end to end. A process that is killed meanwhile leaves their beginning, so at most the last record is
@@ -124,7 +145,7 @@ impl SegmentMap {
         if records.len() >= MIN_CALL_LEN
             && let Self::Write(_, pages) = self
             // If the call fails, the map takes the same bytes.
-            && pages.file.as_ref().is_some_and(|file| file.write_all_at(records, offset as u64).is_ok())
+            && pages.file.write_all_at(records, offset as u64).is_ok()
         {
             pages.mapped_from = offset + records.len();
             pages.prepared_end = pages.prepared_end.max(pages.mapped_from);
@@ -165,7 +186,7 @@ impl SegmentMap {
     fn writable(&mut self) -> &mut MmapMut {
         match self {
             Self::Write(map, _) => map,
-            Self::Read(_) => panic!("a finished segment was about to be written"),
+            Self::Read(_) | Self::Full(_) => panic!("a finished segment was about to be written"),
         }
     }
 }

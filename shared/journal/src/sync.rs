@@ -4,6 +4,7 @@
 use crate::error::{JournalError, io_at};
 use crate::files::{Lock, SpareSegment, file_id, is_full_disk, segment_path, sync_dir};
 use crate::history::{self, HistoryError};
+use crate::map::CachedPages;
 use crate::repair::{self, RecordSource, RepairError};
 use crate::retention;
 use crate::seals::{Seal, SealFile, SegmentHashing};
@@ -17,6 +18,10 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use wire::{Outbound, Position};
+
+/// Bytes of sealed segments that stay in the page cache, for nodes that are a little behind. Older ones are rarely read, and at hundreds of
+/// megabytes a second they would displace what is, such as a gateway's index of ids.
+const CACHED_BYTES: u64 = 128 << 20;
 
 /// State shared by the writer and the syncing thread.
 #[derive(Debug)]
@@ -56,6 +61,8 @@ struct State {
     failure: Option<String>,
     /// Full segments without a seal, by first and last number, ascending.
     unsealed: VecDeque<(u64, u64)>,
+    /// Full segments that are in the page cache since they were written, by first and last number, ascending.
+    cached: VecDeque<((u64, u64), CachedPages)>,
     /// Whether a truncation is removing segments.
     is_truncating: bool,
 }
@@ -139,11 +146,24 @@ impl Shared {
     }
 
     /// Records that a new segment follows the one with the numbers `full`.
-    pub(crate) fn segment_begun(&self, full: (u64, u64), first: u64, file: Arc<File>) {
+    pub(crate) fn segment_begun(&self, full: (u64, u64), pages: CachedPages, new: (u64, Arc<File>)) {
         let mut state = self.state();
-        state.unsynced.push_back((first, file));
+        state.unsynced.push_back(new);
+        state.cached.push_back((full, pages));
         state.unsealed.push_back(full);
         state.renames += 1;
+    }
+
+    /// Called after each seal.
+    fn trim_cache(&self) {
+        let mut state = self.state();
+        let sealed = state.cached.len().saturating_sub(state.unsealed.len()) as u64;
+        if sealed > CACHED_BYTES.div_ceil(self.segment_len)
+            && let Some(((first, _), pages)) = state.cached.pop_front()
+        {
+            drop(state);
+            pages.release(&segment_path(&self.dir, first));
+        }
     }
 
     /// Called before a truncation. Running syncs and hashes no longer count, and seals and watermark are
@@ -154,6 +174,7 @@ impl Shared {
             state.generation += 1;
             state.is_truncating = true;
             state.unsealed.retain(|(_, last)| *last < number);
+            state.cached.retain(|((_, last), _)| *last < number);
         }
         self.seals().cut(number)?;
         let _state = self.state();
@@ -325,6 +346,12 @@ impl Syncer {
         self.shared.state().unsealed.front().map(|(first, _)| *first)
     }
 
+    /// The number of full segments without a seal.
+    #[must_use]
+    pub fn unsealed(&self) -> usize {
+        self.shared.state().unsealed.len()
+    }
+
     /// The last record that was appended.
     #[must_use]
     pub fn appended(&self) -> u64 {
@@ -389,6 +416,8 @@ impl Syncer {
             shared.fail(&io_at("write", seals.path())(source))
         })?;
         shared.state().unsealed.pop_front();
+        drop(seals);
+        shared.trim_cache();
         Ok(Sealing::Sealed(sealed))
     }
 

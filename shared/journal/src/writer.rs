@@ -387,10 +387,11 @@ impl Journal {
             self.shared.put_spare(*spare);
             error
         })?;
-        let ended = self.segments.last_mut().expect("there is always one");
-        ended.map.finish();
-        self.shared.segment_begun((ended.first(), ended.last()), segment.first(), file);
-        self.segments.push(segment);
+        let ended = self.segments.pop().expect("there is always one");
+        let full = (ended.first(), ended.last());
+        let (map, pages) = ended.map.finish();
+        self.shared.segment_begun(full, pages, (segment.first(), file));
+        self.segments.extend([MappedSegment { map, ..ended }, segment]);
         self.stats.segments_begun += 1;
         Ok(())
     }

@@ -39,6 +39,7 @@
 #![forbid(unsafe_code)]
 
 pub mod args;
+pub mod background;
 pub mod clock;
 mod clock_monitor;
 pub mod configuration;

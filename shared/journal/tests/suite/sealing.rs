@@ -245,3 +245,55 @@ fn concurrent_truncations_and_seals_leave_only_seals_of_existing_segments() {
     seal_all(&mut syncer);
     assert_eq!(read_seals(dir.path()).unwrap().seals, expected_seals(dir.path(), &contents(&journal)));
 }
+
+#[test]
+fn a_fresh_segment_has_the_same_seal_without_its_records_being_checked() {
+    let messages = Stamper::new().many(400);
+    for bytes in [1, 500, u64::MAX] {
+        let dir = tempfile::tempdir().unwrap();
+        let (mut journal, _) = open(dir.path(), Stream::Frames);
+        for message in &messages {
+            journal.stage_frame(&wire::Frame::read(message).unwrap()).unwrap();
+            journal.write_staged();
+        }
+        let again = journal.stage_frame(&wire::Frame::read(&messages[0]).unwrap());
+        assert!(matches!(again, Err(JournalError::Refused { .. })), "it is not the next one");
+        let mut syncer = journal.syncer();
+        syncer.sync_once().unwrap();
+        while syncer.seal_fresh_in_part(bytes).unwrap() != Sealing::Done {}
+        assert_eq!(read_seals(dir.path()).unwrap().seals, expected_seals(dir.path(), &messages));
+    }
+}
+
+#[test]
+fn the_hash_of_a_segment_is_that_of_its_messages_however_they_are_cut() {
+    let bytes: Vec<u8> = (0..200_000_u32).map(|at| (at % 251) as u8).collect();
+    for length in [137, 256, 65_536, 140_000] {
+        let mut hasher = journal::SegmentHasher::default();
+        bytes.chunks(length).for_each(|message| hasher.add(message));
+        assert_eq!(hasher.finish(), Digest(*blake3::hash(&bytes).as_bytes()));
+    }
+}
+
+#[test]
+fn old_sealed_segments_leave_the_memory_and_can_still_be_read_and_truncated() {
+    let dir = tempfile::tempdir().unwrap();
+    let options = journal::Options { segment_len: 16 << 20, ..options(Stream::Frames) };
+    let (mut journal, _) = try_open(dir.path(), options).unwrap();
+    let (mut syncer, mut stamper) = (journal.syncer(), Stamper::new());
+    let first = stamper.many(100);
+    append_all(&mut journal, &first);
+    while syncer.unsealed() < 9 {
+        append_all(&mut journal, &stamper.many(10_000));
+    }
+    syncer.sync_once().unwrap();
+    assert_eq!(seal_all(&mut syncer).len(), 9);
+    let maps = fs::read_to_string("/proc/self/smaps").unwrap();
+    let (_, oldest) = maps.split_once(segments(dir.path())[0].to_str().unwrap()).unwrap();
+    assert_eq!(oldest.lines().find_map(|line| line.strip_prefix("Rss:")).map(str::trim), Some("0 kB"));
+    assert!(
+        journal.iter_from(1).count() as u64 == journal.next() - 1 && journal.get(7) == Some(&first[6][..])
+    );
+    journal.truncate_after(100).unwrap();
+    assert_eq!(contents(&journal), first);
+}

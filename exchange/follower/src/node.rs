@@ -15,6 +15,14 @@ const CHANGE_LOGGER_AFTER: Nanos = Nanos::SECOND;
 
 /// A view that also works between the events.
 pub trait FollowerNode: View {
+    /// Called after each poll, before its events count as applied: for a view that gathers them.
+    ///
+    /// # Errors
+    /// As of [`View::handle`].
+    fn apply_gathered(&mut self) -> Result<(), Self::Error> {
+        Ok(())
+    }
+
     /// Called after each poll, to write, to send, or to answer requests.
     ///
     /// # Errors
@@ -57,6 +65,7 @@ fn run_until_shutdown<S: FollowerNode>(
     let (mut current, mut changed_at) = (false, clock.now());
     while !shutdown.requested() && !status.has_ended() {
         let received = follower.receive(node)?;
+        node.apply_gathered()?;
         let now = clock.now();
         let events = if let Received::Events(events) = received { events } else { 0 };
         progress.handle_events(now, follower.position(), events, follower.is_complete());

@@ -6,7 +6,7 @@ use crate::answered::AnsweredOrders;
 use crate::api;
 use crate::app::{App, Nodes};
 use crate::checkpoint::VERSION;
-use crate::commands::CommandBuffer;
+use crate::commands::{CommandBuffer, EventList};
 use crate::deadlines::Deadlines;
 use crate::feed::LatencySamples;
 use crate::feed::{self, Channels, FeedConflator, Topic};
@@ -41,6 +41,8 @@ use wire::{Event, EventData, Nanos, ParticipantId};
 
 /// The interval at which answering threads check whether to stop.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Bytes of events that are applied under one lock, in about 100 µs. A lock for each command would put the serving threads to sleep as often.
+const BYTES_PER_LOCK: usize = 8 << 10;
 /// More would wait for the one thread that applies the events.
 const MAX_DEFAULT_THREADS: usize = 4;
 /// Files and connections of a web node besides those of its clients.
@@ -186,6 +188,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
         conflator,
         outcomes: OutcomeTracker::default(),
         commands: CommandBuffer::default(),
+        gathered: EventList::default(),
         rebuilder: Rebuilder::new(started, limits(configuration)),
         has_history_due: false,
         checkpoints: Checkpoints::of(started, VERSION),
@@ -355,6 +358,7 @@ pub(crate) struct EventHandler {
     pub(crate) conflator: FeedConflator,
     pub(crate) outcomes: OutcomeTracker,
     commands: CommandBuffer,
+    gathered: EventList,
     rebuilder: Rebuilder,
     pub(crate) has_history_due: bool,
     pub(crate) checkpoints: Checkpoints,
@@ -406,9 +410,7 @@ impl EventHandler {
         }
     }
 
-    /// Applies the events of a command under one lock.
-    fn apply_command(&mut self, events: &[Event<'_>]) -> Result<(), Inconsistent> {
-        let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
+    fn apply_command(&mut self, state: &mut ExchangeState, events: &[Event<'_>]) -> Result<(), Inconsistent> {
         // Until then there is nothing to publish: the channels begin with a snapshot.
         let is_current = self.channels.is_current();
         for event in events {
@@ -445,8 +447,7 @@ impl EventHandler {
         self.has_history_due |= state.history.is_due()
             || state.amendments.has_stale_candles()
             || state.wallet.indexes().iter().any(|index| index.is_due());
-        self.results.record(events, &state);
-        drop(state);
+        self.results.record(events, state);
         for event in events {
             self.outcomes.record(event, &self.pending);
             if is_current {
@@ -496,10 +497,8 @@ impl View for EventHandler {
     type Error = Inconsistent;
 
     fn handle(&mut self, event: &Event<'_>) -> Result<(), Inconsistent> {
-        let mut commands = std::mem::take(&mut self.commands);
-        let applied = commands.push(event, &mut |events| self.apply_command(events));
-        self.commands = commands;
-        applied
+        self.gathered.push(event);
+        if self.gathered.size() >= BYTES_PER_LOCK { self.apply_gathered() } else { Ok(()) }
     }
 
     fn reads_compact_events(&self) -> bool {
@@ -508,6 +507,19 @@ impl View for EventHandler {
 }
 
 impl FollowerNode for EventHandler {
+    fn apply_gathered(&mut self) -> Result<(), Inconsistent> {
+        let (mut commands, mut gathered) =
+            (std::mem::take(&mut self.commands), std::mem::take(&mut self.gathered));
+        let shared = Arc::clone(&self.state);
+        let applied = gathered.flush(&mut |events| {
+            let mut state = shared.write().unwrap_or_else(PoisonError::into_inner);
+            let apply = &mut |command: &[Event<'_>]| self.apply_command(&mut state, command);
+            events.iter().try_for_each(|event| commands.push(event, apply))
+        });
+        (self.commands, self.gathered) = (commands, gathered);
+        applied
+    }
+
     fn rest(&mut self, now: Nanos, received: Received) -> anyhow::Result<()> {
         if self.rebuilder.poll(now, &self.state) {
             // The last checkpoint describes the former files, so another one is written even if no event follows.

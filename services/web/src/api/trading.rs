@@ -233,7 +233,8 @@ fn find_repeated(
     key: Option<&IdempotencyKey>,
     is_same: impl Fn(&ExecutedRequest) -> bool,
 ) -> Result<Option<ExecutedRequest>, Problem> {
-    let (Some(key), state) = (key, app.state()) else { return Ok(None) };
+    let Some(key) = key else { return Ok(None) };
+    let state = app.state();
     for cl_ord_id in key.cl_ord_ids {
         if let Some(first) = state.executed.find_repeated(trader.session, cl_ord_id, &is_same)? {
             return Ok(Some(*first));

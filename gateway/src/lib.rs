@@ -32,6 +32,7 @@
 mod backpressure;
 mod commit;
 mod duplicate_process;
+mod flood;
 mod halt;
 mod latency;
 mod link;

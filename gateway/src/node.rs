@@ -1,12 +1,13 @@
 //! The gateway: its clients' sessions and its link to the cluster, driven together.
 
+use crate::flood::FloodWindow;
 use crate::latency::LatencyHistograms;
 use crate::link::{GatewayLink, GatewayPorts, Restored};
 use crate::settings::GatewaySettings;
 use crate::stall::StallWatch;
 use bus::Transport;
 use cluster::planted::{Fault, planted};
-use cluster::status::Detail;
+use cluster::status::{Detail, Overload};
 use frontend::ShedReporter;
 use frontend::{ClientEvent, ConnectionId, Frontend, Restrictions, SessionOutput};
 use node::Metrics;
@@ -31,6 +32,7 @@ pub struct GatewayNode<T: Transport, F> {
     link: GatewayLink<T>,
     /// Number of the clients' connections.
     connections: u32,
+    flood: FloodWindow,
     shed_reporter: ShedReporter,
     /// Watch the commits of its commands, and the answers to its clients' requests.
     commits: StallWatch,
@@ -46,6 +48,7 @@ impl<T: Transport, F: Frontend> GatewayNode<T, F> {
         // Supervisors replace a stalled sequencer in half this time.
         let stall = StallWatch::new(Nanos(4 * settings.backpressure.leader_timeout.0));
         Self {
+            flood: FloodWindow::new(settings.backpressure.uncommitted),
             commits: stall,
             answers: stall,
             link: GatewayLink::new(settings, ports, frontend.commands().admission.limit(), F::TIMED_KINDS),
@@ -134,9 +137,11 @@ impl<T: Transport, F: Frontend> GatewayNode<T, F> {
         out: Out<'_>,
     ) {
         let Self { frontend, link, .. } = self;
-        if let ClientEvent::Received(_) = event {
+        if let ClientEvent::Received(bytes) = event {
+            let is_full = self.flood.rejects(bytes.len(), frontend.status().unanswered);
             // Much time may have passed since the last cycle, in which the cluster fell silent.
-            frontend.commands_mut().admission.set_exchange_overload(link.overload(now));
+            let overload = link.overload(now).or(is_full.then_some(Overload::Gateway));
+            frontend.commands_mut().admission.set_exchange_overload(overload);
         }
         frontend.handle_client(now, connection, event, &mut |output| carry_out(output, link, out));
     }
@@ -164,6 +169,11 @@ impl<T: Transport, F: Frontend> GatewayNode<T, F> {
         Ok(())
     }
 
+    /// See [`frontend::ClientConnections::is_flooded`].
+    pub fn set_flooded(&mut self, is_flooded: bool) {
+        self.flood.set_flooded(is_flooded);
+    }
+
     /// Sets the number of connections that the status reports.
     pub fn set_connections(&mut self, connections: u32) {
         self.connections = connections;
@@ -188,8 +198,7 @@ impl<T: Transport, F: Frontend> GatewayNode<T, F> {
             Some(
                 "this gateway receives no majority of the loggers, so it rejects new orders: start them, or repair the network",
             )
-        } else if self.frontend.commands().admission.overload() == Some(cluster::status::Overload::Leaderless)
-        {
+        } else if self.frontend.commands().admission.overload() == Some(Overload::Leaderless) {
             Some(
                 "this gateway receives no leading sequencer, so it rejects new orders: see `lockstep status`",
             )

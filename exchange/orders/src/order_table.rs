@@ -2,6 +2,7 @@
 
 use crate::{Fault, Limits};
 use hashbrown::HashMap;
+use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 use std::collections::VecDeque;
 use wire::event::{OrderStatus, OrderView};
@@ -48,7 +49,8 @@ type Map<K, V> = HashMap<K, V, FxBuildHasher>;
 /// All orders, by order id and by ClOrdID.
 #[derive(Clone, Debug)]
 pub(crate) struct OrderTable {
-    pub(crate) all: Map<OrderId, TrackedOrder>,
+    /// They lie end to end. Spread over a table with room for the limit, each would take a page of memory.
+    pub(crate) all: IndexMap<OrderId, TrackedOrder, FxBuildHasher>,
     pub(crate) names: Map<(SessionId, ClOrdId), OrderId>,
     /// The finished orders, oldest first.
     pub(crate) done: VecDeque<OrderId>,
@@ -62,7 +64,7 @@ impl OrderTable {
         // One more, because an order finishes before the oldest finished one is dropped.
         let room = limits.open_orders as usize + limits.done_orders as usize + 1;
         Self {
-            all: Map::with_capacity_and_hasher(room, FxBuildHasher),
+            all: IndexMap::with_capacity_and_hasher(room, FxBuildHasher),
             names: Map::with_capacity_and_hasher(room, FxBuildHasher),
             done: VecDeque::with_capacity(limits.done_orders as usize + 1),
             limits: *limits,
@@ -166,7 +168,7 @@ impl OrderTable {
     }
 
     fn forget(&mut self, id: OrderId) {
-        if let Some(order) = self.all.remove(&id) {
+        if let Some(order) = self.all.swap_remove(&id) {
             self.names.remove(&(order.session, order.view.cl_ord_id));
         }
     }

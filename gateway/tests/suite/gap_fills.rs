@@ -159,3 +159,88 @@ fn answers_from_before_a_reset_are_not_sent_under_the_new_numbers() {
     let refused = harness.take_messages(0).into_iter().filter(|message| message.has("150=8"));
     assert_eq!(refused.map(|message| message.get(11).to_owned()).collect::<Vec<_>>(), ["new"]);
 }
+
+/// A client whose rate is used up sends twenty cancels of its orders at once, each between two new orders.
+fn cancels_between_rejections(in_flight_limit: u64) -> Harness {
+    let limits = node::configuration::SessionLimits { rate: 20, ..crate::harness::UNLIMITED };
+    let mut harness =
+        Harness::with(HarnessConfig { gateways: 2, limits, in_flight_limit, ..HarnessConfig::default() });
+    harness.log_on([0]);
+    for nth in 0..20 {
+        harness.order(0, &format!("rests{nth}"), 1, 1, "1.00");
+        harness.settle();
+    }
+    assert!(harness.take_messages(0).iter().all(|message| message.has("150=0")));
+    for nth in 0..20 {
+        // Longer ids travel as attachments.
+        let id = "c".repeat(1 + 5 * nth);
+        harness.send(0, "F", &format!("11={id}|41=rests{nth}|55=ABC|54=1"));
+        (0..2).for_each(|second| harness.order(0, &format!("o{nth}-{second}"), 1, 1, "1.00"));
+    }
+    harness
+}
+
+/// The ids that these messages answer.
+fn answered_ids(messages: &[FixMessage]) -> Vec<String> {
+    let answers = messages.iter().filter(|message| matches!(message.get(35), "8" | "9" | "j"));
+    answers.map(|answer| answer.get(if answer.has("35=j") { 379 } else { 11 }).to_owned()).collect()
+}
+
+#[test]
+fn cancels_that_arrive_together_share_the_record_of_the_rejections_between_them() {
+    let mut harness = cancels_between_rejections(1_000);
+    harness.run_seconds(1);
+    let messages = harness.take_messages(0);
+    assert_eq!(messages.iter().filter(|message| message.has("150=4")).count(), 20);
+    assert!(messages.iter().filter(|message| message.has("150=8")).count() > 20);
+    let records = harness
+        .events()
+        .filter(|event| event.attachments().get(wire::AttachmentKind::RefusedRequests).is_some());
+    assert!(records.count() <= 3);
+}
+
+#[test]
+fn each_of_those_requests_has_one_answer_from_the_next_gateway_however_little_room_there_was() {
+    for limit in (5..50).chain([1_000]) {
+        let mut harness = cancels_between_rejections(limit);
+        harness.stop_reading(0);
+        harness.run_seconds(2);
+        let mut lost = answered_ids(&harness.take_messages(0));
+        harness.restart(0, false);
+        harness.settle();
+        harness.connect(0, 1);
+        harness.settle();
+        let mut again = answered_ids(&harness.take_messages(0));
+        lost.sort();
+        again.sort();
+        assert_eq!((again.len(), again), (60, lost), "{limit}");
+    }
+}
+
+#[test]
+fn each_is_answered_truly_wherever_the_commands_of_their_gateway_break_off() {
+    let mut executed = BTreeSet::new();
+    for lacks in 0..=20 {
+        let mut harness = cancels_between_rejections(1_000);
+        harness.stop_reading(0);
+        harness.core.loggers_write = false;
+        harness.run_steps(5);
+        harness.restart(0, false);
+        harness.fail_over(lacks);
+        harness.core.loggers_write = true;
+        harness.settle();
+        harness.take_messages(0);
+        harness.connect(0, 1);
+        harness.run_seconds(1);
+        let messages = harness.take_messages(0);
+        assert_eq!(BTreeSet::from_iter(answered_ids(&messages)).len(), 60, "{lacks}");
+        let count = |kind| messages.iter().filter(|message| message.has(kind)).count();
+        assert_eq!(
+            harness.core.engine.machine().resting_orders(),
+            20 + count("150=0") - count("150=4"),
+            "{lacks}"
+        );
+        executed.insert(count("150=4"));
+    }
+    assert!(executed.len() > 10, "{executed:?}");
+}

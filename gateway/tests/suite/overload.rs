@@ -356,3 +356,25 @@ fn a_client_whose_rejections_outrun_the_log_waits_and_keeps_its_connection() {
         assert_eq!(harness.take_messages(0).len() as u64, sent, "each request has one answer");
     }
 }
+
+#[test]
+fn a_flood_is_rejected_beyond_the_window_and_a_quiet_client_is_not() {
+    let mut harness = with_limits(BackpressureLimits { uncommitted: 100, ..BACKPRESSURE });
+    let mut sent = 0;
+    let mut rejected = |harness: &mut Harness, client: usize, orders: u64| {
+        send_orders(harness, client, sent, orders);
+        sent += orders;
+        harness.run_steps(3);
+        harness.take_messages(client).iter().filter(|message| message.has("150=8")).count()
+    };
+    harness.network.hold = true;
+    harness.set_flooded(true);
+    assert_eq!([40; 4].map(|orders| rejected(&mut harness, 0, orders)), [0, 0, 0, 40]);
+    assert_eq!(rejected(&mut harness, 1, 1), 0);
+    harness.network.hold = false;
+    harness.settle();
+    harness.network.hold = true;
+    assert_eq!([40; 3].map(|orders| rejected(&mut harness, 0, orders)), [0, 0, 40], "half the window");
+    harness.set_flooded(false);
+    assert_eq!([40; 3].map(|orders| rejected(&mut harness, 0, orders)), [0; 3], "a burst");
+}

@@ -2,6 +2,7 @@
 
 use crate::channel::{Channel, certified_comp_ids};
 use crate::proxied::{Accepted, AwaitingHeader};
+use crate::read_budget::{FLOOD_READ_BYTES, READS_PER_CYCLE, ReadBudget};
 use crate::{ClientEvent, ConnectionId, ConnectionRefusal, RefusalLog};
 use anyhow::Context;
 use bus::readiness;
@@ -22,16 +23,10 @@ use wire::Nanos;
 
 /// The first connection's number. Lower poll tokens are those of the listeners.
 const FIRST_CONNECTION: u64 = 8;
-/// Bytes of one read.
-const READ_BYTES: usize = 8 << 10;
 /// Reads of one connection before the others have their turn.
 const READS_PER_TURN: usize = 2;
-/// A turn that leaves bytes unread is followed by one twice as long, up to this. So an overload is read and rejected, instead of
-/// waiting in the socket, and a cycle still ends within milliseconds.
-const MAX_READS_PER_TURN: usize = 8;
-/// No further turn begins in a cycle that has read so many bytes. Otherwise rejecting the requests of many clients would leave no time to
-/// execute any.
-const BYTES_PER_CYCLE: usize = 64 << 10;
+/// A turn that leaves bytes unread is followed by one twice as long, up to this.
+const MAX_READS_PER_TURN: usize = READS_PER_CYCLE;
 /// Time for a client to read what waits for it when its connection is to be closed.
 const CLOSE_TIMEOUT: Nanos = Nanos(5_000_000_000);
 /// Connections that are served in one cycle.
@@ -115,8 +110,7 @@ pub struct ClientConnections {
     readable: VecDeque<ConnectionId>,
     /// TLS handshakes that are left in this cycle.
     handshakes: usize,
-    /// Bytes that this cycle has read.
-    read_bytes: usize,
+    budget: ReadBudget,
     paused: Vec<ConnectionId>,
     /// Whether the last attempt to accept a connection failed.
     is_accept_failing: bool,
@@ -147,14 +141,14 @@ impl ClientConnections {
             next: FIRST_CONNECTION,
             readable: VecDeque::new(),
             handshakes: 0,
-            read_bytes: 0,
+            budget: ReadBudget::default(),
             paused: Vec::new(),
             is_accept_failing: false,
             send_changes: Vec::new(),
             lost: Vec::new(),
             closing: VecDeque::new(),
             now: Nanos(0),
-            buffer: vec![0; READ_BYTES],
+            buffer: vec![0; FLOOD_READ_BYTES],
         })
     }
 
@@ -189,6 +183,11 @@ impl ClientConnections {
         self.poll.as_raw_fd()
     }
 
+    /// Whether clients have been sending more than ordinary cycles read, and for longer than a burst.
+    pub fn is_flooded(&self) -> bool {
+        self.budget.is_flooded()
+    }
+
     /// The open connections.
     pub fn count(&self) -> usize {
         self.connections.len()
@@ -206,9 +205,10 @@ impl ClientConnections {
         for listener in 0..self.listeners.len() {
             work += self.accept(listener, &mut handle);
         }
-        (self.handshakes, self.read_bytes) = (HANDSHAKES_PER_CYCLE, 0);
+        self.handshakes = HANDSHAKES_PER_CYCLE;
+        self.budget.begin_cycle(now);
         for _ in 0..self.readable.len() {
-            if self.read_bytes >= BYTES_PER_CYCLE {
+            if self.budget.is_spent() {
                 break;
             }
             let Some(connection) = self.readable.pop_front() else { break };
@@ -422,7 +422,7 @@ impl ClientConnections {
                 }
                 self.handshakes -= 1;
             }
-            let read = entry.stream.read(&mut buffer);
+            let read = entry.stream.read(&mut buffer[..self.budget.read_len()]);
             let (address, has_more) = (entry.address, entry.is_peer_closed || entry.stream.has_more());
             if let Some(certificate) = entry.stream.take_certificate() {
                 handle(self, connection, ClientEvent::Certified(certified_comp_ids(&certificate)));
@@ -434,11 +434,11 @@ impl ClientConnections {
                     break;
                 }
                 Ok(count) => {
-                    self.read_bytes += count;
+                    self.budget.spent += count;
                     handle(self, connection, ClientEvent::Received(&buffer[..count]));
                     // The bytes may have held a password.
                     buffer[..count].fill(0);
-                    if count < buffer.len() && !has_more {
+                    if count < self.budget.read_len() && !has_more {
                         // The socket is empty: its next event comes with the next bytes.
                         is_readable = false;
                         break;
@@ -570,6 +570,7 @@ impl ClientConnections {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
     use super::*;
+    use crate::read_budget::READ_BYTES;
     use std::net::{Ipv4Addr, SocketAddrV4};
 
     const ANY_PORT: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0);
@@ -740,7 +741,7 @@ mod tests {
     /// The bytes that one cycle reads.
     fn read_once(connections: &mut ClientConnections) -> usize {
         connections.poll(Nanos(0), |_, _, _| {}).unwrap();
-        connections.read_bytes
+        connections.budget.spent
     }
 
     #[test]
@@ -754,7 +755,7 @@ mod tests {
         let mut left = CLIENTS * 2 * READ_BYTES;
         while left > 0 {
             let read = read_once(&mut connections);
-            assert!(read < BYTES_PER_CYCLE + MAX_READS_PER_TURN * READ_BYTES, "{read} bytes");
+            assert!(read < (READS_PER_CYCLE + MAX_READS_PER_TURN) * READ_BYTES, "{read} bytes");
             left -= read;
         }
     }
@@ -770,7 +771,7 @@ mod tests {
             assert_eq!((connections.resume(|_| false), read_once(&mut connections)), (0, 0));
         }
         assert_eq!(connections.resume(|_| true), 1);
-        poll_until(&mut connections, |connections| connections.read_bytes == 5);
+        poll_until(&mut connections, |connections| connections.budget.spent == 5);
         connections.pause(id);
         drop(client);
         poll_until(&mut connections, |connections| connections.count() == 0);

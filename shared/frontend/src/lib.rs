@@ -4,7 +4,7 @@
 //! | file | job |
 //! |---|---|
 //! | `interface` | the trait, and what passes through it |
-//! | `admission`, `shedding` | commands get their numbers; what is rejected under overload |
+//! | `admission`, `read_budget`, `shedding` | commands get their numbers; what is read and rejected under overload |
 //! | `connections`, `channel`, `proxied`, `refusals` | the clients' sockets, with TLS and the PROXY protocol |
 
 #![forbid(unsafe_code)]
@@ -14,6 +14,7 @@ mod channel;
 mod connections;
 mod interface;
 mod proxied;
+mod read_budget;
 mod refusals;
 mod shedding;
 

@@ -37,6 +37,9 @@ pub trait UsedIdIndex: Send {
     /// Starts to load the memory that a look-up of this id reads.
     fn prefetch(&self, _owner: IdOwner, _id: ClOrdId) {}
 
+    /// The same for the ids of the next requests.
+    fn prefetch_many(&self, _owner: IdOwner, _ids: &[ClOrdId]) {}
+
     /// Whether it is so far behind the events that ledger batches are to wait.
     fn is_behind(&self) -> bool {
         false
@@ -137,6 +140,8 @@ pub(crate) struct UsedIds {
     known_owners: Seq,
     /// The used ids of the request to the ledger that was looked up last.
     recalled: Vec<RecalledId>,
+    /// Memory for [`UsedIds::prefetch`].
+    coming: Vec<ClOrdId>,
 }
 
 impl UsedIds {
@@ -165,6 +170,15 @@ impl UsedIds {
     pub(crate) fn handle_control(&mut self, now: Nanos, from: NodeId, message: &cluster::Message) {
         if let Some(index) = &mut self.index {
             index.handle_control(now, from, message);
+        }
+    }
+
+    /// Starts to load what the look-ups of these ids read.
+    pub(crate) fn prefetch(&mut self, session: SessionId, ids: impl Iterator<Item = ClOrdId>) {
+        if let Some(index) = &self.index {
+            self.coming.clear();
+            self.coming.extend(ids);
+            index.prefetch_many(IdOwner::Session(session), &self.coming);
         }
     }
 

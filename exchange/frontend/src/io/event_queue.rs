@@ -98,6 +98,11 @@ pub(super) struct EventReceiver {
 }
 
 impl EventReceiver {
+    /// The number of events that have come since they were last taken.
+    pub(super) fn waiting(&self) -> usize {
+        self.shared.events.lock().unwrap_or_else(PoisonError::into_inner).len()
+    }
+
     /// Applies the queued events behind `applied`, and returns their number. `None`: the next event must come from a logger.
     ///
     /// The queue counts only behind an event that it had in common with the index. The position of its cause stands for the whole history,

@@ -13,6 +13,7 @@ use identifiers::{
     Directory, DiskFile, EventBatch, IdEvent, IdIndexError, IdLookup, IdOwner, IdReader, IndexLimits,
     IndexSize, OrderIds, PublishedIds,
 };
+use node::background::{self, Progress};
 use node::metrics::Gauge;
 use node::{Clock, Metrics, Started};
 use std::io;
@@ -33,6 +34,8 @@ const MERGED_IDS: usize = 1 << 15;
 const MERGED_IDS_IF_IDLE: usize = 1 << 18;
 /// Events, or transfers of compact ones, that wait for their confirmation, or for the thread while it writes a file: those of more than a second at 400,000 a second.
 const QUEUED_EVENTS: usize = 1 << 19;
+/// With more waiting events the thread no longer yields. Each id is merged several times, so merges keep up only below this.
+const BEHIND_EVENTS: usize = MERGED_IDS / 2;
 /// Time between two polls of the queue, and between those that have found nothing: the events of that time fit into it. The gateway's thread has no time to wake this one.
 const QUEUE_INTERVAL: Duration = Duration::from_millis(2);
 const IDLE_QUEUE_INTERVAL: Duration = Duration::from_millis(25);
@@ -81,6 +84,10 @@ impl UsedIdIndex for GatewayIds {
 
     fn prefetch(&self, owner: IdOwner, id: ClOrdId) {
         self.reader.prefetch(owner, id);
+    }
+
+    fn prefetch_many(&self, owner: IdOwner, ids: &[ClOrdId]) {
+        self.reader.prefetch_recent(owner, ids);
     }
 
     fn is_behind(&self) -> bool {
@@ -150,7 +157,6 @@ pub(crate) fn start(started: &Started, commit_gate: bool) -> io::Result<(Gateway
         started: started.clone(),
     };
     let run = move || {
-        node::process::lower_priority(node::process::BACKGROUND_NICE);
         // A defect here must not end trading: the index is opened again as the disk has it.
         while catch_unwind(AssertUnwindSafe(|| thread.run(&mut queue))).is_err() && thread.wait(OPEN_RETRY) {}
     };
@@ -302,7 +308,10 @@ impl IdIndexThread {
         let mut follower = None;
         let (mut write_at, mut received_at) = (Nanos(0), clock.now());
         let (mut saved, mut save_at) = (ids.applied(), received_at.saturating_add(SAVE_INTERVAL));
-        while !shutdown.requested() {
+        background::run(|| {
+            if shutdown.requested() {
+                return Ok(Progress::Done);
+            }
             let mut is_idle = true;
             if ids.is_full() {
                 // No more fits into the memory.
@@ -334,7 +343,7 @@ impl IdIndexThread {
                         ids.clear();
                         follower = None;
                     }
-                    Err(error) => return Err(error.into()),
+                    Err(error) => return Err(error),
                 }
             }
             self.indexed.store(ids.applied().last.0, Ordering::Relaxed);
@@ -363,7 +372,9 @@ impl IdIndexThread {
                 }
             }
             self.metrics.set(&ids.size(), ids.complete_to());
-        }
+            let is_behind = follower.is_some() || queue.waiting() > BEHIND_EVENTS;
+            Ok(if is_behind { Progress::Behind } else { Progress::KeepingUp })
+        })?;
         // Without this, the next process applies the last events again.
         if !ids.is_full() {
             apply_queued(&mut ids, queue);

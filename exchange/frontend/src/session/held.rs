@@ -80,6 +80,7 @@ impl ClientSessions {
     pub(super) fn release_held(&mut self, now: Nanos, index: usize, ids: RequestIds, out: Out<'_>) {
         if let Some(HeldRequest { request, .. }) = self.clients[index].core.held.take() {
             self.handle_request(now, index, &Ok(request), ids, out);
+            self.send_deferred(now, index, out);
         }
     }
 }

@@ -15,6 +15,7 @@ use crate::session::customers::TrustedSender;
 use crate::session::quotas::QuotaExceeded;
 use crate::session::{ClientSessions, ConnectionId, Out};
 use frontend::Pressure;
+use std::borrow::Cow;
 use wire::command::{MOST_UNMARKED, NewOrder};
 use wire::extension::Extended;
 use wire::{Attachments, Nanos};
@@ -39,6 +40,8 @@ const QUOTES_BUSY: &str = "the exchange takes no quotes now: the earlier ones st
 
 /// Bytes that are kept of a client during a pending logout.
 const MAX_UNPROCESSED_BYTES: usize = 1 << 20;
+/// From so many bytes on, the index loads the places of their ids together. One by one, that would be a sixth of a rejection's time.
+const MANY_REQUESTS_BYTES: usize = 2 << 10;
 /// A client is read while so many messages can be sent before a delivery mark must be committed.
 const ROOM_FOR_ANSWERS: usize = MOST_UNMARKED as usize / 4;
 /// While its requests wait for the index of ids, a client is read at this interval, which shows that it is alive.
@@ -78,6 +81,9 @@ impl ClientSessions {
             {
                 return pending.unprocessed.extend_from_slice(bytes);
             }
+        }
+        if bytes.len() >= MANY_REQUESTS_BYTES && !client.is_binary() {
+            self.used_ids.prefetch(client.core.id, requests::likely_ids(bytes));
         }
         client.handle_bytes(now, bytes);
         self.process_outputs(now, index, out);
@@ -155,6 +161,10 @@ impl ClientSessions {
             Err(refusal) => return self.refuse(now, index, refusal),
         };
         if exceeded.is_none() && (self.unavailable_text(request).is_none() || ids.is_reused()) {
+            if !is_trusted && self.defer(index, request, ids) {
+                return;
+            }
+            self.send_deferred(now, index, out);
             // If some do not fit, there is no room for this request either.
             self.record_answers(now, index, false, out);
         }
@@ -208,8 +218,7 @@ impl ClientSessions {
             self.shed.add(self.commands.admission.overload().filter(|_| !self.exchange.is_halted));
         }
         let is_within_quota = exceeded.is_none();
-        let Some(text) = unavailable.map(str::to_owned).or(exceeded.map(|exceeded| exceeded.to_string()))
-        else {
+        let Some(text) = unavailable.map(Cow::from).or_else(|| Some(exceeded?.to_string().into())) else {
             return send_checked(&mut self.commands, now, *order, ids, out);
         };
         let attached = self.clients[index].core.attached.get();

@@ -1,10 +1,12 @@
 //! Which sessions have something to do, and when.
 
+use crate::exchange::used_ids::RequestIds;
 use crate::session::held::HeldSessions;
 use archive::ReportRange;
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
-use wire::{Nanos, Outbound};
+use wire::command::CancelOrder;
+use wire::{AttachmentBuffer, Nanos, Outbound};
 
 /// A session's places in the queues that it enters with every message.
 #[derive(Clone, Copy, Default)]
@@ -30,6 +32,8 @@ pub(super) struct WorkQueues {
     /// They have possible duplicates about which the engine is to be asked.
     pub(super) poss_dups: BTreeSet<usize>,
     pub(super) held: HeldSessions,
+    /// Cancels of the session whose bytes are being handled. Empty at any other time.
+    pub(super) deferred: Vec<(CancelOrder, RequestIds, AttachmentBuffer)>,
     /// Events that clients have missed and that are to be fetched, each with the last event of the log at that time.
     pub(super) missing_events: Vec<(ReportRange, Outbound)>,
 }

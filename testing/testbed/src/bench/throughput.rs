@@ -46,6 +46,9 @@ pub struct ThroughputArgs {
     /// Requests per second; by default as many as the window allows.
     #[arg(long)]
     rate: Option<u64>,
+    /// Measure the peak, then offer half as much again, and compare the two.
+    #[arg(long, requires = "no_baseline", conflicts_with_all = ["rate", "binaries", "binary_protocol", "transport"])]
+    overload: bool,
     /// Unanswered requests per session if there is no rate.
     #[arg(long, default_value_t = 256)]
     window: u32,
@@ -240,7 +243,7 @@ pub(super) fn run(args: &ThroughputArgs, out: &mut dyn Write, shutdown: &Shutdow
     let mut rows = <[[Pairs; 2]; ROWS.len()]>::default();
     for pair in 1..=args.pairs {
         let protocol = if args.binary_protocol { Protocol::Binary } else { Protocol::Fix };
-        let measured = measure(args, (&own, protocol, args.transport), shutdown)?;
+        let mut measured = measure(args, (&own, protocol, args.transport), shutdown)?;
         let baseline = if args.no_baseline {
             [f64::NAN; ROWS.len()]
         } else {
@@ -251,6 +254,13 @@ pub(super) fn run(args: &ThroughputArgs, out: &mut dyn Write, shutdown: &Shutdow
             Some(other) => measure(args, (other, Protocol::Fix, Transport::Multicast), shutdown)?,
             None if args.binary_protocol || args.transport != Transport::Multicast => {
                 measure(args, (&own, Protocol::Fix, Transport::Multicast), shutdown)?
+            }
+            None if args.overload => {
+                let offered = ThroughputArgs { rate: Some((1.5 * measured[0]) as u64), ..args.clone() };
+                std::mem::replace(
+                    &mut measured,
+                    measure(&offered, (&own, protocol, args.transport), shutdown)?,
+                )
             }
             None => [f64::NAN; ROWS.len()],
         };
@@ -270,6 +280,7 @@ pub(super) fn run(args: &ThroughputArgs, out: &mut dyn Write, shutdown: &Shutdow
         "ratio",
         match args.transport {
             Transport::Multicast if args.binary_protocol => "over FIX",
+            Transport::Multicast if args.overload => "peak",
             Transport::Multicast => "other",
             _ => "multicast",
         },

@@ -30,6 +30,8 @@ const READ_BUFFER: usize = 128 << 10;
 const MAX_UNSENT: usize = 256 << 10;
 /// A rate is followed in steps of at least this time. A request that is more than two steps late counts from when it was due.
 const STEP: Nanos = Nanos(100_000);
+/// With so many requests unanswered, a millisecond adds little to their latency, and longer steps leave the cores to the cluster.
+const LONG_QUEUE: u64 = 4_096;
 
 /// The protocol of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -436,6 +438,9 @@ pub fn run(plan: &Plan, protocol: Protocol, shutdown: &Shutdown) -> anyhow::Resu
             Pace::Recorded { .. } => unreachable!("the plan is checked"),
         }
         sessions.iter_mut().try_for_each(|session| session.connection.flush())?;
+        if matches!(plan.pace, Pace::Rate(_)) && missing > LONG_QUEUE && !has_more {
+            std::thread::park_timeout(Duration::from_millis(1));
+        }
         idle.idle(usize::from(has_more), now, Some(deadline)).context("cannot wait for sockets")?;
     }
 }

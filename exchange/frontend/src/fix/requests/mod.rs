@@ -28,7 +28,7 @@ use zerocopy::TryFromBytes;
 pub(crate) use attachments::{MAX_REPEATED_BYTES, repeated_fields_of};
 pub(crate) use ledger::{BatchRequest, LedgerRequest};
 pub(crate) use mass::{MAX_CANCEL_AFTER_MS, RefusedMassCancel, RefusedQuery};
-pub(crate) use plain::read_plain;
+pub(crate) use plain::{likely_ids, read_plain};
 pub(crate) use quotes::QuoteRequest;
 pub(crate) use reference_data::{
     DefinitionsRequest, InstrumentFilter, ReferenceDataRequest, SubscriptionType, Topic,

@@ -7,6 +7,15 @@ use fix::{PlainOrder, decimal};
 use wire::command::{CancelOrder, NewOrder, ReplaceOrder, SelfTrade, Side, Terms, TimeInForce};
 use wire::{AccountId, AttachmentBuffer, ClOrdId, Price, Qty, Rules, SessionId};
 
+/// What looks like a short ClOrdID (11) in bytes that are not parsed yet.
+pub(crate) fn likely_ids(bytes: &[u8]) -> impl Iterator<Item = ClOrdId> {
+    const TAG: &[u8] = b"\x0111=";
+    memchr::memmem::find_iter(bytes, TAG).filter_map(|at| {
+        let value = &bytes[at + TAG.len()..];
+        ClOrdId::encode(&value[..memchr::memchr(fix::SOH, value)?]).ok()
+    })
+}
+
 /// The request that [`super::read`] would return, with the same attachments; or `None`.
 #[inline]
 pub(crate) fn read_plain(

@@ -87,14 +87,16 @@ impl ClientSessions {
     /// Carries out what a client's FIX session wants done. Returns false if it has sent too much since the last delivery mark.
     pub(in crate::session) fn process_fix(&mut self, now: Nanos, index: usize, out: Out<'_>) -> bool {
         loop {
+            if !self.work.deferred.is_empty() && !self.has_room_to_defer(index) {
+                self.send_deferred(now, index, out);
+            }
             let client = &mut self.clients[index];
-            if !client.may_send(0, self.commands.admission.committed()) {
-                return false;
+            let may_send = client.may_send(0, self.commands.admission.committed());
+            if !may_send || client.core.held.is_some() {
+                self.send_deferred(now, index, out);
+                return may_send;
             }
             let (ClientSession { core, fix, .. }, exchange) = (&mut *client, &self.exchange);
-            if core.held.is_some() {
-                break;
-            }
             let session = (core.id, core.self_trade);
             let plain = fix.session.poll_plain_order(|order| {
                 let request = requests::read_plain(
@@ -110,6 +112,10 @@ impl ClientSessions {
                 fix.last_request = seq;
                 b"D".as_slice().clone_into(&mut fix.last_type);
                 self.handle_new_request(now, index, Ok(request), out);
+                continue;
+            }
+            if !self.work.deferred.is_empty() {
+                self.send_deferred(now, index, out);
                 continue;
             }
             let Some(output) = fix.session.poll_output() else { break };

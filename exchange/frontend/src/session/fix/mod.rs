@@ -1,5 +1,6 @@
 //! A session's part in FIX: its message numbers, and what it keeps to send messages again.
 
+mod deferred;
 mod inbound;
 mod poss_dup;
 mod recall;

@@ -6,7 +6,7 @@
 //! again](super::recall), as they were and under their own numbers.
 //!
 //! A record is a list of messages, each a [`Head`] and its fields. A field that equals the one at the same place in the message before
-//! it is empty.
+//! it is empty. The list is compressed, since every node handles it, and every logger keeps it.
 
 use super::poss_dup::refused_upto;
 use crate::session::client::ClientSession;
@@ -14,12 +14,14 @@ use crate::session::{ClientSessions, Out};
 use fix::{Fields, MemoryOutbox, Outbox, SOH, Sent};
 use frontend::Pressure;
 use std::collections::VecDeque;
+use std::iter::zip;
 use wire::attachment::MAX_RETURNED_LEN;
-use wire::{AttachmentKind, Attachments, Nanos};
+use wire::{AttachmentBuffer, AttachmentKind, Attachments, Nanos};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
-/// The most bytes of a record, which leaves room for the heads of two attachments. It holds about 60 refusals for overload.
-const MAX_RECORD_LEN: usize = MAX_RETURNED_LEN - 16;
+/// The most bytes of a record, which leaves room for the heads of two attachments, and for what LZ4 adds at worst. It holds
+/// about 60 refusals for overload.
+const MAX_RECORD_LEN: usize = MAX_RETURNED_LEN - 16 - (MAX_RETURNED_LEN / 255 + 16);
 /// In a message that no record could hold, each field is cut to so many bytes. Only a field that repeats the client's is that long.
 const MAX_FIELD_LEN: usize = 256;
 /// A client is logged out when more records wait.
@@ -65,29 +67,59 @@ fn fields(body: &[u8]) -> impl Iterator<Item = &[u8]> {
     memchr::memchr_iter(SOH, body).map(move |end| &body[std::mem::replace(&mut start, end + 1)..end])
 }
 
+/// The first field, and the others.
+fn split_field(body: &[u8]) -> Option<(&[u8], &[u8])> {
+    body.iter().position(|byte| *byte == SOH).map(|end| (&body[..end], &body[end + 1..]))
+}
+
+/// The fields with which both messages begin.
+fn common_fields<'a>(body: &'a [u8], other: &[u8]) -> &'a [u8] {
+    let words = zip(body.as_chunks::<8>().0, other.as_chunks::<8>().0);
+    let at = 8 * words.take_while(|(one, other)| one == other).count();
+    let len = at + zip(&body[at..], &other[at..]).take_while(|(one, other)| one == other).count();
+    &body[..body[..len].iter().rposition(|byte| *byte == SOH).map_or(0, |end| end + 1)]
+}
+
+/// Appends the fields of a message, empty where the one before has the same. Most are, so they are compared together.
+fn write_changes(record: &mut Vec<u8>, mut body: &[u8], mut previous: &[u8], field_len: usize) {
+    loop {
+        let same = common_fields(body, previous);
+        record.resize(record.len() + memchr::memchr_iter(SOH, same).count(), SOH);
+        let Some((field, rest)) = split_field(&body[same.len()..]) else { return };
+        record.extend_from_slice(&field[..field.len().min(field_len)]);
+        record.push(SOH);
+        (body, previous) = (rest, split_field(&previous[same.len()..]).unwrap_or_default().1);
+    }
+}
+
+fn attach(record: &[u8], to: &mut AttachmentBuffer) {
+    to.add_bytes(AttachmentKind::GatewayAnswers, &lz4_flex::block::compress(record));
+}
+
 impl RecordingOutbox {
+    pub(super) fn waiting_records(&self) -> usize {
+        self.records.len()
+    }
+
+    pub(super) fn begin_record(&mut self, now: Nanos) {
+        if self.records.is_empty() {
+            self.due = now.saturating_add(RECORD_DELAY);
+        }
+        self.records.push_back(Vec::with_capacity(MAX_RECORD_LEN));
+        self.previous.clear();
+    }
+
     #[inline(never)]
     fn add_answer(&mut self, seq: u64, sending_time: Nanos, msg_type: u8, body: &[u8]) {
-        if self.records.is_empty() {
-            self.due = sending_time.saturating_add(RECORD_DELAY);
-        }
         let most = size_of::<Head>() + body.len();
         if self.records.back().is_none_or(|record| record.len() + most > MAX_RECORD_LEN) {
-            self.records.push_back(Vec::with_capacity(MAX_RECORD_LEN));
-            self.previous.clear();
+            self.begin_record(sending_time);
         }
         let field_len = if most > MAX_RECORD_LEN { MAX_FIELD_LEN } else { usize::MAX };
         let Some(record) = self.records.back_mut() else { return };
-        let (head_at, mut previous) =
-            (record.len()..record.len() + size_of::<Head>(), fields(&self.previous));
+        let head_at = record.len()..record.len() + size_of::<Head>();
         record.resize(head_at.end, 0);
-        for field in fields(body) {
-            if previous.next() != Some(field) {
-                record.extend_from_slice(&field[..field.len().min(field_len)]);
-            }
-            record.push(SOH);
-        }
-        drop(previous);
+        write_changes(record, body, &self.previous, field_len);
         // The next answer cannot refer to fields that were cut.
         if field_len == usize::MAX { body } else { &[] }.clone_into(&mut self.previous);
         let len = (record.len() - head_at.end) as u16; // at most a record's
@@ -141,9 +173,12 @@ impl RecordedAnswer {
 
 /// The answers that an event records.
 pub(super) fn recorded(attached: Attachments<'_>) -> impl Iterator<Item = RecordedAnswer> {
-    let (mut rest, mut last) = (attached.get(AttachmentKind::GatewayAnswers).unwrap_or_default(), Vec::new());
+    let decompress = |block| lz4_flex::block::decompress(block, MAX_RECORD_LEN).ok();
+    let record = attached.get(AttachmentKind::GatewayAnswers).and_then(decompress).unwrap_or_default();
+    let (mut at, mut last) = (0, Vec::new());
     std::iter::from_fn(move || {
-        let (Head { seq, sending_time, msg_type, len }, after) = Head::read_from_prefix(rest).ok()?;
+        let (Head { seq, sending_time, msg_type, len }, after) =
+            Head::read_from_prefix(&record[at..]).ok()?;
         let (changed, after) = after.split_at_checked(len.into())?;
         let (mut body, mut previous) = (Vec::new(), fields(&last));
         for field in fields(changed) {
@@ -152,7 +187,7 @@ pub(super) fn recorded(attached: Attachments<'_>) -> impl Iterator<Item = Record
             body.push(SOH);
         }
         drop(previous);
-        (rest, last) = (after, body.clone());
+        (at, last) = (record.len() - after.len(), body.clone());
         Some(RecordedAnswer { seq, sending_time, msg_type, body })
     })
 }
@@ -220,9 +255,14 @@ impl ClientSessions {
         if !core.ownership.is_owned || !self.exchange.instruments.rules.has_attachments() {
             return;
         }
-        self.commands.attached.add_bytes(AttachmentKind::RefusedRequests, &[1]);
-        self.commands.attached.add_bytes(AttachmentKind::GatewayAnswers, &record);
         let received = if counts && is_last { fix.session.next_in() - 1 } else { 0 };
+        if record.is_empty() && received == 0 {
+            return;
+        }
+        self.commands.attached.add_bytes(AttachmentKind::RefusedRequests, &[1]);
+        if !record.is_empty() {
+            attach(&record, &mut self.commands.attached);
+        }
         self.commands.send(now, &refused_upto(core.id, received), out);
     }
 }
@@ -231,7 +271,6 @@ impl ClientSessions {
 mod tests {
     use super::*;
     use proptest::prelude::*;
-    use wire::AttachmentBuffer;
 
     proptest! {
         #[test]
@@ -250,7 +289,7 @@ mod tests {
             for record in &outbox.records {
                 prop_assert!(record.len() <= MAX_RECORD_LEN);
                 let mut attached = AttachmentBuffer::default();
-                attached.add_bytes(AttachmentKind::GatewayAnswers, record);
+                attach(record, &mut attached);
                 read.extend(recorded(attached.get()));
             }
             prop_assert_eq!(read.len(), messages.len());

@@ -1,0 +1,80 @@
+//! How much of its clients' bytes a gateway reads in a cycle. Time is an input.
+//!
+//! Ordinarily it reads little, so cycles are short and a burst waits in its socket. An overload that lasts would wait there ever longer,
+//! and its orders would be executed seconds late. So then it reads much more than the cluster takes, and rejects the rest.
+
+use wire::Nanos;
+
+/// Bytes of one read, ordinarily and in a flood.
+pub(crate) const READ_BYTES: usize = 8 << 10;
+pub(crate) const FLOOD_READ_BYTES: usize = 64 << 10;
+/// No further turn begins in a cycle that has read so many times that. Otherwise rejections could leave no time to execute anything.
+pub(crate) const READS_PER_CYCLE: usize = 8;
+/// A flood begins when every cycle has used up the ordinary budget for this time, and ends when none has for as long.
+const FLOOD_TIME: Nanos = Nanos::from_millis(250);
+
+#[derive(Debug, Default)]
+pub(crate) struct ReadBudget {
+    /// Bytes that this cycle has read.
+    pub(crate) spent: usize,
+    is_flooded: bool,
+    /// The beginning of the last cycle that fitted that.
+    confirmed_at: Nanos,
+}
+
+impl ReadBudget {
+    pub(crate) fn begin_cycle(&mut self, now: Nanos) {
+        let was_busy = std::mem::take(&mut self.spent) >= READS_PER_CYCLE * READ_BYTES;
+        if was_busy == self.is_flooded || now.since(self.confirmed_at) >= FLOOD_TIME {
+            (self.is_flooded, self.confirmed_at) = (was_busy, now);
+        }
+    }
+
+    pub(crate) fn is_flooded(&self) -> bool {
+        self.is_flooded
+    }
+
+    pub(crate) fn read_len(&self) -> usize {
+        if self.is_flooded { FLOOD_READ_BYTES } else { READ_BYTES }
+    }
+
+    pub(crate) fn is_spent(&self) -> bool {
+        self.spent >= READS_PER_CYCLE * self.read_len()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The bytes that wait after each millisecond, if so many arrive in it.
+    fn backlog(arrivals: impl Iterator<Item = usize>, budget: &mut ReadBudget) -> Vec<usize> {
+        let mut waiting = 0;
+        let cycle = |(millis, arrived)| {
+            budget.begin_cycle(Nanos::from_millis(millis));
+            waiting += arrived;
+            while waiting > 0 && !budget.is_spent() {
+                let read = budget.read_len().min(waiting);
+                (waiting, budget.spent) = (waiting - read, budget.spent + read);
+            }
+            waiting
+        };
+        (0..).zip(arrivals).map(cycle).collect()
+    }
+
+    #[test]
+    fn bursts_wait_in_their_sockets() {
+        let bursts = (0..3_000).map(|millis| if millis % 200 == 0 { 10 << 20 } else { 0 });
+        let waiting = backlog(bursts, &mut ReadBudget::default());
+        assert!(waiting.windows(2).all(|pair| pair[0] <= pair[1] + (64 << 10)));
+    }
+
+    #[test]
+    fn an_overload_that_lasts_is_read_as_it_arrives_until_it_ends() {
+        let mut budget = ReadBudget::default();
+        let arrivals = (0..3_000).map(|millis| if millis < 2_500 { 200_000 } else { 1_000 });
+        let waiting = backlog(arrivals, &mut budget);
+        assert!(waiting[200] > 0 && waiting[500..].iter().all(|bytes| *bytes == 0));
+        assert!(!budget.is_flooded());
+    }
+}

@@ -180,6 +180,13 @@ fn cancels_between_rejections(in_flight_limit: u64) -> Harness {
     harness
 }
 
+/// The next gateway also repeats reports that the client has, with PossResend (97).
+fn take_new_messages(harness: &mut Harness) -> Vec<FixMessage> {
+    let mut messages = harness.take_messages(0);
+    messages.retain(|message| !(message.has("97=Y|150=0") && message.get(11).starts_with("rests")));
+    messages
+}
+
 /// The ids that these messages answer.
 fn answered_ids(messages: &[FixMessage]) -> Vec<String> {
     let answers = messages.iter().filter(|message| matches!(message.get(35), "8" | "9" | "j"));
@@ -210,7 +217,7 @@ fn each_of_those_requests_has_one_answer_from_the_next_gateway_however_little_ro
         harness.settle();
         harness.connect(0, 1);
         harness.settle();
-        let mut again = answered_ids(&harness.take_messages(0));
+        let mut again = answered_ids(&take_new_messages(&mut harness));
         lost.sort();
         again.sort();
         assert_eq!((again.len(), again), (60, lost), "{limit}");
@@ -232,7 +239,7 @@ fn each_is_answered_truly_wherever_the_commands_of_their_gateway_break_off() {
         harness.take_messages(0);
         harness.connect(0, 1);
         harness.run_seconds(1);
-        let messages = harness.take_messages(0);
+        let messages = take_new_messages(&mut harness);
         assert_eq!(BTreeSet::from_iter(answered_ids(&messages)).len(), 60, "{lacks}");
         let count = |kind| messages.iter().filter(|message| message.has(kind)).count();
         assert_eq!(

@@ -658,7 +658,7 @@ mod planted {
         pair.sequence([vec![misread], more].concat());
         // Two snapshots are older than the difference. The third one is of the wrong engine.
         for upto in [5, 8] {
-            pair.archive.keep(&alone(&pair.frames[..upto]));
+            pair.archive.keep(&alone(&pair.frames[..upto]).into());
         }
         pair.pass(Nanos(2 * HEARTBEAT_INTERVAL.0)).expect("nothing ends");
         pair.archive.keep(pair.rigs[1].engine.matcher.replica());

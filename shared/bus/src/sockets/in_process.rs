@@ -292,13 +292,12 @@ impl Delivery {
             shared_at: AtomicUsize::new(NOT_SHARED),
         });
         let mut registry = lock(&REGISTRY);
-        registry.members.retain(|member| member.open_mailbox().is_some());
         registry.members.push(Member {
             address,
             socket: Arc::downgrade(socket),
             mailbox: Arc::downgrade(&mailbox),
         });
-        filter_own_datagrams(&registry.members);
+        filter_own_datagrams(&mut registry.members);
         let is_internal = registry.internal.contains(&address);
         CHANGES.fetch_add(1, Ordering::Release);
         Some(Self {
@@ -394,6 +393,8 @@ impl Drop for Delivery {
         self.mailbox.is_closed.store(true, Ordering::Release);
         self.mailbox.share(self.address, None);
         lock(&self.mailbox.content).batches.clear();
+        // The kernel may give its port to another process, whose datagrams must pass.
+        filter_own_datagrams(&mut lock(&REGISTRY).members);
         count_change();
     }
 }
@@ -417,8 +418,9 @@ impl Route {
     }
 }
 
-/// Has the kernel drop what it returns of this process's own datagrams to groups.
-fn filter_own_datagrams(members: &[Member]) {
+/// Forgets closed sockets, and has the kernel drop what it returns of the open ones' datagrams to groups.
+fn filter_own_datagrams(members: &mut Vec<Member>) {
+    members.retain(|member| member.open_mailbox().is_some());
     let mut sources = BTreeMap::<Ipv4Addr, Vec<u16>>::new();
     for member in members.iter().filter(|member| !member.address.ip().is_multicast()) {
         sources.entry(*member.address.ip()).or_default().push(member.address.port());
@@ -428,6 +430,8 @@ fn filter_own_datagrams(members: &[Member]) {
         let Some(socket) = member.socket.upgrade() else { continue };
         // Without the filter, a few more datagrams come twice.
         if let Err(error) = SockRef::from(&*socket).attach_filter(&program) {
+            // The earlier filter may name a closed port. This fails only if there is none.
+            let _ = SockRef::from(&*socket).detach_filter();
             tracing::debug!(address = %member.address, %error, "a socket receives this process's own datagrams twice");
         }
     }

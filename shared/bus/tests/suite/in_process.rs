@@ -164,3 +164,24 @@ fn the_members_of_a_group_share_one_socket_and_one_check_and_do_not_wait_for_eac
     assert!(late.len() > 100 && late.len() < DATAGRAMS, "its mailbox has a limit: {}", late.len());
     assert_eq!((&late[..], checks), (&expected[..late.len()], DATAGRAMS));
 }
+
+#[test]
+fn another_process_is_heard_from_the_port_of_a_closed_socket() {
+    if !own_process::is_this() {
+        let test = "another_process_is_heard_from_the_port_of_a_closed_socket";
+        return own_process::run(&[], module_path!(), test);
+    }
+    in_process::enable(&[]);
+    let (group, options) = (SocketAddrV4::new(GROUP, free_port()), &SocketOptions::LOOPBACK);
+    let mut member = DatagramSocket::join(group, options).unwrap();
+    let address = SocketAddrV4::new(Ipv4Addr::LOCALHOST, free_port());
+    let mut open = DatagramSocket::bind(ANY_PORT, options).unwrap();
+    drop(DatagramSocket::bind(address, options).unwrap());
+
+    let successor = UdpSocket::bind(address).unwrap();
+    socket2::SockRef::from(&successor).set_multicast_if_v4(&Ipv4Addr::LOCALHOST).unwrap();
+    open.send_to(b"once", group.into()).unwrap();
+    successor.send_to(b"heard", group).unwrap();
+    let expected = [(open.local_addr().into(), b"once".to_vec()), (address.into(), b"heard".to_vec())];
+    assert_eq!(receive(&mut member, 2), expected);
+}

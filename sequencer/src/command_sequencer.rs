@@ -157,16 +157,13 @@ impl CommandSequencer {
         if !self.has_waiting || room == 0 {
             return Ok(0);
         }
-        self.has_waiting = false;
-        let mut left = room;
-        let mut outcomes = Vec::new();
+        let (mut left, mut result, waits) = (room, Ok(()), self.counters.waits);
         // Equal shares first, or under overload the gateway with the lowest number would take all the room.
         for share in [room.div_ceil(self.streams.open_mut().count().max(1)), room] {
-            outcomes.iter_mut().for_each(|(_, outcome): &mut (_, TurnOutcome)| outcome.lacked_room = false);
+            // Only what the last round leaves has to wait.
+            (self.has_waiting, self.counters.waits) = (false, waits);
+            let mut outcomes = Vec::new();
             for (instance, stream) in self.streams.open_mut() {
-                if outcomes.iter().any(|(other, outcome)| *other == instance && outcome.violation.is_some()) {
-                    continue;
-                }
                 let mut turn = StampingTurn::new(
                     self.schema,
                     instance,
@@ -179,14 +176,12 @@ impl CommandSequencer {
                 left -= turn.outcome.stamped;
                 outcomes.push((instance, turn.outcome));
             }
-        }
-        let mut result = Ok(room - left);
-        for (instance, outcome) in outcomes {
-            if let Err(violation) = self.handle_outcome(instance, outcome) {
-                result = Err(violation);
+            // An instance whose successor has opened must not have another turn. Within a round it comes before that one.
+            for (instance, outcome) in outcomes {
+                result = result.and(self.handle_outcome(instance, outcome));
             }
         }
-        result
+        result.map(|()| room - left)
     }
 
     /// Stamps a command of the sequencer itself.

@@ -296,3 +296,28 @@ fn gateways_whose_commands_wait_share_the_room() {
     };
     assert_eq!([drain(20), drain(20), drain(20), drain(20)], [[10, 10], [18, 2], [12, 0], [0, 0]]);
 }
+
+#[test]
+fn waiting_commands_of_an_incarnation_never_follow_the_opening_of_the_next() {
+    for room in 1..50 {
+        let mut bench = Bench::new(64);
+        for (instance, commands) in [(instance(5, 1), 40), (instance(5, 2), 3)] {
+            let frames: Vec<_> = (1..=commands).map(|number| nth(instance, number)).collect();
+            let bytes = packet(1, &frames);
+            // Only the first incarnation opens at once.
+            let room = usize::from(instance.incarnation.0 == 1);
+            bench
+                .core
+                .handle_packet(Nanos(1), instance, &Packet::parse(&bytes).unwrap(), room, &mut |_| {})
+                .unwrap();
+        }
+        let mut incarnations = Vec::new();
+        let mut note =
+            |frame: &[u8]| incarnations.push({ Frame::read(frame).unwrap().header().incarnation }.0);
+        while bench.core.drain(Nanos(2), room, &mut note).unwrap() > 0 {}
+        assert!(
+            incarnations.is_sorted() && incarnations.ends_with(&[1, 2, 2, 2]),
+            "room {room}: {incarnations:?}"
+        );
+    }
+}

@@ -347,6 +347,24 @@ impl<O: Outbox> Session<O> {
         self.core.on_refused(text)
     }
 
+    /// As [`Session::refuse_logon`], where another process may have served the peer since. If the Logon's number allows that, the
+    /// Logout has the number 1. With any other, the peer could count it in place of a message that it has missed, and never ask for that.
+    pub fn refuse_roaming_logon(
+        &mut self,
+        now: Nanos,
+        text: fmt::Arguments<'_>,
+    ) -> Result<(), NoLogonPending> {
+        let State::LogonPending(pending) = self.core.state else { return Err(NoLogonPending) };
+        let number = self.core.next_out;
+        if pending.seq != self.core.next_in {
+            self.core.next_out = 1;
+        }
+        let refused = self.refuse_logon(now, Some(text));
+        // Some peers count a Logout whatever its number.
+        self.core.next_out = number + 1;
+        refused
+    }
+
     /// Sends a Logout. [`Output::Disconnect`] follows once it is answered. Nothing happens unless the session
     /// is logged on.
     pub fn logout(&mut self, now: Nanos, text: fmt::Arguments<'_>) {

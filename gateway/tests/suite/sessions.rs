@@ -54,6 +54,23 @@ fn a_logon_that_the_core_does_not_answer_is_refused_in_time() {
 }
 
 #[test]
+fn refusals_of_a_gateway_that_does_not_know_the_numbers_never_take_that_of_a_report() {
+    let mut harness = Harness::new();
+    harness.log_on([0]);
+    harness.order(0, "a", 1, 1, "1.00");
+    harness.settle();
+    harness.expect_message(0, "150=0|34=2");
+    harness.network.cut = true;
+    harness.restart(0, false);
+    harness.run_steps(5);
+    for _ in 0..5 {
+        harness.connect(0, 0);
+        harness.settle();
+        harness.expect_message(0, "35=5|34=1");
+    }
+}
+
+#[test]
 fn a_logon_before_the_gateway_is_open_is_refused() {
     let mut harness = Harness::new();
     harness.network.cut = true;

@@ -119,7 +119,7 @@ impl ClientSession {
         self.core.ownership.queued_logon = None;
         match &mut self.binary.connection {
             Some(binary) => binary.refuse_logon(now, text),
-            None => self.fix.refuse_logon(now, self.core.ownership.is_owned, text),
+            None => self.fix.refuse_logon(now, &self.core.ownership, text),
         }
     }
 

@@ -18,6 +18,7 @@ impl ClientSessions {
         let (Request::Cancel(cancel), client) = (request, &self.clients[index]) else { return false };
         let is_deferred = client.fix.session.outbox().waiting_records() > 0
             && !client.is_binary()
+            && !client.fix.has_questions()
             && self.has_room_to_defer(index);
         if is_deferred {
             self.work.deferred.push((*cancel, ids, client.core.attached.clone()));

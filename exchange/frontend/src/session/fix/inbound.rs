@@ -83,6 +83,14 @@ fn is_of_former_day(request: &Request, message: &Message<'_>, day_began: Nanos) 
     request.is_for_its_day() && message.timestamp(sent_at).is_ok_and(|at| at < day_began)
 }
 
+impl ClientSession {
+    /// Whether it has questions that the engine would answer. After the session's end they wait for the next Logon.
+    pub(super) fn can_ask(&self) -> bool {
+        let ownership = &self.core.ownership;
+        self.fix.has_questions() && (ownership.is_open_at_exchange || ownership.queued_logout.is_some())
+    }
+}
+
 impl ClientSessions {
     /// Carries out what a client's FIX session wants done. Returns false if it has sent too much since the last delivery mark.
     pub(in crate::session) fn process_fix(&mut self, now: Nanos, index: usize, out: Out<'_>) -> bool {
@@ -325,29 +333,33 @@ impl ClientSessions {
         while self.commands.admission.in_flight() * 4 < self.commands.admission.limit()
             && let Some(&index) = self.work.poss_dups.first()
         {
-            let ClientSession { core, fix, .. } = &mut self.clients[index];
-            // The engine does not answer after the session's end. It is asked after the next Logon.
-            let question = core
-                .ownership
-                .is_open_at_exchange
-                .then(|| fix.poss_dup.poll_status_request(core.id))
-                .flatten();
-            if let Some(question) = question {
-                let (request, exchange) = (Request::Status(question), &self.exchange);
-                let ids = self.used_ids.check(
-                    &request,
-                    exchange.instruments.rules,
-                    &exchange.accounts,
-                    &mut self.commands.attached,
-                );
-                send_checked(&mut self.commands, now, question, ids, out);
-                self.quotas.handle_sent(self.commands.admission.numbered(), index, false);
+            if self.clients[index].can_ask() {
+                self.send_record_or_question(now, index, false, out);
             } else {
                 self.work.poss_dups.pop_first();
             }
             work += 1;
         }
         work
+    }
+
+    /// A question counts the client's earlier messages as received, so the records of their answers go first.
+    #[cold]
+    pub(super) fn send_record_or_question(&mut self, now: Nanos, index: usize, counts: bool, out: Out<'_>) {
+        let ClientSession { core, fix, .. } = &mut self.clients[index];
+        if fix.session.outbox().waiting_records() > 0 {
+            return self.send_record(now, index, counts, out);
+        }
+        let Some(question) = fix.poss_dup.poll_status_request(core.id) else { return };
+        let (request, exchange) = (Request::Status(question), &self.exchange);
+        let ids = self.used_ids.check(
+            &request,
+            exchange.instruments.rules,
+            &exchange.accounts,
+            &mut self.commands.attached,
+        );
+        send_checked(&mut self.commands, now, question, ids, out);
+        self.quotas.handle_sent(self.commands.admission.numbered(), index, false);
     }
 
     /// Refuses the requests that the client has sent again, and that the engine does not know or cannot look up.

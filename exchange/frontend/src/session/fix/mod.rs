@@ -7,6 +7,7 @@ mod recall;
 mod refusal_log;
 
 use crate::fix::reports::{self, ReportContext};
+use crate::session::core::Ownership;
 use crate::session::delivery::DeliveryMark;
 use fix::tags::{self, msg_type};
 use fix::{Config, MemoryOutbox, Session};
@@ -107,10 +108,16 @@ impl FixSession {
         self.poss_dup.has_queued()
     }
 
-    pub(super) fn refuse_logon(&mut self, now: Nanos, is_owned: bool, text: &str) {
-        self.refused_logons += u64::from(!is_owned);
+    pub(super) fn refuse_logon(&mut self, now: Nanos, ownership: &Ownership, text: &str) {
+        self.refused_logons += u64::from(!ownership.is_owned);
+        // An owner whose logon has no answer may be cut off, and may have been replaced.
+        let knows_numbers = ownership.is_owned && ownership.logon_requested_at.is_none();
         // This fails if the client is gone, and then needs no answer.
-        let _ = self.session.refuse_logon(now, Some(format_args!("{text}")));
+        let _ = if knows_numbers {
+            self.session.refuse_logon(now, Some(format_args!("{text}")))
+        } else {
+            self.session.refuse_roaming_logon(now, format_args!("{text}"))
+        };
     }
 
     /// Answers the last request with a BusinessMessageReject (j), also if it was held until its connection had ended.

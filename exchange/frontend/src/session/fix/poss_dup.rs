@@ -74,8 +74,10 @@ fn own_answer(data: &EventData<'_>) -> Option<(ClOrdId, Option<RejectReason>)> {
 
 /// Whether the event is an answer to a gateway's question that no gateway passes on to the client.
 pub(crate) fn is_never_reported(data: &EventData<'_>) -> bool {
-    own_answer(data).is_some_and(|(_, reason)| {
-        !matches!(reason, Some(RejectReason::UnknownOrder | RejectReason::IdUnchecked))
+    own_answer(data).is_some_and(|(asked, reason)| {
+        // The engine takes `refused_upto` for a question if its gateway has the session again by then.
+        asked.as_bytes() == OWN_REQUEST_ID
+            || !matches!(reason, Some(RejectReason::UnknownOrder | RejectReason::IdUnchecked))
     })
 }
 

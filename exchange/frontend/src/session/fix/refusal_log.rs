@@ -209,6 +209,9 @@ impl ClientSession {
 impl ClientSessions {
     /// Records all answers of the session, as far as there is room for commands. Returns false if there is not. With `counts` the log
     /// also counts all its messages as received, so no request may be undecided.
+    ///
+    /// Questions about [possible duplicates](super::poss_dup) go with them: no other gateway would ask for those requests again, except
+    /// under rules without records.
     #[inline]
     pub(in crate::session) fn record_answers(
         &mut self,
@@ -217,11 +220,13 @@ impl ClientSessions {
         counts: bool,
         out: Out<'_>,
     ) -> bool {
-        while !self.clients[index].fix.session.outbox().records.is_empty() {
+        while !self.clients[index].fix.session.outbox().records.is_empty()
+            || self.clients[index].can_ask() && self.exchange.instruments.rules.has_attachments()
+        {
             if matches!(self.commands.admission.pressure(), Pressure::Full(_)) {
                 return false;
             }
-            self.send_record(now, index, counts, out);
+            self.send_record_or_question(now, index, counts, out);
         }
         true
     }
@@ -248,14 +253,14 @@ impl ClientSessions {
     }
 
     #[cold]
-    fn send_record(&mut self, now: Nanos, index: usize, counts: bool, out: Out<'_>) {
+    pub(super) fn send_record(&mut self, now: Nanos, index: usize, counts: bool, out: Out<'_>) {
         let ClientSession { core, fix, .. } = &mut self.clients[index];
         let records = &mut fix.session.outbox_mut().records;
         let (record, is_last) = (records.pop_front().unwrap_or_default(), records.is_empty());
         if !core.ownership.is_owned || !self.exchange.instruments.rules.has_attachments() {
             return;
         }
-        let received = if counts && is_last { fix.session.next_in() - 1 } else { 0 };
+        let received = if counts && is_last && !fix.has_questions() { fix.session.next_in() - 1 } else { 0 };
         if record.is_empty() && received == 0 {
             return;
         }

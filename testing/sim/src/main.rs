@@ -5,7 +5,7 @@
 
 use clap::{Parser, Subcommand};
 use sim::plan::Plan;
-use sim::trace::{Counts, INTERESTING, OF_HOST_FAULTS, OF_MAKERS, OF_NETWORK_FAULTS};
+use sim::trace::{Counts, INTERESTING, OF_FLOODS, OF_HOST_FAULTS, OF_MAKERS, OF_NETWORK_FAULTS};
 use sim::{Outcome, run_plan};
 use std::process::ExitCode;
 use std::sync::Mutex;
@@ -45,6 +45,9 @@ struct Arguments {
     /// Market makers exceed their rates, log out and change gateways, in FIX and in the binary protocol.
     #[arg(long, conflicts_with_all = ["host_faults", "processes", "binary", "network_faults", "removals"])]
     makers: bool,
+    /// Instead of exceeding their rates, those in FIX flood the gateways with orders and cancels.
+    #[arg(long, requires = "makers")]
+    floods: bool,
     /// Print everything that happens.
     #[arg(long)]
     trace: bool,
@@ -73,6 +76,7 @@ fn run(seed: u64, arguments: &Arguments) -> Outcome {
         (_, true) => Plan::with_shared_processes(seed),
         _ if arguments.binary => Plan::with_binary_client(seed),
         _ if arguments.network_faults => Plan::with_network_faults(seed),
+        _ if arguments.floods => Plan::with_floods(seed),
         _ if arguments.makers => Plan::with_makers(seed),
         _ if arguments.removals => Plan::with_removals(seed),
         _ => Plan::of(seed),
@@ -170,6 +174,8 @@ fn campaign(arguments: &Arguments) -> ExitCode {
         " --binary"
     } else if arguments.network_faults {
         " --network-faults"
+    } else if arguments.floods {
+        " --makers --floods"
     } else if arguments.makers {
         " --makers"
     } else if arguments.removals {
@@ -210,6 +216,7 @@ fn campaign(arguments: &Arguments) -> ExitCode {
     let mut never = 0;
     let expected = match (arguments.network_faults, arguments.makers) {
         (true, _) => OF_NETWORK_FAULTS,
+        _ if arguments.floods => OF_FLOODS,
         (_, true) => OF_MAKERS,
         _ => INTERESTING,
     };

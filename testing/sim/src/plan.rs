@@ -71,6 +71,8 @@ pub struct Plan {
     pub has_network_faults: bool,
     /// Market makers trade beside the other clients.
     pub has_makers: bool,
+    /// Those in FIX send bursts of orders and cancels, which gateways take for a flood.
+    pub has_floods: bool,
     /// The operator's instructions about nodes remove two loggers and return them, again and again.
     pub removes_loggers: bool,
     /// Loggers archive the log before their snapshots.
@@ -238,6 +240,7 @@ impl Plan {
             has_host_faults: false,
             has_network_faults: false,
             has_makers: false,
+            has_floods: false,
             removes_loggers: false,
             random: random.fork(),
             snapshot_random,

@@ -515,6 +515,7 @@ impl<W: Workload> Simulation<W> {
         let mut sent = Vec::new();
         let inbox = std::mem::take(&mut self.hosts[at].inbox);
         if let Process::Gateway(node) = &mut process {
+            node.set_flooded(self.plan.has_floods);
             for (connection, input) in inbox {
                 let id = ConnectionId(connection);
                 let mut keep = |output: ClientOutput<'_>| keep(&mut sent, output);

@@ -111,6 +111,13 @@ pub const OF_MAKERS: &[(&str, &str)] = &[
     ("binary client reconnected with unanswered requests", ""),
 ];
 
+/// Events that must happen in a campaign with floods.
+pub const OF_FLOODS: &[(&str, &str)] = &[
+    ("maker got a gateway's rejection in a resend", ""),
+    ("maker gave up a request by a gap fill", ""),
+    ("maker had an order cancelled between two rejections", ""),
+];
+
 /// Events that happen only if a plan asks for them.
 pub const ON_REQUEST: &[(&str, &str)] = &[
     ("voter removed", ""),
@@ -182,6 +189,7 @@ pub fn count(what: &'static str) {
             .chain(OF_HOST_FAULTS)
             .chain(OF_NETWORK_FAULTS)
             .chain(OF_MAKERS)
+            .chain(OF_FLOODS)
             .chain(ON_REQUEST)
             .any(|(name, _)| *name == what),
         "{what} is not in the list"

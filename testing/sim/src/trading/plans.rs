@@ -68,13 +68,29 @@ close = "08:01:00"
     /// As [`Plan::of`].
     #[must_use]
     pub fn with_makers(seed: u64) -> Self {
+        Self::with_maker_rates(seed, &[40, 150, 600])
+    }
+
+    /// The same with makers who stay within their rates, and send more at once than the gateways take.
+    ///
+    /// # Panics
+    /// As [`Plan::of`].
+    #[must_use]
+    pub fn with_floods(seed: u64) -> Self {
+        let mut plan = Self { has_floods: true, ..Self::with_maker_rates(seed, &[50_000]) };
+        plan.configuration.rings.uncommitted = 64;
+        // The short rings leave cancels little room to wait for a record. With the long one, only the flood causes rejections.
+        plan.configuration.rings.commands = [64, 128, 1_024][seed as usize / 3 % 3];
+        plan
+    }
+
+    fn with_maker_rates(seed: u64, rates: &[u32]) -> Self {
         let mut random = Random::new(seed ^ MAKER_SEED);
         let gateways = *random.pick(&[2, 2, 3]);
         let mut text = configuration_text(EXCHANGE, 3, 1, gateways, 1, Durability::Synced, &mut random);
         let members = makers::NUMBERS.map(|number| (number, makers::comp_id(number)));
         for (number, comp_id) in members.into_iter().chain([(binary::NUMBER, binary::COMP_ID.to_owned())]) {
-            text +=
-                &format!("{}max_rate = {}\n", member_text(number, &comp_id), random.pick(&[40, 150, 600]));
+            text += &format!("{}max_rate = {}\n", member_text(number, &comp_id), random.pick(rates));
         }
         let plan = Self::with_text(EXCHANGE, seed, |_| text.replace("uncommitted = 48", "uncommitted = 64"));
         let fault_period = random.time(Nanos::from_millis(400), Nanos::from_millis(700));

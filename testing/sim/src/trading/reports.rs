@@ -4,7 +4,7 @@ use crate::history::{Verdict, broken};
 use crate::trace;
 use crate::trading::HistoryChecker;
 use std::collections::{BTreeMap, BTreeSet};
-use wire::event::{CancelReason, DoneReported, EventData, StatusRejected};
+use wire::event::{CancelReason, DoneReported, EventData, RejectReason, StatusRejected};
 use wire::{AttachmentKind, ClOrdId, Command, Event, EventExtension, Frame, SessionId};
 
 /// An ExecutionReport or OrderCancelReject, as far as it is checked.
@@ -37,6 +37,8 @@ pub struct Record {
     accepted: BTreeMap<(SessionId, ClOrdId), u64>,
     /// Client requests in the history, and how often each one is there.
     requests: BTreeMap<(SessionId, ClOrdId), u64>,
+    /// Those among them that were rejected because their gateway had lost the session.
+    late: BTreeMap<(SessionId, ClOrdId), u64>,
 }
 
 impl Record {
@@ -54,9 +56,18 @@ impl Record {
     }
 
     pub(super) fn handle_event(&mut self, event: &Event<'_>) -> Verdict {
-        let Self { cancel_rejects, mass_cancels, accepted, .. } = self;
+        let Self { cancel_rejects, mass_cancels, accepted, late, .. } = self;
         let (header, here) = (event.header(), event.cause());
         let session = header.session;
+        let rejection = match event.data() {
+            Ok(EventData::Rejected(body)) => Some((body.order.cl_ord_id, body.reason)),
+            Ok(EventData::CancelRejected(body)) => Some((body.request, body.reason)),
+            Ok(EventData::MassCancelRejected(body)) => Some((body.request, body.reason)),
+            _ => None,
+        };
+        if let Some((name, RejectReason::NotLoggedOn)) = rejection {
+            *late.entry((session, name)).or_default() += 1;
+        }
         match event.data() {
             Ok(EventData::Accepted(taken)) => {
                 let times = accepted.entry((session, taken.order.cl_ord_id)).or_default();
@@ -93,6 +104,12 @@ impl HistoryChecker {
     #[must_use]
     pub fn times_requested(&self, session: SessionId, name: ClOrdId) -> u64 {
         self.record.requests.get(&(session, name)).copied().unwrap_or_default()
+    }
+
+    /// How often it came from a gateway that had lost the session, and was rejected for that.
+    #[must_use]
+    pub fn times_late(&self, session: SessionId, name: ClOrdId) -> u64 {
+        self.record.late.get(&(session, name)).copied().unwrap_or_default()
     }
 
     /// Whether a request became an order.

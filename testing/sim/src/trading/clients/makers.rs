@@ -8,13 +8,18 @@ use crate::random::Random;
 use crate::trace;
 use crate::trading::HistoryChecker;
 use fix::{DisconnectReason, FieldTable, MemoryOutbox, Message, Output, Scan, Session, tags};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use wire::quotes::{QuoteAnswer, QuoteStatus};
-use wire::{AttachmentKind, Event, EventData, Nanos, SessionId};
+use wire::{AttachmentKind, Event, EventData, InstrumentId, Nanos, SessionId};
 
 /// The numbers of their sessions, participants and accounts. The first one answers a ResendRequest with a gap fill, and the second
 /// one with its messages.
 pub(crate) const NUMBERS: [u32; 2] = [10, 11];
+
+/// A gateway gets a flood in reads of so many bytes, which end within messages.
+const FLOOD_READ_BYTES: usize = 4 << 10;
+/// LOT, in which makers have no other orders than those of floods.
+const FLOODED: InstrumentId = InstrumentId(2);
 
 pub(crate) fn comp_id(number: u32) -> String {
     format!("MAKER{number}")
@@ -46,6 +51,9 @@ pub(super) struct Maker {
     think_time: Nanos,
     stops_at: Nanos,
     is_stopped: bool,
+    floods: bool,
+    /// The numbers of the orders of a flood for which it has sent no cancel yet, oldest first.
+    uncancelled: VecDeque<u32>,
     pub(super) requests: u32,
     pub(super) reports: u64,
     /// The requests without an outcome, each with its MsgSeqNum (34).
@@ -70,6 +78,8 @@ impl Maker {
             think_time: plan.think_time,
             stops_at: plan.fault_period,
             is_stopped: false,
+            floods: plan.has_floods,
+            uncancelled: VecDeque::new(),
             requests: 0,
             reports: 0,
             open: BTreeMap::new(),
@@ -109,6 +119,7 @@ impl Maker {
         if self.leaves_at.is_some() {
             return Ok(());
         }
+        trace::log(format_args!("maker {} receives {}", self.number, bytes.escape_ascii()));
         self.fix.handle_bytes(local_time(now), bytes);
         let mut fields = FieldTable::new();
         while let Scan::Message { len } = fix::scan(bytes, bytes.len())
@@ -173,7 +184,7 @@ impl Maker {
     /// Sends a request or a burst of them, and may begin to leave.
     fn act(&mut self, now: Nanos) {
         self.next_request_at = now.saturating_add(self.random.tailed(self.think_time));
-        let is_burst = self.random.per_mille(60);
+        let is_burst = self.random.per_mille(if self.floods { 300 } else { 60 });
         for _ in 0..if is_burst { self.random.between(20, 200) } else { 1 } {
             self.send_request(now);
         }
@@ -191,6 +202,8 @@ impl Maker {
         let (cents, side, qty) =
             (self.random.below(10) * 5, self.random.between(1, 2), self.random.between(1, 5));
         let (msg_type, line) = match self.random.below(3) {
+            // A few other requests must keep their places among the cancels.
+            _ if self.floods && self.random.per_mille(950) => self.order_or_cancel(&id),
             0 => ("D", format!("11={id}|55=ABC|54={side}|38={qty}|40=2|44=100.{cents:02}|59=3")),
             1 => (
                 "i",
@@ -206,20 +219,43 @@ impl Maker {
             for (tag, value) in line.split('|').filter_map(|field| field.split_once('=')) {
                 f.str(tag.parse().unwrap_or_default(), value);
             }
-            if msg_type == "D" {
+            if matches!(msg_type, "D" | "F") {
                 f.timestamp(tags::TRANSACT_TIME, local_time(now));
             }
         });
         self.open.insert(id, seq);
     }
 
+    /// A bid below the market, or the cancel of one that is not known to be rejected.
+    fn order_or_cancel(&mut self, id: &str) -> (&'static str, String) {
+        let cancels = self.random.per_mille(300);
+        while cancels && let Some(order) = self.uncancelled.pop_front() {
+            if !self.is_rejected(order) {
+                return ("F", format!("11={id}|41={}-{order}|55=LOT|54=1", self.number));
+            }
+        }
+        self.uncancelled.push_back(self.requests);
+        ("D", format!("11={id}|55=LOT|54=1|38=10|40=2|44=44"))
+    }
+
+    fn is_rejected(&self, request: u32) -> bool {
+        self.outcomes.get(&format!("{}-{request}", self.number)) == Some(&Outcome::NotExecuted)
+    }
+
     fn handle_outputs(&mut self, now: Nanos, actions: &mut Vec<ClientAction>) -> Verdict {
         while let Some(output) = self.fix.poll_output() {
             match output {
                 Output::Transmit(bytes) => {
-                    actions.extend(
-                        self.connection.map(|connection| ClientAction::Send(connection, bytes.to_vec())),
-                    );
+                    let Some(connection) = self.connection else { continue };
+                    trace::log(format_args!("maker {} sends {}", self.number, bytes.escape_ascii()));
+                    let mut joined =
+                        match actions.pop_if(|last| self.floods && matches!(last, ClientAction::Send(..))) {
+                            Some(ClientAction::Send(_, earlier)) => earlier,
+                            _ => Vec::new(),
+                        };
+                    joined.extend_from_slice(bytes);
+                    let reads = joined.chunks(if self.floods { FLOOD_READ_BYTES } else { usize::MAX });
+                    actions.extend(reads.map(|read| ClientAction::Send(connection, read.to_vec())));
                 }
                 Output::LoggedOn { .. } => {
                     actions.extend(self.abandoned.take().map(ClientAction::Disconnect));
@@ -262,7 +298,12 @@ impl Maker {
         let mut executed = BTreeMap::<_, u32>::new();
         let events = checker.all_events().iter().filter_map(|bytes| Event::read(bytes).ok());
         for event in events.filter(|event| event.header().recipient() == SessionId(self.number)) {
-            executed_id(&event).into_iter().for_each(|id| *executed.entry(id).or_default() += 1);
+            let cancel = cancel_id(&event);
+            let number = cancel.as_ref().and_then(|id| id.rsplit('-').next()?.parse::<u32>().ok());
+            if number.is_some_and(|number| self.is_rejected(number - 1) && self.is_rejected(number + 1)) {
+                trace::count("maker had an order cancelled between two rejections");
+            }
+            executed_id(&event).or(cancel).into_iter().for_each(|id| *executed.entry(id).or_default() += 1);
         }
         for (id, outcome) in &self.outcomes {
             let times = executed.get(id).copied().unwrap_or(0);
@@ -291,6 +332,16 @@ pub(super) fn executed_id(event: &Event<'_>) -> Option<String> {
     Some(id.to_string())
 }
 
+/// The id of the request that has cancelled an order of a flood.
+fn cancel_id(event: &Event<'_>) -> Option<String> {
+    match event.data().ok()? {
+        EventData::Cancelled(body) if { body.order.terms.instrument } == FLOODED => {
+            Some({ body.request }.to_string())
+        }
+        _ => None,
+    }
+}
+
 fn unexpected(message: &Message<'_>) -> Violation {
     broken("client", format_args!("a maker received {}", message.bytes().escape_ascii()))
 }
@@ -299,7 +350,11 @@ fn unexpected(message: &Message<'_>) -> Violation {
 fn outcome_of(message: &Message<'_>) -> Result<Option<(String, Outcome)>, Violation> {
     let field = |tag| message.get(tag).unwrap_or_default();
     let (tag, is_executed) = match message.msg_type() {
-        // Fills and cancels follow an answer.
+        b"8" if (field(tags::EXEC_TYPE), field(tags::SYMBOL)) == (b"4", b"LOT") => (tags::CL_ORD_ID, true),
+        // A gateway has asked the engine about a resent request, and another one reports that it is unknown.
+        b"8" if (field(tags::EXEC_TYPE), field(tags::ORD_STATUS)) == (b"I", b"8") => (tags::CL_ORD_ID, false),
+        b"9" => (tags::CL_ORD_ID, false),
+        // Fills and other cancels follow an answer.
         b"8" if !matches!(field(tags::EXEC_TYPE), b"0" | b"8") => return Ok(None),
         b"8" => (tags::CL_ORD_ID, field(tags::EXEC_TYPE) == b"0"),
         b"b" => (tags::QUOTE_ID, field(tags::QUOTE_STATUS) == b"0"),

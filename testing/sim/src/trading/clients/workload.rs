@@ -230,7 +230,8 @@ impl Workload for Clients {
                 let times = checker.times_requested(client.session, id);
                 let agrees = match outcome {
                     RequestOutcome::Answered => times >= 1,
-                    RequestOutcome::Refused => times == 0,
+                    // The next gateway rejects what was in flight, and so does the engine if it arrives after all.
+                    RequestOutcome::Refused => times == checker.times_late(client.session, id),
                     RequestOutcome::Unknown => !checker.is_accepted(client.session, id),
                 };
                 if !agrees {

@@ -482,7 +482,7 @@ mod planted {
     use engine::misreading::PlantedMisreading;
 
     /// The index of the order that a planted engine misreads.
-    const MISREAD_AT: usize = 14;
+    const MISREAD_AT: usize = 15;
 
     /// Two engines. The test passes their heartbeats on, and decides like the supervisors.
     struct Pair {

@@ -267,8 +267,8 @@ mod planted {
             assert_eq!((end.at, end.kind.as_str()), (poisoned, "NewOrder"));
             assert!(end.words.contains("a planted panic"), "{}", end.words);
             let words = end.to_string();
-            assert!(words.contains("lockstep quarantine 9 --config"), "{words}");
-            let command = poison.load().expect("it has command it");
+            assert!(words.contains(&format!("lockstep quarantine {} --config", poisoned.seq)), "{words}");
+            let command = poison.load().expect("the command is recorded");
             assert_eq!((command.at, &command.frame), (poisoned, &frames[POISON]));
             drop(rig);
             // Twice, like a service that is restarted again and again.

@@ -109,8 +109,14 @@ impl Member {
 
 /// How often a sequencer or an engine has been replaced.
 fn takeovers(configuration: &Configuration) -> anyhow::Result<usize> {
-    let count = |log: String| log.matches("epoch granted").count() + log.matches("promoted:").count();
-    configuration.nodes.iter().map(|node| Ok(count(log_of(configuration, node)?))).sum()
+    let (mut epochs, mut promotions) = (0, 0);
+    for node in &configuration.nodes {
+        let log = log_of(configuration, node)?;
+        // Every supervisor logs each epoch.
+        epochs = log.matches("epoch granted").count().max(epochs);
+        promotions += log.matches("promoted:").count();
+    }
+    Ok(epochs + promotions)
 }
 
 /// For each command, the longest wait in milliseconds and the takeovers.

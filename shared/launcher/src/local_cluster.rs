@@ -195,6 +195,8 @@ impl LocalCluster {
     pub fn console(&self, command: &[&str]) -> anyhow::Result<String> {
         let output = Command::new(program_in(&self.binaries))
             .args(command)
+            // A command waits for the supervisors' disks, which stall for seconds on a busy machine.
+            .env("LOCKSTEP_PATIENCE", "120")
             .arg("--config")
             .arg(&self.configuration.path)
             .stdin(Stdio::null())

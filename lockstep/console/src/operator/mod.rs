@@ -52,7 +52,7 @@ pub struct ClusterArgs {
     #[arg(long, value_name = "ADDRESS")]
     pub interface: Option<Ipv4Addr>,
     /// Seconds to wait for the result.
-    #[arg(long, default_value_t = 10)]
+    #[arg(long, default_value_t = 10, env = "LOCKSTEP_PATIENCE")]
     pub patience: u64,
 }
 

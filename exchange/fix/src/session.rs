@@ -347,7 +347,7 @@ impl<O: Outbox> Session<O> {
         self.core.on_refused(text)
     }
 
-    /// As [`Session::refuse_logon`], where another process may have served the peer since. If the Logon's number allows that, the
+    /// As [`Session::refuse_logon`], where another process may have served the peer since. If the Logon's number is unexpected, the
     /// Logout has the number 1. With any other, the peer could count it in place of a message that it has missed, and never ask for that.
     pub fn refuse_roaming_logon(
         &mut self,

@@ -1,7 +1,7 @@
 //! What operators do, in words: with names and decimal amounts. For the audit trail, for an operator who approves, and for the console.
 
 use cluster::{OperatorRequest, SignedInstruction, control};
-use fix::amount::format as decimal;
+use decimals::amount::format as decimal;
 use wire::batch::NamedAccount;
 use wire::customers::{CustomerTerms, SessionLogin};
 use wire::keys::{ApiKey, TokenHash};

@@ -23,23 +23,18 @@
 //! - Every reject says in Text(58) what was wrong.
 #![forbid(unsafe_code)]
 
-pub mod amount;
-pub mod decimal;
-pub mod dictionary;
-pub mod error;
 pub mod frame;
-pub mod message;
 pub mod outbox;
 pub mod plain_order;
 pub mod reject_texts;
 pub mod secret;
 pub mod session;
-pub mod tags;
-pub mod timestamp;
-pub mod version;
-mod word;
 pub mod writer;
 
+use decimals::word;
+
+pub use decimals::{amount, decimal};
+pub use fix_dictionary::{SOH, dictionary, error, message, tags, timestamp, version};
 pub use error::{FieldError, RejectReason};
 pub use frame::{Garbled, Scan, scan};
 pub use message::{FieldTable, Message};
@@ -49,6 +44,3 @@ pub use secret::Secret;
 pub use session::{Config, DisconnectReason, LogonRequest, Output, Role, Session};
 pub use version::Version;
 pub use writer::{Fields, Header, Writer};
-
-/// The byte that ends every field.
-pub const SOH: u8 = 1;

@@ -62,7 +62,7 @@ impl Neg for Amount {
 
 impl fmt::Display for Amount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&fix::amount::format(self.units, self.decimals))
+        f.write_str(&decimals::amount::format(self.units, self.decimals))
     }
 }
 
@@ -77,9 +77,9 @@ impl TryFrom<String> for Amount {
 
     fn try_from(text: String) -> Result<Self, Self::Error> {
         const WRONG: &str = "an amount is a decimal string with at most 18 decimals";
-        let fraction = fix::amount::shortest(&text).split_once('.').map_or(0, |(_, digits)| digits.len());
+        let fraction = decimals::amount::shortest(&text).split_once('.').map_or(0, |(_, digits)| digits.len());
         let decimals = u8::try_from(fraction).ok().filter(|count| *count <= MAX_DECIMALS).ok_or(WRONG)?;
-        let units = fix::amount::parse(text.as_bytes(), decimals).map_err(|_| WRONG)?;
+        let units = decimals::amount::parse(text.as_bytes(), decimals).map_err(|_| WRONG)?;
         Ok(Self { units, decimals })
     }
 }

@@ -1,6 +1,6 @@
 //! Money: exact decimal amounts, and currencies with the digits that ISO 4217 gives them.
 
-use fix::decimal::DecimalError;
+use decimals::decimal::DecimalError;
 use std::fmt;
 use std::iter::Sum;
 use std::ops::{Add, AddAssign, Neg, Sub};
@@ -85,7 +85,7 @@ impl Amount {
     /// The text has another form, or too many digits.
     pub fn parse(text: &str) -> Result<Self, AmountError> {
         let unsigned = text.strip_prefix('+').filter(|rest| !rest.starts_with('-'));
-        match fix::amount::parse(unsigned.unwrap_or(text).as_bytes(), FRACTION_DIGITS) {
+        match decimals::amount::parse(unsigned.unwrap_or(text).as_bytes(), FRACTION_DIGITS) {
             Ok(millionths) if millionths.abs() < LIMIT => Ok(Self(millionths)),
             Ok(_) | Err(DecimalError::Overflow) => Err(AmountError::TooLarge),
             Err(DecimalError::TooManyDecimals) => Err(AmountError::TooFine),
@@ -157,7 +157,7 @@ impl Amount {
     }
 
     fn text_with(self, least_digits: usize) -> String {
-        let text = fix::amount::format(self.0, FRACTION_DIGITS);
+        let text = decimals::amount::format(self.0, FRACTION_DIGITS);
         let least = text.len() - usize::from(FRACTION_DIGITS) + least_digits;
         let len = text.trim_end_matches('0').len().max(least);
         text[..len].trim_end_matches('.').to_owned()

@@ -452,7 +452,7 @@ fn changed_market(configured: &MarketTerms, defined: &MarketTerms, decimals: u8)
 /// A quantity as the file has it.
 fn quantity(units: u64, decimals: u8) -> String {
     let mut text = Vec::new();
-    fix::decimal::write_scaled(&mut text, units, decimals);
+    decimals::decimal::write_scaled(&mut text, units, decimals);
     String::from_utf8_lossy(&text).into_owned()
 }
 

@@ -90,7 +90,7 @@ pub struct SessionEntry {
     /// The client's CompID: SenderCompID (49) of what it sends.
     pub comp_id: String,
     /// Its version of FIX.
-    pub version: fix::Version,
+    pub version: fix_dictionary::Version,
     /// Its participant; 0 for none.
     pub participant: ParticipantId,
     /// Its limits at a gateway.

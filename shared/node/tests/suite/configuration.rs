@@ -125,7 +125,7 @@ fn a_session_has_the_version_of_fix_that_is_configured() {
     let text =
         default_text().replace("comp_id = \"CLIENT2\"", "comp_id = \"CLIENT2\"\nversion = \"FIX.4.2\"");
     let versions: Vec<_> = parse(&text).unwrap().sessions.iter().map(|session| session.version).collect();
-    assert_eq!(versions, [fix::Version::Fix44, fix::Version::Fix42]);
+    assert_eq!(versions, [fix_dictionary::Version::Fix44, fix_dictionary::Version::Fix42]);
 }
 
 #[test]

@@ -305,7 +305,7 @@ pub(crate) enum Version {
     Fix44,
 }
 
-impl From<Version> for fix::Version {
+impl From<Version> for fix_dictionary::Version {
     fn from(version: Version) -> Self {
         match version {
             Version::Fix42 => Self::Fix42,

@@ -94,13 +94,15 @@ impl FieldTable {
     }
 
     /// Frees memory beyond this many bytes.
-    pub(crate) fn shrink_to(&mut self, bytes: usize) {
+    #[doc(hidden)]
+    pub fn shrink_to(&mut self, bytes: usize) {
         self.clear();
         self.fields.shrink_to(bytes / size_of::<Field>());
     }
 
     /// The message that was parsed last; `bytes` must be the same.
-    pub(crate) fn view<'a>(&'a self, bytes: &'a [u8]) -> Message<'a> {
+    #[doc(hidden)]
+    pub fn view<'a>(&'a self, bytes: &'a [u8]) -> Message<'a> {
         Message { bytes, fields: &self.fields, index: &self.index }
     }
 }
@@ -136,7 +138,8 @@ fn split_other_tag(bytes: &[u8], at: usize) -> (u32, usize) {
 }
 
 #[inline]
-pub(crate) fn digits(text: &[u8]) -> Option<u64> {
+#[doc(hidden)]
+pub fn digits(text: &[u8]) -> Option<u64> {
     if text.is_empty() {
         return None;
     }

@@ -2,9 +2,9 @@
 //! them, takes longer than their work.
 
 /// Bytes of a word.
-pub(crate) const LEN: usize = size_of::<u64>();
+pub const LEN: usize = size_of::<u64>();
 /// The least number whose digits do not fit a word.
-pub(crate) const NUMBER_LIMIT: u64 = 100_000_000;
+pub const NUMBER_LIMIT: u64 = 100_000_000;
 
 /// A word that has this byte in every place.
 const fn repeated(byte: u8) -> u64 {
@@ -13,7 +13,7 @@ const fn repeated(byte: u8) -> u64 {
 
 /// Appends the first `len` bytes of a word.
 #[inline(always)]
-pub(crate) fn append(out: &mut Vec<u8>, word: u64, len: usize) {
+pub fn append(out: &mut Vec<u8>, word: u64, len: usize) {
     let end = out.len() + len;
     out.extend_from_slice(&word.to_le_bytes());
     out.truncate(end);
@@ -21,7 +21,7 @@ pub(crate) fn append(out: &mut Vec<u8>, word: u64, len: usize) {
 
 /// The eight digits of a number below [`NUMBER_LIMIT`], and how many zeros they begin with.
 #[inline(always)]
-pub(crate) const fn digits(number: u64) -> (u64, usize) {
+pub const fn digits(number: u64) -> (u64, usize) {
     // Each step halves all parts of the word at once. A multiplication and a shift divide numbers of this size exactly.
     let fours = (number / 10_000) | (number % 10_000) << 32;
     let hundreds = fours.wrapping_mul(10_486) >> 20 & 0x0000_007F_0000_007F;
@@ -33,7 +33,7 @@ pub(crate) const fn digits(number: u64) -> (u64, usize) {
 
 /// The place of the first such byte from `from` on; the length if there is none.
 #[inline(always)]
-pub(crate) fn find(bytes: &[u8], mut from: usize, byte: u8) -> usize {
+pub fn find(bytes: &[u8], mut from: usize, byte: u8) -> usize {
     while let Some(word) = bytes.get(from..).and_then(<[u8]>::first_chunk::<LEN>) {
         let differences = u64::from_le_bytes(*word) ^ repeated(byte);
         // The lowest bit that is left belongs to the first byte that is zero.

@@ -159,7 +159,8 @@ impl Dictionary {
     /// The tags below 64 that the body of this message type may have, and those that the message must have, as bits. `None` if it must
     /// have others too.
     #[inline]
-    pub(crate) fn low_tags_of(&self, msg_type: u8) -> Option<(u64, u64)> {
+    #[doc(hidden)]
+    pub fn low_tags_of(&self, msg_type: u8) -> Option<(u64, u64)> {
         let index = self.heard.iter().position(|rule| rule.msg_type.as_bytes() == [msg_type])?;
         PlainFields::find(self, index)?.low_tags()
     }

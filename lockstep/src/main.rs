@@ -52,7 +52,7 @@ enum Command {
     #[command(hide = true)]
     Baseline {
         #[command(subcommand)]
-        process: testbed::bench::baseline::BaselineProcess,
+        process: load::baseline::BaselineProcess,
     },
     /// One process of idle clients (started by `bench`).
     #[command(hide = true)]

@@ -34,8 +34,8 @@ pub mod writer;
 use decimals::word;
 
 pub use decimals::{amount, decimal};
-pub use fix_dictionary::{SOH, dictionary, error, message, tags, timestamp, version};
 pub use error::{FieldError, RejectReason};
+pub use fix_dictionary::{SOH, dictionary, error, message, tags, timestamp, version};
 pub use frame::{Garbled, Scan, scan};
 pub use message::{FieldTable, Message};
 pub use outbox::{MemoryOutbox, Outbox, Sent};

@@ -77,7 +77,8 @@ impl TryFrom<String> for Amount {
 
     fn try_from(text: String) -> Result<Self, Self::Error> {
         const WRONG: &str = "an amount is a decimal string with at most 18 decimals";
-        let fraction = decimals::amount::shortest(&text).split_once('.').map_or(0, |(_, digits)| digits.len());
+        let fraction =
+            decimals::amount::shortest(&text).split_once('.').map_or(0, |(_, digits)| digits.len());
         let decimals = u8::try_from(fraction).ok().filter(|count| *count <= MAX_DECIMALS).ok_or(WRONG)?;
         let units = decimals::amount::parse(text.as_bytes(), decimals).map_err(|_| WRONG)?;
         Ok(Self { units, decimals })

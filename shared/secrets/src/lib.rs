@@ -8,11 +8,13 @@
 
 #![forbid(unsafe_code)]
 
+mod credentials;
 mod expiry;
 mod files;
 mod operators;
 mod tls;
 
+pub use credentials::{CredentialsError, read_credentials};
 pub use expiry::report_expiry;
 pub use files::{CHECK_INTERVAL, SecretsError, WatchedFiles, read, write};
 pub use operators::LiveOperators;

@@ -22,6 +22,7 @@ pub mod clients;
 pub mod cluster;
 pub mod demo;
 pub mod goals;
-pub mod load;
 pub mod payments;
 pub mod wallet;
+
+pub use load;

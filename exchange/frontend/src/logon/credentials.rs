@@ -11,59 +11,20 @@ use argon2::password_hash::rand_core::{OsRng, RngCore};
 use argon2::password_hash::{PasswordHash, PasswordHashString, PasswordHasher, PasswordVerifier, SaltString};
 use argon2::{ARGON2ID_IDENT, Algorithm, Argon2, Params, Version};
 use fix::Secret;
-use secrets::SecretsError;
+use secrets::read_credentials;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::hash::Hasher;
-use std::path::{Path, PathBuf};
-use toml::Spanned;
+use std::path::Path;
 use zeroize::Zeroizing;
+
+pub use secrets::CredentialsError;
 
 /// The most memory and passes of one check. Other checks wait for it.
 const MAX_MEMORY_KIB: u32 = 256 << 10;
 const MAX_PASSES: u32 = 16;
 /// Allowed lengths of a password, in bytes.
 const PASSWORD_LENGTHS: std::ops::RangeInclusive<usize> = 8..=128;
-
-/// Why a credentials file was refused.
-#[derive(Debug, thiserror::Error)]
-pub enum CredentialsError {
-    /// The file cannot be read, or others may read it.
-    #[error(transparent)]
-    File(#[from] SecretsError),
-    /// A line is not valid.
-    #[error("{}, line {line}: {reason}", path.display())]
-    Refused {
-        /// The file.
-        path: PathBuf,
-        /// The line, from 1.
-        line: usize,
-        /// The reason.
-        reason: String,
-    },
-}
-
-/// Reads the lines `COMPID = "…"` of a text, each value with its line number. Blanks around a CompID and a
-/// byte order mark are ignored. The parser's own errors are not shown: they would quote the text.
-pub fn read_lines(path: &Path, text: &str) -> Result<BTreeMap<String, (usize, Secret)>, CredentialsError> {
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    let line = |at: usize| text[..at.min(text.len())].matches('\n').count() + 1;
-    let refused = |line: usize| {
-        let reason = "this is no line of the form COMPID = \"…\", or the CompID has one already (one with other characters than letters, \
-                      digits, - and _ stands in quotes)";
-        CredentialsError::Refused { path: path.to_owned(), line, reason: reason.to_owned() }
-    };
-    let entries: BTreeMap<String, Spanned<String>> =
-        toml::from_str(text).map_err(|error| refused(line(error.span().map_or(0, |span| span.start))))?;
-    let mut lines = BTreeMap::new();
-    for (comp_id, value) in entries {
-        let line = line(value.span().start);
-        if lines.insert(comp_id.trim().to_owned(), (line, value.into_inner().into())).is_some() {
-            return Err(refused(line));
-        }
-    }
-    Ok(lines)
-}
 
 /// The password hash of every CompID that may log on. There is at least one.
 #[derive(Clone)]
@@ -88,7 +49,7 @@ impl CredentialStore {
     pub fn parse(path: &Path, text: &str, sessions: &[String]) -> Result<Self, CredentialsError> {
         let refused = |line: usize, reason| CredentialsError::Refused { path: path.to_owned(), line, reason };
         let mut hashes = Vec::new();
-        for (comp_id, (line, value)) in read_lines(path, text)? {
+        for (comp_id, (line, value)) in read_credentials(path, text)? {
             if !sessions.contains(&comp_id) {
                 return Err(refused(line, format!("no [[session]] has the CompID \"{comp_id}\"")));
             }

@@ -2,7 +2,6 @@
 
 mod abuse;
 mod approvals;
-pub mod baseline;
 mod burst;
 mod commit;
 mod customers;
@@ -14,7 +13,6 @@ mod hour;
 mod latency;
 mod machine;
 mod neighbours;
-mod order_path;
 mod outages;
 mod pauses;
 mod payers;
@@ -32,7 +30,7 @@ mod wallet;
 mod web;
 mod web_orders;
 
-use crate::load::{self, Plan, Report};
+use crate::load::{self, Plan, Report, baseline};
 use anyhow::Context;
 use node::Shutdown;
 use tempfile::TempDir;

@@ -16,6 +16,10 @@
 //! | [`command`] | `lockstep load` |
 //! | [`lean`] | a fixed flow that tracks no orders, for measurements |
 //! | [`burst`] | several times the load that slowed engines can execute |
+//! | [`baseline`], `order_path` | minimal servers that receive the same load, for comparison with a cluster |
+//!
+//! This code shares the cores with the cluster that it measures, so it must be optimized like the cluster.
+//! That is why it is a separate crate from `testbed`, which is compiled cheaply.
 //!
 //! Architecture invariant: [`flow`], [`replay`] and [`orders`] do no I/O and read no clock. One thread drives all sessions,
 //! since the cores belong to the system under test.
@@ -25,6 +29,9 @@
 //! session Reject for its ClOrdID (or MsgSeqNum) has come; the latency ends there. The outcome of an unanswered request is
 //! unknown: it may well have been executed.
 
+#![forbid(unsafe_code)]
+
+pub mod baseline;
 pub mod burst;
 pub mod command;
 pub mod driver;
@@ -32,6 +39,7 @@ pub mod flow;
 pub mod lean;
 pub mod lobster;
 pub mod messages;
+mod order_path;
 pub mod orders;
 pub mod plan;
 pub mod reconnect;

@@ -229,8 +229,8 @@ impl RequestMapper {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::load::lobster;
-    use crate::load::messages::{ClientOrderIds, ExchangeReport};
+    use crate::lobster;
+    use crate::messages::{ClientOrderIds, ExchangeReport};
     use launcher::Instrument;
     use wire::Nanos;
 

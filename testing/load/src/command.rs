@@ -1,13 +1,11 @@
 //! The command `lockstep load`, and the load options that the demo shares with it.
 
-use crate::load::flow::MIN_MID_TICKS;
-use crate::load::{
-    self, Files, FlowShape, Instrument, Pace, Plan, Progress, Recording, Report, RunLength, fix_addresses,
-    lobster,
+use crate::flow::MIN_MID_TICKS;
+use crate::{
+    Files, FlowShape, Instrument, Pace, Plan, Progress, Recording, Report, RunLength, fix_addresses, lobster,
 };
 use anyhow::Context;
 use fix::Secret;
-use gateway::credentials;
 use launcher::ApiKey;
 use node::{Configuration, Shutdown};
 use std::collections::BTreeMap;
@@ -95,7 +93,7 @@ fn fix_clients(configuration: &Configuration) -> Vec<String> {
 
 /// The clients' passwords, by CompID.
 fn passwords(path: &Path) -> anyhow::Result<BTreeMap<String, Secret>> {
-    let lines = credentials::read_lines(path, &secrets::read(path)?)?;
+    let lines = secrets::read_credentials(path, &secrets::read(path)?)?;
     Ok(lines.into_iter().map(|(comp_id, (_, password))| (comp_id, password)).collect())
 }
 
@@ -133,8 +131,8 @@ impl FlowArgs {
             );
         };
         match &self.input {
-            Some(path) => load::replay(plan, &Recording { path: path.clone() }, shutdown, &mut show),
-            None => load::run(plan, shutdown, &mut show),
+            Some(path) => crate::replay(plan, &Recording { path: path.clone() }, shutdown, &mut show),
+            None => crate::run(plan, shutdown, &mut show),
         }
     }
 

@@ -217,7 +217,7 @@ impl Flow {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::load::messages::{ClientOrderIds, ExchangeReport, RequestId};
+    use crate::messages::{ClientOrderIds, ExchangeReport, RequestId};
     use std::collections::BTreeSet;
     use wire::Nanos;
 

@@ -1,7 +1,7 @@
 //! Orders whose connection was lost. Reports may have been missed meanwhile, so later ones are not checked against the known state.
 
 use super::{ExchangeReport, NONE, Orders, Outcome};
-use crate::load::messages::Action;
+use crate::messages::Action;
 use wire::Nanos;
 
 impl Orders {

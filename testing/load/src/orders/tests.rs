@@ -1,5 +1,5 @@
 use super::*;
-use crate::load::report::Report;
+use crate::report::Report;
 use proptest::prelude::*;
 use wire::command::{OrderType, TimeInForce};
 

@@ -1,7 +1,7 @@
 //! The messages of the lean load in the binary protocol.
 
 use super::{Connection, Reported, Step};
-use crate::load::messages::{ClientOrderIds, RequestId};
+use crate::messages::{ClientOrderIds, RequestId};
 use anyhow::{Context, bail, ensure};
 use client::sbe::session::{Logon, ReferenceDataRequest};
 use client::sbe::{self, GatewayMessage, Message};

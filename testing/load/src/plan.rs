@@ -54,7 +54,7 @@ pub enum FlowShape {
 /// The files that a run writes, if any.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Files {
-    /// One row for each request, written at the end ([`crate::load::records`]).
+    /// One row for each request, written at the end ([`crate::records`]).
     pub requests: Option<PathBuf>,
     /// One row for each ExecutionReport, written on arrival.
     pub executions: Option<PathBuf>,

@@ -263,7 +263,7 @@ impl RequestSource for ReplaySource {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::load::messages::ClientOrderIds;
+    use crate::messages::ClientOrderIds;
     use launcher::Instrument;
     use std::io::Cursor;
 

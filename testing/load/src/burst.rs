@@ -1,7 +1,7 @@
 //! A burst of load: engines are slowed, clients offer several times what these can execute, and one more session measures its latency.
 
-use crate::bench::baseline::thread_with_priority;
-use crate::load::{self, AnswerTimes, Files, Instrument, Pace, Plan, Report, RunLength, fix_addresses};
+use crate::baseline::thread_with_priority;
+use crate::{AnswerTimes, Files, Instrument, Pace, Plan, Report, RunLength, fix_addresses};
 use anyhow::{Context, anyhow, ensure};
 use cluster::Role;
 use cluster::status::Detail;
@@ -78,7 +78,7 @@ impl Burst {
                 files: Files::in_directory(records),
                 ..new
             };
-            let report = load::run(&plan, shutdown, &mut |_| {})?;
+            let report = crate::run(&plan, shutdown, &mut |_| {})?;
             ensure!(report.is_clean(), "the load run had errors:\n{report}");
             Ok(report)
         };

@@ -18,6 +18,7 @@ pub enum Weight {
 pub struct Goals {
     lines: Vec<String>,
     broken: Vec<String>,
+    has_missed: bool,
 }
 
 impl Goals {
@@ -25,6 +26,7 @@ impl Goals {
     pub fn add(&mut self, weight: Weight, name: &str, value: impl Display, target: impl Display, met: bool) {
         let verdict = if met { "met" } else { "missed" };
         self.lines.push(format!("GOAL {name} {value} {target} {verdict}"));
+        self.has_missed |= !met;
         if !met && weight == Weight::Safety {
             self.broken.push(name.to_owned());
         }
@@ -58,6 +60,11 @@ impl Goals {
         self.lines.iter().try_for_each(|line| writeln!(out, "{line}"))
     }
 
+    /// Writes the lines if `always` is set or a goal was missed.
+    pub fn write_if_missed_or(&self, always: bool, out: &mut dyn Write) -> io::Result<()> {
+        if always || self.has_missed { self.write(out) } else { Ok(()) }
+    }
+
     /// The names of the missed safety goals.
     #[must_use]
     pub fn broken(&self) -> &[String] {
@@ -74,6 +81,20 @@ impl Goals {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn goals_that_nobody_asked_for_are_written_only_if_one_is_missed() {
+        let lines = |goals: &Goals, always| {
+            let mut out = Vec::new();
+            goals.write_if_missed_or(always, &mut out).unwrap();
+            String::from_utf8(out).unwrap().lines().count()
+        };
+        let mut goals = Goals::default();
+        goals.add(Weight::Safety, "orders_lost", 0, 0, true);
+        assert_eq!([lines(&goals, false), lines(&goals, true)], [0, 1]);
+        goals.add(Weight::Speed, "p99_us", 900, "<500", false);
+        assert_eq!(lines(&goals, false), 2);
+    }
 
     #[test]
     fn a_missed_safety_goal_fails_the_run_and_a_missed_speed_goal_does_not() {

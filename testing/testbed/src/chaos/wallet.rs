@@ -38,6 +38,7 @@ pub(super) fn run(
     let report = wallet::run(&mut clusters, (&binaries.join("lockstep"), directory), &trial, shutdown, out)?;
     clusters.into_iter().try_for_each(LocalCluster::stop)?;
     let goals = report.write(&trial, out)?;
+    goals.write(out)?;
     let times = |time: fn(&Kill) -> Nanos| {
         let times = SortedTimes::new(report.killed.iter().map(|kill| Some(time(kill))));
         [50, 100].map(|percent| times.percentile_ms(percent))

@@ -14,7 +14,7 @@ use cluster::Role;
 use launcher::{LocalCluster, LocalPlan, Shape, Transport, binaries_beside_this_one};
 use node::{Configuration, Shutdown, quantity};
 use outage::Outage;
-use std::io::Write;
+use std::io::{IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use wire::Nanos;
 
@@ -61,9 +61,17 @@ pub struct DemoArgs {
     /// Keep configuration, logs and records in this directory instead of removing them.
     #[arg(long, value_name = "DIRECTORY")]
     directory: Option<PathBuf>,
+    /// Print a GOAL line for each check. Without this flag, the lines appear only if a check fails or the output is piped.
+    #[arg(long)]
+    goals: bool,
 }
 
 impl DemoArgs {
+    /// Scripts parse the `GOAL` lines. A person at a terminal gets the same result in sentences.
+    fn wants_goals(&self) -> bool {
+        self.goals || !std::io::stdout().is_terminal()
+    }
+
     /// The services that the program needs for this demo, beside the core.
     #[must_use]
     pub fn services(&self) -> &'static [&'static str] {
@@ -120,13 +128,7 @@ pub fn run(args: &DemoArgs) -> anyhow::Result<()> {
         ..preset
     };
     if args.wallet {
-        return wallet::run(
-            (usize::from(args.clusters), args.accounts),
-            &plan,
-            directory,
-            args.drive.seed,
-            &shutdown,
-        );
+        return wallet::run(args, &plan, directory, &shutdown);
     }
     let configuration = Configuration::load(&plan.write(directory)?)?;
     anyhow::ensure!(
@@ -142,7 +144,7 @@ pub fn run(args: &DemoArgs) -> anyhow::Result<()> {
         return playground::run(cluster, &plan, &args.drive, &shutdown);
     }
     if let Some(count) = args.payments {
-        return payments::run(cluster, directory, count, args.drive.seed, &shutdown);
+        return payments::run(args, cluster, directory, count, &shutdown);
     }
 
     let records = Files::in_directory(directory);
@@ -210,7 +212,7 @@ pub fn run(args: &DemoArgs) -> anyhow::Result<()> {
         sent - report.unanswered.saturating_sub(unanswered),
         sent > 0 && unanswered == 0,
     );
-    goals.write(&mut out)?;
+    goals.write_if_missed_or(args.wants_goals(), &mut out)?;
     if let Some(directory) = &args.directory {
         writeln!(out, "kept in {}", directory.display())?;
     }

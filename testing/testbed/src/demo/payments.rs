@@ -1,5 +1,6 @@
 //! `lockstep demo --payments`: buyers pay while all that they need is killed at random, and every cent is explained.
 
+use super::DemoArgs;
 use crate::goals::{Goals, Weight};
 use crate::payments::{self, PaymentReport, PaymentTrial};
 use anyhow::ensure;
@@ -14,15 +15,16 @@ const MOST_LINES: usize = 10;
 
 /// Runs the payments, and reports.
 pub(super) fn run(
+    args: &DemoArgs,
     mut cluster: LocalCluster,
     directory: &Path,
     count: usize,
-    seed: u64,
     shutdown: &Shutdown,
 ) -> anyhow::Result<()> {
     ensure!(count > 0, "--payments needs a number above zero");
     let mut out = launcher::stdout();
-    let (trial, directory) = (PaymentTrial { payments: count, seed }, directory.join("payments"));
+    let (trial, directory) =
+        (PaymentTrial { payments: count, seed: args.drive.seed }, directory.join("payments"));
     let binaries = binaries_beside_this_one()?;
     let report = payments::run(&mut cluster, &binaries, &directory, &trial, shutdown, &mut out)?;
     cluster.stop()?;
@@ -46,7 +48,7 @@ pub(super) fn run(
     goals.add(Weight::Safety, "cents_unexplained", unexplained, 0, unexplained == 0);
     let killed = report.killed.len();
     goals.add(Weight::Safety, "kinds_of_processes_killed", killed, ">=3", killed >= 3);
-    goals.write(&mut out)?;
+    goals.write_if_missed_or(args.wants_goals(), &mut out)?;
     goals.check()?;
     let (buyers, paid) = (report.movements.charged.count, dollars(report.movements.charged.cents));
     writeln!(

@@ -1,5 +1,6 @@
 //! `lockstep demo --wallet`: transfers in and between clusters while nodes are killed, and balances that add up.
 
+use super::DemoArgs;
 use crate::wallet::{self, CLUSTER_NAMES, NO_RATE_LIMITS, WalletTrial};
 use cluster::Role;
 use launcher::{LocalCluster, LocalPlan, binaries_beside_this_one};
@@ -14,26 +15,27 @@ pub(super) fn plan(preset: LocalPlan) -> LocalPlan {
     LocalPlan { webs: 1, ..preset }
 }
 
-/// Starts so many clusters with so many accounts in all, runs the transfers, and reports.
+/// Starts the clusters, runs the transfers, and reports.
 pub(super) fn run(
-    (count, accounts): (usize, usize),
+    args: &DemoArgs,
     plan: &LocalPlan,
     directory: &Path,
-    seed: u64,
     shutdown: &Shutdown,
 ) -> anyhow::Result<()> {
     let mut out = launcher::stdout();
-    let (binaries, names) = (binaries_beside_this_one()?, &CLUSTER_NAMES[..count]);
+    let (binaries, names) = (binaries_beside_this_one()?, &CLUSTER_NAMES[..usize::from(args.clusters)]);
     let plan = LocalPlan { more: format!("{}\n{NO_RATE_LIMITS}", plan.more), ..plan.clone() };
     let mut clusters = wallet::start_clusters(&plan, names, (&binaries, directory), shutdown)?;
     writeln!(out, "started {}, each with {}", names.join(", "), super::words(clusters[0].configuration()))?;
     let kills = vec![Role::Sequencer, Role::Engine, Role::Gateway];
-    let trial = WalletTrial { accounts, clients: CLIENTS, seed, kills };
+    let trial = WalletTrial { accounts: args.accounts, clients: CLIENTS, seed: args.drive.seed, kills };
     let program = binaries.join("lockstep");
     let report = wallet::run(&mut clusters, (&program, directory), &trial, shutdown, &mut out)?;
     clusters.into_iter().try_for_each(LocalCluster::stop)?;
-    report.write(&trial, &mut out)?.check()?;
-    let (executed, accounts) = (super::grouped(report.executed), super::grouped(accounts as u64));
+    let goals = report.write(&trial, &mut out)?;
+    goals.write_if_missed_or(args.wants_goals(), &mut out)?;
+    goals.check()?;
+    let (executed, accounts) = (super::grouped(report.executed), super::grouped(args.accounts as u64));
     writeln!(
         out,
         "\n{executed} requests were executed on {accounts} accounts while {} processes were killed.",

@@ -130,7 +130,6 @@ impl WalletReport {
             goals.add(Weight::Safety, "coordinators_killed", killed, kills, killed == kills);
             goals.add(Weight::Safety, "transfers_between_clusters", self.arrived, ">=1", self.arrived > 0);
         }
-        goals.write(out)?;
         Ok(goals)
     }
 }

@@ -52,7 +52,8 @@ class Document:
 
     def reached(self, start):
         """The names of the schemas that this refers to, however indirectly."""
-        found, waiting = set(), [start]
+        found: set[str] = set()
+        waiting = [start]
         while waiting:
             new = set(re.findall(r"#/components/schemas/(\w+)", json.dumps(waiting.pop()))) - found
             found |= new
@@ -108,10 +109,12 @@ def python_types(document):
 
 
 def python_calls(document):
-    yield f'"""The calls of the HTTP API. {NOTICE}"""\n\nfrom __future__ import annotations\n\nfrom typing import Literal, cast\nfrom urllib.parse import quote\n'
+    def typed(it):
+        return f"{snake(it['name'])}: {type_of(it['schema'], PYTHON).removesuffix(' | None')}"
+
+    yield f'"""The calls of the HTTP API. {NOTICE}"""\n\nfrom __future__ import annotations\n\nfrom typing import cast\nfrom urllib.parse import quote\n'
     yield "from .transport import Transport\nfrom .types import *\n\n\nclass Calls(Transport):\n    \"\"\"One method for each endpoint.\"\"\""
     for call in document.calls:
-        typed = lambda it: f"{snake(it['name'])}: {type_of(it['schema'], PYTHON).removesuffix(' | None')}"
         arguments = [typed(it) for it in call.in_path + call.query if it.get("required")]
         arguments += [f"body: {type_of(call.body, PYTHON)}" + ("" if call.needs_body else " = None")] if call.body else []
         optional = [typed(it) for it in call.query if not it.get("required")] + ["idempotency_key: str"] * len(call.has_key)
@@ -141,9 +144,11 @@ def typescript_types(document):
 
 
 def typescript_calls(document):
+    def named(schema):
+        return re.sub(rf'(?<!")\b({"|".join(document.names)})\b', r"api.\1", type_of(schema, TYPESCRIPT))
+
     yield f"// The calls of the HTTP API. {NOTICE}\n\nimport {{ Transport }} from './transport.js';\nimport type * as api from './types.js';\n"
     yield "/** One method for each endpoint. */\nexport class Calls extends Transport {"
-    named = lambda schema: re.sub(rf'(?<!")\b({"|".join(document.names)})\b', r"api.\1", type_of(schema, TYPESCRIPT))
     for call in document.calls:
         arguments = [f"{it['name']}: {named(it['schema'])}" for it in call.in_path + call.query if it.get("required")]
         arguments += [f"body{'' if call.needs_body else '?'}: {named(call.body)}"] if call.body else []

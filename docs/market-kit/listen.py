@@ -48,7 +48,10 @@ class Books:
         mine = [order for order in self.orders.values() if order[0] == locate]
         bids = [price for _, side, _, price in mine if side == b"B"]
         offers = [price for _, side, _, price in mine if side == b"S"]
-        show = lambda price: f"{price / 10 ** decimals:.{decimals}f}" if price else "-"
+
+        def show(price):
+            return f"{price / 10 ** decimals:.{decimals}f}" if price else "-"
+
         return f"{symbol:8} {show(max(bids, default=0)):>14} {show(min(offers, default=0)):>14}"
 
 
@@ -125,7 +128,7 @@ def main():
     print(f"{'':8} {'bid':>14} {'offer':>14}")
     for locate in sorted(books.names):
         print(books.best(locate))
-    told = {}
+    told: dict[int, str] = {}
     for heard, message in enumerate(packets(options.group, options.publisher, session, expected, options.interface), 1):
         locate = books.take(message)
         if locate in books.names and told.get(locate) != (line := books.best(locate)):

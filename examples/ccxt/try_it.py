@@ -3,6 +3,7 @@
 import os
 
 import ccxt
+
 from lockstep import lockstep
 
 exchange = lockstep({"urls": {"api": os.environ["API"]}, "apiKey": os.environ["TOKEN"], "enableRateLimit": False})

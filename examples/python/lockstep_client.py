@@ -1331,8 +1331,8 @@ class Client:
     def __init__(self, address: str, token: str | None = None, timeout: float = 10) -> None:
         self.address, self.token, self.timeout = address.rstrip("/"), token, timeout
 
-    def _call(self, method: str, path: str, query: dict[str, Any] = {}, key: str | None = None, body: Any = None) -> Any:
-        query = {name: value for name, value in query.items() if value is not None}
+    def _call(self, method: str, path: str, query: dict[str, Any] | None = None, key: str | None = None, body: Any = None) -> Any:
+        query = {name: value for name, value in (query or {}).items() if value is not None}
         headers = {"Content-Type": "application/json"}
         if self.token is not None:
             headers["Authorization"] = f"Bearer {self.token}"

@@ -10,17 +10,17 @@ PRIMITIVE_SIZES = {"char": 1} | {f"{sign}int{8 * size}": size for sign in ["", "
 
 def fix():
     root = ElementTree.fromstring(read("docs/broker-kit/FIX.4.4.xml"))
-    fields = {field.get("name"): field for field in root.find("fields")}
+    fields = {field.get("name"): field for field in root.findall("fields/*")}
 
     def rows(parent, depth=0):
         for member in parent:
             field = fields[member.get("name")]
-            values = ", ".join(f"`{value.get('enum')}` {value.get('description').replace('_', ' ').lower()}" for value in field)
+            values = ", ".join(f"`{value.get('enum')}` {value.attrib['description'].replace('_', ' ').lower()}" for value in field)
             name = "→ " * depth + member.get("name")
-            yield [field.get("number"), name, "yes" if member.get("required") == "Y" else "", values or field.get("type").lower()]
+            yield [field.get("number"), name, "yes" if member.get("required") == "Y" else "", values or field.attrib["type"].lower()]
             yield from rows(member, depth + 1)
 
-    parts = [("Header", root.find("header"))] + [(f"{each.get('name')} ({each.get('msgtype')})", each) for each in root.find("messages")]
+    parts = [("Header", root.find("header"))] + [(f"{each.get('name')} ({each.get('msgtype')})", each) for each in root.findall("messages/*")]
     about = "What gateways accept and send in FIX 4.4. [FIX](../fix.md) explains it. An arrow marks the fields of a repeating group."
     tables = (f"## {title}\n\n" + table(["tag", "field", "required", "values"], rows(part)) for title, part in parts)
     return f"# FIX messages\n\n{about}\n\n{''.join(tables)}"
@@ -28,7 +28,7 @@ def fix():
 
 def binary():
     root = ElementTree.fromstring(read("docs/binary-kit/lockstep.xml").encode())
-    types = {each.get("name"): each for each in root.find("types")}
+    types = {each.get("name"): each for each in root.findall("types/*")}
 
     def size(name):
         if name in PRIMITIVE_SIZES:

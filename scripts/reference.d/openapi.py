@@ -12,7 +12,7 @@ import time
 import urllib.request
 from pathlib import Path
 
-from pages import table
+from pages import capture, table
 
 START_SECONDS = 120
 SECRETS = 'provider_key = "none"\nwebhook_secrets = ["none"]\nwallet_token = "none"\ncallers = { shop = "0123456789abcdef0123456789abcdef" }\n'
@@ -49,7 +49,7 @@ def fetch(lockstep):
         # The usual ports are left to clusters that start at the same time.
         text = re.sub(r"127\.0\.0\.1:\d+", lambda _: free_address(), (folder / "cluster.toml").read_text())
         (folder / "cluster.toml").write_text(text)
-        api, admin = (re.search(rf'^{key} = "(.*?)"', text, re.M)[1] for key in ["api", "admin"])
+        api, admin = (capture(rf'^{key} = "(.*?)"', text, re.M) for key in ["api", "admin"])
         shop, nowhere = free_address(), f"http://{free_address()}"
         (folder / "payments.toml").write_text(
             f'listen = "{shop}"\nurl = "http://{shop}"\ndatabase = "payments.db"\nsecrets = "secrets.toml"\n'
@@ -122,7 +122,7 @@ def page(title, document, guides):
         _, section, group, name = part["$ref"].split("/")
         return document[section][group][name]
 
-    groups = {}
+    groups: dict[str, list] = {}
     for path, methods in document["paths"].items():
         for method, operation in methods.items():
             if method != "parameters":

@@ -10,6 +10,14 @@ def read(path):
     return (ROOT / path).read_text(encoding="utf-8")
 
 
+def capture(pattern, text, flags=0):
+    """Returns the first group of the first match. Exits if the pattern does not match."""
+    match = re.search(pattern, text, flags)
+    if not match:
+        raise SystemExit(f"nothing matches {pattern!r} in the text that starts with {text[:60]!r}")
+    return match[1]
+
+
 def table(titles, rows):
     def line(cells):
         return "| " + " | ".join(" ".join(str(cell).split()).replace("|", "\\|") for cell in cells) + " |\n"

@@ -2,7 +2,7 @@
 
 import re
 
-from pages import ROOT, comment, read, table
+from pages import ROOT, capture, comment, read, table
 
 DOCS = r"(?:^ *///.*\n)*"
 ATTRIBUTES = r"(?:^ *#\[.*\n)*"
@@ -41,7 +41,7 @@ def configuration_keys():
 def permissions():
     source = read("exchange/schema/src/permissions.rs")
     found = re.findall(r"// (`.+?`): (.+)\n *\(\w+::(\w+) as u8, (\w+), (\w+)\)", source)
-    if len(found) != int(re.search(r"COMMANDS: \[Row; (\d+)\]", source)[1]):
+    if len(found) != int(capture(r"COMMANDS: \[Row; (\d+)\]", source)):
         raise SystemExit("permissions.rs: each row of COMMANDS needs a comment of the form `command`: effect")
     rows = [[given, kind, effect, f"`{may.lower()}`", "yes" * (reaches == "true")] for given, effect, kind, may, reaches in found]
     rows.append(["`DELETE /approvals/{id}`", "WithdrawProposal", "withdraws a proposal. One operator is enough.", "that of its command", ""])
@@ -86,15 +86,15 @@ def metrics():
 
 
 def alerts():
-    rows = {"page": [], "ticket": []}
+    rows: dict[str, list[list[str]]] = {"page": [], "ticket": []}
     for file in ["lockstep", "payments"]:
         for rule in read(f"deploy/prometheus/{file}.rules.yml").split("- alert: ")[1:]:
 
-            def value(key):
-                return re.sub(r"\{\{ *\$(?:labels\.)?(\w+)[^}]*\}\}", lambda m: m[1].upper(), re.search(rf'{key}: "(.*)"', rule)[1])
+            def value(key, rule=rule):
+                return re.sub(r"\{\{ *\$(?:labels\.)?(\w+)[^}]*\}\}", lambda m: m[1].upper(), capture(rf'{key}: "(.*)"', rule))
 
             link = f"[{rule.split()[0]}](../../{value('runbook').removeprefix('docs/')})"
-            rows[re.search(r"severity: (\w+)", rule)[1]].append([link, value("summary"), value("description")])
+            rows[capture(r"severity: (\w+)", rule)].append([link, value("summary"), value("description")])
     titles = ["alert", "summary", "first step"]
     return (
         "# Alerts\n\nThe rules are in [`deploy/prometheus`](../../../deploy/prometheus). Test changes with `promtool test rules *.test.yml`.\n\n"
@@ -104,7 +104,7 @@ def alerts():
 
 
 def variants(path, name):
-    body = re.search(rf"enum {name} \{{\n(.*?)^\}}", read(path), re.M | re.S)[1]
+    body = capture(rf"enum {name} \{{\n(.*?)^\}}", read(path), re.M | re.S)
     return re.findall(rf"({DOCS}){ATTRIBUTES}^    (\w+)(?: = (\d+))?,$", body, re.M)
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Literal, cast
+from typing import cast
 from urllib.parse import quote
 
 from .transport import Transport

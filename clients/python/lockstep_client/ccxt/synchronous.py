@@ -12,8 +12,18 @@ from decimal import Decimal
 from ccxt.base.exchange import Exchange
 from ccxt.base.decimal_to_precision import ROUND, TICK_SIZE
 from ccxt.base.errors import (
-    AuthenticationError, BadRequest, BadSymbol, ExchangeError, ExchangeNotAvailable, InsufficientFunds, InvalidOrder,
-    OrderImmediatelyFillable, OrderNotFound, PermissionDenied, RateLimitExceeded, RequestTimeout,
+    AuthenticationError,
+    BadRequest,
+    BadSymbol,
+    ExchangeError,
+    ExchangeNotAvailable,
+    InsufficientFunds,
+    InvalidOrder,
+    OrderImmediatelyFillable,
+    OrderNotFound,
+    PermissionDenied,
+    RateLimitExceeded,
+    RequestTimeout,
 )
 
 PAGE = 1000
@@ -135,7 +145,7 @@ class lockstep(Exchange):
     def first(records, limit, time):
         """The first `limit` records. Programs continue at the last timestamp plus one, so a page never ends within a millisecond:
         it is shorter instead, or longer if one millisecond has more than `limit` records."""
-        page = []
+        page: list[dict] = []
         for record in records:
             if limit and len(page) >= limit:
                 if record[time] != page[-1][time]:
@@ -223,7 +233,7 @@ class lockstep(Exchange):
         self.load_markets()
         request = {"symbol": self.market_id(symbol), "resolution": self.timeframes[timeframe], **self.period(since, params)}
         wanted = limit or (float("inf") if params.get("paginate") else 500)
-        candles = []
+        candles: list[dict] = []
         while (size := min(wanted - len(candles), PAGE)) > 0:
             if since is not None:
                 request["after"] = candles[-1]["time"] if candles else 0
@@ -302,8 +312,8 @@ class lockstep(Exchange):
 
     def create_orders(self, orders, params={}):
         self.load_markets()
-        fields = ["symbol", "type", "side", "amount", "price"]
-        places = [{"place": self.order_request(*(order.get(name) for name in fields), order.get("params", {}))} for order in orders]
+        places = [{"place": self.order_request(order.get("symbol"), order.get("type"), order.get("side"), order.get("amount"),
+                                               order.get("price"), order.get("params", {}))} for order in orders]
         results = [result for at in range(0, len(places), BATCH)
                    for result in (self.call("POST", "order/batch", {"requests": places[at:at + BATCH], **params}))["results"]]
         return [self.parse_order(result["order"]) if "order" in result

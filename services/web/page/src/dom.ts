@@ -66,7 +66,8 @@ export class Rows<T extends { id: string }> {
     this.rows = rows;
     const wanted = [...rows.values()].map(({ row }) => row);
     const kept = new Set(wanted);
-    for (const row of [...this.list.children]) if (!kept.has(row)) row.remove();
+    // Iterate over a copy: `children` is live, so removing a row would skip the next one.
+    for (const row of Array.from(this.list.children)) if (!kept.has(row)) row.remove();
     wanted.forEach((row, at) => {
       const there = this.list.children[at];
       if (there !== row) this.list.insertBefore(row, there ?? null);

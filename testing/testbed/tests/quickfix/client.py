@@ -160,7 +160,7 @@ def main():
             broker.set_rate(float(value[0]))
         elif command == "answers":
             enough = len(broker.known) + int(value[0])
-            broker.wait(lambda: len(broker.known) >= enough)
+            broker.wait(lambda enough=enough: len(broker.known) >= enough)
         elif command == "settle":
             broker.set_rate(0)
             broker.wait(lambda: not broker.unknown())
